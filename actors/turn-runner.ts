@@ -60,7 +60,7 @@ const TURNS_PER_CYCLE = 2048;
  * thousands of short continuations in a row would look like one hang.
  */
 const FIRST_SUSPENSIONS = 64;
-const FEWEST_SUSPENSIONS = 4;
+const MIN_SUSPENSIONS = 4;
 const SHORT_GAP_MS = 20;
 /** Time budget for a cycle's turns while releases are pending, ms: those must be punctual to well under 1 ms. */
 const CYCLE_WITH_RELEASES_MS = 0.25;
@@ -235,7 +235,7 @@ export class TurnRunner implements TurnHooks {
   #mostSuspensions(gapMs: number): number {
     // Both are computed, because a branch that the JIT warm-up has not taken discards the optimized cycle.
     const more = Math.min(TURNS_PER_CYCLE, 2 * this.#suspendable);
-    const fewer = Math.max(FEWEST_SUSPENSIONS, this.#suspendable >> 1);
+    const fewer = Math.max(MIN_SUSPENSIONS, this.#suspendable >> 1);
     const next = gapMs < SHORT_GAP_MS ? more : fewer;
     return this.#suspendable === 0 ? FIRST_SUSPENSIONS : next;
   }

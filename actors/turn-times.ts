@@ -1,6 +1,6 @@
 import { observeProcessingWithin } from "../coordination/registry/profile.ts";
 import type { ThreadContext } from "./thread/context.ts";
-import { LEAST_PAUSE_MS, longestStallMs, stalledMs } from "./thread/stalls.ts";
+import { longestStallMs, MIN_PAUSE_MS, stalledMs } from "./thread/stalls.ts";
 
 /** A turn of up to this length is brief, ms. */
 const BRIEF_MS = 0.02;
@@ -123,7 +123,7 @@ export class TurnTimes {
 
   #unpausedMs(sinceMs: number, nowMs: number): number {
     const ms = nowMs - sinceMs;
-    if (ms <= LEAST_PAUSE_MS) return ms;
+    if (ms <= MIN_PAUSE_MS) return ms;
     return ms - stalledMs(this.#thread.view.threadDoubles[0], sinceMs, nowMs);
   }
 }

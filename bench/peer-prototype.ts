@@ -50,7 +50,7 @@ class FadingHistogram {
 }
 
 /** What the agents of a class share. */
-class Group {
+class PrototypeGroup {
   members = 0;
   /** Leads for an unmeasured agent, for .5 and {@link QS}. */
   firstLeads: number[];
@@ -103,8 +103,8 @@ class Group {
 }
 
 /** One agent's estimates. Values are delays without the cost of their load, ms. */
-class Agent {
-  readonly #group: Group;
+class PrototypeAgent {
+  readonly #group: PrototypeGroup;
   readonly #window: number[] = [];
   #sorted: number[] = [];
   #mean = 0;
@@ -118,7 +118,7 @@ class Agent {
   readonly #upperLosses = [0, 0, 0];
   readonly #offsets = [0, 0, 0];
 
-  constructor(group: Group) {
+  constructor(group: PrototypeGroup) {
     this.#group = group;
     group.members++;
   }
@@ -252,11 +252,15 @@ class Agent {
 
 /** The prototype, for agents of the classes with these letters. */
 export class PrototypePredictor {
-  readonly #agents: readonly Agent[];
+  readonly #agents: readonly PrototypeAgent[];
 
   constructor(classes: readonly string[]) {
-    const groups = new Map([...new Set(classes)].map((letter) => [letter, new Group(letter)]));
-    this.#agents = classes.map((letter) => new Agent(groups.get(letter) as Group));
+    const groups = new Map(
+      [...new Set(classes)].map((letter) => [letter, new PrototypeGroup(letter)]),
+    );
+    this.#agents = classes.map(
+      (letter) => new PrototypeAgent(groups.get(letter) as PrototypeGroup),
+    );
   }
 
   predict(agent: number, q: number, load: Load): number {

@@ -37,7 +37,7 @@ const LONGEST_MS = 600_000;
 /** Messages in flight at once. */
 const ERRANDS = 1_000;
 const WARM = 3;
-const MOST_AWAITING = 100_000;
+const MAX_AWAITING = 100_000;
 const AWAITED_MS = 400;
 
 const asked = question<MeshScaleQuestion>();
@@ -96,7 +96,7 @@ async function measure({ agents, idleMs, messages, turns }: MeshScaleQuestion): 
   });
 
   let awaitingBytes: number | undefined;
-  if (agents <= MOST_AWAITING) {
+  if (agents <= MAX_AWAITING) {
     const rest = liveBytes().heap;
     await cascade(AWAITED_MS, async () => {
       await pass(AWAITED_MS / 2);

@@ -10,11 +10,11 @@ import {
 import type { HeartbeatRecord } from "../api/protocol/heartbeat.ts";
 import type { AgentOptions, Link, LinkStatus } from "./api.ts";
 import { Calls } from "./calls.ts";
-import type { AgentFrame, Connection } from "./connection.ts";
+import type { AgentFrame, HubConnection } from "./connection.ts";
 import { refusalError } from "./errors.ts";
 import type { HandlerScope } from "./handler-scope.ts";
 import { Identity } from "./identity.ts";
-import { Inbox, type Outlet } from "./inbox.ts";
+import { DeviceInbox, type Outlet } from "./inbox.ts";
 import type { KeyStore } from "./key-store.ts";
 import { retryDelayMs } from "./reconnector.ts";
 import type { Cancel } from "./timers.ts";
@@ -24,7 +24,7 @@ const RESOLVE_TICKS = 2;
 
 /** What the agents of one gateway share. */
 export interface AgentHost {
-  readonly connection: Connection;
+  readonly connection: HubConnection;
   readonly keyStore: KeyStore;
   readonly scope: HandlerScope;
   readonly joinToken: string | undefined;
@@ -45,7 +45,7 @@ export class Agent {
   readonly #options: AgentOptions;
   readonly #host: AgentHost;
   readonly #identity: Identity;
-  readonly #inbox: Inbox;
+  readonly #inbox: DeviceInbox;
   readonly #calls: Calls;
   readonly #onAbort = (): void => void this.close(this.#options.signal?.reason, true);
   #first: { resolve(link: Link): void; reject(error: unknown): void } | undefined;
@@ -74,7 +74,7 @@ export class Agent {
       encode: (frame) => connection.encode(frame),
       send: (text) => this.status === "online" && connection.send(text),
     };
-    this.#inbox = new Inbox(options, outlet);
+    this.#inbox = new DeviceInbox(options, outlet);
     this.#calls = new Calls(number, options, outlet, this.#inbox);
     this.joined = new Promise((resolve, reject) => {
       this.#first = { resolve, reject };

@@ -7,7 +7,7 @@ import { PendingRequests, type Waiter } from "../platform/pending-requests.ts";
 import type { AgentOptions, LinkCallOptions } from "./api.ts";
 import { fromWire } from "./errors.ts";
 import { randomHex } from "./identity.ts";
-import type { Inbox, Outlet } from "./inbox.ts";
+import type { DeviceInbox, Outlet } from "./inbox.ts";
 import { OneWayQueue } from "./one-way-queue.ts";
 import { CALL_RULES, checkOptions, NAME_RULES, ONE_WAY_RULES } from "./options.ts";
 import type { Cancel } from "./timers.ts";
@@ -35,7 +35,7 @@ export class Calls {
   readonly #agent: number;
   readonly #options: AgentOptions;
   readonly #outlet: Outlet;
-  readonly #inbox: Inbox;
+  readonly #inbox: DeviceInbox;
   /** Makes ids unique among all agents that have had this name in this process. */
   readonly #prefix = `${randomHex(6)}-`;
   readonly #pending = new PendingRequests<Call>();
@@ -47,7 +47,7 @@ export class Calls {
   #isOnline = false;
   #closed: Error | undefined;
 
-  constructor(agent: number, options: AgentOptions, outlet: Outlet, inbox: Inbox) {
+  constructor(agent: number, options: AgentOptions, outlet: Outlet, inbox: DeviceInbox) {
     this.#agent = agent;
     this.#options = options;
     this.#outlet = outlet;

@@ -39,7 +39,7 @@ export interface ConnectionListener {
 }
 
 /** A connection that is reopened from `start` until `stop`. */
-export class Connection extends Reconnector<WelcomeFrame, MeshFrame, JoinError> {
+export class HubConnection extends Reconnector<WelcomeFrame, MeshFrame, JoinError> {
   readonly clock: Clock;
   readonly pacer: Pacer = new Pacer();
   readonly #connectTimeoutMs: number;

@@ -3,7 +3,7 @@ import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
 import { MAX_AGENTS_PER_CONNECTION } from "../api/protocol/frames.ts";
 import { Agent, type AgentHost } from "./agent.ts";
 import type { AgentOptions, Gateway, GatewayOptions, JoinOptions, Link } from "./api.ts";
-import { type AgentFrame, Connection } from "./connection.ts";
+import { type AgentFrame, HubConnection } from "./connection.ts";
 import { type HandlerScope, synchronousScope } from "./handler-scope.ts";
 import type { KeyStore } from "./key-store.ts";
 import { AGENT_RULES, checkOptions, GATEWAY_RULES, QUEUE_RULES } from "./options.ts";
@@ -53,7 +53,7 @@ class SharedConnection implements Gateway {
       options.transport ?? webSocketTransport(url, (href) => runtime.openSocket(href, options));
     const agents = (): Agent[] => [...this.#agents.values()];
     const timing = { clock, after, random: Math.random, ...runtime.timing };
-    const connection = new Connection(transport, timing, connectTimeoutMs, {
+    const connection = new HubConnection(transport, timing, connectTimeoutMs, {
       welcome() {
         for (const agent of agents()) agent.join();
       },

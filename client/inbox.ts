@@ -47,7 +47,7 @@ interface OpenMessage {
 }
 
 /** The messages of one agent. */
-export class Inbox {
+export class DeviceInbox {
   readonly #agent: AgentOptions;
   readonly #outlet: Outlet;
   readonly #open = new Map<string, OpenMessage>();

@@ -1,7 +1,7 @@
 import type { Cancel, Timing } from "./timers.ts";
 
 /** A smaller difference between the two clocks may be their drift, or the coarse timers of a browser, ms. */
-const LEAST_SLEEP_MS = 125;
+const MIN_SLEEP_MS = 125;
 /** How often the clocks are compared while a message waits, ms. */
 const POLL_MS = 500;
 
@@ -27,7 +27,7 @@ export class SleepWatch {
   check(): number {
     const lastMs = this.#offsetMs;
     this.#offsetMs = this.#timing.clock.wallOffsetMs?.() ?? 0;
-    if (this.#offsetMs - lastMs >= LEAST_SLEEP_MS) {
+    if (this.#offsetMs - lastMs >= MIN_SLEEP_MS) {
       this.#totalMs += this.#offsetMs - lastMs;
       this.#onJump();
     }

@@ -23,7 +23,7 @@ import {
 import { meshCommandNamed } from "./command/line.ts";
 import { type ListenAddress, writeAddress } from "./command/listen-address.ts";
 import { Assets } from "./http/assets.ts";
-import { Feed, MAX_VIEWERS } from "./http/feed.ts";
+import { DashboardFeed, MAX_VIEWERS } from "./http/feed.ts";
 import {
   errorDocument,
   HttpError,
@@ -93,7 +93,7 @@ export class HttpServer {
   readonly #logins: LoginRoutes;
   readonly #nowMs: () => number;
   #mesh: Mesh | undefined;
-  #feed: Feed | undefined;
+  #feed: DashboardFeed | undefined;
   #certificate: Pick<TlsFiles, "cert" | "key"> | undefined;
   #join: JoinRoute | undefined;
   #renewals: NodeJS.Timeout | undefined;
@@ -158,7 +158,7 @@ export class HttpServer {
       (mesh) => {
         this.#mesh = mesh;
         authorizer.watchedBy(mesh);
-        this.#feed = new Feed(mesh, this.#nowMs);
+        this.#feed = new DashboardFeed(mesh, this.#nowMs);
         if (mesh.devices === undefined) return;
         const { endpoint } = mesh.devices;
         this.#join = new JoinRoute(endpoint);
@@ -412,7 +412,7 @@ export class HttpServer {
       }
       const { session } = this.#auth.principal(request, query, "dashboard");
       this.#running();
-      const feed = this.#feed as Feed;
+      const feed = this.#feed as DashboardFeed;
       if (feed.viewers >= MAX_VIEWERS) {
         const busy = `${MAX_VIEWERS} viewers are connected, which is the limit: close one and retry`;
         throw new HttpError(503, "CONSOLE_BUSY", busy, undefined, { "retry-after": "5" });

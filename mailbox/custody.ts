@@ -22,7 +22,7 @@ export const MAX_CUSTODY_FRAME_BYTES: number = CUSTODY_CHUNK_BYTES - inCells(SLO
 const SMALL_FRAME_BYTES = CUSTODY_MIN_SLOT_BYTES - SLOT_HEADER_BYTES;
 
 /** Most slots that are kept for reuse: what a busy cycle finishes. */
-const MOST_SPARES = 2048;
+const MAX_SPARES = 2048;
 
 /** Bytes of shared memory for a custody that holds `capacityBytes` of slots, rounded up to whole chunks. */
 export function custodyBytes(capacityBytes: number): number {
@@ -47,7 +47,7 @@ export class Custody {
   readonly #slabs: Slabs;
   #rank = 1;
   /** A stack of slots of the smallest size that are free although the slabs count them as used. */
-  readonly #spares = new Int32Array(MOST_SPARES);
+  readonly #spares = new Int32Array(MAX_SPARES);
   #spareCount = 0;
 
   constructor(memory: SharedArrayBuffer) {
@@ -90,7 +90,7 @@ export class Custody {
    */
   recycle(slot: number): void {
     this.doubles[(slot >> 1) + SLOT_STAMP_F64] = SlotState.FREE;
-    if (this.#spareCount === MOST_SPARES || !this.#slabs.isSmallest(slot)) this.#slabs.free(slot);
+    if (this.#spareCount === MAX_SPARES || !this.#slabs.isSmallest(slot)) this.#slabs.free(slot);
     else this.#spares[this.#spareCount++] = slot;
   }
 

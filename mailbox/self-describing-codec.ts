@@ -19,12 +19,12 @@ import type { Shape } from "./shapes.ts";
 const DESCRIBED = 0xc1;
 const HEAD_BYTES = 3;
 /** The most bytes that msgpackr can reserve before its output, rounded down to whole words. */
-const MOST_BYTES = 252;
+const MAX_BYTES = 252;
 
 /** Most message kinds that a thread writes as self-describing. Further kinds are written with inline keys. */
-const MOST_WRITTEN = 16;
+const MAX_WRITTEN = 16;
 /** Most message kinds that a reader caches. */
-const MOST_READ = 1_024;
+const MAX_READ = 1_024;
 
 let shapesPackr: Packr | undefined;
 
@@ -105,7 +105,7 @@ export class WrittenKinds {
 
   #kindOf(message: object): WrittenKind | undefined {
     const known = this.#kinds.find((kind) => kind.is(message));
-    if (known !== undefined || this.#kinds.length === MOST_WRITTEN) return known;
+    if (known !== undefined || this.#kinds.length === MAX_WRITTEN) return known;
     const keys = Object.keys(message);
     if (!fits([keys])) return undefined;
     const kind = new WrittenKind(keys);
@@ -155,7 +155,7 @@ export class DescribedReader {
       throw new RangeError("message: expected lists of keys, got something else");
     const kind = { head, packr: createPackr({ structures: shapes }) };
     const [oldest] = this.#kinds.keys();
-    if (this.#kinds.size === MOST_READ) this.#kinds.delete(oldest);
+    if (this.#kinds.size === MAX_READ) this.#kinds.delete(oldest);
     this.#kinds.set(name, kind);
     return kind;
   }
@@ -174,7 +174,7 @@ function isSame(head: Int32Array, words: Int32Array, count: number): boolean {
 }
 
 function fits(shapes: readonly Shape[]): boolean {
-  return HEAD_BYTES + plain().pack(shapes).length <= MOST_BYTES;
+  return HEAD_BYTES + plain().pack(shapes).length <= MAX_BYTES;
 }
 
 function headOf(shapes: readonly Shape[]): Int32Array {

@@ -18,15 +18,15 @@ import {
 import { FIRST_NAME_BYTES } from "./origin-id.ts";
 import type { FrameMemory } from "./ring.ts";
 
-/** Most sends of one turn that are passed to the next node. A long payload lowers this, down to `LEAST_SENDS`. */
-export const MOST_SENDS = 1_000;
-const LEAST_SENDS = 100;
+/** Most sends of one turn that are passed to the next node. A long payload lowers this, down to `MIN_SENDS`. */
+export const MAX_SENDS = 1_000;
+const MIN_SENDS = 100;
 
 const NONE: readonly number[] = [];
 
 /** Encodes the digests for a frame. `room` is the maximum payload size minus this payload's size, in bytes. */
 export function bytesOfSends(sends: readonly number[], room: number): Uint8Array {
-  const most = Math.min(MOST_SENDS, LEAST_SENDS + Math.floor(room / 8));
+  const most = Math.min(MAX_SENDS, MIN_SENDS + Math.floor(room / 8));
   return new Uint8Array(Float64Array.from(sends.slice(0, most)).buffer);
 }
 

@@ -22,14 +22,14 @@ export function backOffMs(backOff: BackOff, attempt: number, chance = 0): number
 }
 
 /** A shorter Retry-After is ignored: 0, or a date just past, would cause a busy loop. */
-const LEAST_ASKED_MS = 100;
+const MIN_ASKED_MS = 100;
 /** A longer Retry-After is capped at this. */
-const MOST_ASKED_MS = 3_600_000;
+const MAX_ASKED_MS = 3_600_000;
 
 /** Converts a Retry-After header (seconds or a date) to ms from `nowMs`. Undefined if absent, invalid or too short. */
 export function retryAfterMs(header: string | undefined, nowMs: number): number | undefined {
   if (header === undefined) return undefined;
   const isSeconds = /^\d{1,9}(?:\.\d+)?$/.test(header.trim());
   const askedMs = isSeconds ? Number(header) * 1000 : Date.parse(header) - nowMs;
-  return askedMs >= LEAST_ASKED_MS ? Math.min(MOST_ASKED_MS, askedMs) : undefined;
+  return askedMs >= MIN_ASKED_MS ? Math.min(MAX_ASKED_MS, askedMs) : undefined;
 }

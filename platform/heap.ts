@@ -8,8 +8,8 @@ const MIB = 1024 * 1024;
  * between an operation's releases. At the 99th percentile, releases are 0.4 ms late with 96 MiB, 8.2 ms with 48 and
  * 4.3 ms with 12 (bench `release`).
  */
-const MOST_YOUNG_MIB = 96;
-const LEAST_YOUNG_MIB = 12;
+const MAX_YOUNG_MIB = 96;
+const MIN_YOUNG_MIB = 12;
 /** Left to the system and the rest of the mesh, MiB. Young generations share a quarter of the memory beyond it. */
 const RESERVED_MIB = 768;
 
@@ -22,8 +22,8 @@ export function memoryLimitBytes(): number {
 /** The limit of each worker's young generation, MiB: 96, halved until all of them suit the machine, to 12 at least. */
 export function youngGenerationMib(workers: number, memoryBytes: number): number {
   const share = (memoryBytes / MIB - RESERVED_MIB) / 4 / workers;
-  let young = MOST_YOUNG_MIB;
-  while (young > share && young > LEAST_YOUNG_MIB) young /= 2;
+  let young = MAX_YOUNG_MIB;
+  while (young > share && young > MIN_YOUNG_MIB) young /= 2;
   return young;
 }
 

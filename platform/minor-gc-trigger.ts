@@ -12,7 +12,7 @@ export function emptyNursery(): void {
 }
 
 /** Bytes. Under half of the 16 MiB by which V8 lets a small heap grow, because a collection frees in the background. */
-const MOST_LITTER = 6 * 1024 * 1024;
+const MAX_LITTER = 6 * 1024 * 1024;
 
 /**
  * Counts discarded buffers and triggers a minor collection for them. A thread that makes little other garbage would not
@@ -24,7 +24,7 @@ export class MinorGcTrigger {
   /** Records bytes that are, or are about to become, garbage. */
   add(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#bytes < MOST_LITTER) return;
+    if (this.#bytes < MAX_LITTER) return;
     this.#bytes = 0;
     emptyNursery();
   }

@@ -1,13 +1,13 @@
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 
 /** With fewer agents, planning takes a few milliseconds even without compiled code. */
-const LEAST_AGENTS = 10_000;
+const MIN_AGENTS = 10_000;
 /** With larger sectors, one step would hold up the main thread. */
-const MOST_AGENTS_PER_STEP = 1_000;
+const MAX_AGENTS_PER_STEP = 1_000;
 /** Late enough that most agents have been measured, so that the same code runs as for a real operation, ms. */
 const BEGIN_MS = 3_000;
 const PAUSE_MS = 10;
-const MOST_STEPS = 100;
+const MAX_STEPS = 100;
 
 /**
  * Warms up the JIT for choosing T, by forecasting one sector at a time in the background. The time that the main thread
@@ -15,7 +15,7 @@ const MOST_STEPS = 100;
  */
 export function warmUpForecasts(mesh: Pick<Mesh, "forecast" | "topology">): void {
   const { sectors, agentsPerSector } = mesh.topology;
-  if (sectors * agentsPerSector < LEAST_AGENTS || agentsPerSector > MOST_AGENTS_PER_STEP) return;
+  if (sectors * agentsPerSector < MIN_AGENTS || agentsPerSector > MAX_AGENTS_PER_STEP) return;
   const step = async (sector: number): Promise<void> => {
     try {
       await mesh.forecast({ payload: undefined }, { select: `sector-${sector}`, limit: 0 });
@@ -23,7 +23,7 @@ export function warmUpForecasts(mesh: Pick<Mesh, "forecast" | "topology">): void
       // The mesh has stopped, or has no agent to select.
       return;
     }
-    if (sector < Math.min(sectors, MOST_STEPS)) setTimeout(step, PAUSE_MS, sector + 1).unref();
+    if (sector < Math.min(sectors, MAX_STEPS)) setTimeout(step, PAUSE_MS, sector + 1).unref();
   };
   setTimeout(step, BEGIN_MS, 1).unref();
 }

@@ -29,7 +29,7 @@ The declarations in the [API reference](api.md) mention these, but they are not 
 
 `;
 /** The names that the guides use. They also come first in their sections. */
-const MOST_USED = new Map([
+const MAX_USED = new Map([
   ["defineKind", "define the state and actions of named agents"],
   ["KindContext", "use `ctx` in an action"],
   ["createMesh", "start a mesh"],
@@ -210,7 +210,7 @@ function sectionsOf({ exported, subpaths }) {
   for (const entry of exported)
     sections.get(TASKS.find(([, files]) => files.test(entry.file))[0]).push(entry);
   const names = [...sections.values()].flat().map(({ name }) => name);
-  const order = [...MOST_USED.keys(), ...names.sort()];
+  const order = [...MAX_USED.keys(), ...names.sort()];
   for (const entries of sections.values())
     entries.sort((a, b) => order.indexOf(a.name) - order.indexOf(b.name));
   return sections;
@@ -235,7 +235,7 @@ function page(reference) {
   ]);
   // The page title and the contents heading come first.
   const links = anchors(["API reference", "Contents", ...headings]).slice(2);
-  const mostUsed = [...MOST_USED].map(
+  const mostUsed = [...MAX_USED].map(
     ([name, task]) => `| ${task} | [${name}](#${links[headings.indexOf(name)]}) |\n`,
   );
   const contents = [...sections].map(([heading, entries]) => {

@@ -193,7 +193,7 @@ function arrivalsPlot(streams) {
 
 const QUANTILES = [0.6, 0.7, 0.8, 0.85, 0.9, 0.93, 0.95, 0.97, 0.98, 0.99, 0.995];
 /** Longer idle times are off the chart. */
-const MOST_IDLE_MS = 300;
+const MAX_IDLE_MS = 300;
 const CONTESTANTS = [
   ["arrival", "a", "arrival (default)"],
   ["window", "b", "window of 32"],
@@ -219,10 +219,10 @@ function price(streams, kind) {
 
 function pricePlot(streams) {
   const box = { left: 52, top: 40, width: 800, height: 260 };
-  const panel = new Panel(box, [60, 100], [0, MOST_IDLE_MS]);
+  const panel = new Panel(box, [60, 100], [0, MAX_IDLE_MS]);
   const curves = CONTESTANTS.map(([kind, colour]) => [
     colour,
-    price(streams, kind).filter(([, idleMs]) => idleMs <= MOST_IDLE_MS),
+    price(streams, kind).filter(([, idleMs]) => idleMs <= MAX_IDLE_MS),
   ]);
   const [, ours] = curves[0];
   const named = [0.8, 0.9, 0.95, 0.99].map((q) => {

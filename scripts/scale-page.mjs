@@ -16,7 +16,7 @@ const SIZES = [3_000, 10_000, 30_000, 100_000, 300_000, 1_000_000];
 const ONE_MESH = { idleMs: 60_000, messages: 200_000, turns: 300_000 };
 /** The formula is fitted to the first three and checked against the last. */
 const NODES = [1, 2, 5, 10];
-const MOST_NODES = 33;
+const MAX_NODES = 33;
 const AGENTS_EACH = 30_000;
 const SOME_NODES = { agentsEach: AGENTS_EACH, idleMs: 60_000, workMs: 10_000, told: 1_000 };
 /** A few nodes, each with as many agents and messages as in the extrapolated meshes. */
@@ -89,7 +89,7 @@ function nodesTable(fleets, large) {
   const run = (fleet) => ({ ...fleet, how: ", run", read: ({ of }) => of(fleet) });
   const columns = [
     ...fleets.map(run),
-    ...[fleets.at(-1).nodes, MOST_NODES].map((nodes) => ({
+    ...[fleets.at(-1).nodes, MAX_NODES].map((nodes) => ({
       nodes,
       agentsEach: AGENTS_EACH,
       how: ", estimated",
@@ -162,10 +162,10 @@ function meshPanels(meshes) {
 }
 
 function nodesPanels(fleets) {
-  const xTicks = [1, 5, 10, 20, MOST_NODES];
-  const range = Array.from({ length: MOST_NODES }, (_, at) => at + 1);
+  const xTicks = [1, 5, 10, 20, MAX_NODES];
+  const range = Array.from({ length: MAX_NODES }, (_, at) => at + 1);
   const draw = (left, title, yTicks, curves) => {
-    const panel = new Panel({ ...BOX, left, top: 266 }, [1, MOST_NODES], [0, yTicks.at(-1)]);
+    const panel = new Panel({ ...BOX, left, top: 266 }, [1, MAX_NODES], [0, yTicks.at(-1)]);
     const curve = ([colour, figure]) => {
       const formula = onPaper(fleets, figure);
       const run = fleets.map((fleet) => [fleet.nodes, figure.of(fleet)]);

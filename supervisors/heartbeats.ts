@@ -20,7 +20,7 @@ import type { SupervisionTree } from "./supervision-tree.ts";
  */
 const PARTS = 20;
 /** Agents without a `probe` only have their rows refreshed, so fewer slices do, of up to this many agents. */
-const LEAST_PARTS = 5;
+const MIN_PARTS = 5;
 const AGENTS_PER_PART = 3_000;
 
 /** While the mode suspends background work, agents are probed once in this many rounds: every 30 s by default. */
@@ -134,7 +134,7 @@ export class Heartbeats implements Probes, TimerTarget {
     if (this.#clusters === 0) return;
     const { plan, view, wheel, nowMs } = this.#thread;
     const agents = this.#clusters * view.topology.agentsPerCluster;
-    const parts = this.#hasProbes ? PARTS : Math.max(LEAST_PARTS, agents / AGENTS_PER_PART);
+    const parts = this.#hasProbes ? PARTS : Math.max(MIN_PARTS, agents / AGENTS_PER_PART);
     const part = plan.heartbeatMs / Math.min(parts, PARTS, this.#clusters);
     wheel.schedule(nowMs + part, this, 0);
   }

@@ -11,7 +11,7 @@ const WANTED_SAMPLES = 16;
 const ROUNDS_PER_HEARTBEAT = 20;
 const ROUNDS = 3 * ROUNDS_PER_HEARTBEAT;
 /** No extra probe is sent while this many of the thread's probes are unanswered, so a slow fleet is not flooded. */
-const MOST_UNANSWERED = 256;
+const MAX_UNANSWERED = 256;
 /** Agents per timer callback, so that a round does not hold up the thread's turns. */
 const AGENTS_PER_STEP = 1_000;
 
@@ -71,7 +71,7 @@ export class InitialProbes implements TimerTarget {
       const exchangeMs = 2 * registry.latencyMs[agent] + registry.processingMs[agent];
       if ((ROUNDS + 1 - this.#roundsLeft) % Math.max(1, Math.round(exchangeMs / roundMs)) !== 0)
         continue;
-      if (this.#unanswered.size < MOST_UNANSWERED) this.#probes.probe(agent);
+      if (this.#unanswered.size < MAX_UNANSWERED) this.#probes.probe(agent);
     }
     this.#next = end < this.#to ? end : this.#from;
     if (end === this.#to) this.#roundsLeft--;

@@ -10,7 +10,7 @@ import { walkCauses } from "./causal-walk.ts";
 import { TracedNames } from "./traced-names.ts";
 
 /** Maximum effects listed for a message. */
-const MOST_EFFECTS = 20;
+const MAX_EFFECTS = 20;
 const OUTSIDE = "outside";
 
 /** One node's part of a trace. */
@@ -68,7 +68,7 @@ export class MessageTraces implements Traces {
 
   #effectsOf({ thread, sequence, createdMs }: TracedMessage, names: TracedNames): readonly Hop[] {
     return this.#view.traces
-      .effectsOf(thread, sequence, MOST_EFFECTS)
+      .effectsOf(thread, sequence, MAX_EFFECTS)
       .map((effect) => this.#hopOf(effect, names, createdMs));
   }
 

@@ -7,7 +7,7 @@ import type { ThreadContext } from "../thread/context.ts";
 const REFUSALS_AN_ANOMALY = 10;
 const WINDOW_MS = 60_000;
 /** Senders that are tracked; beyond that, the oldest is dropped. */
-const MOST_SENDERS = 1_024;
+const MAX_SENDERS = 1_024;
 
 /**
  * Counts each agent's refused sends, and reports every tenth refusal to main. Several reports of the class
@@ -37,7 +37,7 @@ export class AbuseCounter {
     let known = this.#refused.get(sender);
     if (known === undefined || nowMs - known.sinceMs > WINDOW_MS) {
       known = { count: 0, sinceMs: nowMs };
-      setNewest(this.#refused, sender, known, MOST_SENDERS);
+      setNewest(this.#refused, sender, known, MAX_SENDERS);
     }
     known.count++;
     if (known.count % REFUSALS_AN_ANOMALY !== 0) return;

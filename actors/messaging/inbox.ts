@@ -36,7 +36,7 @@ import type { SendDeduplicator } from "./send-deduplicator.ts";
 const ON_LANE_MS = 10_000;
 
 /** Messages of a cycle between two that are timed. With the timed one a prime, so that rounds of agents take turns. */
-const MOST_UNSAMPLED = 12;
+const MAX_UNSAMPLED = 12;
 
 type InboxHooks = Pick<Hooks, "cycle" | "gateway" | "inbox" | "lifecycle" | "named" | "operations">;
 
@@ -134,7 +134,7 @@ export class Inbox implements LocalDelivery {
     const { counters, view } = this.#thread;
     const isFirst = this.#sampledCycle !== counters.cycle;
     this.#sampledCycle = counters.cycle;
-    this.#unsampled = isFirst || this.#unsampled === MOST_UNSAMPLED ? 0 : this.#unsampled + 1;
+    this.#unsampled = isFirst || this.#unsampled === MAX_UNSAMPLED ? 0 : this.#unsampled + 1;
     return this.#unsampled === 0 || (view.registry.flags[agent] & FLAG_LATENCY_MEASURED) === 0;
   }
 

@@ -6,7 +6,7 @@ const DOUBLINGS = 20;
 /** The longest delay, ms: a producer is slowed, never stopped. */
 const MAX_DELAY_MS = 1_000;
 /** The least time that a receiver is taken to need for a message, and the time if it is not known, ms. */
-const LEAST_TURN_MS = 0.001;
+const MIN_TURN_MS = 0.001;
 const UNKNOWN_TURN_MS = 0.01;
 /** A receiver whose turn has lasted this much longer than four usual ones is blocked, ms. */
 const BLOCKED_MS = 100;
@@ -52,7 +52,7 @@ export function backlogOf({ view, plan }: ThreadContext, row: number): number {
 function turnMsOf({ view, nowMs }: ThreadContext, row: number): number {
   const { flags, processingMs, currentSinceMs } = view.registry;
   const isKnown = view.placement[row] !== 0 && (flags[row] & FLAG_PROCESSING_MEASURED) !== 0;
-  const turnMs = Math.max(LEAST_TURN_MS, isKnown ? processingMs[row] : UNKNOWN_TURN_MS);
+  const turnMs = Math.max(MIN_TURN_MS, isKnown ? processingMs[row] : UNKNOWN_TURN_MS);
   const isBlocked =
     currentSinceMs[row] > 0 && nowMs - currentSinceMs[row] > 4 * turnMs + BLOCKED_MS;
   return isBlocked ? 0 : turnMs;

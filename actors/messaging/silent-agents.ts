@@ -40,7 +40,7 @@ function ownTurnMs({ view, plan, ports }: ThreadContext, agent: number, withinMs
 }
 
 /** A timeout shorter than this says nothing about the agent, ms. */
-const LEAST_SILENCE_MS = 100;
+const MIN_SILENCE_MS = 100;
 
 /** An agent with no sign of life for this long is considered crashed, ms. */
 export const CRASHED_AFTER_MS = 30_000;
@@ -54,5 +54,5 @@ export function isTooLong(registry: Registry, agent: number, waitedMs: number): 
     registry.queueDepth[agent] * processingMs,
   );
   const needsMs = 2 * registry.latencyMs[agent] + queuedMs + processingMs;
-  return waitedMs >= Math.min(CRASHED_AFTER_MS, Math.max(LEAST_SILENCE_MS, 2 * needsMs));
+  return waitedMs >= Math.min(CRASHED_AFTER_MS, Math.max(MIN_SILENCE_MS, 2 * needsMs));
 }

@@ -22,7 +22,7 @@ import type { ThreadContext } from "../thread/context.ts";
 import type { WaitingSend } from "./send-backlog.ts";
 
 /** Largest share of a thread's custody for staged replies. */
-const MOST_OF_CUSTODY = 1 / 8;
+const MAX_OF_CUSTODY = 1 / 8;
 
 /**
  * Whether frames of this kind report a turn's outcome: answers, conflicts and receipts. The turn ends with the commit,
@@ -44,7 +44,7 @@ export class StagedReplies {
 
   constructor(thread: ThreadContext) {
     this.#thread = thread;
-    this.#mostBytes = thread.view.custody.bytes.length * MOST_OF_CUSTODY;
+    this.#mostBytes = thread.view.custody.bytes.length * MAX_OF_CUSTODY;
   }
 
   /** Stages an {@link isLastWord} frame in the open cycle. If it does not fit, it waits only in this heap. */

@@ -12,9 +12,9 @@ import {
 } from "../../mailbox/layout.ts";
 
 /** A worker that catches up within this time has not stalled, ms. */
-const LEAST_STALL_MS = 10;
+const MIN_STALL_MS = 10;
 /** A longer gap between two pulses of the main thread is a pause, ms. Pulses come at most 80 ms apart, or say so. */
-export const LEAST_PAUSE_MS = 250;
+export const MIN_PAUSE_MS = 250;
 
 /**
  * Writes the stalls of one thread. Only that thread may use it.
@@ -40,7 +40,7 @@ export class StallLog {
   caughtUp(nowMs: number): void {
     const sinceMs = this.#control[CONTROL_BUSY_SINCE_F64];
     if (sinceMs === 0) return;
-    if (nowMs - sinceMs >= LEAST_STALL_MS) this.#add(sinceMs, nowMs);
+    if (nowMs - sinceMs >= MIN_STALL_MS) this.#add(sinceMs, nowMs);
     this.#control[CONTROL_BUSY_SINCE_F64] = 0;
   }
 
@@ -50,7 +50,7 @@ export class StallLog {
    */
   pulse(nowMs: number): number {
     const lastMs = this.#control[CONTROL_PULSE_F64];
-    const pausedMs = lastMs > 0 && nowMs - lastMs > LEAST_PAUSE_MS ? nowMs - lastMs : 0;
+    const pausedMs = lastMs > 0 && nowMs - lastMs > MIN_PAUSE_MS ? nowMs - lastMs : 0;
     if (pausedMs > 0) this.#add(lastMs, nowMs);
     this.#control[CONTROL_PULSE_F64] = nowMs;
     return pausedMs;
@@ -81,9 +81,9 @@ export function stalledMs(control: Float64Array, fromMs: number, nowMs: number):
   const busyMs = control[CONTROL_BUSY_SINCE_F64];
   const pulseMs = control[CONTROL_PULSE_F64];
   let openMs = nowMs;
-  if (busyMs > 0 && nowMs - busyMs >= LEAST_STALL_MS) openMs = busyMs;
+  if (busyMs > 0 && nowMs - busyMs >= MIN_STALL_MS) openMs = busyMs;
   // After a suspension a worker may run before the main thread has logged it.
-  else if (pulseMs > 0 && nowMs - pulseMs > LEAST_PAUSE_MS) openMs = pulseMs;
+  else if (pulseMs > 0 && nowMs - pulseMs > MIN_PAUSE_MS) openMs = pulseMs;
   if (openMs <= fromMs) return Math.max(0, nowMs - fromMs);
   let sumMs = nowMs - openMs;
   const count = control[CONTROL_STALL_COUNT_F64];

@@ -32,7 +32,7 @@ const OPENING = 200;
 const JOINS_PER_FRAME = 200;
 const SLICES = 500;
 /** Below the rate at which the mesh closes a connection as a flood. Only small fleets reach it. */
-const MOST_FRAMES_PER_MS = 1.5;
+const MAX_FRAMES_PER_MS = 1.5;
 /** As in the client, so that the reports of one device do not delay the acts of the others. */
 const REPORT_DELAY_MS = 20;
 const Opcode = { BINARY: 2, PING: 9 } as const;
@@ -150,7 +150,7 @@ class Gateway {
     const send = (): void => {
       const nowMs = systemClock.nowMs();
       if (nowMs < dueMs) return void setTimeout(send, dueMs - nowMs);
-      dueMs = nowMs + (frames + 1) / MOST_FRAMES_PER_MS;
+      dueMs = nowMs + (frames + 1) / MAX_FRAMES_PER_MS;
       this.#burst ??= Buffer.concat([
         ...Array(frames).fill(frameOf(Opcode.BINARY, this.#heartbeat(records))),
         frameOf(Opcode.PING, new Uint8Array(0)),

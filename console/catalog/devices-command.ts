@@ -22,7 +22,7 @@ const ACTIONS = ["list", "revoke", "rotate", "forget", "tag"] as const;
 type Action = (typeof ACTIONS)[number];
 
 const DEFAULT_LIMIT = 50;
-const MOST_LISTED = 10_000;
+const MAX_LISTED = 10_000;
 /** Hex digits of a key that the table shows. */
 const KEY_SHOWN = 16;
 const COLUMNS: readonly Column[] = [
@@ -90,7 +90,7 @@ export const devicesCommand: MeshCommand = meshCommand({
       value: "name=value,…",
     },
     limit: {
-      schema: wholeNumber(1, MOST_LISTED).optional(),
+      schema: wholeNumber(1, MAX_LISTED).optional(),
       help: `list: the most devices to show (default: ${DEFAULT_LIMIT})`,
       value: "N",
     },

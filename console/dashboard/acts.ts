@@ -2,7 +2,7 @@
 import { ask } from "./ask-dialog.ts";
 import { byId, element, fill } from "./dom.ts";
 import type { Status } from "./model.ts";
-import type { CommandEntry, Session } from "./session.ts";
+import type { CommandEntry, DashboardSession } from "./session.ts";
 import { count, milliseconds, share } from "./words.ts";
 
 const VERBS = ["sync", "observe", "orient", "decide", "act", "record"];
@@ -10,7 +10,7 @@ const STRATEGIES = ["wave", "parallel", "priority-first"];
 
 /** The dependencies of the buttons. */
 export interface ActsContext {
-  readonly session: Session;
+  readonly session: DashboardSession;
   readonly status: () => Status | undefined;
 }
 
@@ -87,7 +87,7 @@ function askCascade({ session }: ActsContext): void {
 
 /** A line that is filled in with the result of a command's dry run when that arrives. */
 export function radiusOf(
-  session: Session,
+  session: DashboardSession,
   command: string,
   args: Readonly<Record<string, unknown>> = {},
 ): HTMLElement {

@@ -4,7 +4,7 @@ import { labelled, radiusOf } from "./acts.ts";
 import { isName } from "./address-search.ts";
 import { ask } from "./ask-dialog.ts";
 import { byId, element } from "./dom.ts";
-import type { CommandEntry, Session } from "./session.ts";
+import type { CommandEntry, DashboardSession } from "./session.ts";
 import { count } from "./words.ts";
 
 /** An entry of `route list`. */
@@ -22,12 +22,12 @@ function quoted(address: string): string {
 
 /** The buttons of the agent panel. */
 export class AgentActions {
-  readonly #session: Session;
+  readonly #session: DashboardSession;
   readonly #commands: readonly CommandEntry[];
   readonly #onChange: () => void;
 
   /** `onChange` is called after an action has run. */
-  constructor(session: Session, commands: readonly CommandEntry[], onChange: () => void) {
+  constructor(session: DashboardSession, commands: readonly CommandEntry[], onChange: () => void) {
     this.#session = session;
     this.#commands = commands;
     this.#onChange = onChange;

@@ -1,7 +1,7 @@
 /** The circuit breaker view: maps the breakers that are not CLOSED onto the cells of the clusters they cover. */
 import { type Circuit, layCircuits } from "./circuits.ts";
 import type { MeshSize } from "./layout.ts";
-import type { CommandEntry, Session } from "./session.ts";
+import type { CommandEntry, DashboardSession } from "./session.ts";
 
 /** Commands that list breakers; the first one that this mesh has is used. */
 const NAMES = ["circuits", "breakers"];
@@ -9,7 +9,7 @@ const REFRESH_MS = 1_000;
 
 /** Polls the breakers while they are shown. */
 export class Breakers {
-  readonly #session: Session;
+  readonly #session: DashboardSession;
   readonly #command: string | undefined;
   readonly #size: MeshSize;
   readonly #cells: Uint8Array;
@@ -17,7 +17,7 @@ export class Breakers {
   #timer = 0;
 
   constructor(
-    session: Session,
+    session: DashboardSession,
     commands: readonly CommandEntry[],
     size: MeshSize,
     onCells: (cells: Uint8Array) => void,

@@ -24,7 +24,7 @@ export interface FeedListener {
 }
 
 /** Keeps the feed open. */
-export class Connection {
+export class FeedConnection {
   readonly #token: string;
   readonly #listener: FeedListener;
   #socket: WebSocket | undefined;

@@ -2,12 +2,12 @@
 import { ask } from "./ask-dialog.ts";
 import { createCredential, hasAuthenticators, signWith, whyNot } from "./credentials.ts";
 import { byId, type Content, element, fill } from "./dom.ts";
-import type { Session } from "./session.ts";
+import type { DashboardSession } from "./session.ts";
 
 const ROLES = ["observe", "operate", "admin"];
 
 /** Shows the sign-in or enrolment page instead of the dashboard. */
-export function showEntrance(session: Session): void {
+export function showEntrance(session: DashboardSession): void {
   const card = session.invitation === "" ? signInCard(session) : enrolCard(session);
   document.body.dataset.view = "entrance";
   byId("link").textContent = session.invitation === "" ? "not signed in" : "invited";
@@ -16,7 +16,7 @@ export function showEntrance(session: Session): void {
   card.querySelector<HTMLElement>("button, a.button, input")?.focus();
 }
 
-function signInCard(session: Session): HTMLElement {
+function signInCard(session: DashboardSession): HTMLElement {
   const { isEnrolled, hasBreakGlass } = session.login;
   const status = statusLine();
   const act = async (): Promise<void> => {
@@ -43,7 +43,7 @@ function signInCard(session: Session): HTMLElement {
   );
 }
 
-function enrolCard(session: Session): HTMLElement {
+function enrolCard(session: DashboardSession): HTMLElement {
   const { invitation } = session;
   const status = statusLine();
   const act = async (): Promise<void> => {
@@ -67,7 +67,7 @@ function enrolCard(session: Session): HTMLElement {
 }
 
 /** WebAuthn is bound to a host name. Returns a link to that name, or an error, when it cannot work on this page. */
-function elsewhere({ login }: Session, hash: string): HTMLElement | undefined {
+function elsewhere({ login }: DashboardSession, hash: string): HTMLElement | undefined {
   const { origin, name } = login;
   if (origin === null || name === null)
     return element(
@@ -92,7 +92,11 @@ function elsewhere({ login }: Session, hash: string): HTMLElement | undefined {
   return element("div", {}, element("p", { class: "quiet" }, why), link);
 }
 
-function breakGlassForm(session: Session, status: HTMLElement, isOpen: boolean): HTMLElement {
+function breakGlassForm(
+  session: DashboardSession,
+  status: HTMLElement,
+  isOpen: boolean,
+): HTMLElement {
   const passphrase = element("input", {
     type: "password",
     autocomplete: "off",
@@ -157,7 +161,7 @@ function button(
 }
 
 /** Sets up the account button in the top bar. `hasOperators` is true if the mesh has the `operators` command. */
-export function openAccount(session: Session, hasOperators: boolean): void {
+export function openAccount(session: DashboardSession, hasOperators: boolean): void {
   const account = byId<HTMLButtonElement>("account");
   const { session: own, isEnrolled } = session.login;
   const isFirst = own === null && !isEnrolled && hasOperators && session.may("operators", "admin");
@@ -175,7 +179,7 @@ export function openAccount(session: Session, hasOperators: boolean): void {
   }
 }
 
-function askAccount(session: Session, hasOperators: boolean): void {
+function askAccount(session: DashboardSession, hasOperators: boolean): void {
   const { session: own, nowMs } = session.login;
   if (own === null) return;
   const invite = element("button", { type: "button", id: "invite" }, "Invite an operator…");
@@ -210,7 +214,7 @@ function askAccount(session: Session, hasOperators: boolean): void {
 }
 
 /** Invites an operator. The first operator is the current user, who continues straight to enrolment. */
-function askInvitation(session: Session): void {
+function askInvitation(session: DashboardSession): void {
   const isFirst = !session.login.isEnrolled;
   const name = element("input", {
     type: "text",

@@ -3,7 +3,7 @@
 import { openActs } from "./acts.ts";
 import { firstAgentOf } from "./address-search.ts";
 import { Breakers } from "./breakers.ts";
-import { Connection } from "./connection.ts";
+import { FeedConnection } from "./connection.ts";
 import { byId, element, fill } from "./dom.ts";
 import { Field } from "./field.ts";
 import { FieldInput } from "./field-input.ts";
@@ -23,7 +23,7 @@ import { LoadPanel } from "./panel-load.ts";
 import { showOperation } from "./panel-operation.ts";
 import { showStatus } from "./panel-status.ts";
 import { openSearch } from "./search-box.ts";
-import { type CommandEntry, RefusedError, Session } from "./session.ts";
+import { type CommandEntry, DashboardSession, RequestRefusedError } from "./session.ts";
 import { openTheme, showTheme, type Theme } from "./theme.ts";
 import { Travel } from "./travel-chart.ts";
 import { showLegend, ViewSwitch } from "./view-switch.ts";
@@ -36,9 +36,9 @@ const UNAUTHORIZED = 401;
 
 /** All parts of the page. */
 class Dashboard {
-  readonly #session: Session;
+  readonly #session: DashboardSession;
   readonly #commands: readonly CommandEntry[];
-  readonly #connection: Connection;
+  readonly #connection: FeedConnection;
   readonly #viewSwitch = new ViewSwitch((view) => this.#selectView(view));
   readonly #agent: AgentPanel;
   readonly #events = new EventsPanel((address) => this.#find(address));
@@ -61,7 +61,7 @@ class Dashboard {
   #lingerTimer = 0;
   readonly #travel = new Travel();
 
-  constructor(session: Session, commands: readonly CommandEntry[]) {
+  constructor(session: DashboardSession, commands: readonly CommandEntry[]) {
     this.#session = session;
     this.#commands = commands;
     this.#agent = new AgentPanel(session, commands, () => this.#onAgentClosed());
@@ -80,7 +80,7 @@ class Dashboard {
     showOperation(undefined, 0, this.#travel);
     showArrivals([], this.#theme);
     addEventListener("resize", () => showArrivals(this.#ended, this.#theme));
-    this.#connection = new Connection(session.token, "impedance", {
+    this.#connection = new FeedConnection(session.token, "impedance", {
       message: (message) => this.#onMessage(message),
       cells: (column, cells) => this.#onCells(column, cells),
       link: (state) => {
@@ -232,7 +232,7 @@ class Dashboard {
 async function start(): Promise<void> {
   showTheme();
   try {
-    const session = await Session.open();
+    const session = await DashboardSession.open();
     const { isEnrolled, hasBreakGlass } = session.login;
     const isLetIn = session.role !== "none";
     if (session.invitation !== "" || (!isLetIn && (isEnrolled || hasBreakGlass))) {
@@ -242,7 +242,7 @@ async function start(): Promise<void> {
     }
     new Dashboard(session, await session.commands());
   } catch (error) {
-    const refused = error instanceof RefusedError && error.status === UNAUTHORIZED;
+    const refused = error instanceof RequestRefusedError && error.status === UNAUTHORIZED;
     const sentence = refused
       ? "This page needs the token: open the URL that `mesh-30k start` printed."
       : (error as Error).message;

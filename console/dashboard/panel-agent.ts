@@ -3,7 +3,7 @@
 import { AgentActions, type AvoidedRoute } from "./agent-actions.ts";
 import { type AgentDetails, detailsOf } from "./agent-details.ts";
 import { byId, element, fill } from "./dom.ts";
-import type { CommandEntry, Session } from "./session.ts";
+import type { CommandEntry, DashboardSession } from "./session.ts";
 import { count, milliseconds, share, signedMilliseconds } from "./words.ts";
 
 const REFRESH_MS = 1_000;
@@ -60,7 +60,7 @@ interface Inspection {
 
 /** Opens and closes the panel. */
 export class AgentPanel {
-  readonly #session: Session;
+  readonly #session: DashboardSession;
   readonly #onClose: () => void;
   readonly #panel = byId("agent-panel");
   readonly #actions: AgentActions;
@@ -71,7 +71,7 @@ export class AgentPanel {
   /** Numbers the refreshes, so that a late answer to an older one is dropped. */
   #latest = 0;
 
-  constructor(session: Session, commands: readonly CommandEntry[], onClose: () => void) {
+  constructor(session: DashboardSession, commands: readonly CommandEntry[], onClose: () => void) {
     this.#session = session;
     this.#onClose = onClose;
     this.#actions = new AgentActions(session, commands, () => void this.#refresh());

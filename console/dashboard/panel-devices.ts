@@ -1,6 +1,6 @@
 /** The panel of joined devices. It stays hidden on a mesh without remote kinds. */
 import { byId, element, fill } from "./dom.ts";
-import type { CommandEntry, Session } from "./session.ts";
+import type { CommandEntry, DashboardSession } from "./session.ts";
 import { count, milliseconds, signedMilliseconds } from "./words.ts";
 
 const REFRESH_MS = 2_000;
@@ -25,7 +25,7 @@ interface DeviceList {
 /** Lists the devices while the page is visible. `open` shows the agent panel of one. */
 export function openDevices(
   commands: readonly CommandEntry[],
-  session: Session,
+  session: DashboardSession,
   open: (address: string) => void,
 ): void {
   if (!commands.some(({ name }) => name === "devices")) return;

@@ -1,6 +1,6 @@
 /** The form that finds named agents by their index fields. */
 import { byId, type Content, element, fill } from "./dom.ts";
-import type { Session } from "./session.ts";
+import type { DashboardSession } from "./session.ts";
 import { table } from "./tables.ts";
 import type { FeedHello } from "./wire.ts";
 
@@ -18,7 +18,7 @@ interface Found {
 /** Sets the form up. `open` shows the panel of an agent. */
 export function openFind(
   kinds: NonNullable<FeedHello["kinds"]>,
-  session: Session,
+  session: DashboardSession,
   open: (address: string) => void,
 ): void {
   const select = byId<HTMLSelectElement>("find-kind");

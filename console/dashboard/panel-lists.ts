@@ -2,7 +2,7 @@
 import { ask } from "./ask-dialog.ts";
 import { argumentsFor } from "./command-arguments.ts";
 import { byId, element, fill } from "./dom.ts";
-import type { CommandEntry, Session } from "./session.ts";
+import type { CommandEntry, DashboardSession } from "./session.ts";
 import { count } from "./words.ts";
 
 const REFRESH_MS = 3_000;
@@ -31,7 +31,7 @@ const PANELS: readonly {
 ];
 
 /** Shows the panels whose commands this mesh has, and refreshes them while the page is visible. */
-export function openLists(commands: readonly CommandEntry[], session: Session): void {
+export function openLists(commands: readonly CommandEntry[], session: DashboardSession): void {
   for (const { name, empty, entry } of PANELS) {
     const command = commands.find((known) => known.name === name);
     if (command === undefined) continue;
@@ -88,7 +88,7 @@ function list(entries: readonly Entry[], empty: string): HTMLElement {
 function listen(
   target: HTMLElement,
   command: CommandEntry,
-  session: Session,
+  session: DashboardSession,
   refresh: () => Promise<void>,
 ): void {
   for (const button of target.querySelectorAll<HTMLButtonElement>("button[data-action]")) {
@@ -104,7 +104,7 @@ function askAction(
   command: CommandEntry,
   action: string,
   args: Readonly<Record<string, string>>,
-  session: Session,
+  session: DashboardSession,
   refresh: () => Promise<void>,
 ): void {
   const words = "comment" in (command.arguments.properties ?? {}) ? "comment" : undefined;

@@ -34,7 +34,7 @@ export interface Login {
 }
 
 /** The server's error for a request that it refused. */
-export class RefusedError extends Error {
+export class RequestRefusedError extends Error {
   readonly status: number;
   readonly code: string;
   /** The action that needs step-up authentication, if that was the reason. */
@@ -55,7 +55,7 @@ interface Asking {
 }
 
 /** The client for this page's server. */
-export class Session {
+export class DashboardSession {
   /** The bearer token; "" when the user is logged in or has none. */
   readonly token: string;
   /** The invitation that the page was opened with; "" without one. */
@@ -68,7 +68,7 @@ export class Session {
   }
 
   /** Removes the token and invitation from the address bar, where they could leak, and fetches the login state. */
-  static async open(): Promise<Session> {
+  static async open(): Promise<DashboardSession> {
     const url = new URL(location.href);
     const given = url.searchParams.get("token");
     const invitation = new URLSearchParams(url.hash.slice(1)).get("invitation") ?? "";
@@ -78,12 +78,12 @@ export class Session {
       url.hash = "";
       history.replaceState(null, "", url);
     }
-    const session = new Session(given ?? sessionStorage.getItem(KEY) ?? "", invitation);
+    const session = new DashboardSession(given ?? sessionStorage.getItem(KEY) ?? "", invitation);
     await session.refresh();
     if (session.#login?.session == null) return session;
     // A login is enough. Discard the token, so that its access cannot be recovered from this browser.
     sessionStorage.removeItem(KEY);
-    const known = new Session("", invitation);
+    const known = new DashboardSession("", invitation);
     known.#login = session.#login;
     return known;
   }
@@ -116,7 +116,7 @@ export class Session {
   }
 
   /**
-   * Runs a command. Rejects with RefusedError and the server's message when it is refused. An action that needs step-up
+   * Runs a command. Rejects with RequestRefusedError and the server's message when it is refused. An action that needs step-up
    * authentication is signed with the user's authenticator, one at a time if the command has several.
    */
   async run(command: string, args: Readonly<Record<string, unknown>> = {}): Promise<unknown> {
@@ -125,7 +125,7 @@ export class Session {
       try {
         return await this.#fetch(path, { body: args, headers });
       } catch (error) {
-        const isAsked = error instanceof RefusedError && error.code === STEP_UP;
+        const isAsked = error instanceof RequestRefusedError && error.code === STEP_UP;
         if (!isAsked || this.login.session?.way !== "authenticator") throw error;
         const options = await this.#fetch("/v1/login/step-up", { body: error.step });
         headers = { "mesh-step-up": headerOf(await signWith(options)) };
@@ -165,6 +165,6 @@ export class Session {
     };
     if (response.ok) return document;
     const { code = "", message = response.statusText, step } = document.error ?? {};
-    throw new RefusedError(response.status, code, message, step);
+    throw new RequestRefusedError(response.status, code, message, step);
   }
 }

@@ -1,4 +1,4 @@
-/** The live feed: sends what {@link FeedSource} samples to WebSocket clients. */
+/** The live feed: sends what {@link DashboardFeedSource} samples to WebSocket clients. */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
@@ -30,7 +30,7 @@ const POLICY = 1008;
  * sent about 12 times a second, less often above 200,000 agents, and the status once a second. They are samples:
  * changes between two frames are not seen. A slow viewer misses frames and then gets a full one.
  */
-export class Feed {
+export class DashboardFeed {
   readonly #server = new WebSocketServer({
     noServer: true,
     maxPayload: MAX_REQUEST_BYTES,

@@ -7,7 +7,7 @@
 /** Share of the time until a send by which it is brought forward at first. */
 const FIRST_SHARE = 0.6;
 /** The share halves with each operation on all of the thread's agents. Below this, after two, the thread is warm. */
-const LEAST_SHARE = 0.2;
+const MIN_SHARE = 0.2;
 /** A thread keeps up with this many pending sends even when it is cold. */
 const FEW_SENDS = 1_000;
 
@@ -19,7 +19,7 @@ export class ColdStart {
   /** How much earlier to make a send of `operation` that is due in `dueInMs`, with `pending` others scheduled, ms. */
   earlierMs(operation: number, dueInMs: number, pending: number): number {
     // No early return: the JIT warm-up has few sends, and must run every line.
-    const applies = this.#share < LEAST_SHARE || pending < FEW_SENDS ? 0 : 1;
+    const applies = this.#share < MIN_SHARE || pending < FEW_SENDS ? 0 : 1;
     const earlierMs = applies * this.#share * Math.max(0, dueInMs);
     this.#distorted = earlierMs > 0 ? operation : this.#distorted;
     return earlierMs;

@@ -8,7 +8,7 @@
 /** Increase after an operation in which every agent was late, ms. */
 const STEP_MS = 20;
 /** Cap, ms. A longer delay means that the thread is overloaded, which sending earlier does not fix. */
-const MOST_MS = 50;
+const MAX_MS = 50;
 
 /** The allowance of one thread. */
 export class StallAllowance {
@@ -27,6 +27,6 @@ export class StallAllowance {
   observe(late: number, all: number, quota: number, part: number): void {
     if (!(all > 0)) return;
     const moved = this.#ms + STEP_MS * part * (late / all - quota);
-    this.#ms = Math.min(MOST_MS, Math.max(0, moved));
+    this.#ms = Math.min(MAX_MS, Math.max(0, moved));
   }
 }

@@ -9,7 +9,7 @@ const REMOTE_SENDS_PER_MS = 32;
 /** A first turn takes this many times as long: its code is not compiled yet, and the heap has to grow. */
 const FIRST_TURN_FACTOR = 2;
 /** The most that {@link remoteWorkMs} gives, ms. It is only an estimate, and the caller has asked for an early T. */
-const MOST_WORK_MS = 2000;
+const MAX_WORK_MS = 2000;
 
 /** The threads of a mesh, main included, and the cores that they share. Without `cores`, each has its own. */
 interface Machine {
@@ -39,5 +39,5 @@ export function remoteWorkMs(machine: Machine, rows: Rows, agents: Int32Array): 
     if (isRemote && isOwn && !isPerson(registry, agent))
       turns += registry.handled[agent] === 0 ? FIRST_TURN_FACTOR : 1;
   }
-  return Math.min(MOST_WORK_MS, turns / (remoteSendsPerMs(machine) * (machine.threads - 1)));
+  return Math.min(MAX_WORK_MS, turns / (remoteSendsPerMs(machine) * (machine.threads - 1)));
 }

@@ -63,7 +63,7 @@ const LEVEL_STEP = 1 / 12;
 const LEVEL_CLIP = 2;
 const SCALE_STEP = 1 / 20;
 const SCALE_CLIP = 4;
-const LEAST_SCALE_MS = 0.01;
+const MIN_SCALE_MS = 0.01;
 /** Three delays in a row beyond this many scales, on one side of the level, are a step. */
 const STEP_SCALES = 2.5;
 
@@ -90,16 +90,16 @@ const FACTOR_STEPS = [1 / 32, 1 / 32, 1 / 12] as const;
 const FACTOR_UP = Float64Array.from(QS, (q, at) => Math.exp(FACTOR_STEPS[at] * q));
 const FACTOR_DOWN = Float64Array.from(QS, (q, at) => Math.exp(-FACTOR_STEPS[at] * (1 - q)));
 const NEW_FACTOR = 0.9;
-const LEAST_FACTOR = 0.2;
-const MOST_FACTOR = 200;
+const MIN_FACTOR = 0.2;
+const MAX_FACTOR = 200;
 /**
  * Limits on the margins, in peaks. An agent that is steady but for long pauses learns a large factor, which would
  * multiply any later rise of its scale.
  */
-const MOST_PEAKS = 2;
-const MOST_PEAKS_99 = 8;
+const MAX_PEAKS = 2;
+const MAX_PEAKS_99 = 8;
 const PEAK_KEPT = 31 / 32;
-const LEAST_PEAK_SCALES = 3;
+const MIN_PEAK_SCALES = 3;
 
 /** An agent's first messages also teach its class and cluster what to expect of unmeasured agents. */
 const FIRST_MESSAGES = 8;
@@ -127,7 +127,7 @@ export function beginAgent(
 ): void {
   floats[row + LEVEL] = floats[row + MODE] = floats[row + TREND] = floats[row + CENTRE] = delayMs;
   floats[row + LAST] = floats[row + BEFORE_LAST] = delayMs;
-  floats[row + SCALE] = Math.max(scaleMs, LEAST_SCALE_MS);
+  floats[row + SCALE] = Math.max(scaleMs, MIN_SCALE_MS);
   floats[row + TAIL] = FIRST_TAIL * floats[row + SCALE];
   for (let at = 0; at < QS.length; at++) floats[row + FACTOR + at] = NEW_FACTOR;
 }
@@ -145,14 +145,14 @@ export function adoptMargins(
   cacheSize(floats, row);
   for (const [at, marginMs] of marginsMs.entries()) {
     const factor = marginMs / (floats[row + SIZE] * MARGINS[at]);
-    floats[row + FACTOR + at] = clamp(factor, LEAST_FACTOR, MOST_FACTOR);
+    floats[row + FACTOR + at] = clamp(factor, MIN_FACTOR, MAX_FACTOR);
   }
 }
 
 function cacheSize(floats: Float32Array, row: number): void {
   const scale = floats[row + SCALE];
   floats[row + SIZE] = sizeOf(scale, floats[row + TAIL], floats[row + COUNT]);
-  floats[row + LIMIT] = larger(floats[row + PEAK], LEAST_PEAK_SCALES * scale);
+  floats[row + LIMIT] = larger(floats[row + PEAK], MIN_PEAK_SCALES * scale);
 }
 
 /** The size of an agent's errors, ms. Few delays underestimate it. */
@@ -271,7 +271,7 @@ export class AgentArrivals implements Predictor {
       // One delay has no spread, so use what the class has learned by now.
       const scale = this.#secondScale(agent);
       size = sizeOf(scale, FIRST_TAIL * scale, 1);
-      peak = LEAST_PEAK_SCALES * scale;
+      peak = MIN_PEAK_SCALES * scale;
     }
     const classes = this.#classes;
     const own = row + FACTOR;
@@ -280,14 +280,14 @@ export class AgentArrivals implements Predictor {
       size * MARGINS[1] * floats[own + 1] * classFactor(classes, classIndex, CLASS_FACTOR + 1);
     const m99 =
       size * MARGINS[2] * floats[own + 2] * classFactor(classes, classIndex, CLASS_FACTOR + 2);
-    margins[0] = smaller(m90, MOST_PEAKS * peak);
-    margins[1] = smaller(larger(m90, m95), MOST_PEAKS * peak);
-    margins[2] = larger(margins[1], smaller(m99, MOST_PEAKS_99 * peak));
+    margins[0] = smaller(m90, MAX_PEAKS * peak);
+    margins[1] = smaller(larger(m90, m95), MAX_PEAKS * peak);
+    margins[2] = larger(margins[1], smaller(m99, MAX_PEAKS_99 * peak));
   }
 
   #secondScale(agent: number): number {
     const levelMs = this.#floats[agent * FLOATS + LEVEL];
-    return larger(secondScale(this.#classes, this.#classOf[agent], levelMs), LEAST_SCALE_MS);
+    return larger(secondScale(this.#classes, this.#classOf[agent], levelMs), MIN_SCALE_MS);
   }
 
   #observeFirst(agent: number, seen: Observation): void {
@@ -348,7 +348,7 @@ export class AgentArrivals implements Predictor {
     for (let at = 0; at < QS.length; at++) {
       const missed = excess > margins[at];
       const moved = floats[own + at] * (missed ? FACTOR_UP[at] : FACTOR_DOWN[at]);
-      floats[own + at] = clamp(moved, LEAST_FACTOR, MOST_FACTOR);
+      floats[own + at] = clamp(moved, MIN_FACTOR, MAX_FACTOR);
       const surprise = QS[at] - (missed ? 0 : 1);
       moveClassFactor(this.#classes, classIndex, CLASS_FACTOR + at, pace * surprise);
     }
@@ -381,8 +381,8 @@ export class AgentArrivals implements Predictor {
     if (median < level) {
       // Shorter delays vary less, but not less than these three did.
       const shrunk = smaller(1, larger(median / level, (high - low) / scale));
-      floats[row + SCALE] = larger(scale * shrunk, LEAST_SCALE_MS);
-      floats[row + TAIL] = larger(floats[row + TAIL] * shrunk, LEAST_SCALE_MS);
+      floats[row + SCALE] = larger(scale * shrunk, MIN_SCALE_MS);
+      floats[row + TAIL] = larger(floats[row + TAIL] * shrunk, MIN_SCALE_MS);
     }
     return true;
   }
@@ -398,13 +398,13 @@ export class AgentArrivals implements Predictor {
     // The added millisecond lets a scale near 0 grow.
     const distance = smaller(Math.abs(excess), SCALE_CLIP * scale + 1);
     const scaled = scale + (distance - scale) * larger(SCALE_STEP, share);
-    floats[row + SCALE] = larger(scaled, LEAST_SCALE_MS);
+    floats[row + SCALE] = larger(scaled, MIN_SCALE_MS);
     const tail = floats[row + TAIL];
     const moved =
       excess > tail
         ? smaller(excess - tail, tail + scale) * larger(TAIL_RISE, share)
         : (larger(excess, 0) - tail) * larger(TAIL_FALL, share / 2);
-    floats[row + TAIL] = larger(tail + moved, LEAST_SCALE_MS);
+    floats[row + TAIL] = larger(tail + moved, MIN_SCALE_MS);
   }
 
   /** Continues the gentler of the last two slopes if they agree, so that a single jump is not taken for a ramp. */

@@ -18,8 +18,8 @@ const COVARIATE_STEP = 0.1;
 /** Smaller than the step of the class's costs, which the gain multiplies, so that one of the two leads. */
 const QUEUE_GAIN_STEP = 0.02;
 /** Even the lightest message takes some time. */
-const LEAST_FACTOR = 0.1;
-const LEAST_LEVEL_MS = 0.1;
+const MIN_FACTOR = 0.1;
+const MIN_LEVEL_MS = 0.1;
 
 /** The work queued ahead of a message, capped at `MAX_LOAD`; 0 if unknown. */
 export function queuedOf(load: Load): number {
@@ -60,7 +60,7 @@ export class AgentLoad {
     const gain = this.#floats[agent * FLOATS + WEIGHT_GAIN];
     if (gain === 0 || weight === 1) return 1;
     const factor = 1 + gain * weightCost(this.#classes, this.#classOf[agent], lnOf(weight));
-    return factor > LEAST_FACTOR ? factor : LEAST_FACTOR;
+    return factor > MIN_FACTOR ? factor : MIN_FACTOR;
   }
 
   /** Cost of the queued work, in multiples of the agent's level. */
@@ -84,7 +84,7 @@ export class AgentLoad {
     const off = clipped(offMs, wide);
     if (queued > 0) {
       const step = 0.5 * Math.max(0.02, 0.5 / Math.sqrt(floats[row + COUNT]));
-      const size = step * Math.min(1, Math.max(0.2, scale / Math.max(level, LEAST_LEVEL_MS)));
+      const size = step * Math.min(1, Math.max(0.2, scale / Math.max(level, MIN_LEVEL_MS)));
       const cost = level * queueCost(this.#classes, this.#classOf[agent], queued);
       const gain = (QUEUE_GAIN_STEP * off * cost) / (cost * cost + wide * wide);
       floats[row + QUEUE_GAIN] = clippedBetween(floats[row + QUEUE_GAIN] + gain, -1, 4);

@@ -78,7 +78,7 @@ const WEIGHT_STEP = 1 / 16;
 const DETAIL_STEP = 1 / 10;
 /** Costs decay slightly, so that the level absorbs what all weights share. Otherwise the two could drift apart. */
 const WEIGHT_FADE = 1 / 2048;
-const MOST_WEIGHT_COST = 32;
+const MAX_WEIGHT_COST = 32;
 
 /** Position of this ln weight among `knots` knots, of which the middle one is weight 1. */
 function weightKnot(ln: number, knots: number, apart: number): number {
@@ -132,5 +132,5 @@ function moveKnots(column: Float32Array, from: number, knot: number, step: numbe
 
 function moveKnot(column: Float32Array, at: number, step: number): void {
   const moved = column[at] * (1 - WEIGHT_FADE) + step;
-  column[at] = moved > MOST_WEIGHT_COST ? MOST_WEIGHT_COST : moved < -1 ? -1 : moved;
+  column[at] = moved > MAX_WEIGHT_COST ? MAX_WEIGHT_COST : moved < -1 ? -1 : moved;
 }

@@ -27,8 +27,8 @@ const BASELINE_SHARE = 1 / 720;
 const DRIFT_FLOOR_MS = 1;
 // Local aliases of imported constants. V8 inlines a module's own constants but loads imported ones from memory each
 // time, which took a fifth of the heartbeat.
-const LEAST_UP = ACTIVE;
-const MOST_UP = DEGRADED;
+const MIN_UP = ACTIVE;
+const MAX_UP = DEGRADED;
 const SLOW = FLAG_DEGRADED;
 const UNSTABLE = FLAG_UNSTABLE;
 const SPIKING = FLAG_SPIKING;
@@ -79,7 +79,7 @@ export function usualScore(registry: Registry, row: number): number {
 
 /** Whether a row in this state sends heartbeats, that is, takes messages. */
 export function isBeating(state: number): boolean {
-  return state >= LEAST_UP && state <= MOST_UP;
+  return state >= MIN_UP && state <= MAX_UP;
 }
 
 /**

@@ -36,7 +36,7 @@ export interface Escalation {
 }
 
 /** Most agents tracked. Beyond this, the oldest is dropped. */
-const MOST_AGENTS = 10_000;
+const MAX_AGENTS = 10_000;
 
 /** When each index was last flagged, oldest first. */
 type Since = Map<number, number>;
@@ -104,7 +104,7 @@ export class AnomalyTree {
     this.#weak.delete(agent);
     if (times.length >= weakToRogue) return true;
     this.#weak.set(agent, times);
-    evictOldest(this.#weak, MOST_AGENTS);
+    evictOldest(this.#weak, MAX_AGENTS);
     return false;
   }
 
@@ -112,7 +112,7 @@ export class AnomalyTree {
     const isNew = !since.has(index);
     since.delete(index);
     since.set(index, nowMs);
-    evictOldest(since, MOST_AGENTS);
+    evictOldest(since, MAX_AGENTS);
     return isNew;
   }
 

@@ -4,7 +4,7 @@
  */
 
 /** Fewest peers that must agree before another agent counts as contradicting them. */
-const LEAST_PEERS = 3;
+const MIN_PEERS = 3;
 /** The share of all answers that must also agree. */
 const MAJORITY = 2 / 3;
 
@@ -27,7 +27,7 @@ export function contradicting<Agent>(
       agreed = answer;
     }
   }
-  if (most < LEAST_PEERS || most < MAJORITY * all.length) return [];
+  if (most < MIN_PEERS || most < MAJORITY * all.length) return [];
   return all
     .filter(([, answer]) => answer !== undefined && answer !== agreed)
     .map(([agent]) => agent);

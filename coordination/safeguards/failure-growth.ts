@@ -8,7 +8,7 @@ export const GROWTH_WINDOW_MS = 5_000;
 /** Windows that must each double the one before. */
 const DOUBLINGS = 3;
 /** Fewest failures in the last window for a cascade. */
-const LEAST_FAILURES = 24;
+const MIN_FAILURES = 24;
 
 /** Counts failures in windows; reads no clock. */
 export class FailureGrowth {
@@ -33,7 +33,7 @@ export class FailureGrowth {
 
   #spreads(): boolean {
     const counts = this.#counts;
-    if (counts[0] < LEAST_FAILURES) return false;
+    if (counts[0] < MIN_FAILURES) return false;
     for (let i = 0; i < DOUBLINGS; i++) {
       if (counts[i + 1] === 0 || counts[i] < 2 * counts[i + 1]) return false;
     }
@@ -51,6 +51,6 @@ export class FailureGrowth {
     }
     this.#windowMs = windowMs;
     // The episode ends when failures fall below half the minimum; a new rise is then reported again.
-    if (counts[1] < LEAST_FAILURES / 2) this.#reported = false;
+    if (counts[1] < MIN_FAILURES / 2) this.#reported = false;
   }
 }

@@ -35,7 +35,7 @@ const SLOTS = 10;
 /** Windows over which the usual share is learned, so that it adapts within about an hour. */
 const LEARNED_WINDOWS = 360;
 /** Floor of the usual share, so that a first shifted report is not a surprise. */
-const LEAST_USUAL = 0.002;
+const MIN_USUAL = 0.002;
 
 /** Agents that change their reports together. */
 export interface CoordinatedMove {
@@ -121,7 +121,7 @@ export class ImpedanceWatch {
     const { share, deviations, clusters: least, moves } = this.#settings;
     const column = this.#window[way];
     const moved = sumOf(column);
-    const usual = Math.max(LEAST_USUAL, this.#baseline[way]);
+    const usual = Math.max(MIN_USUAL, this.#baseline[way]);
     const excess = moved - usual * reports;
     if (
       moved < moves ||

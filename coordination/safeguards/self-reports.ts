@@ -30,9 +30,9 @@ const CENTRE_STEP = 1 / 8;
 const SPREAD_SHARE = 1 / 16;
 const CLIP_SPREADS = 4;
 const FIRST_SPREAD = 0.15;
-const MOST_COUNT = 255;
+const MAX_COUNT = 255;
 /** Keeps the reciprocal of a time finite. */
-const LEAST_MS = 0.001;
+const MIN_MS = 0.001;
 
 /** Usual value, spread and count, by agent. */
 interface Tracked {
@@ -78,7 +78,7 @@ export class SelfReports {
       reported.counts[agent] < KNOWN_REPORTS ? undefined : moveOf(reported, agent, ms, FAR_FACTOR);
     track(reported, agent, ms, move !== undefined && move !== 0);
     const isSlowest = this.#slowest.take(agent, ms, move === 1);
-    const isFastest = this.#fastest.take(agent, 1 / Math.max(ms, LEAST_MS), move === -1);
+    const isFastest = this.#fastest.take(agent, 1 / Math.max(ms, MIN_MS), move === -1);
     if (move === 0 || move === undefined) return move;
     const isSeen = nowMs - this.#seenAtMs[agent] < MEASURED_MS && this.#seenMove[agent] === move;
     return (isSlowest || isFastest) && !isSeen ? move : 0;
@@ -180,5 +180,5 @@ function track(
     const distance = Math.min(Math.abs(off), CLIP_SPREADS * spread + 1);
     if (!hasMoved) spreads[agent] = spread + (distance - spread) * SPREAD_SHARE;
   }
-  if (counts[agent] < MOST_COUNT) counts[agent]++;
+  if (counts[agent] < MAX_COUNT) counts[agent]++;
 }

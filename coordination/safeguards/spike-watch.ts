@@ -3,7 +3,7 @@
  * agent without work yields no measurements, so it is readmitted on trial after `aroundMs`. It stays if its next
  * heartbeats show no spike.
  *
- * If more than `MOST_SHARE` of all agents spike at once, none is routed around. The cause is then load or manipulated
+ * If more than `MAX_SHARE` of all agents spike at once, none is routed around. The cause is then load or manipulated
  * measurements, and sending everything to the remaining agents would make it worse.
  */
 
@@ -13,7 +13,7 @@ export const SPIKE_TIMES: { readonly aroundMs: number; readonly trialMs: number 
   trialMs: 10_000,
 });
 /** If a larger share of the agents spikes, the cause is not the individual agents. */
-const MOST_SHARE = 0.2;
+const MAX_SHARE = 0.2;
 
 /** The changes from one check. */
 export interface SpikeReport {
@@ -49,7 +49,7 @@ export class SpikeWatch {
     const before = this.#clusters;
     this.#clusters = clusters;
     const added = [...clusters].filter((cluster) => !before.has(cluster));
-    if (spiking.length > MOST_SHARE * this.#agents) {
+    if (spiking.length > MAX_SHARE * this.#agents) {
       const back = [...this.#avoided.keys()];
       this.#avoided.clear();
       this.#trials.clear();

@@ -7,7 +7,7 @@ import { wholeNumber } from "../primitives/check.ts";
 import { BASE_SPAWN_CAPACITY, type Topology } from "./topology.ts";
 
 /** The smallest block of spawn rows that a shard gets while enough rows are left. */
-const LEAST_SPAWN_BLOCK = 256;
+const MIN_SPAWN_BLOCK = 256;
 
 /** A range of indices; `to` is exclusive. */
 export interface IndexRange {
@@ -65,7 +65,7 @@ export function spawnRangeOfShard(
 }
 
 function rowsPerRound(shards: number): number {
-  return shards * Math.max(LEAST_SPAWN_BLOCK, Math.ceil(BASE_SPAWN_CAPACITY / shards));
+  return shards * Math.max(MIN_SPAWN_BLOCK, Math.ceil(BASE_SPAWN_CAPACITY / shards));
 }
 
 /**

@@ -30,7 +30,7 @@ const QUORUM = 0.95;
 /** Longer than for other operations: an agent that has not begun by its end never runs the action. */
 export const WINDOW_MS = 5000;
 /** With less time than this, a T could pass while its operation is planned, ms. */
-const LEAST_LEAD_MS = 1;
+const MIN_LEAD_MS = 1;
 /** Names in one page of the store, which are also loaded together. */
 const PAGE = 1000;
 /** How long `stored` keeps a kind loaded if its caller dies, ms. */
@@ -270,7 +270,7 @@ export function checkAllOptions(options: Omit<AllOptions, "forecast">, nowMs: nu
 
 /** The options of a tick. Its T is a delay, so that it does not follow the wall clock. A late tick runs at once. */
 function dueIn(leftMs: number, options: AllOptions): AllOptions {
-  if (leftMs >= LEAST_LEAD_MS) return { ...options, at: `in ${leftMs.toFixed(3)}ms` };
+  if (leftMs >= MIN_LEAD_MS) return { ...options, at: `in ${leftMs.toFixed(3)}ms` };
   return { ...options, timeoutMs: options.windowMs ?? WINDOW_MS };
 }
 

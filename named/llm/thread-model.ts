@@ -41,9 +41,9 @@ export interface ThreadModel extends Pick<ModelPorts, "sleep"> {
 
 const FIELD = "llm";
 /** A call may take this long by default, or as long as this many requests that each use all their time. */
-const LEAST_CALL_MS = 600_000;
+const MIN_CALL_MS = 600_000;
 const REQUESTS_PER_CALL = 5;
-const MOST_CALL_MS = 3_600_000;
+const MAX_CALL_MS = 3_600_000;
 
 /** The size of the module's shared memory if the model's budgets and pause follow its first `bytes`. */
 export function withModelBytes(
@@ -72,7 +72,7 @@ export function openThreadModel(plan: ModelPlan, host: AgentHost & ModelPorts): 
     ...(transport && { transport }),
   });
   const neededMs = REQUESTS_PER_CALL * (options.timeoutMs ?? 0);
-  const callTimeoutMs = Math.min(MOST_CALL_MS, Math.max(LEAST_CALL_MS, neededMs));
+  const callTimeoutMs = Math.min(MAX_CALL_MS, Math.max(MIN_CALL_MS, neededMs));
   return { client, sleep, callTimeoutMs };
 }
 

@@ -12,7 +12,7 @@ import { Toolbox, type ToolCall } from "./toolbox.ts";
 
 /** Default of `maxSteps`, and its upper limit. */
 const DEFAULT_STEPS = 10;
-const MOST_STEPS = 1000;
+const MAX_STEPS = 1000;
 
 type Answer = Awaited<ReturnType<ModelClient["complete"]>>;
 
@@ -38,8 +38,8 @@ export async function* runToolLoop(
   const { ctx, call } = parts;
   const { prompt, messages: earlier, tools, maxSteps = DEFAULT_STEPS, ...rest } = request;
   const { output, signal: _, ...fields } = rest as Record<string, unknown>;
-  if (!Number.isInteger(maxSteps) || maxSteps < 1 || maxSteps > MOST_STEPS)
-    throw new InvalidOptionError("maxSteps", maxSteps, `a whole number from 1 to ${MOST_STEPS}`);
+  if (!Number.isInteger(maxSteps) || maxSteps < 1 || maxSteps > MAX_STEPS)
+    throw new InvalidOptionError("maxSteps", maxSteps, `a whole number from 1 to ${MAX_STEPS}`);
   const messages = firstMessages(prompt, earlier);
   const toolbox = new Toolbox(ctx, tools);
   const { declarations } = toolbox;

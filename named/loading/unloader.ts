@@ -10,7 +10,7 @@ import type { WriteBehind } from "../write-behind.ts";
 
 /** One timer visits all agents, a few times per idle period: a timer for each would keep the thread awake. */
 const SWEEPS_PER_IDLE = 4;
-const LEAST_SWEEP_MS = 5;
+const MIN_SWEEP_MS = 5;
 /** Delay between attempts to free rows for waiting calls, ms. */
 const EVICT_MS = 1;
 /** Share of a full sector that is unloaded beyond the need, so that each new agent does not cost a scan and a write. */
@@ -51,7 +51,7 @@ export class Unloader implements TimerTarget {
     this.#parts = parts;
     this.#thread = parts.thread;
     const idleMs = Math.min(...parts.catalog.entries.map((kind) => kind.idleMs));
-    this.#sweepMs = Math.min(HORIZON_MS / 2, Math.max(LEAST_SWEEP_MS, idleMs / SWEEPS_PER_IDLE));
+    this.#sweepMs = Math.min(HORIZON_MS / 2, Math.max(MIN_SWEEP_MS, idleMs / SWEEPS_PER_IDLE));
   }
 
   /** Starts the timers that are needed: there are active agents, and with `isWaiting` calls that wait for a row. */

@@ -32,13 +32,13 @@ import type { Joiner, JoinQueue } from "./join-queue.ts";
 import { type AgentLine, JoinedAgent } from "./joined-agent.ts";
 import * as Limit from "./limits.ts";
 import { bodyOf, MessageGroup } from "./message-text.ts";
-import { RefusalError, refusalOf } from "./refusal.ts";
-import type { Admission, Roster } from "./roster.ts";
+import { DeviceRefusalError, refusalOf } from "./refusal.ts";
+import type { Admission, DeviceRoster } from "./roster.ts";
 
 /** What the connections of an endpoint share. */
 export interface ConnectionHost {
   readonly hub: DeviceHub;
-  readonly roster: Roster;
+  readonly roster: DeviceRoster;
   readonly joins: JoinQueue;
   readonly flushes: FlushQueue;
   readonly clock: Clock;
@@ -55,8 +55,8 @@ export interface ConnectionHost {
   isBusy(nowMs: number): boolean;
   /** Whether reading the READY answers to this message would keep the rest of a large fleet from getting it by T. */
   skipsReady(delivery: Delivery, nowMs: number): boolean;
-  onJoined(connection: Connection): void;
-  onClosed(connection: Connection): void;
+  onJoined(connection: JoinConnection): void;
+  onClosed(connection: JoinConnection): void;
   onRefusal(reason: CloseReason, message: string): void;
   /** A failure of the mesh, whose details the device is not told. */
   onError(error: unknown): void;
@@ -80,7 +80,7 @@ const scratch = new Uint8Array(Limit.MAX_FRAME_BYTES);
 const view = new DataView(scratch.buffer);
 
 /** The mesh's end of one connection: the handshake, its agents' frames, and its limits. */
-export class Connection implements DeviceConnection, AgentLine, Joiner {
+export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
   readonly serial: number;
   readonly clock: ConnectionClock;
   readonly openedMs: number;
@@ -500,7 +500,7 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
 
   #onHello({ version, instance, schedules, queues, groups, types, keepAlive }: HelloFrame): void {
     if (version !== PROTOCOL_VERSION)
-      throw new RefusalError(
+      throw new DeviceRefusalError(
         "unsupported-version",
         `version: expected ${PROTOCOL_VERSION}, got ${version}`,
       );
@@ -588,14 +588,14 @@ export class Connection implements DeviceConnection, AgentLine, Joiner {
     this.refuse(agent, reason, message);
   }
 
-  #refusalFor(error: unknown): RefusalError {
-    if (error instanceof RefusalError) return error;
+  #refusalFor(error: unknown): DeviceRefusalError {
+    if (error instanceof DeviceRefusalError) return error;
     if (error instanceof FrameError || error instanceof InvalidOptionError)
-      return new RefusalError("bad-frame", error.message);
+      return new DeviceRefusalError("bad-frame", error.message);
     if (Object(error).code === "MESH_DEVICE_UNAVAILABLE")
-      return new RefusalError("unavailable", (error as Error).message);
+      return new DeviceRefusalError("unavailable", (error as Error).message);
     this.#host.onError(error);
-    return new RefusalError("unavailable", "the mesh has failed to handle this; see its log");
+    return new DeviceRefusalError("unavailable", "the mesh has failed to handle this; see its log");
   }
 
   #drop(agent: JoinedAgent): void {

@@ -11,13 +11,13 @@ import type { CloseReason } from "../../api/protocol/frames.ts";
 import { RemoteClocks } from "../../coordination/clocks/remote-clocks.ts";
 import { WallStepDetector } from "../../platform/clock.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import { Connection, type ConnectionHost } from "./connection.ts";
+import { type ConnectionHost, JoinConnection } from "./connection.ts";
 import { ConnectionClock } from "./connection-clock.ts";
 import { FlushQueue } from "./flush-queue.ts";
 import { JoinQueue } from "./join-queue.ts";
 import type { KeyRegistry } from "./key-registry.ts";
 import { MAX_PING_INTERVAL_MS } from "./limits.ts";
-import { Roster } from "./roster.ts";
+import { DeviceRoster } from "./roster.ts";
 
 /** Each second is cut into this many ticks, of which each serves a share of the connections. */
 const SLICES = 5;
@@ -26,9 +26,9 @@ const [VISITS_PER_SECOND, MAX_ROUND_SECONDS] = [3000, 5];
 /** A gateway's frame waits this long for the rest of its agents, and a millisecond more for each that many of the node. */
 const [HOLD_MS, HELD_AGENTS_PER_MS] = [4, 200];
 /** The time that a message or report is taken to need, and the range of such work that makes the endpoint busy, ms. */
-const [FRAME_MS, LEAST_BUSY_MS, MOST_BUSY_MS] = [0.05, 50, 1000];
+const [FRAME_MS, MIN_BUSY_MS, MAX_BUSY_MS] = [0.05, 50, 1000];
 /** Without READY, the report of the act has to arrive within the message's window. That must be this long, ms. */
-const LEAST_REPORT_MS = 1000;
+const MIN_REPORT_MS = 1000;
 const MISSED_HEARTBEATS = 3;
 const PINGS_PER_SECOND = 200;
 /** The burst of pings is shorter once there are more than `CROWD` connections. */
@@ -36,7 +36,7 @@ const [BURST_PINGS, CROWDED_BURST_PINGS, CROWD] = [8, 3, 1000];
 /** A full endpoint closes a connection that has gone this long without joining, to take a new one, ms. */
 const EVICTION_MS = 5000;
 /** A smaller step of the wall clock is no sleep, ms. */
-const LEAST_SLEEP_MS = 50;
+const MIN_SLEEP_MS = 50;
 /** Each reason is logged at most once in this time, ms. */
 const LOG_INTERVAL_MS = 10_000;
 
@@ -56,7 +56,7 @@ export interface JoinEndpointParts {
 export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
   readonly hub: DeviceHub;
   readonly clock: Clock;
-  readonly roster: Roster;
+  readonly roster: DeviceRoster;
   readonly joins: JoinQueue = new JoinQueue();
   readonly flushes: FlushQueue;
   sleeps = 0;
@@ -64,10 +64,10 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
   readonly #steps: WallStepDetector;
   readonly #clocks = new RemoteClocks();
   /** By the row of their clocks. */
-  readonly #connections: (Connection | undefined)[] = [];
+  readonly #connections: (JoinConnection | undefined)[] = [];
   readonly #freeRows: number[] = [];
   /** Connections on which no agent has joined yet, oldest first. */
-  readonly #anonymous = new Set<Connection>();
+  readonly #anonymous = new Set<JoinConnection>();
   readonly #refusals: Partial<Record<CloseReason, number>> = {};
   readonly #loggedMs = new Map<string, number>();
   #serial = 0;
@@ -83,7 +83,7 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
     this.hub = parts.hub;
     this.clock = parts.clock;
     this.#steps = new WallStepDetector(parts.clock);
-    this.roster = new Roster(parts.hub, parts.keys);
+    this.roster = new DeviceRoster(parts.hub, parts.keys);
     this.flushes = new FlushQueue(parts, () => HOLD_MS + this.roster.size / HELD_AGENTS_PER_MS);
     parts.hub.onStop(() => this.#stop());
   }
@@ -102,27 +102,26 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
 
   noteTraffic(frames: number, nowMs: number): void {
     const untilMs = Math.max(this.#busyUntilMs, nowMs) + frames * FRAME_MS;
-    this.#busyUntilMs = Math.min(untilMs, nowMs + MOST_BUSY_MS);
+    this.#busyUntilMs = Math.min(untilMs, nowMs + MAX_BUSY_MS);
   }
 
   isBusy(nowMs: number): boolean {
-    return this.#busyUntilMs - nowMs > LEAST_BUSY_MS;
+    return this.#busyUntilMs - nowMs > MIN_BUSY_MS;
   }
 
   skipsReady({ action, atMs, untilMs = 0 }: Delivery, nowMs: number): boolean {
     // The result of a call needs only the acts, while that of a cascade is its READY answers.
-    if (action === undefined || atMs === undefined || untilMs - atMs < LEAST_REPORT_MS)
-      return false;
+    if (action === undefined || atMs === undefined || untilMs - atMs < MIN_REPORT_MS) return false;
     return this.flushes.isBursting && atMs - nowMs < 2 * this.#size * this.flushes.frameMs;
   }
 
   /** A step forward cannot be told from a sleep. */
   checkSleep(): number {
-    if (this.#steps.takeStepMs() >= LEAST_SLEEP_MS) this.sleeps++;
+    if (this.#steps.takeStepMs() >= MIN_SLEEP_MS) this.sleeps++;
     return this.sleeps;
   }
 
-  open(transport: DeviceTransport): Connection {
+  open(transport: DeviceTransport): JoinConnection {
     const { maxConnections, clock } = this.#parts;
     if (this.#size >= maxConnections) {
       const [oldest] = this.#anonymous;
@@ -132,7 +131,7 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
     this.checkSleep();
     const row = this.#freeRows.pop() ?? this.#connections.length;
     const ownClock = new ConnectionClock(this.#clocks, row);
-    const connection = new Connection(this, transport, ownClock, ++this.#serial);
+    const connection = new JoinConnection(this, transport, ownClock, ++this.#serial);
     this.#connections[row] = connection;
     this.#anonymous.add(connection);
     if (this.#isStopped) connection.close("shutting-down", "the mesh has stopped");
@@ -158,11 +157,11 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
     }
   }
 
-  onJoined(connection: Connection): void {
+  onJoined(connection: JoinConnection): void {
     this.#anonymous.delete(connection);
   }
 
-  onClosed(connection: Connection): void {
+  onClosed(connection: JoinConnection): void {
     this.#anonymous.delete(connection);
     this.#connections[connection.clock.row] = undefined;
     this.#freeRows.push(connection.clock.row);

@@ -8,7 +8,7 @@ import { Batcher } from "./batcher.ts";
 import { KeyRecords, type KeyStore } from "./key-records.ts";
 import { DEFAULT_MAX_DEVICES } from "./limits.ts";
 import { isPublicKey } from "./proof.ts";
-import { RefusalError } from "./refusal.ts";
+import { DeviceRefusalError } from "./refusal.ts";
 import { TagRegistry } from "./tags.ts";
 
 const MAX_PAGE = 100_000;
@@ -28,11 +28,11 @@ export function checkEnrolled(
   publicKey: string,
 ): asserts enrolled is DeviceKey {
   if (enrolled?.state === "revoked")
-    throw new RefusalError("revoked", `the key of ${address} has been revoked`);
+    throw new DeviceRefusalError("revoked", `the key of ${address} has been revoked`);
   if (enrolled === undefined)
-    throw new RefusalError("revoked", `the key of ${address} has been removed; enrol again`);
+    throw new DeviceRefusalError("revoked", `the key of ${address} has been removed; enrol again`);
   if (enrolled.publicKey !== publicKey)
-    throw new RefusalError(
+    throw new DeviceRefusalError(
       "wrong-key",
       `${address} is enrolled with another key; use that key, or free the name with \`devices forget\``,
     );
@@ -131,7 +131,7 @@ export class KeyRegistry implements DeviceKeys {
       const taken = "a key that no other device has and that is not revoked";
       if (publicKey === enrolled.publicKey && enrolled.state === "revoked") throw invalid(taken);
       return this.#claim(address, publicKey).catch((error) =>
-        Promise.reject(error instanceof RefusalError ? invalid(taken) : error),
+        Promise.reject(error instanceof DeviceRefusalError ? invalid(taken) : error),
       );
     });
   }
@@ -147,7 +147,7 @@ export class KeyRegistry implements DeviceKeys {
       all.map(async ({ kind: { name, maxDevices = DEFAULT_MAX_DEVICES }, address, publicKey }) => {
         const count = counts.get(name) ?? 0;
         if (count >= maxDevices)
-          throw new RefusalError(
+          throw new DeviceRefusalError(
             "too-many-devices",
             `${name} has ${maxDevices} enrolled devices; raise its maxDevices, or free names with \`devices forget\``,
           );
@@ -205,9 +205,10 @@ export class KeyRegistry implements DeviceKeys {
   async #claim(address: string, publicKey: string): Promise<Stored> {
     for (;;) {
       const entry = await this.#records.owner(publicKey);
-      if (entry.value?.isRevoked) throw new RefusalError("revoked", "this key has been revoked");
+      if (entry.value?.isRevoked)
+        throw new DeviceRefusalError("revoked", "this key has been revoked");
       if (entry.value !== undefined && entry.value.address !== address)
-        throw new RefusalError(
+        throw new DeviceRefusalError(
           "key-in-use",
           `this key belongs to another name; make a new one for ${address}`,
         );

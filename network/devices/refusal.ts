@@ -13,7 +13,7 @@ const RETRY_AFTER_MS: Partial<Record<CloseReason, number>> = {
 };
 
 /** Ends a join. The device is told the reason and the message. */
-export class RefusalError extends Error {
+export class DeviceRefusalError extends Error {
   readonly reason: CloseReason;
 
   constructor(reason: CloseReason, message: string) {

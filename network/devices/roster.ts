@@ -9,7 +9,7 @@ import type { JoinedAgent } from "./joined-agent.ts";
 import { checkEnrolled, type KeyRegistry } from "./key-registry.ts";
 import { RESUME_MS } from "./limits.ts";
 import { isSameSecret, isSigned } from "./proof.ts";
-import { RefusalError } from "./refusal.ts";
+import { DeviceRefusalError } from "./refusal.ts";
 
 /** Agents whose keys are read at once. */
 const PAGE = 1024;
@@ -22,7 +22,7 @@ export interface Admission {
 }
 
 /** Authenticates agents, and keeps those of this node by address, to apply changes of their keys. */
-export class Roster {
+export class DeviceRoster {
   readonly #hub: Pick<DeviceHub, "kinds">;
   readonly #keys: KeyRegistry;
   /** Joined agents, and those that may still resume. */
@@ -64,12 +64,15 @@ export class Roster {
     const { address } = agent;
     const kind = this.#hub.kinds.get(frame.kind);
     if (kind === undefined)
-      throw new RefusalError(
+      throw new DeviceRefusalError(
         "unknown-kind",
         `kind: expected one of the mesh's remoteKinds, got ${JSON.stringify(frame.kind)}`,
       );
     if (kind.mqtt !== undefined)
-      throw new RefusalError("unknown-kind", `kind: devices of ${kind.name} join through MQTT`);
+      throw new DeviceRefusalError(
+        "unknown-kind",
+        `kind: devices of ${kind.name} join through MQTT`,
+      );
     checkKey(frame.key);
     const { signature } = frame;
     const isProof = signature !== undefined && frame.publicKey !== undefined;
@@ -78,7 +81,7 @@ export class Roster {
     let key = await this.#keys.get(address);
     if (key !== undefined || !isProof) checkEnrolled(address, key, publicKey);
     else if (!isSameSecret(frame.joinToken, kind.joinToken))
-      throw new RefusalError(
+      throw new DeviceRefusalError(
         "wrong-token",
         `joinToken: expected that of ${kind.name} to enrol ${address}, got ${frame.joinToken === undefined ? "none" : "another"}`,
       );
@@ -165,7 +168,10 @@ export class Roster {
       !previous.ticket ||
       !isSameSecret(ticket, previous.ticket)
     )
-      throw new RefusalError("stale-ticket", "the ticket is not valid; join with a signature");
+      throw new DeviceRefusalError(
+        "stale-ticket",
+        "the ticket is not valid; join with a signature",
+      );
     previous.ticket = "";
     return previous.publicKey;
   }
@@ -178,7 +184,8 @@ export class Roster {
       checkEnrolled(address, key, publicKey);
       if (mayAsk && key.state === "rotating") agent.notify("rotate");
     } catch (error) {
-      if (error instanceof RefusalError) agent.line?.refuse(agent, error.reason, error.message);
+      if (error instanceof DeviceRefusalError)
+        agent.line?.refuse(agent, error.reason, error.message);
       else if (agent.line !== undefined) this.#unchecked.add(agent);
     }
   }
@@ -191,7 +198,7 @@ async function checkProof(
 ): Promise<void> {
   const text = proofText(challenge, kindOfName(address), keyOfName(address));
   if (await isSigned(text, publicKey, signature)) return;
-  throw new RefusalError(
+  throw new DeviceRefusalError(
     "bad-signature",
     `signature: expected that of ${JSON.stringify(text)} by publicKey`,
   );

@@ -36,7 +36,7 @@ const NAMES = [
 /** Allowance for the metadata in a frame, bytes. */
 const FRAME_OVERHEAD = 64 * 1024;
 /** A smaller `maxPayloadBytes` is not worth suggesting. */
-const LEAST_PAYLOAD = 1024;
+const MIN_PAYLOAD = 1024;
 
 /** The ports that are passed through to {@link Membership}. */
 type PassedPorts = Pick<
@@ -95,7 +95,7 @@ export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Me
     const accepts = `the NATS server accepts ${maxBytes} bytes (max_payload)`;
     const max = Math.floor(maxBytes / 2) - FRAME_OVERHEAD;
     const expected =
-      max < LEAST_PAYLOAD
+      max < MIN_PAYLOAD
         ? `a max_payload of at least ${neededBytes}: ${accepts}`
         : `at most ${max}, or a max_payload of at least ${neededBytes}: ${accepts}`;
     throw new InvalidOptionError("maxPayloadBytes", ports.maxPayloadBytes, expected);

@@ -5,9 +5,9 @@ import type { Access, Principal } from "./access.ts";
 import { clientError } from "./answers.ts";
 import type { Credentials } from "./api.ts";
 import { limitError, Rate } from "./limits.ts";
-import type { Outbox, OutgoingMessage } from "./outbox.ts";
+import type { OutgoingMessage, WebOutbox } from "./outbox.ts";
 import { badFrame, parseFrames } from "./parse-frames.ts";
-import type { Session, SessionLink } from "./session.ts";
+import type { SessionLink, WebSession } from "./session.ts";
 
 /** The interval of {@link ClientConnection.tick}, ms. */
 export const TICK_MS = 5000;
@@ -31,12 +31,12 @@ export interface ClientTransport {
 /** The endpoint of a connection. */
 export interface ConnectionHost {
   readonly access: Access;
-  readonly outbox: Outbox;
+  readonly outbox: WebOutbox;
   /** A `ClientWelcome` as JSON. */
   readonly welcome: string;
   /** The client's session, which has no connection. */
-  claim(principal: Principal, secret: string): Session;
-  onClosed(connection: ClientConnection, session: Session | undefined, isFinal: boolean): void;
+  claim(principal: Principal, secret: string): WebSession;
+  onClosed(connection: ClientConnection, session: WebSession | undefined, isFinal: boolean): void;
 }
 
 /** The server's end of one connection: the greeting, pings, batching, and the limits on bytes. No method throws. */
@@ -47,7 +47,7 @@ export class ClientConnection implements SessionLink {
   #transport: ClientTransport | undefined;
   /** Kept until the greeting. */
   #headers: Credentials["headers"] | undefined;
-  #session: Session | undefined;
+  #session: WebSession | undefined;
   #unsent: string[] | undefined;
   #unsentLength = 0;
   #silentMs = 0;
@@ -153,7 +153,7 @@ export class ClientConnection implements SessionLink {
       throw limitError(limits, "bytesPerSecond");
   }
 
-  #onFrame(session: Session, frame: ClientFrame, nowMs: number): void {
+  #onFrame(session: WebSession, frame: ClientFrame, nowMs: number): void {
     if (frame[0] === "hello") throw badFrame("hello: expected only one");
     if (frame[0] === "ping") {
       session.reportSkipped();

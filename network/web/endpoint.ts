@@ -10,18 +10,18 @@ import {
   TICK_MS,
 } from "./connection.ts";
 import { limitError } from "./limits.ts";
-import { Outbox } from "./outbox.ts";
-import { Session } from "./session.ts";
+import { WebOutbox } from "./outbox.ts";
+import { WebSession } from "./session.ts";
 
 /** The connections and sessions of one server, over any transport. */
 export class ClientEndpoint implements ConnectionHost {
   readonly access: Access;
-  readonly outbox: Outbox;
+  readonly outbox: WebOutbox;
   readonly welcome: string;
   readonly #connections = new Set<ClientConnection>();
-  readonly #sessions = new Map<string, Session>();
+  readonly #sessions = new Map<string, WebSession>();
   /** The sessions that wait for their clients, and what cancels each one's timer. */
-  readonly #waiting = new Map<Session, () => void>();
+  readonly #waiting = new Map<WebSession, () => void>();
   #cancelTick: (() => void) | undefined;
   #stopped: MeshError | undefined;
 
@@ -29,7 +29,7 @@ export class ClientEndpoint implements ConnectionHost {
   constructor(access: Access, soon: (act: () => void) => void) {
     const { limits, named, timeoutMs } = access;
     this.access = access;
-    this.outbox = new Outbox(soon);
+    this.outbox = new WebOutbox(soon);
     const streams = named.kinds.flatMap(({ name, actions }) =>
       Object.keys(actions).flatMap((action) => (actions[action].stream ? `${name}:${action}` : [])),
     );
@@ -55,19 +55,19 @@ export class ClientEndpoint implements ConnectionHost {
     return connection;
   }
 
-  claim(principal: Principal, secret: string): Session {
+  claim(principal: Principal, secret: string): WebSession {
     const key = scopedTo(principal, secret);
     // The client may notice a dead connection before the server does.
     const replaced = this.#sessions.get(key)?.link;
     replaced?.close(new TransientError("MESH_DISCONNECTED", "the client has a newer connection"));
-    const session = this.#sessions.get(key) ?? new Session(this.access, principal, key, secret);
+    const session = this.#sessions.get(key) ?? new WebSession(this.access, principal, key, secret);
     session.user = principal.user;
     this.#sessions.set(key, session);
     this.#stopWaiting(session);
     return session;
   }
 
-  onClosed(connection: ClientConnection, session: Session | undefined, isFinal: boolean): void {
+  onClosed(connection: ClientConnection, session: WebSession | undefined, isFinal: boolean): void {
     const { graceMs, later, limits } = this.access;
     this.#connections.delete(connection);
     if (session === undefined) return;
@@ -102,13 +102,13 @@ export class ClientEndpoint implements ConnectionHost {
     for (const session of this.#sessions.values()) this.#end(session);
   }
 
-  #end(session: Session): void {
+  #end(session: WebSession): void {
     this.#stopWaiting(session);
     this.#sessions.delete(session.key);
     session.end();
   }
 
-  #stopWaiting(session: Session): void {
+  #stopWaiting(session: WebSession): void {
     this.#waiting.get(session)?.();
     this.#waiting.delete(session);
   }

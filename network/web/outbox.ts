@@ -10,7 +10,7 @@ interface Sender {
 }
 
 /** Batches the frames of one turn of the event loop, so that each connection has one write. */
-export class Outbox {
+export class WebOutbox {
   readonly #soon: (act: () => void) => void;
   #waiting: Sender[] = [];
   /** This turn's messages, by their first frame. */

@@ -29,7 +29,7 @@ export interface SessionLink {
  * The requests of one client on this server. Calls and streams outlast a connection here, while subscriptions are
  * resumed at their agents. Tables are made on first use, because most clients are idle.
  */
-export class Session implements Principal, SubscriptionOwner {
+export class WebSession implements Principal, SubscriptionOwner {
   user: unknown;
   readonly identity: string;
   /** Names the client and its user. */

@@ -109,9 +109,9 @@ interface Failed {
 /** The default limit for a model that has used up {@link DEFAULT_MAX_TOKENS} without a usable answer. */
 const HIGHER_LIMIT = 16_384;
 /** The default limits of a request grow with `maxTokens`, so that every answer within it arrives. */
-const LEAST_TIMEOUT_MS = 120_000;
+const MIN_TIMEOUT_MS = 120_000;
 const TIMEOUT_MS_PER_TOKEN = 100;
-const LEAST_RESPONSE_BYTES = 4_194_304;
+const MIN_RESPONSE_BYTES = 4_194_304;
 const RESPONSE_BYTES_PER_TOKEN = 2_048;
 const RESPONSE_BYTES_PER_LOGPROB = 256;
 /** Minimum polling interval while waiting for other calls to release their reservations, ms. */
@@ -282,8 +282,8 @@ export class Completion {
     const bytesPerToken =
       RESPONSE_BYTES_PER_TOKEN + RESPONSE_BYTES_PER_LOGPROB * (Number(body.top_logprobs) || 0);
     const {
-      timeoutMs = Math.min(HOUR_MS, Math.max(LEAST_TIMEOUT_MS, TIMEOUT_MS_PER_TOKEN * maxTokens)),
-      maxResponseBytes = LEAST_RESPONSE_BYTES + bytesPerToken * maxTokens * choices,
+      timeoutMs = Math.min(HOUR_MS, Math.max(MIN_TIMEOUT_MS, TIMEOUT_MS_PER_TOKEN * maxTokens)),
+      maxResponseBytes = MIN_RESPONSE_BYTES + bytesPerToken * maxTokens * choices,
     } = this.#settings;
     let sentMs = clock.nowMs();
     let error: unknown;
@@ -382,7 +382,7 @@ export class Completion {
   /** Returns the call's slot. Waits while other calls' reservations are in the way. Throws BudgetError. */
   async #reserve(budget: BudgetTree, most: Amount): Promise<number> {
     const { clock } = this.#ports;
-    const untilMs = clock.nowMs() + (this.#settings.timeoutMs ?? LEAST_TIMEOUT_MS);
+    const untilMs = clock.nowMs() + (this.#settings.timeoutMs ?? MIN_TIMEOUT_MS);
     for (;;) {
       const reserved = budget.reserve(this.#call.agent ?? 0, most);
       if ("call" in reserved) return reserved.call;

@@ -15,7 +15,7 @@ const HEADROOM = 2;
  * Share of the maximum custody that restored data may fill. This leaves an eighth for messages, plus the urgent
  * reserve.
  */
-const MOST_RESTORED = 3 / 4;
+const MAX_RESTORED = 3 / 4;
 
 /** The settings that determine how much of a cut each worker restores. */
 interface Workers {
@@ -41,7 +41,7 @@ export function custodyBytesFor(
   const restored = mostRestoredBytes({ ...cut, messages: [] }, threadOf);
   const mebibytes = Math.ceil(restored / 1024 ** 2);
   const held = `the stored states of one worker take ${mebibytes} MiB`;
-  if (restored > MOST_RESTORED * MAX_CUSTODY_BYTES)
+  if (restored > MAX_RESTORED * MAX_CUSTODY_BYTES)
     throw new InvalidOptionError(
       "workers",
       workers,

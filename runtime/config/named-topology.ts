@@ -5,7 +5,7 @@ import { hasKinds } from "./remote-kinds.ts";
 
 /** Default of `maxActive`, and its upper limit. */
 const DEFAULT_MAX_ACTIVE = 30_000;
-const MOST_ACTIVE = 1_000_000;
+const MAX_ACTIVE = 1_000_000;
 /** The shape of a mesh that has only named agents. A small one has fewer sectors. */
 const SECTORS = 100;
 const ACTIVE_PER_SECTOR = 8;
@@ -56,8 +56,8 @@ export function namedTopology(
   maxActive: number = DEFAULT_MAX_ACTIVE,
   fixed?: TopologyOptions,
 ): TopologyOptions {
-  if (!Number.isInteger(maxActive) || maxActive < 1 || maxActive > MOST_ACTIVE)
-    throw new InvalidOptionError("maxActive", maxActive, `a whole number from 1 to ${MOST_ACTIVE}`);
+  if (!Number.isInteger(maxActive) || maxActive < 1 || maxActive > MAX_ACTIVE)
+    throw new InvalidOptionError("maxActive", maxActive, `a whole number from 1 to ${MAX_ACTIVE}`);
   const sectors =
     fixed === undefined
       ? Math.max(1, Math.min(SECTORS, Math.floor(maxActive / ACTIVE_PER_SECTOR)))

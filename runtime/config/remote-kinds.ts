@@ -23,8 +23,8 @@ const FIELDS: readonly (keyof RemoteKindOptions)[] = [
   "mqtt",
 ];
 const DEFAULT_IDLE_MS = 600_000;
-const LEAST_IDLE_MS = 100;
-const MOST_IDLE_MS = 24 * 86_400_000;
+const MIN_IDLE_MS = 100;
+const MAX_IDLE_MS = 24 * 86_400_000;
 
 /** A remote kind that may still lack its join token. */
 export type RemoteKindPlan = Omit<RemoteKind, "joinToken"> & Pick<RemoteKindOptions, "joinToken">;
@@ -84,8 +84,8 @@ function readKind(name: string, options: RemoteKindOptions, hasNodes: boolean): 
     throw new InvalidOptionError(`${at}.joinToken`, joinToken, "the same token on every node");
   if (joinToken !== undefined && (typeof joinToken !== "string" || joinToken === ""))
     throw new InvalidOptionError(`${at}.joinToken`, typeof joinToken, "a string that is not empty");
-  if (typeof idleMs !== "number" || !(idleMs >= LEAST_IDLE_MS && idleMs <= MOST_IDLE_MS))
-    throw new InvalidOptionError(`${at}.idleMs`, idleMs, `${LEAST_IDLE_MS} to ${MOST_IDLE_MS} ms`);
+  if (typeof idleMs !== "number" || !(idleMs >= MIN_IDLE_MS && idleMs <= MAX_IDLE_MS))
+    throw new InvalidOptionError(`${at}.idleMs`, idleMs, `${MIN_IDLE_MS} to ${MAX_IDLE_MS} ms`);
   if (!Number.isInteger(maxDevices) || maxDevices < 1)
     throw new InvalidOptionError(`${at}.maxDevices`, maxDevices, "a whole number from 1 up");
   for (const field of ["capabilities", "calls", "atMostOnce"] as const) {

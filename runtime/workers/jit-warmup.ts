@@ -28,14 +28,14 @@ const MANY = 5;
 const SLICE_MS = 1;
 /** The warm-up's pause while the mesh is busy, ms, and the most such pauses between two slices. */
 const BUSY_PAUSE_MS = 20;
-const MOST_PAUSES = 5;
+const MAX_PAUSES = 5;
 /** A worker is busy above this rate of turns. The first call of a named agent takes as long as fifty tells. */
 const [BUSY_TURNS_PER_MS, BUSY_NAMED_TURNS_PER_MS] = [200, 4];
 /** The spare pauses this long before and after a T, ms: the compiler's threads take a while to finish their jobs. */
 const BEFORE_T_MS = 400;
 const AFTER_T_MS = 100;
 /** The most that it pauses for all operations together, ms, so that a steady tick does not keep it cold. */
-const MOST_FOR_OPERATIONS_MS = 10_000;
+const MAX_FOR_OPERATIONS_MS = 10_000;
 /**
  * Warms up the JIT on a new thread. Without it, the first operation takes three times as long as the second, and
  * thousands of agents miss T. The thread builds a small in-memory mesh with a virtual clock and runs operations on it,
@@ -115,9 +115,9 @@ export function yieldToWorkers(plan: MeshPlan, clock: Clock = systemClock): () =
       return control[CONTROL_ARRIVAL_F64] > 0 && inMs < BEFORE_T_MS && inMs > -AFTER_T_MS;
     });
   const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, BUSY_PAUSE_MS));
-  let leftMs = MOST_FOR_OPERATIONS_MS;
+  let leftMs = MAX_FOR_OPERATIONS_MS;
   return async () => {
-    for (let pauses = 0; pauses < MOST_PAUSES && isBusy(); pauses++) await pause();
+    for (let pauses = 0; pauses < MAX_PAUSES && isBusy(); pauses++) await pause();
     for (; leftMs > 0 && isNearT(); leftMs -= BUSY_PAUSE_MS) {
       await pause();
       last = readTurns();

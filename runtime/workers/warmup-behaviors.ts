@@ -3,8 +3,8 @@ import type { ActorContext } from "../../api/actor/context.ts";
 import { type Result, ready } from "../../api/actor/result.ts";
 
 /** Range of work times of the warm-up agents that answer asynchronously, ms. */
-const LEAST_WORK_MS = 5;
-const MOST_WORK_MS = 50;
+const MIN_WORK_MS = 5;
+const MAX_WORK_MS = 50;
 
 /**
  * The behaviors that the JIT warm-up uses in turn. V8 optimizes for the functions and object shapes it has seen and
@@ -18,8 +18,7 @@ export const BEHAVIORS: readonly Behavior[] = [
   defineAgent({
     init: () => ({ asked: 0 }),
     receive(state, _message: unknown, ctx: ActorContext) {
-      const workMs =
-        LEAST_WORK_MS + ((state.asked++ * 7 + ctx.self) % (MOST_WORK_MS - LEAST_WORK_MS));
+      const workMs = MIN_WORK_MS + ((state.asked++ * 7 + ctx.self) % (MAX_WORK_MS - MIN_WORK_MS));
       return ctx.self % 2 === 0 ? ready({ workMs: 0 }) : work(workMs, ctx);
     },
     snapshot: ({ asked }: { asked: number }) => [asked],

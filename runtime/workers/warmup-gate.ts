@@ -7,11 +7,11 @@
 export type WarmUpGate = Int32Array;
 
 /** Minimum agents per thread for JIT warm-up. With fewer, the first operation ends before anything is compiled. */
-const LEAST_AGENTS = 1_000;
+const MIN_AGENTS = 1_000;
 
 /** Whether `agents` on `workers` threads are worth a warm-up. */
 export function needsWarmUp(agents: number, workers: number): boolean {
-  return agents / workers >= LEAST_AGENTS;
+  return agents / workers >= MIN_AGENTS;
 }
 
 /** A closed gate. */

@@ -55,7 +55,7 @@ type SectionName = (typeof SECTIONS)[number];
 
 /** Maximum file size, bytes: the most that can be read in one call. */
 export const MAX_CUT_BYTES: number = 2 ** 31 - 1;
-const LEAST_SECTIONS = SECTIONS.length - 1;
+const MIN_SECTIONS = SECTIONS.length - 1;
 type Sections = Readonly<Record<Exclude<SectionName, "stored">, Buffer> & { stored?: Buffer }>;
 
 /** A snapshot's header: agent and length. */
@@ -105,7 +105,7 @@ type WrittenLetter = Omit<CutDeadLetter, "payload"> & {
 
 /** Encodes a cut as consecutive chunks. */
 export function encodeCut(cut: Cut): readonly Uint8Array[] {
-  const names = cut.stored === undefined ? SECTIONS.slice(0, LEAST_SECTIONS) : SECTIONS;
+  const names = cut.stored === undefined ? SECTIONS.slice(0, MIN_SECTIONS) : SECTIONS;
   const sections = names.map((name) => encodeSection(name, cut));
   const table = Buffer.alloc(names.length * ENTRY_BYTES);
   let at = HEADER_BYTES + table.length;
@@ -338,10 +338,10 @@ function readTable(bytes: Buffer): Sections {
       `layout: expected ${CUT_FILE_VERSION}, got ${version}: it was written by another version of mesh-30k`,
     );
   const count = bytes.readUInt32LE(12);
-  if (count !== LEAST_SECTIONS && count !== SECTIONS.length)
+  if (count !== MIN_SECTIONS && count !== SECTIONS.length)
     throw new CutError(
       "header",
-      `sections: expected ${LEAST_SECTIONS} or ${SECTIONS.length}, got ${count}`,
+      `sections: expected ${MIN_SECTIONS} or ${SECTIONS.length}, got ${count}`,
     );
   const length = bytes.readDoubleLE(16);
   if (length !== bytes.length)

@@ -59,7 +59,7 @@ const OVERFLOW_FILE = "overflow.tmp";
 const SEGMENT_BYTES = 8 * 1024 * 1024;
 /** Segment size with several nodes. It is smaller because agents wait while their new node reads the journal. */
 const COPIED_SEGMENT_BYTES = 1024 * 1024;
-const LEAST_RING_BYTES = 1024 * 1024;
+const MIN_RING_BYTES = 1024 * 1024;
 /** The entries for all one-way calls of one action, which must fit at once: see `named/transaction.ts`. */
 const ACTION_SENDS_BYTES = 6.5 * 1024 * 1024;
 /** What the writer allocates is its index of live messages, which a larger young generation would only copy. */
@@ -364,7 +364,7 @@ export function journalRingBytes({ maxPayloadBytes, topology }: JournalSettings)
   // Half a ring must hold the longest entry (an operation with its map of agents), wherever the entry begins.
   const longest = Math.max(2 * maxPayloadBytes, maxPayloadBytes + topology.agents / 8) + 64 * 1024;
   // Beside those calls: the state, the reserve and the padding of `ThreadJournal.hasRoomFor`.
-  const least = topology.named > 0 ? ACTION_SENDS_BYTES + 5 * maxPayloadBytes : LEAST_RING_BYTES;
+  const least = topology.named > 0 ? ACTION_SENDS_BYTES + 5 * maxPayloadBytes : MIN_RING_BYTES;
   return 2 ** Math.ceil(Math.log2(Math.max(least, 4 * longest)));
 }
 

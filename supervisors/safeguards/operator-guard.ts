@@ -8,7 +8,7 @@ import type { OperatorBaselineFile } from "./operator-baseline-file.ts";
 import type { ThreatLog } from "./threat-log.ts";
 
 /** Maximum suspended operators. Beyond it the earliest suspension is dropped, and the mesh stays frozen. */
-const MOST_SUSPENDED = 256;
+const MAX_SUSPENDED = 256;
 /** Delay before retrying a freeze that collided with another one, ms. */
 const AGAIN_MS = 5;
 
@@ -148,7 +148,7 @@ export class OperatorGuard {
     if (this.#suspended.get(who.name) === threat.id) return;
     this.#suspended.set(who.name, threat.id);
     if (who.local) this.#local.add(who.name);
-    evictOldest(this.#suspended, MOST_SUSPENDED);
+    evictOldest(this.#suspended, MAX_SUSPENDED);
     this.#holds.add(threat.id);
     threatLog.respond(threat.id, `${who.name} is suspended`, false);
     this.#freeze(threat.id);

@@ -41,7 +41,7 @@ const KIND_OF = {
 /** Shedding that lasts fewer consecutive ticks is backpressure on a burst, not a flood. */
 const SHEDDING_TICKS = 3;
 /** Maximum length of a reason, characters. */
-const MOST_REASON = 500;
+const MAX_REASON = 500;
 
 /** The parts of the mesh that threat response uses. */
 export interface ThreatResponderPorts {
@@ -239,7 +239,7 @@ export class ThreatResponder implements Threats {
       state: "lifted",
       liftedMs: this.#nowMs(),
       liftedBy: by,
-      ...(reason !== undefined && { reason: reason.slice(0, MOST_REASON) }),
+      ...(reason !== undefined && { reason: reason.slice(0, MAX_REASON) }),
     });
     this.#operators.lift(id);
     if (threat.kind === "timing_attack") this.#ports.routes.lockWeights(false);

@@ -3,7 +3,7 @@ import type { Population } from "./population.ts";
 /** Cumulative shares of the new agents in the routing pool. Each step begins a heartbeat after the last is reached. */
 const STEPS: readonly number[] = [0.1, 0.25, 0.5, 1];
 /** Admission halts when more than this share of the admitted agents report conflicts. */
-const MOST_CONFLICTED = 0.05;
+const MAX_CONFLICTED = 0.05;
 
 /** The dependencies of gradual admission. */
 export interface EntryPorts {
@@ -83,7 +83,7 @@ export class CanaryRamp {
       this.#admitted.delete(agent);
       this.#refused.set(agent, "has reported a conflict");
     }
-    if (bad.length <= MOST_CONFLICTED * this.#tried.length) return;
+    if (bad.length <= MAX_CONFLICTED * this.#tried.length) return;
     for (const agent of this.#waiting)
       this.#refused.set(agent, "was not admitted because the ramp halted");
     this.#halted = `${bad.length} of the ${this.#tried.length} canary agents have reported conflicts`;

@@ -31,7 +31,7 @@ const MAX_LISTED = 1_000;
 const MAX_OUTSIDERS = 100;
 const EXAMPLES = 10;
 /** Largest share of new agents that can be held back in a successful scale-up. */
-const MOST_HELD_BACK = 0.05;
+const MAX_HELD_BACK = 0.05;
 /** Maximum concurrent commands; each covers agents of one cluster. */
 const ORDERS_AT_ONCE = 32;
 /** Polling interval and timeout for agents whose workers did not answer, ms. */
@@ -240,7 +240,7 @@ export class Scaling implements Scale {
       ...(halted !== undefined && { halted }),
       conflicts: [...this.#conflictsOf.values()].reduce((sum, each) => sum + each, 0),
       complete:
-        halted === undefined && agents.length - admitted.length <= MOST_HELD_BACK * agents.length,
+        halted === undefined && agents.length - admitted.length <= MAX_HELD_BACK * agents.length,
     };
   }
 

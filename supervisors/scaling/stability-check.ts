@@ -7,7 +7,7 @@ import type { ClassPeers } from "./class-peers.ts";
 const STEADY_SHARE = 0.1;
 const STEADY_POINTS = 5;
 /** After this multiple of the required heartbeats an agent is judged as it is, since some scores never settle. */
-const MOST_BEATS = 3;
+const MAX_BEATS = 3;
 
 /** An agent's observed heartbeats, and its score at the last one. */
 interface Seen {
@@ -95,7 +95,7 @@ export class StabilityCheck {
     seen.all++;
     seen.lastMs = lastHeartbeatMs[agent];
     seen.score = score;
-    if (seen.beats < this.#beats && seen.all < MOST_BEATS * this.#beats) return;
+    if (seen.beats < this.#beats && seen.all < MAX_BEATS * this.#beats) return;
     this.#seen.delete(agent);
     if (fault === undefined) this.#steady.push(agent);
     else this.#unstable.set(agent, fault);

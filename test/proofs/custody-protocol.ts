@@ -34,7 +34,7 @@ export interface CustodyProtocolOptions {
 const LANE_BYTES = 1024;
 const BOTH = READ_IS_STEP | WRITE_IS_STEP;
 const SMALLER: readonly Edit[] = [
-  { file: "mailbox/custody.js", from: "MOST_SPARES = 2048", to: "MOST_SPARES = 2" },
+  { file: "mailbox/custody.js", from: "MAX_SPARES = 2048", to: "MAX_SPARES = 2" },
   { file: "mailbox/ring.js", from: "capacityBytes >= 4096", to: "capacityBytes >= 512" },
   {
     file: "mailbox/layout.js",

@@ -4,7 +4,7 @@ import { pause } from "./mesh.ts";
 import { TrustLanes } from "./trust-lanes.ts";
 
 /** On a busy machine the two threads may take a while to overlap, so the run continues for up to this many rounds. */
-const MOST_ROUNDS = 50_000;
+const MAX_ROUNDS = 50_000;
 /** Longer than failed batches block the lane, in ms of the lanes' clock. */
 const STEP_MS = 400;
 const HALF_HOUR_MS = 1_800_000;
@@ -68,7 +68,7 @@ export async function rewriteDuringVerification(
     Atomics.store(words, PHASE, 1);
     while (flips() === 0) await pause(1);
     turn(0);
-    for (; sent < frames || (refused === 0 && round < MOST_ROUNDS); round++) {
+    for (; sent < frames || (refused === 0 && round < MAX_ROUNDS); round++) {
       if (round % 10_000 === 0) tell(`${sent} frames`);
       lanes.nowMs += STEP_MS;
       if (lanes.nowMs - renewedMs > HALF_HOUR_MS) {

@@ -27,7 +27,7 @@ const LONG_MS = 50;
 const CASES_THAT_TELL = 2_000;
 /** The first twentieth of the cases, up to a limit, are checked for new code coverage. */
 const WATCHED = 20;
-const MOST_WATCHED = 1_000;
+const MAX_WATCHED = 1_000;
 /** One case in twenty comes from the fast-check properties. */
 const PROPERTIES = 20;
 
@@ -68,7 +68,7 @@ class Reading {
   async run(cases: number): Promise<MalformedCount> {
     const random = randomOf(this.#seed);
     const pick = (most: number): number => Math.floor(random() * most);
-    await this.#scout(Math.min(MOST_WATCHED, Math.ceil(cases / WATCHED)), pick);
+    await this.#scout(Math.min(MAX_WATCHED, Math.ceil(cases / WATCHED)), pick);
     let usedBytes = 0;
     const tells = cases >= CASES_THAT_TELL;
     for (let i = 0; i < cases; i++) {

@@ -131,7 +131,7 @@ export class Invariants {
 }
 
 /** Maximum conflicts listed: as many as are kept in memory. */
-const MOST_CONFLICTS = 50_000;
+const MAX_CONFLICTS = 50_000;
 
 /** Checks a settled mesh: every reported conflict is on disk exactly once, and the log's hash chain is intact. */
 export function checkConflicts(counts: ConflictCounts, { file }: Disk, oracle: Oracle): void {
@@ -139,8 +139,8 @@ export function checkConflicts(counts: ConflictCounts, { file }: Disk, oracle: O
   if (!ok) oracle.accuse("recorded", `the chain of the log is broken: ${fault}`);
   if (counts.waiting > 0) oracle.accuse("recorded", `${counts.waiting} entries are never written`);
   const entries = file.count("conflict");
-  if (entries > MOST_CONFLICTS) return;
-  const conflicts = file.list({ limit: MOST_CONFLICTS });
+  if (entries > MAX_CONFLICTS) return;
+  const conflicts = file.list({ limit: MAX_CONFLICTS });
   if (conflicts.length !== entries)
     oracle.accuse("recorded", `${conflicts.length} conflicts have ${entries} entries`);
   let there = 0;

@@ -3,7 +3,7 @@ import type { ActorContext } from "../../api/actor/context.ts";
 import { conflict, ready } from "../../api/actor/result.ts";
 import type { AgentFaults } from "./agent-faults.ts";
 import type { Oracle } from "./oracle.ts";
-import type { NearSide, RemoteSystems } from "./remote-systems.ts";
+import type { NearSide, SimulatedSystems } from "./remote-systems.ts";
 
 /** The remote system is probed before first use, and then once per this many heartbeats. */
 const PROBE_EVERY = 4;
@@ -12,7 +12,7 @@ const CLOCK_EVERY = 32;
 
 /** The parts of the simulation that proxy agents for remote systems use. */
 export interface ElsewhereAgentPorts {
-  readonly elsewhere: RemoteSystems;
+  readonly elsewhere: SimulatedSystems;
   readonly agentFaults: AgentFaults;
   readonly oracle: Oracle;
   /** An agent's thread. With the sender's sequence number it makes a message id unique. */

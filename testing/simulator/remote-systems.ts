@@ -137,7 +137,7 @@ export interface ElsewherePorts {
 }
 
 /** All simulated remote systems, and the links to them. */
-export class RemoteSystems {
+export class SimulatedSystems {
   readonly #ports: ElsewherePorts;
   readonly #far: (FarSide | undefined)[];
   readonly #near: (NearSide | undefined)[];

@@ -45,7 +45,7 @@ import { Network } from "./network.ts";
 import { Oracle, type Violation } from "./oracle.ts";
 import { SeededRandom } from "./random.ts";
 import { elsewhereAgent } from "./remote-agent.ts";
-import { RemoteSystems } from "./remote-systems.ts";
+import { SimulatedSystems } from "./remote-systems.ts";
 import { Replays } from "./replays.ts";
 import { StoredStates } from "./stored-states.ts";
 import { Threads } from "./threads.ts";
@@ -258,11 +258,11 @@ class Simulation {
     this.#countsEvery = agents > LARGE_AGENTS ? COUNTS_EVERY_LARGE : 1;
   }
 
-  #elsewhere(network: Network, topology: Topology, placement: Uint8Array): RemoteSystems {
+  #elsewhere(network: Network, topology: Topology, placement: Uint8Array): SimulatedSystems {
     const { traces, live, sabotage } = this.#options;
     const { agents } = topology;
     const classOf = (agent: number): ImpedanceClass => impedanceClassName(topology.classOf[agent]);
-    return new RemoteSystems({
+    return new SimulatedSystems({
       time: this.#time,
       network,
       oracle: this.#oracle,

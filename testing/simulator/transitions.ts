@@ -20,7 +20,7 @@ const PROBE_AFTER_MS = 30_000;
 const RETRY_MS = 60_000;
 const TRIAL_MS = 60_000;
 /** The minimum share of active agents for each mode, best first. */
-const LEAST_RATES = [0.95, 0.8, 0.6, 0.3, 0];
+const MIN_RATES = [0.95, 0.8, 0.6, 0.3, 0];
 /** A mode must be due this long before it is taken, ms. A better mode also needs this margin of active agents. */
 const DUE_MS = 5000;
 const SPARE = 0.02;
@@ -175,6 +175,6 @@ export class Transitions {
 }
 
 function rankAt(share: number): number {
-  const rank = LEAST_RATES.findIndex((least) => share >= least - TINY);
-  return rank < 0 ? LEAST_RATES.length - 1 : rank;
+  const rank = MIN_RATES.findIndex((least) => share >= least - TINY);
+  return rank < 0 ? MIN_RATES.length - 1 : rank;
 }

@@ -7,9 +7,9 @@ import type { GatherWatcher } from "../orchestrator/scatter-gather.ts";
 
 /** Default and maximum number of operations listed. */
 const DEFAULT_LIMIT = 50;
-export const MOST_OPERATIONS = 10_000;
+export const MAX_OPERATIONS = 10_000;
 /** With this many entries waiting for the store, the rest of the buffer is reserved for conflicts. */
-const MOST_WAITING = 10_000;
+const MAX_WAITING = 10_000;
 
 /** The store that the nodes share. */
 export interface OperationStore {
@@ -42,7 +42,7 @@ export class PastOperations implements GatherWatcher {
     if (!this.#isShared || plan.isPart === true) return;
     const store = this.#store();
     const last = this.#live.endedOperations().at(-1);
-    if (last === undefined || store.storeStatus().waiting >= MOST_WAITING) return;
+    if (last === undefined || store.storeStatus().waiting >= MAX_WAITING) return;
     store.recordOperation(entryOf(last));
   }
 
@@ -53,8 +53,8 @@ export class PastOperations implements GatherWatcher {
 
   /** Newest first. InvalidOptionError for an invalid limit. */
   async list(limit: number = DEFAULT_LIMIT): Promise<readonly RecordedOperation[]> {
-    if (!Number.isInteger(limit) || limit < 1 || limit > MOST_OPERATIONS)
-      throw new InvalidOptionError("limit", limit, `a whole number from 1 to ${MOST_OPERATIONS}`);
+    if (!Number.isInteger(limit) || limit < 1 || limit > MAX_OPERATIONS)
+      throw new InvalidOptionError("limit", limit, `a whole number from 1 to ${MAX_OPERATIONS}`);
     if (this.#isShared) return this.#store().operations(limit);
     return this.#live.endedOperations().toReversed().slice(0, limit).map(entryOf);
   }

@@ -9,7 +9,7 @@ import { countSkips, type Skip } from "./skips.ts";
 /** An agent is logged when this many operations in a row have skipped it. */
 const STREAK = 3;
 /** Agents that one line names; the others are counted. */
-const MOST_NAMED = 10;
+const MAX_NAMED = 10;
 /** Least time between two lines, ms. An agent whose streak falls in between is logged if it is still skipped then. */
 const PAUSE_MS = 10_000;
 
@@ -47,7 +47,7 @@ export class SkipStreaks {
     this.#quietUntilMs = nowMs + PAUSE_MS;
     for (const { agent } of due) streaks.set(agent, Number.POSITIVE_INFINITY);
     const skippedBy = countSkips(due);
-    const agents = due.slice(0, MOST_NAMED).map(({ agent, reason, wouldNeedMs, availableMs }) => ({
+    const agents = due.slice(0, MAX_NAMED).map(({ agent, reason, wouldNeedMs, availableMs }) => ({
       actor: addressIn(view, agent),
       reason,
       ...(wouldNeedMs !== undefined && { wouldNeedMs, availableMs }),

@@ -25,7 +25,7 @@ export const KNOWN = 3;
 /** Heartbeat periods for which a measurement is a reason to avoid an agent. */
 export const FRESH_HEARTBEATS = 2;
 /** Operations in a row that may skip an agent on the same measurements. */
-const MOST_SKIPS = 2;
+const MAX_SKIPS = 2;
 /** A measurement that is shorter than an estimate by more than this factor does not support it. */
 export const SUPPORT_FACTOR = 2;
 /** The lead time of an action without `prepare` at an idle agent, ms. */
@@ -193,7 +193,7 @@ export class LeadTimes {
     if (!(availableMs > 0) || isPerson(registry, agent)) return true;
     const index = agent - this.from;
     const estimates = this.#estimatesOf(agent, action);
-    if (estimates.evidence.skips[index] >= MOST_SKIPS) return false;
+    if (estimates.evidence.skips[index] >= MAX_SKIPS) return false;
     const isRemote = (registry.flags[agent] & FLAG_LATENCY_REPORTED) !== 0;
     const allowedMs = isRemote ? availableMs : Math.max(availableMs, NOISE_MS);
     const latestMs = SUPPORT_FACTOR * this.#latestMs(estimates, agent, nowMs);
@@ -213,7 +213,7 @@ export class LeadTimes {
   planned(agent: number, action: TimedAction | undefined, isSkipped: boolean): void {
     const { skips } = this.#estimatesOf(agent, action).evidence;
     const index = agent - this.from;
-    if (isSkipped) skips[index] = Math.min(MOST_SKIPS, skips[index] + 1);
+    if (isSkipped) skips[index] = Math.min(MAX_SKIPS, skips[index] + 1);
     else if (skips[index] !== 0) skips[index] = 0;
   }
 

@@ -5,7 +5,7 @@ import { GateState, type OperationTimes } from "../../thread/wave-gate.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** A smaller step of the wall clock may be noticed by only one thread, ms. */
-const LEAST_STEP_MS = 10;
+const MIN_STEP_MS = 10;
 
 /** Tracks the gates of a thread's operation parts: when they open, and whether an operation was aborted or moved. */
 export class OperationGates {
@@ -77,6 +77,6 @@ export class OperationGates {
     const knownMs = part.wallOffsetMs;
     if (knownMs === undefined) return false;
     part.wallOffsetMs = wallOffsetMs(this.#thread.ports.clock);
-    return Math.abs(part.wallOffsetMs - knownMs) > LEAST_STEP_MS;
+    return Math.abs(part.wallOffsetMs - knownMs) > MIN_STEP_MS;
   }
 }

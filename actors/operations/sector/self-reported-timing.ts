@@ -8,7 +8,7 @@ import { longestStallMs } from "../../thread/stalls.ts";
 import type { ArrivalPlanner } from "./arrival-planner.ts";
 
 /** A measurement is dropped when the thread was stalled for more than this share of it. */
-const MOST_STALLED = 1 / 4;
+const MAX_STALLED = 1 / 4;
 
 /** An agent's measurements of its remote system, ms: round trip and processing. Unknown ones are undefined. */
 export interface OwnTimes {
@@ -63,10 +63,10 @@ export class SelfReportedTiming {
     if ((registry.flags[agent] & FLAG_LATENCY_REPORTED) === 0) return false;
     const tookMs = rttMs + processingMs;
     const excessMs = tookMs - 2 * registry.latencyMs[agent] - registry.processingMs[agent];
-    if (!(excessMs > MOST_STALLED * tookMs)) return false;
+    if (!(excessMs > MAX_STALLED * tookMs)) return false;
     const nowMs = ports.clock.nowMs();
     const threads = [threadDoubles[0], controlDoubles];
-    return longestStallMs(threads, nowMs - tookMs, nowMs) > MOST_STALLED * tookMs;
+    return longestStallMs(threads, nowMs - tookMs, nowMs) > MAX_STALLED * tookMs;
   }
 
   /** Records the mesh's own measurement of an idle agent: the time from sending to READY, ms. */

@@ -8,7 +8,7 @@ import { FRESH_HEARTBEATS, outstandingWork, SUPPORT_FACTOR } from "../sector/lea
 /** At most one task in this many is a retrial. */
 const TASKS_PER_RETRIAL = 10;
 /** An agent's pause between retrials doubles each time that it is as slow as predicted, at most this often. */
-const MOST_DOUBLINGS = 5;
+const MAX_DOUBLINGS = 5;
 
 /**
  * Gives an occasional task to an agent that is avoided on old measurements. An agent that gets no task is not measured,
@@ -68,9 +68,7 @@ export class Retrials {
     if (before === undefined) return;
     const factor = (SUPPORT_FACTOR * tookMs) / predictedMs;
     const wasSlowAgain = before === 1 && !(factor < 1);
-    this.#doublings[agent] = wasSlowAgain
-      ? Math.min(MOST_DOUBLINGS, this.#doublings[agent] + 1)
-      : 0;
+    this.#doublings[agent] = wasSlowAgain ? Math.min(MAX_DOUBLINGS, this.#doublings[agent] + 1) : 0;
     if (factor < 1) this.#factors.set(agent, factor);
     else this.#factors.delete(agent);
   }

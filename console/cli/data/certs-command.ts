@@ -2,7 +2,7 @@
 
 import {
   DEFAULT_DAYS,
-  MOST_DAYS,
+  MAX_DAYS,
   TIERS,
   type Tier,
   type TierCertificate,
@@ -85,8 +85,8 @@ export const certsCommand: MeshCommand = meshCommand({
       value: "a,b",
     },
     days: {
-      schema: wholeNumber(1, MOST_DAYS).optional(),
-      help: `days of validity, at most ${MOST_DAYS} (default: 30; rotate: same as before)`,
+      schema: wholeNumber(1, MAX_DAYS).optional(),
+      help: `days of validity, at most ${MAX_DAYS} (default: 30; rotate: same as before)`,
       value: "N",
     },
     dryRun: { schema: flag().optional(), help: "show what would be created, without creating it" },

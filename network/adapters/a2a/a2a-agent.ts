@@ -30,7 +30,7 @@ const MAX_POLLS = 100_000;
 const HOUR_MS = 3_600_000;
 const CONNECTIONS = 64;
 /** Lower bound on the first poll interval when it comes from the agent's ETA, ms. */
-const LEAST_MS = 5;
+const MIN_MS = 5;
 
 interface A2aSettings {
   readonly url: string;
@@ -89,7 +89,7 @@ async function exchange(
         // Reset the backoff once the task is accepted, so that the first poll comes when it may be done.
         if (taskId === undefined) {
           wait = 1;
-          const soonMs = Math.max(LEAST_MS, peers.etaMs(url, skill) ?? backOff.firstMs);
+          const soonMs = Math.max(MIN_MS, peers.etaMs(url, skill) ?? backOff.firstMs);
           pace = { ...backOff, firstMs: Math.min(backOff.firstMs, soonMs) };
         }
         taskId = heard.taskId;

@@ -6,7 +6,7 @@ import type { NodeCounts } from "../../../api/mesh/node-api.ts";
 import { KpiStats } from "../../../coordination/kpis/kpis.ts";
 import { createTopology } from "../../../coordination/topology/topology.ts";
 import { Gossip } from "./gossip.ts";
-import { RecentEvents } from "./recent-events.ts";
+import { RecentNodeEvents } from "./recent-events.ts";
 
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
 const COUNTS = { circuits: [], threatList: [] } as unknown as NodeCounts;
@@ -34,7 +34,7 @@ function open(name: string): Node {
   const desk = new Gossip({
     ...sources,
     kpis,
-    events: new RecentEvents(),
+    events: new RecentNodeEvents(),
     heard: (node, events) => heard.push(...events.map(([event]) => `${node} ${event}`)),
   });
   return { incidents, desk, heard };

@@ -10,7 +10,7 @@ import { type KpiChanges, KpiShares } from "../../../coordination/kpis/kpi-share
 import type { Kpis } from "../../../coordination/kpis/kpis.ts";
 import { PayloadCodec } from "../../../mailbox/payload.ts";
 import { nameOf } from "../transport/node-message.ts";
-import type { ForwardedEvent, RecentEvents } from "./recent-events.ts";
+import type { ForwardedEvent, RecentNodeEvents } from "./recent-events.ts";
 
 /** One gossip message: a node's status, and what has happened there since the previous message. */
 interface GossipMessage {
@@ -39,7 +39,7 @@ export interface GossipSources {
   readonly incidents: Incidents;
   readonly letters: DeadLetterStore;
   readonly kpis: (since: number, max?: number) => KpiChanges;
-  readonly events: RecentEvents;
+  readonly events: RecentNodeEvents;
   /** Receives the events that happened on another node since first contact. */
   readonly heard: (node: string, events: readonly ForwardedEvent[]) => void;
 }

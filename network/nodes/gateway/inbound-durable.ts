@@ -16,7 +16,7 @@ import {
 import { emptyHeader, type Header } from "../../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../../mailbox/layout.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
-import { broughtSendsAt, MOST_SENDS } from "../../../mailbox/sent-digests.ts";
+import { broughtSendsAt, MAX_SENDS } from "../../../mailbox/sent-digests.ts";
 import { AcceptedMessages } from "../../../storage/journal/accepted-messages.ts";
 import { FINISHED_KEPT, type MessageNames } from "../../../storage/journal/finished-messages.ts";
 import { NameMap } from "../../../storage/journal/name-map.ts";
@@ -194,7 +194,7 @@ export class InboundDurable {
   adopt(message: UnfinishedMessage, offsetMs: number): void {
     const { target, sender, priority, createdMs, leftMs, value, origin, sequence } = message;
     const name = message.firstName ?? [sender, sequence, createdMs];
-    const sent = message.sent.slice(0, MOST_SENDS);
+    const sent = message.sent.slice(0, MAX_SENDS);
     this.#place([origin as number, sequence], target, sent, undefined, (header) => {
       const length = this.#frames.encode(header, value);
       const deadlineMs = leftMs === Number.POSITIVE_INFINITY ? 0 : leftMs - offsetMs;

@@ -9,7 +9,7 @@ export type ForwardedEvent = {
 }[keyof MeshEvents];
 
 /** This node's recent events, for gossip to other nodes. */
-export class RecentEvents {
+export class RecentNodeEvents {
   #events: ForwardedEvent[] = [];
   /** Total number of events ever added. */
   #count = 0;

@@ -1,6 +1,6 @@
 import type { MeshEvents } from "../../../api/mesh/mesh-api.ts";
 import { MeshListeners } from "../../../api/mesh/mesh-listeners.ts";
-import { type ForwardedEvent, RecentEvents } from "../gateway/recent-events.ts";
+import { type ForwardedEvent, RecentNodeEvents } from "../gateway/recent-events.ts";
 
 /** The events forwarded to other nodes. Each node emits its own state, mode and reload events. */
 const FORWARDED = [
@@ -14,7 +14,7 @@ const FORWARDED = [
 
 /** Delivers the events of all nodes to local listeners. Remote events arrive about a second late. */
 export class DistributedEvents {
-  readonly recent: RecentEvents = new RecentEvents();
+  readonly recent: RecentNodeEvents = new RecentNodeEvents();
   readonly #local: MeshListeners;
   readonly #others = new MeshListeners();
 

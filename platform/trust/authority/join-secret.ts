@@ -14,7 +14,7 @@ import { randomSecret, readOwnFile } from "../keys/sealed-file.ts";
 import type { PassingRoot } from "./session-issuer.ts";
 
 /** Shortest secret, in random characters. An eavesdropper on node traffic can guess offline without a rate limit. */
-const LEAST_CHARACTERS = 32;
+const MIN_CHARACTERS = 32;
 
 /** Path of the user's join secret. All nodes on this machine share the file; other machines need a copy. */
 export function joinSecretFile(): string {
@@ -27,11 +27,11 @@ export function joinSecretFile(): string {
  */
 export function joinedRoot(nodes: NodeOptions, env: KeyEnvironment): PassingRoot {
   const secret = (nodes.secret ?? env.MESH_JOIN_SECRET) || secretOfUser(joinSecretFile());
-  if (typeof secret !== "string" || secret.length < LEAST_CHARACTERS)
+  if (typeof secret !== "string" || secret.length < MIN_CHARACTERS)
     throw new InvalidOptionError(
       "nodes.secret",
       String(secret).length,
-      `at least ${LEAST_CHARACTERS} characters: openssl rand -hex 32`,
+      `at least ${MIN_CHARACTERS} characters: openssl rand -hex 32`,
     );
   const derive = (purpose: string, bytes: number): Uint8Array =>
     new Uint8Array(hkdfSync("sha256", secret, nodes.mesh ?? "mesh", purpose, bytes));

@@ -1,5 +1,5 @@
 /** Most entries in a window. Beyond this, the oldest is dropped early. */
-const MOST_ENTRIES = 1024;
+const MAX_ENTRIES = 1024;
 
 /** A sliding time window of weights by key. Only the latest weight of each key counts. */
 export class ActWindow {
@@ -14,7 +14,7 @@ export class ActWindow {
   put(what: string, weight: number, atMs: number): void {
     this.#entries.delete(what);
     this.#entries.set(what, { atMs, weight });
-    if (this.#entries.size > MOST_ENTRIES) this.drop(this.#entries.keys().next().value as string);
+    if (this.#entries.size > MAX_ENTRIES) this.drop(this.#entries.keys().next().value as string);
   }
 
   drop(what: string): void {

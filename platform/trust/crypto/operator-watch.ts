@@ -120,7 +120,7 @@ const COUNTED: ReadonlySet<ActKind> = new Set<ActKind>([
 /** Kinds that cannot be undone. */
 const DESTRUCTIVE: ReadonlySet<ActKind> = new Set<ActKind>(["remove", "kill", "revoke", "grant"]);
 /** Most operators tracked. Beyond this, the least recently active is dropped. */
-const MOST_OPERATORS = 64;
+const MAX_OPERATORS = 64;
 /** Weight of disabling a safeguard for the first time. Each repeat weighs 1. */
 const FIRST_UNGUARDED = 0.25;
 
@@ -172,7 +172,7 @@ export class OperatorWatch {
 
   /** Resumes from baselines saved from {@link usual}. */
   constructor(usual: readonly (readonly [name: string, usual: KeptBaseline])[] = []) {
-    for (const [name, kept] of usual.slice(-MOST_OPERATORS))
+    for (const [name, kept] of usual.slice(-MAX_OPERATORS))
       this.#operators.set(String(name), new Known(kept));
   }
 
@@ -230,7 +230,7 @@ export class OperatorWatch {
 
   #known(name: string): Known {
     const known = this.#operators.get(name) ?? new Known();
-    setNewest(this.#operators, name, known, MOST_OPERATORS);
+    setNewest(this.#operators, name, known, MAX_OPERATORS);
     return known;
   }
 

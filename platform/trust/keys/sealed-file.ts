@@ -20,7 +20,7 @@ const TAG_BYTES = 16;
 const KEY_BYTES = 32;
 /** scrypt (RFC 7914) parameters for a secret that is entered once: 64 MiB and about a tenth of a second. */
 const SCRYPT = { N: 2 ** 16, r: 8, p: 1, maxmem: 256 * 1024 * 1024 } as const;
-const LEAST_PASSPHRASE = 8;
+const MIN_PASSPHRASE = 8;
 
 /** The secret that opens a sealed file. */
 export type SealSecret =
@@ -99,10 +99,10 @@ export const sealKeyOf: MakeSealKey = (secret, head) => {
   const salt = saltOf(head);
   if ("passphrase" in secret) {
     const { passphrase } = secret;
-    if (passphrase.length < LEAST_PASSPHRASE)
+    if (passphrase.length < MIN_PASSPHRASE)
       throw new MeshError(
         "MESH_KEYS_SEALED",
-        `passphrase: expected at least ${LEAST_PASSPHRASE} characters, got ${passphrase.length}`,
+        `passphrase: expected at least ${MIN_PASSPHRASE} characters, got ${passphrase.length}`,
       );
     return scryptSync(passphrase.normalize("NFC"), salt, KEY_BYTES, SCRYPT);
   }

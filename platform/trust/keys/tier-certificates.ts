@@ -17,7 +17,7 @@ export type Tier = (typeof TIERS)[number];
 
 /** Default lifetime of a certificate in days, for monthly renewal. */
 export const DEFAULT_DAYS = 30;
-export const MOST_DAYS = 825;
+export const MAX_DAYS = 825;
 const DAY_MS = 86_400_000;
 const AUTHORITY_DAYS = 3_653;
 /** Certificates are backdated by this much to allow for clock skew. */
@@ -275,8 +275,8 @@ function mustBe({ name, hosts, tier, days }: TierRequest): void {
       "nothing",
       "the host names or addresses that clients use to reach the server",
     );
-  if (!Number.isInteger(days) || days < 1 || days > MOST_DAYS)
-    throw new InvalidOptionError("days", days, `a whole number from 1 to ${MOST_DAYS}`);
+  if (!Number.isInteger(days) || days < 1 || days > MAX_DAYS)
+    throw new InvalidOptionError("days", days, `a whole number from 1 to ${MAX_DAYS}`);
 }
 
 /** A validity period starting now, in whole seconds, which is the resolution of X.509. */

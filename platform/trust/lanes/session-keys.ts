@@ -15,7 +15,7 @@ export interface KnownSession {
 }
 
 /** Verified sessions cached per thread. Batches of one incarnation may still arrive after the next has begun. */
-const MOST_KEPT = 4;
+const MAX_KEPT = 4;
 
 /** A reader's cache of another thread's verified sessions, so that each is verified once. */
 export class SessionKeys {
@@ -37,7 +37,7 @@ export class SessionKeys {
       const found = this.#verify(number, epoch, nowMs);
       if (typeof found === "string") return found;
       session = found;
-      this.#known = [session, ...this.#known].slice(0, MOST_KEPT);
+      this.#known = [session, ...this.#known].slice(0, MAX_KEPT);
     }
     return nowMs >= session.notBeforeMs && nowMs < session.notAfterMs ? session : "expired";
   }

@@ -7,9 +7,9 @@ import { VerificationBudget } from "../crypto/verification-budget.ts";
 import type { TrustMemory, TrustPlan } from "./trust-plan.ts";
 
 /** Most verified tokens cached. Each token authorizes messages for minutes. */
-const MOST_KEPT = 1_024;
+const MAX_KEPT = 1_024;
 /** Most senders whose failures are tracked. */
-const MOST_BUDGETS = 1_024;
+const MAX_BUDGETS = 1_024;
 
 /** A short, readable reason for rejecting a token. */
 export type TokenRefusal = string;
@@ -77,8 +77,7 @@ export class TokenChecks {
       return found;
     }
     budget.succeeded();
-    if (this.#known.size >= MOST_KEPT)
-      this.#known.delete(this.#known.keys().next().value as string);
+    if (this.#known.size >= MAX_KEPT) this.#known.delete(this.#known.keys().next().value as string);
     this.#known.set(name, found);
     return found;
   }
@@ -92,7 +91,7 @@ export class TokenChecks {
     let budget = this.#budgets.get(sender);
     if (budget === undefined) {
       budget = new VerificationBudget();
-      if (this.#budgets.size >= MOST_BUDGETS)
+      if (this.#budgets.size >= MAX_BUDGETS)
         this.#budgets.delete(this.#budgets.keys().next().value as number);
       this.#budgets.set(sender, budget);
     }

@@ -24,7 +24,7 @@ import { STORE_PASSWORD, type StorePlan } from "./store-plan.ts";
 const WRITE_MS = 10_000;
 const READ_MS = 60_000;
 /** Minimum server version that supports the schema. */
-const LEAST_SERVER = 130_000;
+const MIN_SERVER = 130_000;
 
 const LEFT_IN_POOL =
   ". If it was a node of version 0.1.0 that has stopped, its lock is still in the pooler: run RECONNECT in PgBouncer";
@@ -132,7 +132,7 @@ export class PostgresConnections {
 
   async #checkServer(client: PgClient): Promise<void> {
     const { encoding, version, replica } = await serverFacts(client);
-    if (Number(version) < LEAST_SERVER)
+    if (Number(version) < MIN_SERVER)
       throw this.#error(
         `expected PostgreSQL 13 or later, got ${Math.floor(Number(version) / 1e4)}`,
       );

@@ -7,7 +7,7 @@ export const STORE_PASSWORD = "MESH_STORE_PASSWORD";
 const EXPECTED = "postgres://user@host[:port]/database";
 const NODE_NAME = /^[a-zA-Z0-9._-]{1,64}$/;
 const CONNECTIONS = 4;
-const MOST_CONNECTIONS = 100;
+const MAX_CONNECTIONS = 100;
 
 /** Validated store settings. Plain data, because it is sent to the conflict log's thread. */
 export interface StorePlan {
@@ -37,11 +37,11 @@ export function readStore(
   const url = readUrl(given.url, env);
   if (node !== undefined && (typeof node !== "string" || !NODE_NAME.test(node)))
     throw new InvalidOptionError("store.node", node, "1 to 64 of a-z A-Z 0-9 . _ -");
-  if (!Number.isInteger(connections) || connections < 1 || connections > MOST_CONNECTIONS)
+  if (!Number.isInteger(connections) || connections < 1 || connections > MAX_CONNECTIONS)
     throw new InvalidOptionError(
       "store.connections",
       connections,
-      `a whole number from 1 to ${MOST_CONNECTIONS}`,
+      `a whole number from 1 to ${MAX_CONNECTIONS}`,
     );
   const password = given.password ?? (url.password === "" ? env[STORE_PASSWORD] : undefined);
   if (password !== undefined && typeof password !== "string")
