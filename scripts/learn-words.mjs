@@ -30,7 +30,7 @@ if (!existsSync(model)) {
   const { Reader, phrasesIn, COMMANDS } = await importSources([
     "reader.ts",
     "phrasebook.ts",
-    "../../cli/commands.ts",
+    "../cli/commands.ts",
   ]);
   const phrases = phrasesIn(readFileSync(new URL("phrasebook.txt", source), "utf8"));
   const learned = Reader.learn(phrases, COMMANDS, (stage) => console.error(`  learning ${stage}`));
