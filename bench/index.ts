@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
 import { BENCHES } from "./benches.ts";
-import { type Bench, type Figure, parameter, parametersOf, runBench } from "./harness.ts";
-import { jsonLine, machine, markdown, table } from "./report.ts";
+import { type Bench, type Figure, parameter, parametersOf, runBench } from "./harness/harness.ts";
+import { jsonLine, machine, markdown, table } from "./harness/report.ts";
 
 const USAGE = `Usage: npm run bench -- [NAME…] [--smoke] [--runs N] [--json | --markdown]
                               [--traces DIR] [--tuning] [--help]

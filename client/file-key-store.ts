@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
-import { makeFile, replaceFile } from "../platform/atomic-write.ts";
+import { makeFile, replaceFile } from "../platform/files/atomic-write.ts";
 import type { KeyStore } from "./key-store.ts";
 
 /**

@@ -1,12 +1,12 @@
 /** Opens the HTTP front end for `start` and builds the message that announces it. */
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { Command } from "./command/command.ts";
-import type { ListenAddress } from "./command/listen-address.ts";
 import { randomToken, tokenFromFile } from "./http/http-token.ts";
 import type { TlsFiles } from "./http/tls-files.ts";
 import { HttpServer } from "./http-server.ts";
 import { Authorizer } from "./operator/authorizer.ts";
 import { INVITED_MS } from "./operator/logins.ts";
+import type { ListenAddress } from "./process/listen-address.ts";
 import { codeOf } from "./terminal/exit.ts";
 
 /** HTTP settings of `start`. */

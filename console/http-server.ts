@@ -21,7 +21,6 @@ import {
   type MeshCommand,
 } from "./command/command.ts";
 import { meshCommandNamed } from "./command/line.ts";
-import { type ListenAddress, writeAddress } from "./command/listen-address.ts";
 import { Assets } from "./http/assets.ts";
 import { DashboardFeed, MAX_VIEWERS } from "./http/feed.ts";
 import {
@@ -47,6 +46,7 @@ import {
 } from "./http/tls-files.ts";
 import { McpHttp } from "./mcp/mcp-http.ts";
 import { Authorizer } from "./operator/authorizer.ts";
+import { type ListenAddress, writeAddress } from "./process/listen-address.ts";
 import { kindsOf } from "./reports/kind-counts.ts";
 import { authorizerMetrics, metricsOf } from "./reports/metrics.ts";
 import { statusDocument } from "./reports/status.ts";

@@ -1,7 +1,7 @@
 import { afterEach, assert, beforeEach, test } from "vitest";
 import { systemClock } from "../platform/clock.ts";
 import { Host, type Said } from "../test/support/host.ts";
-import type { IncidentReport } from "./catalog/incident-command.ts";
+import type { IncidentReport } from "./catalog/observe/incident-command.ts";
 
 const host = new Host();
 beforeEach(async () => {

@@ -4,7 +4,7 @@ import { nameTableBytes } from "../actors/thread/name-table.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { AgentHost } from "../api/mesh/agent-api.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
-import { importUserModule } from "../platform/user-module.ts";
+import { importUserModule } from "../platform/modules/user-module.ts";
 import { NamedHost } from "./host.ts";
 import {
   checkModel,

@@ -5,7 +5,7 @@
 import { describeError } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { systemClock } from "./clock.ts";
-import { framesOf, isOwnFrame } from "./load-error.ts";
+import { framesOf, isOwnFrame } from "./modules/load-error.ts";
 
 /** Receives a stray error; `skipped` counts those suppressed since the last report. */
 export type StrayListener = (thrown: unknown, skipped: number) => void;

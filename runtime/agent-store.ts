@@ -8,7 +8,7 @@ import { MemoryStore } from "../named/stores/memory-store.ts";
 import { PostgresStore } from "../named/stores/postgres-store.ts";
 import { SqliteStore } from "../named/stores/sqlite-store.ts";
 import type { AgentStore } from "../named/stores/store.ts";
-import { replaceFile } from "../platform/atomic-write.ts";
+import { replaceFile } from "../platform/files/atomic-write.ts";
 import { JOURNAL_DIRECTORY } from "../storage/journal/journal-files.ts";
 import { sizeOfJournal } from "../storage/journal/journal-size.ts";
 import type { StorePlan } from "../supervisors/conflicts/store/store-plan.ts";

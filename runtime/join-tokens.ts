@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../api/actor/errors.ts";
 import type { RemoteKind } from "../api/named/devices.ts";
-import { makeFile } from "../platform/atomic-write.ts";
+import { makeFile } from "../platform/files/atomic-write.ts";
 import type { RemoteKindPlan } from "./config/remote-kinds.ts";
 
 const TOKEN_BYTES = 24;

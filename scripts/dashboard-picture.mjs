@@ -4,7 +4,7 @@
 //   node scripts/dashboard-picture.mjs [FOLDER]
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { openBrowser } from "../dist/bench/browser.js";
+import { openBrowser } from "../dist/bench/harness/browser.js";
 import { createMesh, serveMesh } from "../dist/index.js";
 
 const [folder = fileURLToPath(new URL("../docs", import.meta.url))] = process.argv.slice(2);

@@ -4,8 +4,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { fittedStreams } from "../dist/bench/arrival-fitted.js";
-import { composeMesh, readTrace, TRACES } from "../dist/bench/arrival-traces.js";
+import { fittedStreams } from "../dist/bench/operations/arrival-fitted.js";
+import { composeMesh, readTrace, TRACES } from "../dist/bench/operations/arrival-traces.js";
 import { createPredictor } from "../dist/coordination/index.js";
 import { legend, Panel, sheet, text } from "./chart.mjs";
 

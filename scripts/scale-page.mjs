@@ -4,8 +4,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { fileURLToPath } from "node:url";
-import { askProcess } from "../dist/bench/processes.js";
-import { nodesFormula } from "../dist/bench/scale-formula.js";
+import { nodesFormula } from "../dist/bench/capacity/scale-formula.js";
+import { askProcess } from "../dist/bench/harness/processes.js";
 import { legend, Panel, sheet } from "./chart.mjs";
 
 const PAGE = fileURLToPath(new URL("../docs/performance.md", import.meta.url));
@@ -226,14 +226,14 @@ function picture(meshes, fleets) {
 }
 
 const meshes = await each(
-  "scale-mesh-process",
+  "capacity/scale-mesh-process",
   SIZES.map((agents) => ({ agents, ...ONE_MESH })),
 );
 const fleets = await each(
-  "scale-nodes-process",
+  "nodes/scale-nodes-process",
   NODES.map((nodes) => ({ nodes, ...SOME_NODES })),
 );
-const [large] = await each("scale-nodes-process", [LARGE_NODES]);
+const [large] = await each("nodes/scale-nodes-process", [LARGE_NODES]);
 const [{ model }] = cpus();
 const by = `By \`npm run scale\`, Node ${process.version}, ${cpus().length} × ${model.trim()}.`;
 const figures = [meshTable(meshes), nodesTable(fleets, large), by].join("\n\n");

@@ -59,7 +59,7 @@ import {
 import { OverflowStore } from "../../mailbox/overflow-store.ts";
 import { ShapeTable, shapesBytes } from "../../mailbox/shapes.ts";
 import type { ValueMode } from "../../mailbox/value-modes.ts";
-import { scratchFile } from "../../platform/scratch-file.ts";
+import { scratchFile } from "../../platform/files/scratch-file.ts";
 import type { TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
 import { NameTable } from "./name-table.ts";
 import { RoleTable, roleTableBytes } from "./role-table.ts";

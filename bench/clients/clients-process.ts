@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { io } from "socket.io-client";
 import { connectMesh } from "../../client/node.ts";
 import { WebSocket } from "../../platform/websocket.ts";
-import { question } from "../processes.ts";
+import { question } from "../harness/processes.ts";
 import { callRate } from "./calls.ts";
 import type { ClientsQuestion } from "./server-process.ts";
 

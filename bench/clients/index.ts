@@ -1,6 +1,6 @@
-import { withDirectory } from "../directory.ts";
-import { type Bench, type Contestant, parameter } from "../harness.ts";
-import { askProcess } from "../processes.ts";
+import { withDirectory } from "../capacity/directory.ts";
+import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
+import { askProcess } from "../harness/processes.ts";
 import type { ClientsQuestion } from "./server-process.ts";
 
 const SIZES = {

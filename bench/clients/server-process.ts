@@ -8,8 +8,8 @@ import { fileURLToPath } from "node:url";
 import { attachMesh, createMesh, type MeshWithKinds } from "../../index.ts";
 import { loaderFlags } from "../../platform/package-files.ts";
 import { WebSocketServer } from "../../platform/websocket.ts";
-import { question } from "../processes.ts";
-import { moduleUrl } from "../threads.ts";
+import { question } from "../harness/processes.ts";
+import { moduleUrl } from "../harness/threads.ts";
 import { callRate } from "./calls.ts";
 
 export interface ClientsQuestion {

@@ -6,8 +6,8 @@ import { Bench as Rounds } from "tinybench";
 import { createMesh, serveMesh } from "../../index.ts";
 import { seededRandom, systemClock, wallNowMs } from "../../platform/clock.ts";
 import { loaderFlags } from "../../platform/package-files.ts";
-import { type Bench, type Measured, parameter, percentile } from "../harness.ts";
-import { moduleUrl } from "../threads.ts";
+import { type Bench, type Measured, parameter, percentile } from "../harness/harness.ts";
+import { moduleUrl } from "../harness/threads.ts";
 import type { Act, LampsQuestion, LampsReport } from "./lamps-process.ts";
 import type { LinksQuestion, Outage } from "./links-process.ts";
 

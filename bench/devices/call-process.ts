@@ -6,8 +6,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocketServer } from "ws";
 import { createMesh, type MeshWithKinds, serveMesh } from "../../index.ts";
 import { systemClock } from "../../platform/clock.ts";
-import { answer, question } from "../processes.ts";
-import { moduleUrl } from "../threads.ts";
+import { answer, question } from "../harness/processes.ts";
+import { moduleUrl } from "../harness/threads.ts";
 import { withFleet } from "./fleet.ts";
 import type { FleetOptions } from "./fleet-process.ts";
 

@@ -1,7 +1,7 @@
 // Gateways of the real client, so that its back-off, tickets and signatures are part of the measurement. Each agent
 // counts the calls that it has run. The process answers once all have joined.
 import { createGateway } from "../../client/node.ts";
-import { question } from "../processes.ts";
+import { question } from "../harness/processes.ts";
 
 /** The gateways to open. The agents of one have the keys `GATEWAY-0` and `GATEWAY-1`. */
 export interface CountersQuestion {

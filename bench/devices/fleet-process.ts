@@ -13,7 +13,7 @@ import {
 import { encodeHeartbeat } from "../../api/protocol/heartbeat.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { nativeSignatures } from "../../platform/trust/crypto/native-signatures.ts";
-import { question } from "../processes.ts";
+import { question } from "../harness/processes.ts";
 
 /** What the fleet does. */
 export interface FleetOptions {

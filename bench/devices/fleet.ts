@@ -2,7 +2,7 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { loaderFlags } from "../../platform/package-files.ts";
-import { moduleUrl } from "../threads.ts";
+import { moduleUrl } from "../harness/threads.ts";
 import type { FleetOptions } from "./fleet-process.ts";
 
 /** Runs `measure` while a fleet is joined from another process. Rejects if that process ends first. */

@@ -1,5 +1,5 @@
-import { type Bench, type Contestant, parameter } from "../harness.ts";
-import { askProcess } from "../processes.ts";
+import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
+import { askProcess } from "../harness/processes.ts";
 import type { CallAnswer, CallQuestion } from "./call-process.ts";
 import type { ServerAnswer, ServerQuestion } from "./server-process.ts";
 

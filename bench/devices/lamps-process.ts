@@ -1,6 +1,6 @@
 // Clients with wrong clocks, each on its own connection. They note when they act by the host's monotonic clock.
 import { joinMesh } from "../../client/node.ts";
-import { question } from "../processes.ts";
+import { question } from "../harness/processes.ts";
 
 /** One client. */
 export interface Lamp {

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { seededRandom } from "../../platform/clock.ts";
-import { question } from "../processes.ts";
+import { question } from "../harness/processes.ts";
 
 /** The links to open. The answer is their ports. */
 export interface LinksQuestion {

@@ -12,8 +12,8 @@ import { fileURLToPath } from "node:url";
 import { Bench } from "tinybench";
 import { createMesh, serveMesh } from "../../index.ts";
 import { loaderFlags } from "../../platform/package-files.ts";
-import { answer, question } from "../processes.ts";
-import { moduleUrl } from "../threads.ts";
+import { answer, question } from "../harness/processes.ts";
+import { moduleUrl } from "../harness/threads.ts";
 import type { CountersQuestion } from "./counters-process.ts";
 
 /** The size of the fleet. Each connection has two agents. */

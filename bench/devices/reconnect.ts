@@ -1,5 +1,5 @@
-import { type Bench, parameter } from "../harness.ts";
-import { askProcess } from "../processes.ts";
+import { type Bench, parameter } from "../harness/harness.ts";
+import { askProcess } from "../harness/processes.ts";
 import type { ReconnectAnswer, ReconnectQuestion } from "./reconnect-process.ts";
 
 const CONNECTIONS = parameter("devices.reconnect connections", { smoke: 10, full: 15_000 });

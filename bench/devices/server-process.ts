@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Bench } from "tinybench";
 import { HeaderAt } from "../../api/protocol/heartbeat.ts";
-import { answer, question } from "../processes.ts";
+import { answer, question } from "../harness/processes.ts";
 import { withFleet } from "./fleet.ts";
 import type { FleetOptions } from "./fleet-process.ts";
 

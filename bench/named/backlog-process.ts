@@ -4,8 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createMesh } from "../../index.ts";
-import { answer, question } from "../processes.ts";
-import { moduleUrl } from "../threads.ts";
+import { answer, question } from "../harness/processes.ts";
+import { moduleUrl } from "../harness/threads.ts";
 import type * as kinds from "./backlog-kinds.ts";
 
 /** The time from the release to the last call, and the peak of resident memory above that of the idle mesh. */

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createMesh, type Overrun } from "../../index.ts";
-import { answer, question } from "../processes.ts";
-import { moduleUrl } from "../threads.ts";
-import { coresOf, usedBy } from "../used.ts";
+import { answer, question } from "../harness/processes.ts";
+import { moduleUrl } from "../harness/threads.ts";
+import { coresOf, usedBy } from "../harness/used.ts";
 import { createUnits } from "../workloads/on-named.ts";
 import type * as kinds from "./kinds.ts";
 

@@ -1,6 +1,6 @@
-import { withDirectory } from "../directory.ts";
-import { type Bench, type Contestant, type Measured, parameter } from "../harness.ts";
-import { askProcess } from "../processes.ts";
+import { withDirectory } from "../capacity/directory.ts";
+import { type Bench, type Contestant, type Measured, parameter } from "../harness/harness.ts";
+import { askProcess } from "../harness/processes.ts";
 import type { BacklogAnswer } from "./backlog-process.ts";
 import type { EveryAnswer, EveryQuestion } from "./every-process.ts";
 import type { StartAnswer, StartQuestion } from "./start-process.ts";

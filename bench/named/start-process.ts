@@ -1,8 +1,8 @@
 // A program with one kind that starts a mesh and makes one call, in a fresh process.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { answer, question } from "../processes.ts";
-import { moduleUrl } from "../threads.ts";
+import { answer, question } from "../harness/processes.ts";
+import { moduleUrl } from "../harness/threads.ts";
 import type * as kinds from "./kinds.ts";
 
 /** Without `dataDir`, the process starts no mesh and measures Node itself. */

@@ -6,9 +6,9 @@ import type { NamedClient } from "../../named/client.ts";
 import { createRecord } from "../../named/state/record.ts";
 import { StateCodec } from "../../named/state/state-codec.ts";
 import type { StoredAgent } from "../../named/stores/store.ts";
-import { answer, question } from "../processes.ts";
-import { moduleUrl } from "../threads.ts";
-import { liveBytes } from "../used.ts";
+import { answer, question } from "../harness/processes.ts";
+import { moduleUrl } from "../harness/threads.ts";
+import { liveBytes } from "../harness/used.ts";
 import type * as kinds from "./kinds.ts";
 
 /** Without `active`, the process only stores the agents. */

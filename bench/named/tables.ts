@@ -6,9 +6,9 @@ import { kindIndexOf } from "../../named/queries/fields.ts";
 import { createRecord } from "../../named/state/record.ts";
 import { StateCodec } from "../../named/state/state-codec.ts";
 import type { StoredAgent } from "../../named/stores/store.ts";
-import { withDirectory } from "../directory.ts";
-import { type Bench, type Contestant, parameter } from "../harness.ts";
-import { moduleUrl } from "../threads.ts";
+import { withDirectory } from "../capacity/directory.ts";
+import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
+import { moduleUrl } from "../harness/threads.ts";
 import { order } from "./table-kinds.ts";
 
 const ROWS = parameter("named.append rows", { smoke: 1_000, full: 1_000_000 });

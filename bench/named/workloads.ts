@@ -1,6 +1,6 @@
-import { withDirectory } from "../directory.ts";
-import { type Bench, type Contestant, parameter } from "../harness.ts";
-import { commitsBySqlite } from "../peer-sqlite.ts";
+import { withDirectory } from "../capacity/directory.ts";
+import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
+import { commitsBySqlite } from "../peers/peer-sqlite.ts";
 import {
   duration,
   inErlang,

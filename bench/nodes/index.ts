@@ -9,9 +9,9 @@ import { fileURLToPath } from "node:url";
 import type { SharedStoreKind } from "../../api/mesh/node-api.ts";
 import { createMesh, type MeshOptions } from "../../index.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../../test/support/postgres-server.ts";
-import { type Bench, type Contestant, parameter } from "../harness.ts";
-import { NatsServer } from "../nats-server.ts";
-import { moduleUrl } from "../threads.ts";
+import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
+import { NatsServer } from "../harness/nats-server.ts";
+import { moduleUrl } from "../harness/threads.ts";
 
 const AGENTS = parameter("nodes agents", { smoke: 20, full: 1_000 });
 const CALLS_EACH = parameter("nodes calls each", { smoke: 2, full: 100 });

@@ -1,7 +1,7 @@
 /** Turns a workload into contestants of a bench, and the time of a run into a metric. */
-import type { Bench, Contestant, Metric } from "../harness.ts";
-import { erlang } from "../peer-erlang.ts";
-import { askProcess } from "../processes.ts";
+import type { Bench, Contestant, Metric } from "../harness/harness.ts";
+import { askProcess } from "../harness/processes.ts";
+import { erlang } from "../peers/peer-erlang.ts";
 import type { Workload } from "./workload.ts";
 import type { WorkloadQuestion } from "./workload-process.ts";
 

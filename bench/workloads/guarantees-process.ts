@@ -21,7 +21,7 @@ import { ShapeTable, shapesBytes } from "../../mailbox/shapes.ts";
 import { copyFlat } from "../../named/state/flat-states.ts";
 import { StateCodec } from "../../named/state/state-codec.ts";
 import { systemClock } from "../../platform/clock.ts";
-import { answer, question } from "../processes.ts";
+import { answer, question } from "../harness/processes.ts";
 import { GUARANTEES, type GuaranteesQuestion } from "./guarantees.ts";
 
 const AGENTS = 1_000;

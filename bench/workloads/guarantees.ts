@@ -1,5 +1,5 @@
-import { type Bench, parameter } from "../harness.ts";
-import { askProcess } from "../processes.ts";
+import { type Bench, parameter } from "../harness/harness.ts";
+import { askProcess } from "../harness/processes.ts";
 
 /** In the order in which they are added to the loop. The last two are those of named agents. */
 export const GUARANTEES = [

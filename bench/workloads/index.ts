@@ -1,4 +1,4 @@
-import { type Bench, parameter } from "../harness.ts";
+import { type Bench, parameter } from "../harness/harness.ts";
 import { duration, inErlang, inNode, metricsOf, type Reading, rate } from "./contestants.ts";
 import { GROUP, type Workload } from "./workload.ts";
 

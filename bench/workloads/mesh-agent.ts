@@ -6,7 +6,7 @@ import {
   defineAgent,
   ready,
 } from "../../index.ts";
-import { nowMs } from "../threads.ts";
+import { nowMs } from "../harness/threads.ts";
 import { xorshift } from "./workload.ts";
 
 /** What an agent has done since it was last linked. */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ActorRef, Mesh, MeshOptions } from "../../index.ts";
-import { startMesh } from "../mesh.ts";
-import { nowMs } from "../threads.ts";
+import { startMesh } from "../harness/mesh.ts";
+import { nowMs } from "../harness/threads.ts";
 import type { Message, Progress } from "./mesh-agent.ts";
 import { GROUP, type Prepared, sumBelow, type Workload } from "./workload.ts";
 

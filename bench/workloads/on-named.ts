@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createMesh, type MeshWithKinds } from "../../index.ts";
+import { moduleUrl, nowMs } from "../harness/threads.ts";
 import type * as kinds from "../named/kinds.ts";
-import { moduleUrl, nowMs } from "../threads.ts";
 import type { NamedWorkload, Prepared } from "./workload.ts";
 
 type Mesh = MeshWithKinds<typeof kinds>;

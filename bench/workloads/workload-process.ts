@@ -1,7 +1,7 @@
 // Times one workload on one runtime with tinybench, in a fresh process, so that no contestant inherits another's JIT
 // state or heap.
 import { Bench } from "tinybench";
-import { answer, question } from "../processes.ts";
+import { answer, question } from "../harness/processes.ts";
 import type { NamedWorkload, Prepared, Workload } from "./workload.ts";
 
 /** What to run. The answer is the median time of one run, in ms. */

@@ -1,6 +1,6 @@
 /** `stop`: shuts the mesh down gracefully. */
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { requestStop } from "../command/stop-requests.ts";
+import { requestStop } from "../process/stop-requests.ts";
 
 /** `stop`. */
 export const stopCommand: MeshCommand = meshCommand({

@@ -1,9 +1,9 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { isLoopback } from "../command/listen-address.ts";
 import { randomToken } from "../http/http-token.ts";
 import { HttpServer } from "../http-server.ts";
 import { Authorizer } from "../operator/authorizer.ts";
+import { isLoopback } from "../process/listen-address.ts";
 import { COMMANDS } from "./commands.ts";
 import type { MeshServer, ServeOptions } from "./serve-mesh.ts";
 

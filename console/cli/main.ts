@@ -1,7 +1,7 @@
 /** CLI entry point: `mesh-30k <command>`, the same as `node runtime <command>`. */
 import { fstatSync } from "node:fs";
 import type { Mesh, MeshOptions } from "../../api/mesh/mesh-api.ts";
-import { isDiskFull } from "../../platform/disk-full.ts";
+import { isDiskFull } from "../../platform/files/disk-full.ts";
 import { readWords } from "../command/arguments.ts";
 import { dataFolder, type FrontEnd, printJson } from "../command/front-end.ts";
 import { commandNamed } from "../command/help-commands.ts";

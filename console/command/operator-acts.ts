@@ -5,9 +5,9 @@ import type { ActKind, Operator, OperatorAct } from "../../api/mesh/threat-api.t
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import { textWithoutSecrets } from "../operator/audit-entry.ts";
+import { servingPart } from "../process/serving-part.ts";
 import { targetOf } from "./blast-radius.ts";
 import type { MeshCommand } from "./command.ts";
-import { servingPart } from "./serving-part.ts";
 import { writtenCommand } from "./written-command.ts";
 
 type Given = Readonly<Record<string, unknown>>;

@@ -21,7 +21,7 @@ import type { ClassShares } from "../../coordination/topology/class-mix.ts";
 import { MAX_AGENTS } from "../../coordination/topology/shape.ts";
 import { VALUE_MODES, type ValueMode } from "../../mailbox/value-modes.ts";
 import { ROLES, type Role } from "../operator/role.ts";
-import type { ListenAddress } from "./listen-address.ts";
+import type { ListenAddress } from "../process/listen-address.ts";
 import {
   agentSource,
   byteSize,

@@ -7,8 +7,12 @@ import type { ChainHead } from "../../coordination/conflicts/log-chain.ts";
 import { type ArrivalTime, readArrivalTime } from "../../coordination/planning/arrival-time.ts";
 import { type ClassShares, classCounts } from "../../coordination/topology/class-mix.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
+import {
+  isListenAddress,
+  type ListenAddress,
+  readListenAddress,
+} from "../process/listen-address.ts";
 import { formatNumber } from "../terminal/format.ts";
-import { isListenAddress, type ListenAddress, readListenAddress } from "./listen-address.ts";
 
 /** A schema that accepts text or the parsed value, and otherwise reports what it expected. */
 export type ValueType<T = unknown> = z.ZodType<T>;

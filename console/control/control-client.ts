@@ -5,8 +5,8 @@ import { connect, type Socket } from "node:net";
 import { reviveError } from "../../api/actor/error-details.ts";
 import { PendingRequests, type Waiter } from "../../platform/pending-requests.ts";
 import type { MeshConnection, Size } from "../command/mesh-connection.ts";
-import { pidPath, socketPath } from "../command/socket-path.ts";
 import type { Role } from "../operator/role.ts";
+import { pidPath, socketPath } from "../process/socket-path.ts";
 import { ConsoleError, NoMeshError, RemoteError } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";
 import {

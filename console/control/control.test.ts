@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { COMMANDS } from "../cli/commands.ts";
-import { socketPath } from "../command/socket-path.ts";
+import { socketPath } from "../process/socket-path.ts";
 import type { StatusDocument } from "../reports/status.ts";
 import { ConsoleError, NoMeshError, RemoteError } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";

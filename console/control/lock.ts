@@ -1,7 +1,7 @@
 /** A short-lived lock between processes, acquired by polling. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { MeshError } from "../../api/actor/errors.ts";
-import { type FolderLock, lockFolder } from "../../platform/directory-lock.ts";
+import { type FolderLock, lockFolder } from "../../platform/files/directory-lock.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 
 const RETRY_MS = 25;

@@ -30,12 +30,16 @@ export class Assets {
 
   constructor(folder: URL = packageUrl("dist/console/dashboard/")) {
     if (!existsSync(folder)) return;
-    for (const name of readdirSync(folder)) {
+    for (const name of readdirSync(folder, { recursive: true, encoding: "utf8" })) {
       const type = TYPES[extname(name)];
       if (type === undefined) continue;
       const bytes = readFileSync(new URL(name, folder));
       const tag = `"${createHash("sha256").update(bytes).digest("base64url").slice(0, 22)}"`;
-      this.#files.set(name === "index.html" ? "/" : `/dashboard/${name}`, { bytes, type, tag });
+      this.#files.set(name === "index.html" ? "/" : `/dashboard/${name.replaceAll("\\", "/")}`, {
+        bytes,
+        type,
+        tag,
+      });
     }
   }
 

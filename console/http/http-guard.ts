@@ -5,7 +5,7 @@
 import { timingSafeEqual } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
-import { isLoopback } from "../command/listen-address.ts";
+import { isLoopback } from "../process/listen-address.ts";
 
 /** Why a request is rejected. */
 export interface Refusal {

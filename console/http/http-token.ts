@@ -1,8 +1,8 @@
 /** The HTTP access token: generated at each start, or kept in a file. */
 import { randomBytes } from "node:crypto";
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { isDiskFull } from "../../platform/disk-full.ts";
-import { exposedMode, privateFileFix } from "../../platform/private-file.ts";
+import { isDiskFull } from "../../platform/files/disk-full.ts";
+import { exposedMode, privateFileFix } from "../../platform/files/private-file.ts";
 import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 
 const TOKEN_BYTES = 32;

@@ -9,8 +9,8 @@ import type {
 } from "../../api/named/device-access.ts";
 import { CLOSE_CODES, MAX_FRAME_BYTES } from "../../api/protocol/frames.ts";
 import { framed, WebSocket, WebSocketServer } from "../../platform/websocket.ts";
-import { isLoopback } from "../command/listen-address.ts";
 import { clientAddress } from "../operator/client-address.ts";
+import { isLoopback } from "../process/listen-address.ts";
 
 /** The code with which `ws` ends a connection whose frame is too large (RFC 6455). */
 const TOO_BIG = 1009;

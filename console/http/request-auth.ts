@@ -8,9 +8,9 @@
  */
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
-import { isLoopback } from "../command/listen-address.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { type Caller, type FrontEndName, RefusedError } from "../operator/role.ts";
+import { isLoopback } from "../process/listen-address.ts";
 import { codeOf } from "../terminal/exit.ts";
 import { HttpError } from "./http-answer.ts";
 import { MAX_TARGET_LENGTH } from "./http-arguments.ts";

@@ -2,7 +2,7 @@
 
 import { closeSync, openSync, readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import { exposedMode, privateFileFix } from "../../platform/private-file.ts";
+import { exposedMode, privateFileFix } from "../../platform/files/private-file.ts";
 import { ConfigError, errorMessageOf } from "../terminal/exit.ts";
 
 /** Interval between checks for renewed files, ms. */

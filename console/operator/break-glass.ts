@@ -8,7 +8,7 @@
 import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { replaceFile } from "../../platform/atomic-write.ts";
+import { replaceFile } from "../../platform/files/atomic-write.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 
 /** A code is valid for its own 30 s step and one step on either side, to allow for clock skew. */

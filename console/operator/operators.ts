@@ -1,8 +1,8 @@
 /** The operators of a mesh and their authenticators, in a file that only its owner can read. No secret is in it. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { replaceFile } from "../../platform/atomic-write.ts";
-import { isDiskFull } from "../../platform/disk-full.ts";
+import { replaceFile } from "../../platform/files/atomic-write.ts";
+import { isDiskFull } from "../../platform/files/disk-full.ts";
 import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 import { ROLES, type Role } from "./role.ts";
 

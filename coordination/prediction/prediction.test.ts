@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { burstyQueue } from "../../bench/arrival-bursts.ts";
+import { burstyQueue } from "../../bench/operations/arrival-bursts.ts";
 import {
   createPredictor,
   type Observation,

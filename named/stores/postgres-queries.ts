@@ -2,7 +2,7 @@
 
 import { sectorOfHash } from "../../actors/thread/names.ts";
 import { kindOfName } from "../../api/named/name.ts";
-import type { PgValue } from "../../platform/postgres.ts";
+import type { PgValue } from "../../platform/databases/postgres.ts";
 import { entriesOf } from "./index-entries.ts";
 import { blobOf } from "./ordered-keys.ts";
 import { AGENTS } from "./postgres-schema.ts";

@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { PgClient, PgRow, PgValue } from "../../platform/postgres.ts";
-import { PgPool } from "../../platform/postgres-pool.ts";
+import type { PgClient, PgRow, PgValue } from "../../platform/databases/postgres.ts";
+import { PgPool } from "../../platform/databases/postgres-pool.ts";
 import {
   connectionConfig,
   storeError,

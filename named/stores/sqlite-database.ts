@@ -1,12 +1,12 @@
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
-import { syncDirectory } from "../../platform/atomic-write.ts";
 import {
   cachedPrepare,
   openPrivateSqlite,
   type SqliteDatabase,
   transaction,
-} from "../../platform/sqlite.ts";
+} from "../../platform/databases/sqlite.ts";
+import { syncDirectory } from "../../platform/files/atomic-write.ts";
 import { hasRows } from "../state/record.ts";
 import { type Dump, DumpWriter, FIRST_ROWS } from "./dump.ts";
 import { changedEntries, type IndexHit } from "./index-entries.ts";

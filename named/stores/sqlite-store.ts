@@ -1,6 +1,6 @@
 import { hashOf } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { DatabaseThread } from "../../platform/database-thread.ts";
+import { DatabaseThread } from "../../platform/databases/database-thread.ts";
 import type { Dump } from "./dump.ts";
 import type { IndexHit } from "./index-entries.ts";
 import { MAX_FILTERED_NAMES, NameFilter } from "./name-filter.ts";

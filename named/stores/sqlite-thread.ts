@@ -1,7 +1,7 @@
 /** The thread that owns the agents' SQLite file, so that no other thread waits for the disk. See `sqlite-store.ts`. */
 import { parentPort, workerData } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { DatabaseReply, DatabaseRequest } from "../../platform/database-thread.ts";
+import type { DatabaseReply, DatabaseRequest } from "../../platform/databases/database-thread.ts";
 import type { Dump } from "./dump.ts";
 import { SqliteAgents, type SqliteFile } from "./sqlite-database.ts";
 

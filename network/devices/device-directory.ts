@@ -3,7 +3,7 @@ import type { Devices } from "../../api/named/device-access.ts";
 import type { DeviceHub } from "../../api/named/devices.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import type { Enrolment } from "../../named/groups/kind-selections.ts";
-import { openFileLimit } from "../../platform/open-files.ts";
+import { openFileLimit } from "../../platform/files/open-files.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { JoinEndpoint } from "./endpoint.ts";
 import { Enrolments } from "./enrolments.ts";

@@ -5,9 +5,9 @@ import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import type { ModelPorts } from "../../named/llm/thread-model.ts";
 import { systemClock } from "../../platform/clock.ts";
-import { loadErrorText } from "../../platform/load-error.ts";
 import { createLog } from "../../platform/log.ts";
-import { importUserModule } from "../../platform/user-module.ts";
+import { loadErrorText } from "../../platform/modules/load-error.ts";
+import { importUserModule } from "../../platform/modules/user-module.ts";
 import type { AgentModules } from "../config/agent-modules.ts";
 
 /** Creates a thread's behaviors. Rejects with MeshError when a module cannot be imported or has no behavior. */

@@ -3,7 +3,7 @@ import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { mirrorFile } from "../../platform/mirrored-file.ts";
+import { mirrorFile } from "../../platform/files/mirrored-file.ts";
 
 /** Maximum number of modules whose original source is kept for rollback. The others fall back to their file. */
 const MAX_KEPT = 256;

@@ -2,7 +2,7 @@ import { Worker } from "node:worker_threads";
 import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { type ErrorDetails, reviveError } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import { loadErrorText } from "../../platform/load-error.ts";
+import { loadErrorText } from "../../platform/modules/load-error.ts";
 import { codeUrl } from "../../platform/package-files.ts";
 import { agentThreadFlags } from "../../platform/worker-flags.ts";
 

@@ -2,7 +2,7 @@ import { constants } from "node:fs";
 import { open, readdir, rename, stat, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { type Cut, CutError } from "../../api/mesh/cut.ts";
-import { makeFolder } from "../../platform/make-directory.ts";
+import { makeFolder } from "../../platform/files/make-directory.ts";
 import { decodeCut, encodeCut, isCut, MAX_CUT_BYTES } from "./cut-codec.ts";
 
 /** Windows has neither such pipes nor O_NONBLOCK. */

@@ -13,7 +13,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
-import { syncDirectory } from "../../platform/atomic-write.ts";
+import { syncDirectory } from "../../platform/files/atomic-write.ts";
 import { JOURNAL_DIRECTORY } from "./journal-files.ts";
 import { type ReadJournal, segmentName } from "./journal-segments.ts";
 

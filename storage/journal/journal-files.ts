@@ -11,7 +11,7 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { replaceFile, syncDirectory } from "../../platform/atomic-write.ts";
+import { replaceFile, syncDirectory } from "../../platform/files/atomic-write.ts";
 
 /** The journal's subdirectory in a data directory. */
 export const JOURNAL_DIRECTORY = "journal";

@@ -29,9 +29,9 @@ import {
   JournalState,
 } from "../../mailbox/layout.ts";
 import { systemClock } from "../../platform/clock.ts";
-import { type FolderLock, lockFolder } from "../../platform/directory-lock.ts";
+import { type FolderLock, lockFolder } from "../../platform/files/directory-lock.ts";
+import { createScratchFile } from "../../platform/files/scratch-file.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
-import { createScratchFile } from "../../platform/scratch-file.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { topologyFrom } from "../freeze/cut-topology.ts";
 import { JournalAlarm } from "./journal-alarm.ts";

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { replaceFile } from "../../platform/atomic-write.ts";
+import { replaceFile } from "../../platform/files/atomic-write.ts";
 import type { KeptBaseline } from "../../platform/trust/crypto/act-baseline.ts";
 
 /** Minimum interval between writes, ms. */

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isSameSize } from "../../coordination/topology/spawn-capacity.ts";
 import type { TopologySize } from "../../coordination/topology/topology.ts";
-import { replaceFile } from "../../platform/atomic-write.ts";
+import { replaceFile } from "../../platform/files/atomic-write.ts";
 
 /** The occupied agent slots of a mesh, as ranges; `to` is exclusive. */
 export type Runs = readonly { readonly from: number; readonly to: number }[];

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { IncidentReport } from "../../console/catalog/incident-command.ts";
+import type { IncidentReport } from "../../console/catalog/observe/incident-command.ts";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { runOnMesh } from "../../console/command/line.ts";
 import type { HealthReport } from "../../console/reports/health.ts";

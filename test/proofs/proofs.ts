@@ -1,7 +1,7 @@
 // The proofs that `npm run prove` runs, each as rows of fault, count and outcome.
 
 import { DEFAULT_LEASE_MS } from "../../api/mesh/node-api.ts";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { journalStorm } from "../support/journal-storm.ts";
 import { randomOf } from "../support/mesh.ts";
 import { nodeStorm } from "../support/node-storm.ts";

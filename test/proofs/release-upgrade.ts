@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { Bank } from "../support/bank.ts";
 import { until } from "../support/mesh.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { DEFAULT_LEASE_MS } from "../../api/mesh/node-api.ts";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { FrameTransport, Incident, MeshStatus } from "../../index.ts";
 import { type Kept, LoadedFleet } from "../support/loaded-fleet.ts";
 import { pause, until } from "../support/mesh.ts";

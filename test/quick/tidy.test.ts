@@ -288,10 +288,10 @@ describe("ports", () => {
 });
 
 describe("files", () => {
-  test("product code is at most one subfolder below its layer", () => {
+  test("product code is at most two subfolders deep", () => {
     assertNone(
       product
-        .filter(({ path, folder }) => posix.relative(folder, path).split("/").length > 2)
+        .filter(({ path }) => path.split("/").length > 4)
         .map(({ path }) => `${path}:1: nested too deeply; move the file up`),
     );
   });

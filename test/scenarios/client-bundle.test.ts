@@ -59,7 +59,7 @@ test("it contains nothing of the runtime", async () => {
     "coordination/clocks/remote-clocks.ts",
     "coordination/primitives/bounded-map.ts",
     "coordination/primitives/check.ts",
-    "platform/atomic-write.ts",
+    "platform/files/atomic-write.ts",
     "platform/back-off.ts",
     "platform/pending-requests.ts",
     "platform/websocket.ts",

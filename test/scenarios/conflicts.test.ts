@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, assert, describe, test } from "vitest";
 import type { ConflictDetail, Mesh, MeshOptions, RecordedConflict } from "../../index.ts";
-import { logFiles } from "../../platform/data-paths.ts";
-import { openSqlite } from "../../platform/sqlite.ts";
+import { openSqlite } from "../../platform/databases/sqlite.ts";
+import { logFiles } from "../../platform/files/data-paths.ts";
 import { call, startMesh, until } from "../support/mesh.ts";
 
 const A = "sector-1/cluster-1/agent-1";

@@ -2,8 +2,8 @@ import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { beforeAll, expect, test } from "vitest";
 import { BENCHES } from "../../bench/benches.ts";
-import { firstPaint } from "../../bench/first-paint.ts";
-import type { Figure } from "../../bench/harness.ts";
+import { firstPaint } from "../../bench/console/first-paint.ts";
+import type { Figure } from "../../bench/harness/harness.ts";
 import { type ProgramName, testWith } from "../support/programs.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));

@@ -1,6 +1,6 @@
 // The dashboard of a mesh that has only named agents.
 import { expect, onTestFinished } from "vitest";
-import { openBrowser } from "../../bench/browser.ts";
+import { openBrowser } from "../../bench/harness/browser.ts";
 import { serveMesh } from "../../console/cli/serve-mesh.ts";
 import { startNamed, unloaded } from "../support/named.ts";
 import { testWith } from "../support/programs.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect } from "vitest";
-import { openBrowser } from "../../bench/browser.ts";
+import { openBrowser } from "../../bench/harness/browser.ts";
 import type { Mesh, MeshServer } from "../../index.ts";
 import { readyValue, startMesh, until } from "../support/mesh.ts";
 import { testWith } from "../support/programs.ts";

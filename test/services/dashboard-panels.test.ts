@@ -1,7 +1,7 @@
 // Dashboard panels for optional commands: the inbox, conflicts, quarantine, breakers, freeze.
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, assert, beforeAll, beforeEach, describe } from "vitest";
-import { openBrowser } from "../../bench/browser.ts";
+import { openBrowser } from "../../bench/harness/browser.ts";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { type Command, meshCommand } from "../../console/command/command.ts";
 import { choice, flag, text } from "../../console/command/values.ts";

@@ -3,7 +3,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, BrowserContextOptions, Page } from "playwright-core";
 import { afterAll, afterEach, assert, beforeAll, describe } from "vitest";
-import { openBrowser } from "../../bench/browser.ts";
+import { openBrowser } from "../../bench/harness/browser.ts";
 import type { Mesh, MeshServer } from "../../index.ts";
 import { createMesh, readyValue, SMALL, until } from "../support/mesh.ts";
 import { testWith } from "../support/programs.ts";

@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { natsTransport } from "../../client/nats.ts";
 import { joinMesh } from "../../client/node.ts";
 import { connectNats } from "../../platform/nats-transport.ts";

@@ -5,7 +5,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { openBrowser } from "../../bench/browser.ts";
+import { openBrowser } from "../../bench/harness/browser.ts";
 import { joinMesh } from "../../dist/client/node.js";
 import { serveMesh } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";

@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
-import { freePort } from "../../bench/nats-server.ts";
+import { freePort } from "../../bench/harness/nats-server.ts";
 import { selfSigned } from "../support/certificate.ts";
 import { until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";

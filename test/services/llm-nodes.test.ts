@@ -1,6 +1,6 @@
 // LLM agents on several nodes: budgets and rate-limit waits apply mesh-wide.
 import { assert } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Answer } from "../../index.ts";
 import { type ChatServer, startChatServer } from "../support/chat-server.ts";
 import { until } from "../support/mesh.ts";

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh, readCut } from "../../dist/index.js";
 import { AGENTS_SCHEMA } from "../../named/stores/postgres-schema.ts";
 import { PostgresStore } from "../../named/stores/postgres-store.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, assert, beforeAll, describe } from "vitest";
-import { freePort, NatsServer, natsProgram } from "../../bench/nats-server.ts";
+import { freePort, NatsServer, natsProgram } from "../../bench/harness/nats-server.ts";
 import type { Mesh, NatsAgentOptions } from "../../index.ts";
 import { createMesh, readyValue, SMALL, until } from "../support/mesh.ts";
 import { testWith } from "../support/programs.ts";

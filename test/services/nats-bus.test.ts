@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { openJetStream } from "../../network/nodes/jetstream/jetstream-store.ts";
 import { openBus } from "../../network/nodes/open-bus.ts";
 import { openMessaging } from "../../network/nodes/transport/nats-messaging.ts";

@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Forecast, MeshStatus, NodeStatus } from "../../index.ts";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";

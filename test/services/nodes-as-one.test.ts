@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, assert, beforeAll, describe } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type {
   DelegationResult,
   FreezeResult,

@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { call, startMesh, until } from "../support/mesh.ts";
 import { testWith } from "../support/programs.ts";
 

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { afterEach, assert, beforeEach, describe } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { GrowResult, MeshStatus, ShrinkResult } from "../../index.ts";
 import { until } from "../support/mesh.ts";
 import { count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";

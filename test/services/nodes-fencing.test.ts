@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { Kvm } from "@nats-io/kv";
 import { connect } from "@nats-io/transport-node";
 import { expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { openBus } from "../../network/nodes/open-bus.ts";
 import { Cable } from "../support/cable.ts";
 import { count, NodeProcess, sectorsOf } from "../support/mesh-node.ts";

@@ -2,7 +2,7 @@
 import { Kvm } from "@nats-io/kv";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { afterAll, beforeAll, describe, expect } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh, type MeshStatus } from "../../index.ts";
 import { openBus } from "../../network/nodes/open-bus.ts";
 import { streamedSubject } from "../../network/nodes/transport/frame-stream.ts";

@@ -1,6 +1,6 @@
 // Messages that are larger between nodes than between threads, bursts, and messages from spawned children.
 import { afterAll, beforeAll, describe, expect } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Answer, MeshStatus } from "../../index.ts";
 import { type Counted, count, NodeProcess } from "../support/mesh-node.ts";
 import { testWith } from "../support/programs.ts";

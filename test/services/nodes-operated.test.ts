@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import type { Conflict as RecordedConflict } from "../../api/mesh/conflict-log.ts";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { AgentImpedance } from "../../coordination/index.ts";
 import type { CircuitStatus, HealResult, Inspection, MeshStatus, Why } from "../../index.ts";
 import { until } from "../support/mesh.ts";

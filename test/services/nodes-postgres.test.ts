@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { gunzipSync } from "node:zlib";
 import pg from "pg";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh } from "../../dist/index.js";
 import { NODES_SCHEMA } from "../../network/nodes/postgres/schema.ts";
 import { schemaSql } from "../../supervisors/conflicts/store/postgres-schema.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { assert } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Answer, ReloadResult } from "../../index.ts";
 import { until } from "../support/mesh.ts";
 import { NodeProcess } from "../support/mesh-node.ts";

@@ -1,6 +1,6 @@
 // Results and KPIs add up over several nodes.
 import { expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { until } from "../support/mesh.ts";
 import { NodeProcess, sectorsOf } from "../support/mesh-node.ts";
 import { testWith } from "../support/programs.ts";

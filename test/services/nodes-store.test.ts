@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Mesh } from "../../index.ts";
 import { startMesh, until } from "../support/mesh.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";

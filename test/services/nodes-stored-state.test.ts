@@ -3,7 +3,7 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Mesh } from "../../index.ts";
 import { call, startMesh } from "../support/mesh.ts";
 import { testWith } from "../support/programs.ts";

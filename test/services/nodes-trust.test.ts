@@ -2,7 +2,7 @@
 import { Kvm } from "@nats-io/kv";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 import { afterAll, assert, beforeAll, describe } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Answer, Incident, MeshStatus } from "../../index.ts";
 import { ephemeralConductor } from "../../platform/trust/authority/session-issuer.ts";
 import { verifyEvidence } from "../../platform/trust/crypto/evidence.ts";

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from "node:assert";
 import { onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/nats-server.ts";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { exactValues } from "../support/exact-values.ts";
 import { agentModule, call, createMesh, SMALL, until } from "../support/mesh.ts";
 import { testWith } from "../support/programs.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { Browser, BrowserContextOptions, CDPSession, Page } from "playwright-core";
 import { afterAll, afterEach, assert, beforeAll, beforeEach } from "vitest";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { openBrowser } from "../../bench/browser.ts";
+import { openBrowser } from "../../bench/harness/browser.ts";
 import { AuditLog } from "../../console/cli/audit/audit-log.ts";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { HttpServer } from "../../console/http-server.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { freePort } from "../../bench/nats-server.ts";
+import { freePort } from "../../bench/harness/nats-server.ts";
 import { temporaryDirectory } from "../support/named.ts";
 
 const pathOf = (relative) => fileURLToPath(new URL(relative, import.meta.url));

@@ -4,7 +4,7 @@ import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect } from "vitest";
-import { PgClient } from "../../platform/postgres.ts";
+import { PgClient } from "../../platform/databases/postgres.ts";
 import {
   connectionConfig,
   storeError,

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePort } from "../../bench/nats-server.ts";
+import { freePort } from "../../bench/harness/nats-server.ts";
 import { until } from "./mesh.ts";
 import { OWNER, OWNER_PASSWORD, otherUser, type PostgresServer } from "./postgres-server.ts";
 

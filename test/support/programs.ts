@@ -1,8 +1,8 @@
 // The programs besides Node that service tests need.
 import { spawnSync } from "node:child_process";
 import { type TestAPI, test } from "vitest";
-import { findChromium } from "../../bench/browser.ts";
-import { natsProgram } from "../../bench/nats-server.ts";
+import { findChromium } from "../../bench/harness/browser.ts";
+import { natsProgram } from "../../bench/harness/nats-server.ts";
 import { MOSQUITTO } from "./mosquitto.ts";
 import { pgbouncerProgram } from "./pgbouncer.ts";
 import { postgresDirectory } from "./postgres-server.ts";

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { connect as connectTls } from "node:tls";
-import { natsProgram } from "../../bench/nats-server.ts";
+import { natsProgram } from "../../bench/harness/nats-server.ts";
 import { until } from "./mesh.ts";
 
 export interface TlsServer extends AsyncDisposable {

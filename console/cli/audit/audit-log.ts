@@ -26,8 +26,8 @@ import {
   EMPTY_CHAIN,
   extendChain,
 } from "../../../coordination/conflicts/log-chain.ts";
-import { type FolderLock, lockFolder } from "../../../platform/directory-lock.ts";
-import { isDiskFull } from "../../../platform/disk-full.ts";
+import { type FolderLock, lockFolder } from "../../../platform/files/directory-lock.ts";
+import { isDiskFull } from "../../../platform/files/disk-full.ts";
 import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
 import type { Signer } from "../../../platform/trust/crypto/signatures.ts";
 import { signHead } from "../../../platform/trust/crypto/signed-head.ts";

@@ -1,6 +1,6 @@
 /** `backup` and `restore`: save and restore a mesh snapshot with its conflict log. */
 import { resolve } from "node:path";
-import { backupsOf } from "../../../platform/data-paths.ts";
+import { backupsOf } from "../../../platform/files/data-paths.ts";
 import {
   type FrontEndCommand,
   frontEndCommand,

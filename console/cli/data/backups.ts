@@ -26,7 +26,7 @@ import type { Cut } from "../../../api/mesh/cut.ts";
 import { VACANT_SLOT } from "../../../coordination/registry/agent-state.ts";
 import { createTopology, isNamedRow } from "../../../coordination/topology/topology.ts";
 import { countNamed } from "../../../named/stores/cut-counts.ts";
-import { makeFolder } from "../../../platform/make-directory.ts";
+import { makeFolder } from "../../../platform/files/make-directory.ts";
 import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
 import { packageVersion } from "../../../platform/version.ts";
 import { frozenFile, readCut, writeCut } from "../../../storage/freeze/cut-file.ts";

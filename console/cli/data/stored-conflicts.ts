@@ -1,7 +1,7 @@
 /** Offline access to a stopped mesh's conflict log. */
 import { existsSync } from "node:fs";
 import { type ConflictLog, promised } from "../../../api/mesh/conflict-log.ts";
-import { logFiles } from "../../../platform/data-paths.ts";
+import { logFiles } from "../../../platform/files/data-paths.ts";
 import { PostgresLog } from "../../../supervisors/conflicts/store/postgres-log.ts";
 import { SqliteLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
 import { readStore, type StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";

@@ -4,7 +4,7 @@ import type { MeshStatus } from "../../../api/mesh/mesh-api.ts";
 import type { TraceMix } from "../../../testing/demo/traces.ts";
 import { FAULT_PROFILES } from "../../../testing/simulator/faults.ts";
 import { MAX_SIMULATED_AGENTS } from "../../../testing/simulator/shape.ts";
-import { kpiTable, missedTargets } from "../../catalog/kpis-command.ts";
+import { kpiTable, missedTargets } from "../../catalog/observe/kpis-command.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
 import { choice, duration, seedRange, text, wholeNumber } from "../../command/values.ts";

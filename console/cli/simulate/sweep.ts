@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { availableParallelism } from "node:os";
 import type { ScenarioFailure } from "../../../testing/scenario.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
-import { programScript } from "../../command/program.ts";
+import { programScript } from "../../process/program.ts";
 import { ConsoleError } from "../../terminal/exit.ts";
 import type { SimulationProgress } from "./simulation-progress.ts";
 

@@ -4,7 +4,7 @@ import { FAULT_PROFILES } from "../../../testing/simulator/faults.ts";
 import { takePicture } from "../../../testing/simulator/live-picture.ts";
 import type { Violation } from "../../../testing/simulator/oracle.ts";
 import type { Loss } from "../../../testing/simulator/what-if.ts";
-import { kpiTable, missedTargets } from "../../catalog/kpis-command.ts";
+import { kpiTable, missedTargets } from "../../catalog/observe/kpis-command.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../../command/command.ts";
 import { readLineOf } from "../../command/typed-line.ts";
 import { choice, duration, text, wholeNumber } from "../../command/values.ts";

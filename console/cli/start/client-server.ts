@@ -12,11 +12,11 @@ import { checkOptions } from "../../../client/options.ts";
 import type { AttachOptions, MeshClients } from "../../../network/web/api.ts";
 import { readLimits } from "../../../network/web/limits.ts";
 import { ATTACH_RULES, serveClients } from "../../../network/web/serve-clients.ts";
-import { importUserModule } from "../../../platform/user-module.ts";
-import { type ListenAddress, writeAddress } from "../../command/listen-address.ts";
+import { importUserModule } from "../../../platform/modules/user-module.ts";
 import type { Settings } from "../../command/settings.ts";
 import { tokenFromFile } from "../../http/http-token.ts";
 import { RENEWAL_LOOK_MS, TLS_VERSIONS, type TlsFiles } from "../../http/tls-files.ts";
+import { type ListenAddress, writeAddress } from "../../process/listen-address.ts";
 import { ConfigError, ConsoleError, codeOf, errorMessageOf } from "../../terminal/exit.ts";
 
 /** Connections that may wait to be accepted. Many clients connect at once after a restart. */

@@ -21,7 +21,7 @@ import {
   type Settings,
   variableOf,
 } from "../../command/settings.ts";
-import type { Variables } from "../../command/start-variables.ts";
+import type { Variables } from "../../process/start-variables.ts";
 import { ConfigError, errorMessageOf } from "../../terminal/exit.ts";
 import { formatNumber } from "../../terminal/format.ts";
 

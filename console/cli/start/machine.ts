@@ -18,7 +18,7 @@ import { promisify } from "node:util";
 import { systemClock } from "../../../platform/clock.ts";
 import { memoryLimitBytes } from "../../../platform/heap.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
-import { socketPath } from "../../command/socket-path.ts";
+import { socketPath } from "../../process/socket-path.ts";
 import { errorMessageOf } from "../../terminal/exit.ts";
 
 /** The properties of a machine that matter to a mesh. */

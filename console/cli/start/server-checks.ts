@@ -1,7 +1,7 @@
 /** Asks the servers of a mesh whether they keep what they acknowledge, for `doctor`. */
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
+import { PgClient } from "../../../platform/databases/postgres.ts";
 import { connectNats, wordsOf } from "../../../platform/nats-transport.ts";
-import { PgClient } from "../../../platform/postgres.ts";
 import {
   connectionConfig,
   storeError,

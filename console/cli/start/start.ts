@@ -4,7 +4,6 @@ import type { Cut } from "../../../api/mesh/cut.ts";
 import { readCut } from "../../../storage/freeze/cut-file.ts";
 import { type FrontEndCommand, frontEndCommand, type Parameter } from "../../command/command.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
-import { isLoopback, type ListenAddress, writeAddress } from "../../command/listen-address.ts";
 import {
   flagOf,
   hasOnlyKinds,
@@ -15,6 +14,7 @@ import {
 import { flag, lines, text } from "../../command/values.ts";
 import { readTls, type TlsFiles } from "../../http/tls-files.ts";
 import type { HttpPlan } from "../../http-front-end.ts";
+import { isLoopback, type ListenAddress, writeAddress } from "../../process/listen-address.ts";
 import { renderStatus, type StatusDocument } from "../../reports/status.ts";
 import { ConfigError } from "../../terminal/exit.ts";
 import { reserveFor } from "../data/reserve.ts";

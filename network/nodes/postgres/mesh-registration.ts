@@ -7,7 +7,7 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import type { Log } from "../../../api/actor/ports.ts";
 import type { SharedStoreKind } from "../../../api/mesh/node-api.ts";
 import { SQL as AGENTS_SQL } from "../../../named/stores/postgres-queries.ts";
-import { PgClient, type PgRow, type PgValue } from "../../../platform/postgres.ts";
+import { PgClient, type PgRow, type PgValue } from "../../../platform/databases/postgres.ts";
 import type { JournalFolder } from "../../../storage/journal/journal-files.ts";
 import {
   connectionConfig,

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../../../api/actor/ports.ts";
-import type { PgFailure, PgRow, PgValue } from "../../../platform/postgres.ts";
-import { PgPool } from "../../../platform/postgres-pool.ts";
+import type { PgFailure, PgRow, PgValue } from "../../../platform/databases/postgres.ts";
+import { PgPool } from "../../../platform/databases/postgres-pool.ts";
 import {
   connectionConfig,
   storeError,

@@ -4,7 +4,7 @@ import { homedir } from "node:os";
 import { join } from "node:path";
 import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
-import { makeFile } from "../../atomic-write.ts";
+import { makeFile } from "../../files/atomic-write.ts";
 import { MESH_ID_BYTES } from "../crypto/certificate.ts";
 import { signerOf } from "../crypto/identity.ts";
 import { nativeSignatures } from "../crypto/native-signatures.ts";

@@ -1,7 +1,7 @@
 /** Opens a data directory's sealed (encrypted) files, and migrates them from key files to a passphrase. */
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { replaceFile } from "../../atomic-write.ts";
+import { replaceFile } from "../../files/atomic-write.ts";
 import { type KeyEnvironment, keyFileOf, openingSecret, readKeys } from "./key-files.ts";
 import { isSealedByPassphrase, type SealSecret, seal, unseal } from "./sealed-file.ts";
 

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../../api/actor/errors.ts";
-import { makeFile } from "../../atomic-write.ts";
+import { makeFile } from "../../files/atomic-write.ts";
 import { isSealedByPassphrase, randomSecret, readKeyFile, type SealSecret } from "./sealed-file.ts";
 
 /** The paths of a key store's files in a data directory. */

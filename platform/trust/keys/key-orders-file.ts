@@ -2,8 +2,8 @@
 import { existsSync } from "node:fs";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { KeyOrder } from "../../../api/mesh/trust-types.ts";
-import { replaceFile } from "../../atomic-write.ts";
-import { lockFolder } from "../../directory-lock.ts";
+import { replaceFile } from "../../files/atomic-write.ts";
+import { lockFolder } from "../../files/directory-lock.ts";
 import { type Certificate, readCertificate } from "../crypto/certificate.ts";
 import { checkChain } from "../crypto/certificate-chain.ts";
 import { joinKeyOrders } from "../crypto/key-orders.ts";

@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../../api/actor/errors.ts";
-import { makeFile, replaceFile } from "../../atomic-write.ts";
+import { makeFile, replaceFile } from "../../files/atomic-write.ts";
 import { fingerprintOf, signerOf } from "../crypto/identity.ts";
 import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { PUBLIC_KEY_BYTES, type Signer } from "../crypto/signatures.ts";

@@ -1,7 +1,7 @@
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, scryptSync } from "node:crypto";
 import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
 import { MeshError } from "../../../api/actor/errors.ts";
-import { exposedMode, privateFileFix } from "../../private-file.ts";
+import { exposedMode, privateFileFix } from "../../files/private-file.ts";
 
 /**
  * Encryption of secrets at rest: AES-256-GCM with a key derived from a passphrase (scrypt) or a key file (HKDF).

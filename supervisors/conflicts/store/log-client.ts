@@ -1,6 +1,6 @@
 import { MeshError } from "../../../api/actor/errors.ts";
 import { type ConflictLog, LOG_VERBS } from "../../../api/mesh/conflict-log.ts";
-import { DatabaseThread } from "../../../platform/database-thread.ts";
+import { DatabaseThread } from "../../../platform/databases/database-thread.ts";
 import { makeLogSigner } from "../../../platform/trust/keys/log-signer.ts";
 import type { StorePlan } from "./store-plan.ts";
 

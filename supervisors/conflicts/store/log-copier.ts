@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 import { MeshError } from "../../../api/actor/errors.ts";
-import { logFiles } from "../../../platform/data-paths.ts";
+import { logFiles } from "../../../platform/files/data-paths.ts";
 import { codeUrl, loaderFlags } from "../../../platform/package-files.ts";
 
 /** Input of the copy thread. */

@@ -1,8 +1,8 @@
 /** The thread that copies the conflict log and verifies the copy. See `log-copier.ts`. */
 import { closeSync, copyFileSync, existsSync, openSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
-import { logFiles } from "../../../platform/data-paths.ts";
-import { openSqlite } from "../../../platform/sqlite.ts";
+import { openSqlite } from "../../../platform/databases/sqlite.ts";
+import { logFiles } from "../../../platform/files/data-paths.ts";
 import type { CopyAnswer, CopyTask } from "./log-copier.ts";
 import { SqliteLog } from "./sqlite-log.ts";
 

@@ -2,7 +2,10 @@
 
 import { parentPort, workerData } from "node:worker_threads";
 import { type ConflictLog, promised } from "../../../api/mesh/conflict-log.ts";
-import type { DatabaseReply, DatabaseRequest } from "../../../platform/database-thread.ts";
+import type {
+  DatabaseReply,
+  DatabaseRequest,
+} from "../../../platform/databases/database-thread.ts";
 import type { LogTask, OpenedLog } from "./log-client.ts";
 import { SqliteLog } from "./sqlite-log.ts";
 

@@ -7,7 +7,7 @@
  * id and no snapshot, so it does not hold back vacuum.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { PgClient, type PgConfig } from "../../../platform/postgres.ts";
+import { PgClient, type PgConfig } from "../../../platform/databases/postgres.ts";
 
 /** How long to wait for the lock of a killed process, which the server may not have noticed yet, ms. */
 const WAIT_MS = 1_000;

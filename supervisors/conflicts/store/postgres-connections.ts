@@ -8,8 +8,8 @@ import {
   type PgFailure,
   type PgRow,
   type PgValue,
-} from "../../../platform/postgres.ts";
-import { PgPool } from "../../../platform/postgres-pool.ts";
+} from "../../../platform/databases/postgres.ts";
+import { PgPool } from "../../../platform/databases/postgres-pool.ts";
 import { lockNode, type NodeLock } from "./node-lock.ts";
 import {
   migrate,

@@ -23,9 +23,9 @@ import {
   EMPTY_CHAIN,
   extendChain,
 } from "../../../coordination/conflicts/log-chain.ts";
-import { replaceFile } from "../../../platform/atomic-write.ts";
 import { systemClock } from "../../../platform/clock.ts";
-import type { PgClient, PgRow, PgValue } from "../../../platform/postgres.ts";
+import type { PgClient, PgRow, PgValue } from "../../../platform/databases/postgres.ts";
+import { replaceFile } from "../../../platform/files/atomic-write.ts";
 import { fingerprintOf, signerOf } from "../../../platform/trust/crypto/identity.ts";
 import { nativeSignatures } from "../../../platform/trust/crypto/native-signatures.ts";
 import type { Signer } from "../../../platform/trust/crypto/signatures.ts";

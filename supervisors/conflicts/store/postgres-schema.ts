@@ -9,7 +9,7 @@
  * number and hash, and every update, delete and truncate.
  */
 import { MeshError } from "../../../api/actor/errors.ts";
-import type { PgClient, PgFailure, PgRow } from "../../../platform/postgres.ts";
+import type { PgClient, PgFailure, PgRow } from "../../../platform/databases/postgres.ts";
 import type { LogDialect } from "./log-queries.ts";
 
 export const SCHEMA_NAME = "mesh_30k";

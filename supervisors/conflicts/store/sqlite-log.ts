@@ -27,9 +27,7 @@ import {
   EMPTY_CHAIN,
   extendChain,
 } from "../../../coordination/conflicts/log-chain.ts";
-import { syncDirectory } from "../../../platform/atomic-write.ts";
 import { systemClock } from "../../../platform/clock.ts";
-import { logFiles } from "../../../platform/data-paths.ts";
 import {
   cachedPrepare,
   openPrivateSqlite,
@@ -37,7 +35,9 @@ import {
   type SqliteDatabase,
   type SqliteValue,
   transaction,
-} from "../../../platform/sqlite.ts";
+} from "../../../platform/databases/sqlite.ts";
+import { syncDirectory } from "../../../platform/files/atomic-write.ts";
+import { logFiles } from "../../../platform/files/data-paths.ts";
 import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
 import { nativeSignatures } from "../../../platform/trust/crypto/native-signatures.ts";
 import type { Signer } from "../../../platform/trust/crypto/signatures.ts";

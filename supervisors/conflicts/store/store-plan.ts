@@ -1,6 +1,6 @@
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import type { StoreOptions } from "../../../api/mesh/store-api.ts";
-import { type PgTls, takeTls } from "../../../platform/postgres-tls.ts";
+import { type PgTls, takeTls } from "../../../platform/databases/postgres-tls.ts";
 
 /** The environment variable that supplies the store's password when the options do not. */
 export const STORE_PASSWORD = "MESH_STORE_PASSWORD";

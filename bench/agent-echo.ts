@@ -1,9 +1,0 @@
-import { type Behavior, defineAgent } from "../api/actor/behavior.ts";
-import { ready } from "../api/actor/result.ts";
-
-/** An agent that answers what it is sent. */
-const agent: Behavior<undefined, number, number> = defineAgent({
-  init: () => undefined,
-  receive: (_state, message: number) => ready(message),
-});
-export default agent;

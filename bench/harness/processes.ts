@@ -1,0 +1,48 @@
+import { fork } from "node:child_process";
+import { fileURLToPath } from "node:url";
+import { loaderFlags } from "../../platform/package-files.ts";
+import { moduleUrl } from "./threads.ts";
+
+const LIMIT_MS = 240_000;
+
+/**
+ * Runs a module below `bench/` in a fresh process and returns its answer, so that earlier benchmarks do not affect its
+ * memory or time. Throws if the process fails, or takes longer than `limitMs`.
+ */
+export async function askProcess<Answer>(
+  name: string,
+  question: object,
+  limitMs: number = LIMIT_MS,
+): Promise<Answer> {
+  const child = fork(fileURLToPath(moduleUrl(name)), [JSON.stringify(question)], {
+    execArgv: [...loaderFlags(), "--expose-gc"],
+    stdio: ["ignore", "ignore", "inherit", "ipc"],
+    serialization: "advanced",
+  });
+  const limit = setTimeout(() => child.kill("SIGKILL"), limitMs);
+  let answer: { readonly value: Answer } | undefined;
+  child.once("message", (value) => {
+    answer = { value: value as Answer };
+  });
+  try {
+    const code = await new Promise<number | null>((resolve, reject) => {
+      child.once("error", reject);
+      child.once("close", resolve);
+    });
+    if (code !== 0 || answer === undefined) throw new Error(`${name} ended with ${code}`);
+    return answer.value;
+  } finally {
+    clearTimeout(limit);
+    child.kill("SIGKILL");
+  }
+}
+
+/** In the child process: the parent's question. */
+export function question<Question>(): Question {
+  return JSON.parse(process.argv[2]) as Question;
+}
+
+/** In the child process: sends the answer and disconnects. */
+export function answer(value: unknown): void {
+  process.send?.(value, undefined, undefined, () => process.disconnect());
+}

@@ -1,0 +1,85 @@
+/** `find`: lists named agents by their index fields. */
+import { MeshError } from "../../../api/actor/errors.ts";
+import type { Match, Where } from "../../../api/named/queries.ts";
+import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { anything, flag, text, wholeNumber } from "../../command/values.ts";
+import { whereOfText, whereOfWords } from "../../command/where.ts";
+import type { Style } from "../../terminal/style.ts";
+import { table } from "../../terminal/table.ts";
+import { escapeControls } from "../../terminal/text-width.ts";
+
+interface Found {
+  readonly matches: readonly (Match & { readonly address: string })[];
+  readonly hasMore: boolean;
+}
+
+/** `find KIND [CONDITION...]`. */
+export const findCommand: MeshCommand = meshCommand({
+  name: "find",
+  help: "List the agents of a kind by their index fields, active or stored.",
+  details:
+    "A condition is a field, one of = < <= > >=, and a value. Repeat = for a field to allow several values. " +
+    "In a shell, quote a condition with < or >.",
+  parameters: {
+    kind: {
+      schema: text("the name of a kind"),
+      help: "a kind that has an index",
+      place: "positional",
+    },
+    where: {
+      schema: anything("conditions such as status=open").optional(),
+      help: "conditions such as status=open, or the JSON object that mesh.find takes",
+      place: "rest",
+      fromWords: (words) => (words.length === 0 ? undefined : whereOfWords(words)),
+    },
+    orderBy: {
+      schema: text("the name of a field").optional(),
+      help: "sort by this field",
+      value: "field",
+    },
+    reverse: { schema: flag().optional(), help: "sort downwards" },
+    limit: {
+      schema: wholeNumber(1, 10_000).optional(),
+      help: "maximum number of agents to list (default: 100)",
+      value: "N",
+    },
+  },
+  examples: [
+    "find order status=open",
+    "find order 'total>=100' --order-by total --reverse --limit 10",
+  ],
+  changes: false,
+  run: async (
+    { mesh, signal },
+    { kind, where, orderBy, reverse = false, limit = 100 },
+  ): Promise<Found> => {
+    if (mesh.named === undefined)
+      throw new MeshError(
+        "MESH_UNKNOWN_KIND",
+        "this mesh has no kinds; start it with --kinds, or use `agents`",
+      );
+    const conditions = typeof where === "string" ? whereOfText(where) : (where as Where);
+    const options = {
+      ...(orderBy !== undefined && { orderBy }),
+      reverse,
+      limit: limit + 1,
+      signal,
+    };
+    const matches: Found["matches"][number][] = [];
+    for await (const { key, fields } of mesh.named.find(kind, conditions, options))
+      matches.push({ address: `${kind}:${key}`, key, fields });
+    return { matches: matches.slice(0, limit), hasMore: matches.length > limit };
+  },
+  render: renderFound,
+});
+
+function renderFound({ matches, hasMore }: Found, style: Style): string {
+  const names = [...new Set(matches.flatMap(({ fields }) => Object.keys(fields)))];
+  const columns = ["AGENT", ...names].map((name) => ({ heading: escapeControls(name) }));
+  const rows = matches.map(({ address, fields }) => [
+    address,
+    ...names.map((name) => escapeControls(String(fields[name] ?? "–"))),
+  ]);
+  const more = hasMore ? "\nmore agents match; add a condition or raise --limit" : "";
+  return table(columns, rows, "no agent matches", style) + more;
+}

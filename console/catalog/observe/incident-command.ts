@@ -1,0 +1,161 @@
+/** `incident`: runs the automatable steps of the runbook for an unresponsive sector. */
+import { systemClock } from "../../../platform/clock.ts";
+import { type Command, type MeshCommand, meshCommand } from "../../command/command.ts";
+import { flag, text } from "../../command/values.ts";
+import { writtenCommand } from "../../command/written-command.ts";
+import { type Finding, type Proposal, walkRunbook } from "../../reports/incident-runbook.ts";
+import { errorMessageOf, UsageError } from "../../terminal/exit.ts";
+import { type Style, styleState } from "../../terminal/style.ts";
+import { escapeControls } from "../../terminal/text-width.ts";
+
+/** A command that the runbook recommends, and its outcome. */
+export interface IncidentCommand {
+  /** The command line. */
+  readonly typed: string;
+  readonly command: string;
+  readonly arguments: Readonly<Record<string, unknown>>;
+  readonly why: string;
+  /** `wanted`: not yet confirmed. `person`: only a person may run it. */
+  readonly state: "wanted" | "person" | "done" | "failed";
+  /** Why it failed. */
+  readonly error?: string;
+}
+
+/** One step of the runbook. */
+export interface IncidentStep {
+  readonly step: string;
+  readonly state: "ok" | "attention" | "critical";
+  readonly found: readonly string[];
+  readonly commands: readonly IncidentCommand[];
+  /** What only a person can decide. */
+  readonly decide: readonly string[];
+}
+
+/** What `incident --json` prints. */
+export interface IncidentReport {
+  readonly target: string;
+  readonly atMs: number;
+  readonly steps: readonly IncidentStep[];
+  /** Whether the sector is healthy. */
+  readonly resolved: boolean;
+}
+
+/** `incident TARGET [--yes]`. */
+export const incidentCommand: MeshCommand = meshCommand({
+  name: "incident",
+  help: "Follow the runbook for an unresponsive sector: inspect, isolate, recover, record.",
+  details:
+    "Read-only steps run immediately. Steps that change the mesh are printed as commands, and run only with " +
+    "--yes. Decisions that need a person are printed as questions. Exit code 1 while the sector needs attention.",
+  parameters: {
+    target: {
+      schema: text("an address such as sector-12"),
+      help: "the sector",
+      place: "positional",
+      complete: "address",
+    },
+    yes: { schema: flag().optional(), help: "also run the steps that change the mesh" },
+  },
+  examples: ["incident sector-12", "incident sector-12 --yes"],
+  changes: ({ yes }) => yes === true,
+  check: ({ target }) => {
+    if (/^sector-\d+$/.test(target)) return;
+    const got = JSON.stringify(target);
+    throw new UsageError(
+      `incident: target: expected a sector such as sector-12, got ${got}`,
+      "incident",
+    );
+  },
+  run: async (
+    { mesh, tell, perform, commands, signal },
+    { target, yes },
+  ): Promise<IncidentReport> => {
+    const run = async (proposal: Proposal): Promise<IncidentCommand> => {
+      signal.throwIfAborted();
+      const shown = shownCommand(commands, proposal);
+      if (proposal.person) return { ...shown, state: "person" };
+      if (yes !== true) return { ...shown, state: "wanted" };
+      tell?.(shown.typed);
+      try {
+        const data = await perform(proposal.command, { ...proposal.args });
+        const known = commands.find(({ name }) => name === proposal.command);
+        const missed = known?.needs === "mesh" && known.failed(data);
+        return missed
+          ? { ...shown, state: "failed", error: "the command ran but did not succeed" }
+          : { ...shown, state: "done" };
+      } catch (error) {
+        return { ...shown, state: "failed", error: errorMessageOf(error) };
+      }
+    };
+    const steps: IncidentStep[] = [];
+    for await (const finding of walkRunbook(mesh, target, () => systemClock.nowMs()))
+      steps.push(await stepOf(finding, run));
+    return {
+      target,
+      atMs: systemClock.nowMs(),
+      steps,
+      // The last step checks the sector again, after any repairs.
+      resolved: steps.at(-1)?.state === "ok" && steps[1].state === "ok",
+    };
+  },
+  render: renderIncident,
+  failed: ({ resolved }) => !resolved,
+  // Its nested commands are recorded for `undo` individually.
+  changed: () => false,
+});
+
+/** Whether a command's data is an incident report. */
+export function isIncidentReport(data: unknown): data is IncidentReport {
+  return typeof data === "object" && data !== null && "steps" in data && "resolved" in data;
+}
+
+async function stepOf(
+  { step, state, found, proposals, decide }: Finding,
+  run: (proposal: Proposal) => Promise<IncidentCommand>,
+): Promise<IncidentStep> {
+  const commands: IncidentCommand[] = [];
+  // Run in order, so that a target is isolated before it is restarted.
+  for (const proposal of proposals) commands.push(await run(proposal));
+  return { step, state, found, commands, decide };
+}
+
+function shownCommand(
+  table: readonly Command[],
+  { command, args, why }: Proposal,
+): Omit<IncidentCommand, "state" | "error"> {
+  const known = table.find(({ name }) => name === command);
+  const typed = known === undefined ? command : writtenCommand(known, args);
+  return { typed, command, arguments: args, why };
+}
+
+function renderIncident({ steps, resolved, target }: IncidentReport, style: Style): string {
+  const lines = steps.flatMap(({ step, state, found, commands, decide }) => [
+    `${style.bold(step)}  ${styleState(state, style)}`,
+    ...found.map((fact) => `  ${escapeControls(fact)}`),
+    ...commands.flatMap((command) => commandLines(command, style)),
+    ...decide.map((question) => `  ${style.yellow("decide")} ${escapeControls(question)}`),
+  ]);
+  const wanted = steps.some(({ commands }) => commands.some(({ state }) => state === "wanted"));
+  if (wanted) lines.push(`To run the proposed commands: incident ${target} --yes`);
+  lines.push(resolved ? style.green(`${target} responds`) : style.red(`${target} needs attention`));
+  return lines.join("\n");
+}
+
+const STATE_WORDS = {
+  wanted: "proposed",
+  person: "manual",
+  done: "done",
+  failed: "failed",
+} as const;
+
+function commandLines({ typed, why, state, error }: IncidentCommand, style: Style): string[] {
+  const word = STATE_WORDS[state];
+  const styled =
+    state === "done"
+      ? style.green(word)
+      : state === "failed"
+        ? style.red(word)
+        : style.yellow(word);
+  const line = `  ${styled} ${style.cyan(typed)}  (${why})`;
+  return error === undefined ? [line] : [line, `    ${escapeControls(error)}`];
+}

@@ -1,0 +1,174 @@
+/** `kpis`: shows the key performance indicators against their targets. */
+import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { choice } from "../../command/values.ts";
+import { renderSilence, type Silence, silenceOf } from "../../reports/silent-nodes.ts";
+import { formatDuration, formatMs, formatNumber, isKnown } from "../../terminal/format.ts";
+import type { Style } from "../../terminal/style.ts";
+import { type Column, table } from "../../terminal/table.ts";
+
+/** One indicator as received. It has no value until it has been measured. */
+interface Indicator {
+  readonly value?: number | null;
+  readonly target: number;
+  readonly sense: "at-least" | "at-most";
+  readonly unit: "share" | "ms";
+  /** Sample size in operations, agents, answers or incidents; for an availability, ms. */
+  readonly count: number;
+  /** For a rate: the share of the selected agents that were skipped. */
+  readonly skippedShare?: number;
+}
+
+/** Indicators by name, among other members. */
+export type Indicators = Readonly<Record<string, unknown>>;
+
+/** An hour, a day or an operation with its indicators. */
+interface Span extends Indicators {
+  readonly fromMs?: number;
+  readonly endedMs?: number;
+  readonly kind?: string;
+}
+
+const SPANS = ["hour", "day", "operation"] as const;
+const MEMBERS = { hour: "hourly", day: "daily", operation: "operations" } as const;
+
+const COLUMNS: readonly Column[] = [
+  { heading: "INDICATOR" },
+  { heading: "VALUE", align: "right" },
+  { heading: "TARGET", align: "right" },
+  { heading: "MET" },
+  { heading: "MEASURED", align: "right" },
+  { heading: "SKIPPED", align: "right" },
+];
+
+/** `kpis [--by hour|day|operation]`. */
+export const kpisCommand: MeshCommand = meshCommand({
+  name: "kpis",
+  help: "Show the key performance indicators: success, arrival, prediction, conflicts, recovery.",
+  details:
+    "Shows values since the start and for the last hour, against their targets. --by shows their history. " +
+    "SKIPPED is the share of selected agents that a rate excludes. A dash means not yet measured. JSON output " +
+    "always includes everything.",
+  parameters: {
+    by: {
+      schema: choice(SPANS).optional(),
+      help: `show history per period, omitting those without measurements: ${SPANS.join(", ")}`,
+      value: "span",
+      complete: SPANS,
+    },
+  },
+  examples: ["kpis", "kpis --by hour", "kpis --json"],
+  changes: false,
+  run: ({ mesh }, { by }) => ({
+    ...mesh.kpis(),
+    ...silenceOf(mesh.status().nodes),
+    ...(by !== undefined && { by }),
+  }),
+  render: renderKpis,
+});
+
+function renderKpis(kpis: Indicators, style: Style): string {
+  const { by } = kpis as { by?: (typeof SPANS)[number] };
+  const page =
+    by === undefined
+      ? renderPresent(kpis, style)
+      : renderHistory((kpis[MEMBERS[by]] ?? []) as readonly Span[], by, style);
+  return renderSilence(page, kpis as Silence, style);
+}
+
+function renderPresent(kpis: Indicators, style: Style): string {
+  // Older meshes do not report `lastHour`.
+  if (kpis.lastHour === undefined) return kpiTable(kpis, style);
+  const lastHour = kpiTable(kpis.lastHour as Indicators, style);
+  return `Since the start\n${kpiTable(kpis, style)}\n\nLast hour\n${lastHour}`;
+}
+
+/** All indicators against their targets. */
+export function kpiTable(kpis: Indicators, style: Style): string {
+  const rows = indicatorsOf(kpis).map(([name, indicator]) => [
+    wordsOf(name),
+    figure(indicator),
+    target(indicator),
+    met(indicator, style),
+    measured(name, indicator),
+    skipped(indicator),
+  ]);
+  return table(COLUMNS, rows, "this mesh does not record KPIs", style);
+}
+
+function renderHistory(spans: readonly Span[], by: (typeof SPANS)[number], style: Style): string {
+  const names = indicatorsOf(spans[0] ?? {}).map(([name]) => name);
+  const columns: Column[] = [
+    { heading: by === "operation" ? "ENDED" : "FROM" },
+    ...(by === "operation" ? [{ heading: "KIND" }] : []),
+    ...names.map((name) => ({ heading: wordsOf(name).toUpperCase(), align: "right" as const })),
+    { heading: "SKIPPED", align: "right" },
+  ];
+  const rows = spans.map((span) => [
+    moment(span.fromMs ?? span.endedMs),
+    ...(by === "operation" ? [span.kind ?? "–"] : []),
+    ...names.map((name) => coloured(span[name] as Indicator, style)),
+    // The conflict rate is over every kind of operation.
+    skipped(span.conflictRate as Indicator | undefined),
+  ]);
+  return table(columns, rows, "nothing has been measured yet", style);
+}
+
+/** Names of the indicators that have been measured and miss their targets. */
+export function missedTargets(kpis: Indicators): string[] {
+  return indicatorsOf(kpis)
+    .filter(([, indicator]) => isMet(indicator) === false)
+    .map(([name]) => name);
+}
+
+function indicatorsOf(kpis: Indicators): [name: string, indicator: Indicator][] {
+  return Object.entries(kpis).filter((entry): entry is [string, Indicator] => {
+    const member = entry[1] as Partial<Indicator> | null | undefined;
+    return typeof member === "object" && member !== null && member.sense !== undefined;
+  });
+}
+
+/** `cascadeLatencyP95` in words: `cascade latency p95`. */
+function wordsOf(name: string): string {
+  return name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+}
+
+function figure({ unit, value }: Indicator): string {
+  if (!isKnown(value)) return "–";
+  // Two decimals, because targets such as 99.9% turn on tenths of a percent.
+  return unit === "share" ? `${(value * 100).toFixed(2)}%` : formatMs(value);
+}
+
+function skipped(indicator: Indicator | undefined): string {
+  const share = indicator?.skippedShare;
+  return isKnown(share) ? `${(share * 100).toFixed(2)}%` : "–";
+}
+
+function target({ unit, sense, target: wanted }: Indicator): string {
+  const sign = sense === "at-least" ? "≥" : "≤";
+  return `${sign} ${unit === "share" ? `${Number((wanted * 100).toFixed(2))}%` : formatDuration(wanted)}`;
+}
+
+function isMet({ value, sense, target: wanted }: Indicator): boolean | undefined {
+  if (!isKnown(value)) return undefined;
+  return sense === "at-least" ? value >= wanted : value <= wanted;
+}
+
+function met(indicator: Indicator, style: Style): string {
+  const fits = isMet(indicator);
+  if (fits === undefined) return "–";
+  return fits ? style.green("yes") : style.red("no");
+}
+
+function coloured(indicator: Indicator, style: Style): string {
+  const written = figure(indicator);
+  return isMet(indicator) === false ? style.red(written) : written;
+}
+
+function measured(name: string, { count }: Indicator): string {
+  return /availability$/i.test(name) ? formatDuration(count) : formatNumber(count);
+}
+
+/** Formats a UTC time to the second, as operations require. */
+function moment(atMs: number | undefined): string {
+  return isKnown(atMs) ? new Date(atMs).toISOString().slice(0, 19).replace("T", " ") : "–";
+}

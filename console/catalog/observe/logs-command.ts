@@ -1,0 +1,103 @@
+/** `logs`: the newest lines of the mesh's log. */
+import type { LogEntry, LogEntryLevel } from "../../../api/mesh/log-api.ts";
+import { systemClock } from "../../../platform/clock.ts";
+import { RECENT_LINES } from "../../../platform/recent-log.ts";
+import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { DAY_MS } from "../../command/message.ts";
+import { choice, duration, text, wholeNumber } from "../../command/values.ts";
+import { UsageError } from "../../terminal/exit.ts";
+import { formatNumber } from "../../terminal/format.ts";
+import type { Style } from "../../terminal/style.ts";
+import { escapeControls, escapeLines } from "../../terminal/text-width.ts";
+
+const LEVELS: readonly LogEntryLevel[] = ["debug", "info", "warn", "error"];
+const DEFAULT_LIMIT = 50;
+const ADDRESS = /^(?:sector|worker|spawned)-\d[\w/-]*$/;
+
+/** `logs [address] [--level L] [--since D] [--grep TEXT] [--limit N]`. */
+export const logsCommand: MeshCommand = meshCommand({
+  name: "logs",
+  help: "Show the newest log lines from all threads.",
+  details:
+    `The mesh keeps its last ${formatNumber(RECENT_LINES)} log lines in memory, at the level of start --log and ` +
+    "above, wherever the log is written. Lines over 4 KiB are truncated. Each node has its own log. Lines can " +
+    "contain stack traces and agent data, so this command needs the operate role. `watch logs` follows the log.",
+  parameters: {
+    about: {
+      schema: text("an address or a worker such as worker-1").optional(),
+      help: "only lines that name this agent, cluster, sector or worker",
+      place: "positional",
+      complete: "address",
+    },
+    level: {
+      schema: choice(LEVELS).optional(),
+      help: `only this level and above: ${LEVELS.join(", ")}`,
+      value: "level",
+      complete: LEVELS,
+    },
+    since: {
+      schema: duration(1, 366 * DAY_MS).optional(),
+      help: "only lines newer than this, such as 5m",
+      value: "duration",
+    },
+    grep: {
+      schema: text("some text").optional(),
+      help: "only lines that contain this text, ignoring case",
+      value: "text",
+    },
+    limit: {
+      schema: wholeNumber(1, RECENT_LINES).optional(),
+      help: `number of newest lines to show (default: ${DEFAULT_LIMIT})`,
+      value: "N",
+    },
+  },
+  examples: ["logs", "logs --level warn --since 10m", "logs sector-7/cluster-4 --grep timeout"],
+  changes: false,
+  leastRole: "operate",
+  check: ({ about }) => {
+    if (about === undefined || ADDRESS.test(about)) return;
+    throw new UsageError(
+      `logs: about: expected an address or a worker, got ${JSON.stringify(about)}; --grep searches for text`,
+      "logs",
+      "about",
+    );
+  },
+  run: ({ mesh }, { about, level = "debug", since, grep, limit }): readonly LogEntry[] => {
+    const fromMs = since === undefined ? 0 : systemClock.nowMs() - since;
+    // sector-1 is not sector-12.
+    const named = about === undefined ? undefined : new RegExp(`${about}(?!\\d)`);
+    const matches = (entry: LogEntry): boolean => {
+      if (entry.timeMs < fromMs || LEVELS.indexOf(entry.level) < LEVELS.indexOf(level))
+        return false;
+      const line = `${entry.thread} ${entry.message} ${JSON.stringify(entry.fields)}`;
+      return (named?.test(line) ?? true) && line.toLowerCase().includes(grep?.toLowerCase() ?? "");
+    };
+    return mesh
+      .logs()
+      .filter(matches)
+      .slice(-(limit ?? DEFAULT_LIMIT));
+  },
+  render: (entries, style) =>
+    entries.length === 0
+      ? "no log lines match"
+      : entries.map((entry) => renderEntry(entry, style)).join("\n"),
+});
+
+/** Stack traces follow their line, indented, so that an agent's text cannot pass for a line of its own. */
+function renderEntry({ timeMs, level, thread, message, fields }: LogEntry, style: Style): string {
+  const stacks: string[] = [];
+  const withoutStacks = (name: string, value: unknown): unknown => {
+    if (name !== "stack" || typeof value !== "string") return value;
+    stacks.push(`    ${escapeLines(value, "    ")}`);
+    return undefined;
+  };
+  const facts = JSON.stringify(fields, withoutStacks);
+  const colour = { debug: style.dim, info: style.green, warn: style.yellow, error: style.red }[
+    level
+  ];
+  const head = `${new Date(timeMs).toISOString()} ${colour(level.toUpperCase().padEnd(5))}`;
+  const line = `${head} ${escapeControls(`${thread}: ${message}`)}`;
+  return [facts === "{}" ? line : `${line} ${style.dim(escapeControls(facts))}`, ...stacks].join(
+    "\n",
+  );
+}

@@ -1,0 +1,116 @@
+/** Commands that show the whole mesh: status, tree, top. They read only shared memory. */
+
+import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { choice, group, text, wholeNumber } from "../../command/values.ts";
+import { kindsOf } from "../../reports/kind-counts.ts";
+import { type PlaceReport, placeReport, renderPlace } from "../../reports/place-report.ts";
+import { renderStatus, type StatusDocument, statusDocument } from "../../reports/status.ts";
+import { showTop } from "../../reports/top.ts";
+import {
+  measuredFrame,
+  renderFrame,
+  sortsOf,
+  TOP_LISTS,
+  TOP_SORTS,
+  topFrame,
+} from "../../reports/top-frame.ts";
+import { renderTree, type TreeNode, treeOf } from "../../reports/tree.ts";
+import { UsageError } from "../../terminal/exit.ts";
+
+/** `status [target]`: the status box of the mesh, or a report on one sector or cluster. */
+export const statusCommand: MeshCommand = meshCommand({
+  name: "status",
+  help: "Show the status of the mesh, a sector or a cluster: agents, impedance, conflicts, anomalies.",
+  parameters: {
+    target: {
+      schema: group().optional(),
+      help: "a sector or cluster; 7 and 7/4 also work (default: the whole mesh)",
+      place: "positional",
+      complete: "address",
+    },
+  },
+  examples: ["status", "status --json", "status sector-7"],
+  changes: false,
+  run: async ({ mesh }, { target }): Promise<StatusDocument | PlaceReport> =>
+    target === undefined || target === "orchestrator"
+      ? statusDocument(mesh.status(), await kindsOf(mesh))
+      : placeReport(mesh, target),
+  render: (data, style) =>
+    "target" in data ? renderPlace(data, style) : renderStatus(data, style),
+});
+
+/** `tree`: sectors, clusters and agents with their health. */
+export const treeCommand: MeshCommand = meshCommand({
+  name: "tree",
+  help: "Show the tree of the mesh, or of one sector or cluster.",
+  details:
+    "Without an address, shows the sectors. For a sector it shows the clusters, and for a cluster the agents.",
+  parameters: {
+    address: {
+      schema: group().optional(),
+      help: "root of the tree; 7 and 7/4 also work (default: the whole mesh)",
+      place: "positional",
+      complete: "address",
+    },
+    depth: {
+      schema: wholeNumber(1, 3).optional(),
+      help: "levels to show below it (default: 1)",
+      value: "N",
+    },
+  },
+  examples: ["tree", "tree sector-7 --depth 2", "tree sector-7/cluster-4"],
+  changes: false,
+  run: ({ mesh }, { address, depth }): TreeNode => {
+    return treeOf(mesh, address === "orchestrator" ? undefined : address, depth ?? 1);
+  },
+  render: renderTree,
+});
+
+/** `top`: the slowest, busiest or least reliable agents, clusters or sectors, live. */
+export const topCommand: MeshCommand = meshCommand({
+  name: "top",
+  help: "Show a live full-screen list of agents, clusters or sectors, updated every second.",
+  details:
+    "Keys: g switches lists (agents, clusters, sectors), space pauses, and q quits. The bottom line shows the " +
+    `key that sorts by each column. Agents can be sorted by ${sortsOf("agent").join(", ")}; clusters and sectors ` +
+    `by ${sortsOf("sector").join(", ")}. TOTAL is the time until a new message would be handled: latency, queued ` +
+    "work and processing. Agents that have not been measured yet come last. With --json, or if the output is not " +
+    "a terminal, prints a single frame.",
+  parameters: {
+    per: {
+      schema: choice(TOP_LISTS).optional(),
+      help: "one line per agent (default), cluster or sector; the last two aggregate their agents",
+      value: "what",
+      complete: TOP_LISTS,
+    },
+    sort: {
+      schema: choice(TOP_SORTS).optional(),
+      help: "column to sort by, worst first, such as queue (default: total)",
+      value: "key",
+      complete: TOP_SORTS,
+    },
+    within: {
+      schema: text("an address such as sector-7 or sector-7/cluster-4").optional(),
+      help: "only this sector, cluster or kind (lamp:*)",
+      value: "address",
+      complete: "address",
+    },
+    limit: {
+      schema: wholeNumber(1, 1_000).optional(),
+      help: "lines to list (default: what fits on the screen)",
+      value: "N",
+    },
+  },
+  examples: ["top", "top --sort queue --within sector-7", "top --per sector --sort handled"],
+  changes: false,
+  check: ({ per = "agent", sort }) => {
+    const sorts = sortsOf(per);
+    if (sort === undefined || sorts.includes(sort)) return;
+    const expected = `expected, per ${per}, one of ${sorts.join(", ")}`;
+    throw new UsageError(`top: sort: ${expected}, got ${JSON.stringify(sort)}`, "top", "sort");
+  },
+  run: ({ mesh, watch }, args) =>
+    watch?.isWatch === true ? topFrame(mesh, args) : measuredFrame(mesh, args),
+  render: renderFrame,
+  show: showTop,
+});

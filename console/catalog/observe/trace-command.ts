@@ -1,0 +1,94 @@
+/** `trace`: shows a message's causal chain or an operation's paths, hop by hop with timings. */
+import type { Hop, OperationTrace, Trace } from "../../../api/mesh/trace-api.ts";
+import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { text, wholeNumber } from "../../command/values.ts";
+import { renderOperationTrace } from "../../reports/trace-page.ts";
+import { UsageError } from "../../terminal/exit.ts";
+import { formatMoment, formatMs } from "../../terminal/format.ts";
+import type { Style } from "../../terminal/style.ts";
+import { type Column, table } from "../../terminal/table.ts";
+
+const COLUMNS: readonly Column[] = [
+  { heading: "SENT" },
+  { heading: "AFTER", align: "right" },
+  { heading: "FROM" },
+  { heading: "TO" },
+  { heading: "MESSAGE" },
+];
+
+/** Maximum of `--limit`. */
+const MAX_PATHS = 10_000;
+const NEWEST = "last";
+
+/** `trace TARGET`. */
+export const traceCommand: MeshCommand = meshCommand({
+  name: "trace",
+  help: "Trace a message's causes and effects, or an operation's paths down the tree and back.",
+  details:
+    "For an agent, traces the last message sent to it. AFTER is the time since the previous message was sent, " +
+    "covering its transit, queueing and turn. Each thread remembers its last 16,384 sends. For an operation, " +
+    "given by id or as `last`, shows the slowest paths from the orchestrator to sector, cluster and agent and " +
+    "back, timed from the operation's start. Running operations and the last 60 finished ones can be traced.",
+  parameters: {
+    target: {
+      schema: text("an address, or the id of a message or an operation"),
+      help: "an agent, a message such as sector-1/cluster-1/agent-1#4711, an operation's id, or last",
+      place: "positional",
+      complete: "address",
+    },
+    limit: {
+      schema: wholeNumber(1, MAX_PATHS).optional(),
+      help: "for an operation: number of paths, slowest first (default: 20)",
+      value: "N",
+    },
+    within: {
+      schema: text("the address of a sector, a cluster or an agent").optional(),
+      help: "for an operation: only paths to this sector, cluster or agent",
+      value: "address",
+      complete: "address",
+    },
+  },
+  examples: [
+    "trace sector-7/cluster-4/agent-12",
+    "trace sector-7/cluster-4/agent-12#4711",
+    "trace lamp:porch",
+    "trace last --limit 5",
+    "trace last --within sector-7/cluster-4 --json",
+  ],
+  changes: false,
+  check: ({ target, limit, within }) => {
+    const misplaced = limit === undefined ? within && "within" : "limit";
+    if (isOperation(target) || misplaced === undefined) return;
+    const expected = "requires an operation id or last";
+    throw new UsageError(`trace: ${misplaced}: ${expected}, got ${target}`, "trace", misplaced);
+  },
+  run: ({ mesh }, { target, limit, within }): Promise<Trace | OperationTrace> => {
+    if (!isOperation(target)) return mesh.traces.of(target);
+    return mesh.traces.operation(target, {
+      ...(limit !== undefined && { limit }),
+      ...(within !== undefined && { within }),
+    });
+  },
+  render: (trace, style) =>
+    "paths" in trace ? renderOperationTrace(trace, style) : renderTrace(trace, style),
+});
+
+/** An operation id has three dash-separated parts (time, mesh, number), which no address has. */
+function isOperation(target: string): boolean {
+  return target === NEWEST || /^[0-9a-z]+-[0-9a-z]+-\d+$/.test(target);
+}
+
+function renderTrace({ hops, effects, reachedOrigin, elapsedMs }: Trace, style: Style): string {
+  const lines = [
+    ...(reachedOrigin ? [] : [style.yellow("earlier hops are no longer retained")]),
+    table(COLUMNS, hops.map(cellsOf), "no hops recorded", style),
+    style.dim(`${formatMs(elapsedMs)} from the first hop to the last`),
+  ];
+  if (effects.length > 0)
+    lines.push(style.bold("It led to"), table(COLUMNS, effects.map(cellsOf), "", style));
+  return lines.join("\n");
+}
+
+function cellsOf({ messageId, from, to, sentMs, afterMs }: Hop): string[] {
+  return [formatMoment(Math.round(sentMs)), formatMs(afterMs), from, to, messageId];
+}

@@ -1,0 +1,126 @@
+/** `why`: shows what agents are processing and what is blocking them. */
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { ClassRecord, Misassignment } from "../../../api/mesh/task-api.ts";
+import type { Why } from "../../../api/mesh/why-api.ts";
+import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { addresses } from "../../command/values.ts";
+import { formatCount, formatDuration, formatMoment, formatNumber } from "../../terminal/format.ts";
+import { type Style, styleState } from "../../terminal/style.ts";
+import { escapeControls } from "../../terminal/text-width.ts";
+
+/** Maximum agents per command. */
+const MOST = 20;
+
+/** `why` as JSON prints it. */
+export interface WhyReport {
+  readonly agents: readonly Why[];
+  /** Classes of these agents that are assigned work which they do not finish. */
+  readonly rootCauses: readonly Misassignment[];
+}
+
+/** `why <agent[,agent…]>`. */
+export const whyCommand: MeshCommand = meshCommand({
+  name: "why",
+  help: "Show what agents are doing and what blocks them: message, what they wait for, a blocked worker's stack.",
+  details:
+    "An agent can report what it waits for with `ctx.waitsFor`; this is also shown for a message that timed out " +
+    "while waiting. If a worker does not respond, shows the turn that blocks it, with a stack sample. If agents " +
+    "have delegated tasks that their class never finishes and another class is suited to, reports that as the " +
+    "root cause; reassign moves such tasks to other agents.",
+  parameters: {
+    agents: {
+      schema: addresses(MOST),
+      help: "addresses such as sector-7/cluster-4/agent-12 or lamp:porch, separated by commas",
+      place: "positional",
+      complete: "address",
+    },
+  },
+  examples: ["why sector-7/cluster-4/agent-12", "why lamp:porch"],
+  changes: false,
+  run: async ({ mesh }, { agents: given }): Promise<WhyReport> => {
+    const agents = rejoined(mesh, given);
+    const causes = mesh.tasks.misassigned();
+    return {
+      agents: await Promise.all(agents.map((address) => mesh.why(address))),
+      rootCauses: causes
+        .map((cause) => ({ ...cause, agents: cause.agents.filter((one) => agents.includes(one)) }))
+        .filter((cause) => cause.agents.length > 0),
+    };
+  },
+  render: ({ agents, rootCauses }, style) =>
+    [
+      ...agents.map((why) => renderWhy(why, style)),
+      ...rootCauses.map((cause) => renderCause(cause, style)),
+    ].join("\n"),
+});
+
+/** A comma that is followed by no kind of this mesh was part of a key. */
+function rejoined(mesh: Mesh, parts: readonly string[]): readonly string[] {
+  const kinds = mesh.named?.kinds ?? [];
+  const whole: string[] = [];
+  for (const part of parts) {
+    const isKey = part.includes(":") && !kinds.some(({ name }) => part.startsWith(`${name}:`));
+    whole.push(isKey && whole.at(-1)?.includes(":") ? `${whole.pop()},${part}` : part);
+  }
+  return whole;
+}
+
+/** Whether a command's data is a `why` report. */
+export function isWhyReport(data: unknown): data is WhyReport {
+  return typeof data === "object" && data !== null && "agents" in data && "rootCauses" in data;
+}
+
+/** Renders a root cause with the evidence for it. */
+function renderCause(cause: Misassignment, style: Style): string {
+  const { capability, agentClass, description, agents, suited, records } = cause;
+  const who = agents.length === 1 ? "This is a" : "These are";
+  const noun = agents.length === 1 ? "agent" : "agents";
+  const lines = [
+    `${style.bold("Root cause:")} ${who} ${agentClass} ${noun} (${description}) incorrectly assigned a ` +
+      `${suited} task: '${capability}'`,
+  ];
+  for (const record of records) lines.push(`- ${recordLine(record)}`);
+  return lines.join("\n");
+}
+
+function recordLine({ agentClass, agents, finished, meanMs, overdue }: ClassRecord): string {
+  const able = `${formatCount(agents, "agent has", "agents have")} the capability`;
+  const mean = meanMs === undefined ? "" : ` in ${formatDuration(meanMs)} each`;
+  return `${agentClass}: ${able}, ${formatNumber(finished)} finished${mean}, ${formatNumber(overdue)} overdue`;
+}
+
+function renderWhy(why: Why, style: Style): string {
+  const { current, waitedFor, queue, blockedBy } = why;
+  if (why.unloaded) return `${style.bold(why.address)} is unloaded; its next call activates it`;
+  const lines = [
+    `${style.bold(why.address)} (${why.agentClass}), ${styleState(why.state, style)}, on ${why.worker}`,
+  ];
+  if (why.lastHeardMs !== undefined)
+    lines.push(`- Its device is offline; last heartbeat at ${formatMoment(why.lastHeardMs)}`);
+  if (current === undefined) lines.push("- Idle: no message in progress");
+  else {
+    const how = current.suspended ? "suspended in await, not blocking its thread" : "running";
+    lines.push(
+      `- Task: ${current.message === undefined ? "unavailable" : escapeControls(current.message)}`,
+    );
+    if (current.waitsFor !== undefined)
+      lines.push(`- Waiting on: ${escapeControls(current.waitsFor)}`);
+    if (current.waitsOn.length > 0) lines.push(`- Waits on: ${current.waitsOn.join(" → ")}`);
+    lines.push(`- Duration: ${formatDuration(current.sinceMs)} (${how})`);
+  }
+  if (waitedFor !== undefined)
+    lines.push(`- Its last message timed out, waiting on: ${escapeControls(waitedFor)}`);
+  if (queue.depth > 0) {
+    const head = queue.head === undefined ? "" : `, next: ${escapeControls(queue.head)}`;
+    lines.push(`- Queue: ${formatCount(queue.depth, "message")}${head}`);
+  }
+  if (!why.workerAnswers) {
+    const by =
+      blockedBy === undefined
+        ? ""
+        : ` by ${style.red(blockedBy.address)} for ${formatDuration(blockedBy.sinceMs)}`;
+    lines.push(`- ${why.worker} does not answer: ${style.red(`blocked${by}`)}`);
+    for (const call of why.stack ?? []) lines.push(`    ${escapeControls(call)}`);
+  }
+  return lines.join("\n");
+}

@@ -1,0 +1,136 @@
+/** `heal`: finds problems, reports its plan, repairs them, and checks the result. */
+import type { HealFinding, HealRemedy, HealResult } from "../../../api/mesh/heal-api.ts";
+import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
+import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { flag, text } from "../../command/values.ts";
+import { formatCount, formatNumber } from "../../terminal/format.ts";
+import type { Style } from "../../terminal/style.ts";
+
+/** What was done. With `--dry-run`, the plan and the operations it would affect. */
+type Healing = HealResult & Partial<OperationsMet>;
+
+/** Maximum findings and failures shown in the text report. */
+const SHOWN = 20;
+
+const REMEDIES: Readonly<Record<HealRemedy, string>> = Object.freeze({
+  restart: "restart it",
+  replace: "replace it",
+  "replace-worker": "replace it",
+  wait: "wait for it",
+  "bring-home": "return it to its own lead",
+  "reset-circuit": "reset it",
+  "leave-open": "left open: heal it by address, or lift its threat",
+  none: "needs manual action: see dead-letters",
+});
+
+/** Remedies that take no action. */
+const LEFT: ReadonlySet<HealRemedy> = new Set(["wait", "leave-open", "none"]);
+
+/** `heal [auto|sector-12|sector-12/cluster-3|…/agent-4|worker-1] [--dry-run]`. */
+export const healCommand: MeshCommand = meshCommand({
+  name: "heal",
+  help: "Find problems, repair them, and check the result.",
+  details:
+    "Restarts stopped and offline agents, replaces quarantined agents and blocked or abandoned workers, returns " +
+    "adopted clusters to their own lead, and resets circuit breakers. Each agent must then complete a turn. Exit " +
+    "code 1 if anything is still unhealthy.",
+  parameters: {
+    target: {
+      schema: text("auto, an address or a worker such as worker-1").optional(),
+      help: "auto (default: everything), an address, or a worker such as worker-1",
+      place: "positional",
+      complete: "worker",
+    },
+    dryRun: { schema: flag().optional(), help: "show the plan without running it" },
+  },
+  examples: ["heal auto --dry-run", "heal sector-12", "heal sector-7/cluster-4", "heal worker-1"],
+  changes: true,
+  run: async ({ mesh, tell }, { target, dryRun }): Promise<Healing> => {
+    const result = await mesh.heal(target ?? "auto", {
+      ...(dryRun === true && { dryRun }),
+      ...(tell && { onPlan: (plan) => tell(`plan: ${planLine(plan, plan.length)}`) }),
+    });
+    if (dryRun !== true) return result;
+    const treated = result.plan.filter(({ remedy }) => !LEFT.has(remedy));
+    const subjects = treated.map(({ subject }) => subject);
+    return { ...result, ...operationsMet(mesh, subjects) };
+  },
+  render: renderHealing,
+  failed: ({ healthy, dryRun }) => !healthy && !dryRun,
+  changed: ({ restarted, replaced, workers, broughtHome, circuits }) =>
+    restarted + replaced + workers.length + broughtHome.length + circuits.length > 0,
+});
+
+/** Renders the result, with one line for each kind of repair that was made. */
+export function renderHealing(result: Healing, style: Style): string {
+  const name = headline(result.target);
+  if (result.dryRun) return renderPlan(name, result, style);
+  if (result.found === 0) return `${name} is ${style.green("HEALTHY")}: nothing to heal`;
+  const lines = [`Healing ${name}:`, ...doneLines(result).map((line) => `- ${line}`)];
+  if (result.healthy) lines.push(`${name} restored to ${style.green("HEALTHY")}`);
+  else {
+    lines.push(`${name} is ${style.red("NOT HEALTHY")}:`);
+    for (const { subject, why } of result.failed.slice(0, SHOWN)) lines.push(`- ${subject} ${why}`);
+    if (result.failed.length > SHOWN) lines.push(`- ${more(result.failed.length)}`);
+  }
+  return lines.join("\n");
+}
+
+function doneLines(result: HealResult): string[] {
+  const { restarted, replaced, workers, contexts, broughtHome, circuits, plan, failed } = result;
+  const isFailed = (name: string): boolean => failed.some(({ subject }) => subject === name);
+  const lines = workers.map((worker) => `${worker.toUpperCase()} replaced`);
+  for (const { subject, remedy } of plan)
+    if (remedy === "wait" && !workers.includes(subject) && !isFailed(subject))
+      lines.push(`${headline(subject)} has recovered`);
+  if (restarted > 0) lines.push(`${formatCount(restarted, "agent")} restarted`);
+  if (replaced > 0) lines.push(`${formatCount(replaced, "agent")} replaced`);
+  for (const { from } of contexts) lines.push(`Context synced from ${headline(from)}`);
+  for (const cluster of broughtHome)
+    lines.push(`${cluster.toUpperCase()} returned to its own lead`);
+  if (circuits.length > 0)
+    lines.push(
+      circuits.length === 1 ? "Circuit breaker reset" : `${circuits.length} circuit breakers reset`,
+    );
+  const held = plan.filter(({ remedy }) => remedy === "none").length;
+  if (held > 0) lines.push(`Poison messages of ${formatCount(held, "agent")} kept in dead-letters`);
+  return lines;
+}
+
+function renderPlan(name: string, { plan, found, notes = [] }: Healing, style: Style): string {
+  if (found === 0) return `${name} is ${style.green("HEALTHY")}: nothing to heal`;
+  const lines = [`Plan for ${name}: ${planLine(plan, found)}`];
+  for (const { subject, problem, remedy } of plan.slice(0, SHOWN))
+    lines.push(`- ${subject} is ${style.yellow(problem)}: ${REMEDIES[remedy]}`);
+  if (found > SHOWN) lines.push(`- ${more(found)}`);
+  return [...lines, ...notes].join("\n");
+}
+
+/** Summarizes a plan as a count per remedy. */
+function planLine(plan: readonly HealFinding[], found: number): string {
+  const counts = new Map<HealRemedy, number>();
+  for (const { remedy } of plan) counts.set(remedy, (counts.get(remedy) ?? 0) + 1);
+  const parts = [...counts].map(([remedy, count]) => `${formatNumber(count)} to ${VERBS[remedy]}`);
+  if (found > plan.length) parts.push(`${formatNumber(found - plan.length)} more`);
+  return parts.join(", ") || "nothing to heal";
+}
+
+const VERBS: Readonly<Record<HealRemedy, string>> = Object.freeze({
+  restart: "restart",
+  replace: "replace",
+  "replace-worker": "respawn",
+  wait: "wait for",
+  "bring-home": "return to their own lead",
+  "reset-circuit": "reset",
+  "leave-open": "leave open",
+  none: "handle manually",
+});
+
+function more(count: number): string {
+  return `and ${formatNumber(count - SHOWN)} more (--json lists all)`;
+}
+
+/** An address in upper case, except that case is part of a key. */
+function headline(address: string): string {
+  return address.includes(":") ? address : address.toUpperCase();
+}

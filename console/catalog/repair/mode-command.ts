@@ -1,0 +1,75 @@
+/** `mode`: shows or overrides the operating mode and its restrictions. */
+
+import type { ModeStatus } from "../../../api/mesh/mode-api.ts";
+import { MODES } from "../../../coordination/safeguards/operating-mode.ts";
+import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { choice } from "../../command/values.ts";
+import { UsageError } from "../../terminal/exit.ts";
+import { formatMoment, formatNumber } from "../../terminal/format.ts";
+import { type Style, styleState } from "../../terminal/style.ts";
+import { facts } from "../../terminal/table.ts";
+
+const ACTIONS = ["show", "set", "auto"] as const;
+const NAMES = MODES.map(({ mode }) => mode);
+
+/** The mode status. `set` and `auto` add the previous one. */
+type Outcome = ModeStatus & { readonly before?: Pick<ModeStatus, "mode" | "forced"> };
+
+/** `mode [show|set MODE|auto]`. */
+export const modeCommand: MeshCommand = meshCommand({
+  name: "mode",
+  help: "Show the operating mode and its restrictions, set a mode, or return to automatic selection.",
+  parameters: {
+    action: {
+      schema: choice(ACTIONS).optional(),
+      help: "show (default), set or auto",
+      place: "positional",
+      complete: ACTIONS,
+    },
+    mode: {
+      schema: choice(NAMES).optional(),
+      help: `the mode to set: ${NAMES.join(", ")}`,
+      place: "positional",
+      complete: NAMES,
+    },
+  },
+  examples: ["mode", "mode set DEGRADED_SEVERE", "mode auto"],
+  changes: ({ action }) => action === "set" || action === "auto",
+  touches: () => null,
+  check: ({ action = "show", mode }) => {
+    if (action === "set" && mode === undefined)
+      throw new UsageError("mode: set needs a <mode>", "mode");
+    if (action !== "set" && mode !== undefined)
+      throw new UsageError("mode: a <mode> applies only to set", "mode");
+  },
+  run: async ({ mesh }, { action = "show", mode }): Promise<Outcome> => {
+    const status = mesh.mode.status();
+    if (action === "show") return status;
+    const before = { mode: status.mode, forced: status.forced };
+    return { ...(await (mode === undefined ? mesh.mode.auto() : mesh.mode.set(mode))), before };
+  },
+  render: renderMode,
+  inverse: (_args, { before }) => {
+    const args = before?.forced ? { action: "set", mode: before.mode } : { action: "auto" };
+    return { command: "mode", args };
+  },
+  changed: ({ mode, forced, before }) => before?.mode !== mode || before.forced !== forced,
+});
+
+function renderMode(status: ModeStatus, style: Style): string {
+  const { mode, description, restrictions, sinceMs, activeRate, forced, queued } = status;
+  const { isolatedRate } = status;
+  return facts(
+    [
+      ["Mode", `${styleState(mode, style)}: ${description}`],
+      ["Since", `${formatMoment(sinceMs)}${forced ? ", set by an operator" : ""}`],
+      ["Active agents", `${(activeRate * 100).toFixed(1)}%`],
+      ...(isolatedRate === undefined
+        ? []
+        : [["Behind open circuits", `${(isolatedRate * 100).toFixed(1)}%`] as const]),
+      ["Restrictions", restrictions.join("\n") || "none"],
+      ["Operations waiting", formatNumber(queued)],
+    ],
+    style,
+  );
+}

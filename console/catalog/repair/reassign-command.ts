@@ -1,0 +1,67 @@
+/** `reassign`: moves agents' delegated tasks to other agents. */
+import type { Reassignment, ReassignResult } from "../../../api/mesh/task-api.ts";
+import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { duration, words } from "../../command/values.ts";
+import { formatNumber } from "../../terminal/format.ts";
+import type { Style } from "../../terminal/style.ts";
+
+/** Maximum agents per command, and (below) tasks shown in the text report. */
+const MOST = 20;
+const SHOWN = 10;
+const DAY_MS = 86_400_000;
+
+/** `reassign <agent[,agent…]>`. */
+export const reassignCommand: MeshCommand = meshCommand({
+  name: "reassign",
+  help: "Move delegated tasks from stuck agents to the next best agents.",
+  details:
+    "The delegator gets its answer from the new agent. A turn that is running such a task is aborted, and its " +
+    "agent continues from its last snapshot, or from its initial state. A task that no other agent can take " +
+    "stays where it is. Exit code 1 if a task did not finish.",
+  parameters: {
+    agents: {
+      schema: words("addresses of agents, separated by commas", MOST),
+      help: "addresses such as sector-7/cluster-4/agent-12, separated by commas",
+      place: "positional",
+      complete: "address",
+    },
+    timeout: {
+      schema: duration(1, DAY_MS).optional(),
+      help: "how long to wait for the tasks (default: 60s)",
+      value: "duration",
+    },
+  },
+  examples: ["reassign sector-7/cluster-4/agent-12,sector-7/cluster-4/agent-19"],
+  changes: true,
+  touches: ({ agents }) => agents,
+  run: ({ mesh }, { agents, timeout }): Promise<ReassignResult> =>
+    mesh.tasks.reassign(agents, { ...(timeout !== undefined && { timeoutMs: timeout }) }),
+  render: renderReassigned,
+  failed: ({ tasks }) => tasks.some(({ state }) => state !== 1),
+  changed: ({ tasks, released }) => released.length > 0 || tasks.some(({ to }) => to !== undefined),
+});
+
+function renderReassigned({ tasks, released }: ReassignResult, style: Style): string {
+  if (tasks.length === 0) return "They have no delegated tasks: nothing to reassign";
+  const lines = tasks.slice(0, SHOWN).map((task) => `- ${taskLine(task, style)}`);
+  if (tasks.length > SHOWN) lines.push(`- and ${formatNumber(tasks.length - SHOWN)} more`);
+  if (released.length > 0) lines.push(`- Turn ended: ${released.join(", ")}`);
+  return lines.join("\n");
+}
+
+function taskLine({ from, to, state, elapsedMs }: Reassignment, style: Style): string {
+  if (to === undefined)
+    return `${style.red("No other agent")} can take the task of ${from}: not reassigned`;
+  const given = `Task of ${from} reassigned to ${style.green(to)}`;
+  const after = `${(elapsedMs / 1_000).toFixed(elapsedMs < 100 ? 3 : 1)} seconds`;
+  switch (state) {
+    case 1:
+      return `${given}, completed in ${after}`;
+    case -1:
+      return `${given}, ${style.red("CONFLICT")} after ${after}`;
+    case 0:
+      return `${given}, ${style.yellow("TRANSIT")} after ${after}`;
+    default:
+      return `${given}, not finished within ${after}`;
+  }
+}

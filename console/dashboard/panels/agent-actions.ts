@@ -1,0 +1,148 @@
+/** Restart and route-around on the agent panel. Each asks first, and is offered only to roles that may do it. */
+
+import { labelled, radiusOf } from "../acts.ts";
+import { isName } from "../address-search.ts";
+import { ask } from "../ask-dialog.ts";
+import { byId, element } from "../dom.ts";
+import type { CommandEntry, DashboardSession } from "../session.ts";
+import { count } from "../words.ts";
+
+/** An entry of `route list`. */
+export interface AvoidedRoute {
+  readonly target: string;
+  readonly capability?: string;
+  readonly reason?: string;
+  readonly conflictId?: string;
+}
+
+/** An address as one word of a command line. */
+function quoted(address: string): string {
+  return /^[\w./:-]+$/.test(address) ? address : `'${address.replaceAll("'", `'\\''`)}'`;
+}
+
+/** The buttons of the agent panel. */
+export class AgentActions {
+  readonly #session: DashboardSession;
+  readonly #commands: readonly CommandEntry[];
+  readonly #onChange: () => void;
+
+  /** `onChange` is called after an action has run. */
+  constructor(session: DashboardSession, commands: readonly CommandEntry[], onChange: () => void) {
+    this.#session = session;
+    this.#commands = commands;
+    this.#onChange = onChange;
+  }
+
+  /** Hides the buttons, while there is nothing to act on. */
+  hide(): void {
+    byId("agent-actions").hidden = true;
+  }
+
+  /** Shows the buttons for an agent, a cluster or a sector. */
+  show(address: string, routes: readonly AvoidedRoute[]): void {
+    const restart = byId("agent-restart");
+    const route = byId("agent-route");
+    // `route allow` removes only the operator's own entry for exactly this address.
+    const isAvoided = routes.some(
+      ({ target, capability, conflictId }) =>
+        target === address && capability === undefined && conflictId === undefined,
+    );
+    // For `restart`, the key * means all agents of the kind.
+    restart.hidden = !this.#isAllowed("restart") || /^[^:]+:\*$/.test(address);
+    restart.onclick = () => this.#askRestart(address);
+    route.hidden = !this.#isAllowed("route") || !address.startsWith("sector-") || isName(address);
+    route.textContent = isAvoided ? "Restore routing…" : "Route around…";
+    route.onclick = () => (isAvoided ? this.#askAllow(address) : this.#askAvoid(address));
+    byId("agent-actions").hidden = address === "orchestrator" || (restart.hidden && route.hidden);
+  }
+
+  #isAllowed(name: string): boolean {
+    return this.#commands.some((one) => one.name === name && this.#session.may(name, one.role));
+  }
+
+  #askRestart(address: string): void {
+    const discard = element("input", { type: "checkbox", id: "restart-discard" });
+    const effect = element("p", { role: "status" });
+    const typed = element("code", {});
+    const describe = (): void => {
+      effect.className = discard.checked ? "bad" : "";
+      effect.textContent = discard.checked
+        ? "Stored state is reset and init runs again. Waiting messages are kept."
+        : "Stored state and waiting messages are kept. State that is in no snapshot is lost.";
+      typed.textContent = `restart ${quoted(address)}${discard.checked ? "" : " --keep-state"}`;
+      const confirm = byId("dialog-confirm");
+      confirm.className = discard.checked ? "danger" : "primary";
+      confirm.textContent = discard.checked ? "Reset state and restart" : "Restart";
+    };
+    discard.addEventListener("change", describe);
+    ask({
+      title: `Restart ${address}?`,
+      confirm: "Restart",
+      body: [
+        effect,
+        element("label", { class: "check" }, discard, "Reset the stored state"),
+        radiusOf(this.#session, "restart", { address, keepState: true }),
+        element("p", {}, typed),
+      ],
+      act: async () => {
+        const args = discard.checked ? { address } : { address, keepState: true };
+        const { restarted, resetId } = (await this.#run("restart", args)) as {
+          restarted: number;
+          resetId?: string;
+        };
+        const done = `${address}: ${count(restarted)} ${restarted === 1 ? "agent" : "agents"} restarted`;
+        if (resetId === undefined) return done;
+        return `${done}. To restore the state, run: restart ${quoted(address)} --restore ${resetId}`;
+      },
+    });
+    describe();
+  }
+
+  #askAvoid(target: string): void {
+    const reason = element("input", { type: "text", placeholder: "optional" });
+    ask({
+      title: `Route around ${target}?`,
+      confirm: "Route around",
+      body: [
+        element(
+          "p",
+          {},
+          "Operations, delegations and selections skip it until you restore routing. It keeps " +
+            "running and still receives messages sent to its address.",
+        ),
+        labelled("reason", reason),
+        radiusOf(this.#session, "route", { action: "avoid", target }),
+        element("p", {}, element("code", {}, `route avoid ${target}`)),
+      ],
+      act: async () => {
+        const why = reason.value.trim();
+        await this.#run("route", { action: "avoid", target, ...(why !== "" && { reason: why }) });
+        return `Traffic now avoids ${target}`;
+      },
+    });
+  }
+
+  #askAllow(target: string): void {
+    ask({
+      title: `Restore routing to ${target}?`,
+      confirm: "Restore routing",
+      body: [
+        element("p", {}, "Operations, delegations and selections include it again."),
+        element("p", {}, element("code", {}, `route allow ${target}`)),
+      ],
+      act: async () => {
+        const { heldFor } = (await this.#run("route", { action: "allow", target })) as {
+          heldFor?: string;
+        };
+        if (heldFor === undefined) return `Routing entry for ${target} removed`;
+        throw new Error(`${target} stays excluded until conflict ${heldFor} is resolved`);
+      },
+    });
+  }
+
+  async #run(command: string, args: Readonly<Record<string, unknown>>): Promise<unknown> {
+    const result = await this.#session.run(command, args);
+    this.#onChange();
+    return result;
+  }
+}

@@ -1,0 +1,228 @@
+/** The panel of one agent: its `inspect` result, refreshed while the panel is open. */
+
+import { byId, element, fill } from "../dom.ts";
+import type { CommandEntry, DashboardSession } from "../session.ts";
+import { count, milliseconds, share, signedMilliseconds } from "../words.ts";
+import { AgentActions, type AvoidedRoute } from "./agent-actions.ts";
+import { type AgentDetails, detailsOf } from "./agent-details.ts";
+
+const REFRESH_MS = 1_000;
+
+/** The fields of an inspection that the page reads. */
+interface Inspection {
+  readonly address: string;
+  readonly named?: AgentDetails & {
+    readonly active: boolean;
+    readonly stored?: {
+      readonly version: number;
+      readonly stateBytes: number;
+      readonly dueMs?: number;
+    };
+  };
+  readonly kind: string;
+  readonly clock?: { readonly offsetMs: number; readonly boundMs: number };
+  readonly worker: string;
+  readonly cluster?: {
+    readonly agentCount: number;
+    readonly activeCount: number;
+    readonly meanImpedance: number;
+    readonly slowestAgent: string | null;
+  };
+  readonly sector?: {
+    readonly totalAgents: number;
+    readonly activeAgents: number;
+    readonly meanImpedance: number;
+    readonly sickestCluster: string | null;
+  };
+  readonly impedance: {
+    readonly agentClass: string;
+    readonly currentLatencyMs: number;
+    readonly currentProcessingMs: number;
+    readonly impedanceScore: number;
+    readonly reliabilityScore: number;
+    readonly driftCoefficient: number;
+    readonly operationalState: string;
+    readonly capabilities: readonly string[];
+  };
+  readonly restarts: number;
+  readonly generation: number;
+  readonly handled: number;
+  readonly failed: number;
+  readonly current?: {
+    readonly sequence: number;
+    readonly sinceMs: number;
+    readonly waitsOn: readonly string[];
+  };
+  readonly queue: { readonly depth: number; readonly bytes: number };
+  readonly incidents: readonly { readonly error: string; readonly decision: string }[];
+  readonly state: { readonly value?: string; readonly unavailable?: string };
+}
+
+/** Opens and closes the panel. */
+export class AgentPanel {
+  readonly #session: DashboardSession;
+  readonly #onClose: () => void;
+  readonly #panel = byId("agent-panel");
+  readonly #actions: AgentActions;
+  #address: string | undefined;
+  /** Gets the focus back when the panel closes. */
+  #opener: HTMLElement | undefined;
+  #timer = 0;
+  /** Numbers the refreshes, so that a late answer to an older one is dropped. */
+  #latest = 0;
+
+  constructor(session: DashboardSession, commands: readonly CommandEntry[], onClose: () => void) {
+    this.#session = session;
+    this.#onClose = onClose;
+    this.#actions = new AgentActions(session, commands, () => void this.#refresh());
+    byId("agent-close").addEventListener("click", () => this.close());
+    this.#panel.addEventListener("keydown", ({ key }) => {
+      if (key === "Escape") this.close();
+    });
+    document.addEventListener("visibilitychange", () => void this.#refresh());
+  }
+
+  /** Shows an agent, a cluster or a sector in place of the previous one, and focuses the panel. */
+  open(address: string): void {
+    this.#address = address;
+    this.#opener = (document.activeElement as HTMLElement | null) ?? undefined;
+    // Nothing of the previous address may stay under the new title, least of all its buttons.
+    this.#actions.hide();
+    fill(byId("agent"), element("p", { class: "empty" }, "Loading…"));
+    byId("agent-title").textContent = address;
+    this.#panel.hidden = false;
+    this.#panel.focus({ preventScroll: true });
+    this.#panel.scrollIntoView({ block: "nearest" });
+    void this.#refresh();
+  }
+
+  close(): void {
+    this.#address = undefined;
+    this.#latest++;
+    clearTimeout(this.#timer);
+    this.#panel.hidden = true;
+    const isThere = this.#opener?.isConnected === true && this.#opener !== document.body;
+    (isThere ? this.#opener : byId("cells"))?.focus();
+    this.#onClose();
+  }
+
+  async #refresh(): Promise<void> {
+    clearTimeout(this.#timer);
+    const address = this.#address;
+    if (address === undefined || document.hidden) return;
+    const mine = ++this.#latest;
+    try {
+      const [found, { routes }] = await Promise.all([
+        this.#session.look("inspect", { address }) as Promise<Inspection>,
+        this.#session.look("route") as Promise<{ routes: readonly AvoidedRoute[] }>,
+      ]);
+      if (mine !== this.#latest) return;
+      // A cell of the map stands for the named agent that is in it now; the panel stays with that agent.
+      const shown = found.named === undefined ? address : found.address;
+      this.#address = shown;
+      byId("agent-title").textContent = shown;
+      fill(byId("agent"), ...routingNotes(shown, found, routes), ...contentOf(found));
+      this.#actions.show(shown, routes);
+    } catch (error) {
+      if (mine !== this.#latest) return;
+      this.#actions.hide();
+      fill(byId("agent"), element("p", { class: "bad" }, (error as Error).message));
+    }
+    this.#timer = window.setTimeout(() => void this.#refresh(), REFRESH_MS);
+  }
+}
+
+/** One line for each routing entry that covers the address: its own, its cluster's, its sector's or its class's. */
+function routingNotes(
+  address: string,
+  { kind, impedance }: Inspection,
+  routes: readonly AvoidedRoute[],
+): HTMLElement[] {
+  const covers = ({ target }: AvoidedRoute): boolean =>
+    `${address}/`.startsWith(`${target}/`) || (kind === "agent" && target === impedance.agentClass);
+  return routes.filter(covers).map(({ target, capability, reason }) => {
+    const scope = target === address ? "" : ` with all of ${target}`;
+    const only = capability === undefined ? "" : ` for ${capability}`;
+    return element(
+      "p",
+      { class: "notice" },
+      `Routed around${scope}${only}${reason ? `: ${reason}` : ""}`,
+    );
+  });
+}
+
+function contentOf(found: Inspection): HTMLElement[] {
+  const { kind, state, incidents, named } = found;
+  const isAgent = kind === "agent" || kind === "spawned";
+  const list = element("dl", {});
+  for (const [name, value] of isAgent ? agentFacts(found) : groupFacts(found)) {
+    list.append(element("dt", {}, name), element("dd", {}, value));
+  }
+  const parts: HTMLElement[] = [list];
+  if (isAgent) {
+    const own = state.value ?? `unavailable: ${state.unavailable ?? "unknown"}`;
+    const printed = element("pre", { "aria-label": "Its own state", tabindex: "0" }, own);
+    // A named agent's data matters more than its measurements.
+    if (named === undefined) parts.push(printed);
+    else parts.unshift(printed, ...detailsOf(named), element("h3", {}, "Runtime"));
+  }
+  for (const { error, decision } of incidents.slice(0, 3)) {
+    const [first] = error.split("\n");
+    parts.push(element("p", { class: "caption" }, `${first} → ${decision}`));
+  }
+  return parts;
+}
+
+/** A cluster or a sector is described by its agents, not by the row of its lead or coordinator. */
+function groupFacts({ worker, cluster, sector }: Inspection): [string, string][] {
+  const group = cluster ?? sector;
+  if (group === undefined) return [["worker", worker]];
+  const active = cluster?.activeCount ?? sector?.activeAgents;
+  const total = cluster?.agentCount ?? sector?.totalAgents;
+  return [
+    ["worker", worker],
+    ["agents", `${count(active)} of ${count(total)} active`],
+    ["mean impedance", `${count(group.meanImpedance)} of 1,000`],
+    ["slowest", (cluster === undefined ? sector?.sickestCluster : cluster.slowestAgent) ?? "–"],
+  ];
+}
+
+function agentFacts(found: Inspection): [string, string][] {
+  const { impedance, current, queue, named } = found;
+  if (named?.active === false) {
+    const { version, stateBytes, dueMs } = named.stored ?? {};
+    return [
+      ["state", "unloaded; its next call activates it"],
+      ["stored", `version ${version}, ${count(stateBytes)} bytes`],
+      ["next scheduled call", dueMs === undefined ? "none" : new Date(dueMs).toLocaleString()],
+    ];
+  }
+  const now =
+    current === undefined
+      ? "idle"
+      : `message ${current.sequence}, for ${milliseconds(current.sinceMs)}`;
+  return [
+    ["state", impedance.operationalState],
+    ["class", impedance.agentClass],
+    ["worker", found.worker],
+    ["now", now],
+    ["waits on", current?.waitsOn.join(" → ") || "nothing"],
+    ["impedance", `${count(impedance.impedanceScore)} of 1,000`],
+    ["latency", milliseconds(impedance.currentLatencyMs)],
+    ["processing", milliseconds(impedance.currentProcessingMs)],
+    ["reliability", share(impedance.reliabilityScore)],
+    ["drift", impedance.driftCoefficient.toFixed(2)],
+    ...(found.clock === undefined
+      ? []
+      : [
+          [
+            "clock offset",
+            `${signedMilliseconds(found.clock.offsetMs)} ± ${milliseconds(found.clock.boundMs)}`,
+          ] as [string, string],
+        ]),
+    ["queue", `${count(queue.depth)} messages, ${count(queue.bytes)} bytes`],
+    ["handled", `${count(found.handled)}, ${count(found.failed)} failed`],
+    ["restarts", `${count(found.restarts)}, incarnation ${count(found.generation)}`],
+    ["capabilities", impedance.capabilities.join(", ") || "none"],
+  ];
+}

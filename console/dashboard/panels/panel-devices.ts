@@ -1,0 +1,91 @@
+/** The panel of joined devices. It stays hidden on a mesh without remote kinds. */
+import { byId, element, fill } from "../dom.ts";
+import type { CommandEntry, DashboardSession } from "../session.ts";
+import { count, milliseconds, signedMilliseconds } from "../words.ts";
+
+const REFRESH_MS = 2_000;
+const LISTED = 20;
+
+/** A row of the `devices` command. */
+interface Device {
+  readonly address: string;
+  readonly presence: string;
+  readonly latencyMs: number | null;
+  readonly offsetMs: number | null;
+}
+
+interface DeviceList {
+  readonly total: number;
+  readonly online: number;
+  readonly devices: readonly Device[];
+  /** Null without remote kinds. */
+  readonly endpoint: object | null;
+}
+
+/** Lists the devices while the page is visible. `open` shows the agent panel of one. */
+export function openDevices(
+  commands: readonly CommandEntry[],
+  session: DashboardSession,
+  open: (address: string) => void,
+): void {
+  if (!commands.some(({ name }) => name === "devices")) return;
+  const target = byId("devices");
+  const section = target.closest("section") as HTMLElement;
+  target.onclick = (event) => {
+    const address = (event.target as HTMLElement).closest("button")?.dataset.address;
+    if (address !== undefined) open(address);
+  };
+  const refresh = async (): Promise<void> => {
+    if (document.hidden) return;
+    try {
+      const list = (await session.look("devices", { limit: LISTED })) as DeviceList;
+      section.hidden = list.endpoint === null;
+      if (section.hidden) clearInterval(timer);
+      else show(target, list);
+    } catch (error) {
+      fill(target, element("p", { class: "bad" }, (error as Error).message));
+    }
+  };
+  const timer = setInterval(() => void refresh(), REFRESH_MS);
+  void refresh();
+}
+
+function show(target: HTMLElement, { total, online, devices }: DeviceList): void {
+  byId("devices-title").textContent = `Devices (${count(online)} of ${count(total)} online)`;
+  if (total === 0) {
+    fill(target, element("p", { class: "empty" }, "No device has joined."));
+    return;
+  }
+  const head = element(
+    "tr",
+    {},
+    element("th", { scope: "col" }, "name"),
+    element("th", { scope: "col" }, "presence"),
+    element("th", { scope: "col", class: "n" }, "latency"),
+    element("th", { scope: "col", class: "n" }, "clock offset"),
+  );
+  const more = total - devices.length;
+  const focused = (document.activeElement as HTMLElement | null)?.dataset.address;
+  fill(
+    target,
+    element("table", {}, element("thead", {}, head), element("tbody", {}, ...devices.map(row))),
+    more > 0
+      ? element("p", { class: "caption" }, `${count(more)} more; search for one by its name.`)
+      : undefined,
+  );
+  // The figures change at each refresh, which replaces the rows.
+  for (const button of target.querySelectorAll("button"))
+    if (button.dataset.address === focused) button.focus({ preventScroll: true });
+}
+
+function row({ address, presence, latencyMs, offsetMs }: Device): HTMLElement {
+  const name = element("button", { type: "button", "data-address": address }, address);
+  return element(
+    "tr",
+    {},
+    element("td", {}, name),
+    element("td", presence === "online" ? {} : { class: "bad" }, presence),
+    element("td", { class: "n" }, milliseconds(latencyMs)),
+    element("td", { class: "n" }, signedMilliseconds(offsetMs)),
+  );
+}

@@ -1,0 +1,88 @@
+/** The form that finds named agents by their index fields. */
+import { byId, type Content, element, fill } from "../dom.ts";
+import type { DashboardSession } from "../session.ts";
+import { table } from "../tables.ts";
+import type { FeedHello } from "../wire.ts";
+
+const LISTED = 50;
+
+/** The result of the `find` command. */
+interface Found {
+  readonly matches: readonly {
+    readonly address: string;
+    readonly fields?: Readonly<Record<string, unknown>>;
+  }[];
+  readonly hasMore: boolean;
+}
+
+/** Sets the form up. `open` shows the panel of an agent. */
+export function openFind(
+  kinds: NonNullable<FeedHello["kinds"]>,
+  session: DashboardSession,
+  open: (address: string) => void,
+): void {
+  const select = byId<HTMLSelectElement>("find-kind");
+  const input = byId<HTMLInputElement>("find-where");
+  const target = byId("found");
+  // Numbers the queries, so that a late answer to an older one is dropped.
+  let latest = 0;
+  const reset = (): void => {
+    const { fields } = kinds[select.selectedIndex];
+    latest++;
+    input.value = "";
+    input.disabled = fields === undefined;
+    input.placeholder = fields === undefined ? "" : `${fields[0] ?? "field"}=value`;
+    fill(target, element("p", { class: "empty" }, hint(fields)));
+  };
+  const query = async (): Promise<Found> => {
+    const kind = select.value;
+    if (!input.disabled)
+      return (await session.run("find", { kind, where: input.value, limit: LISTED })) as Found;
+    const rows = (await session.run("agents", { within: `${kind}:*`, limit: LISTED + 1 })) as {
+      agentId: string;
+    }[];
+    return {
+      matches: rows.slice(0, LISTED).map(({ agentId }) => ({ address: agentId })),
+      hasMore: rows.length > LISTED,
+    };
+  };
+  select.replaceChildren(...kinds.map(({ name }) => element("option", {}, name)));
+  select.selectedIndex = Math.max(
+    0,
+    kinds.findIndex(({ fields }) => fields !== undefined),
+  );
+  select.onchange = reset;
+  reset();
+  byId("find").onsubmit = async (event) => {
+    event.preventDefault();
+    const mine = ++latest;
+    fill(target, element("p", { class: "empty" }, "Searching…"));
+    const content = await query().then(
+      (found) => results(found, open),
+      (error: Error) => [element("p", { class: "bad", role: "alert" }, error.message)],
+    );
+    if (mine === latest) fill(target, ...content);
+  };
+}
+
+function hint(fields: readonly string[] | undefined): string {
+  if (fields === undefined) return "This kind has no index, so Find lists its active agents.";
+  const known = fields.length === 0 ? "" : `Fields: ${fields.join(", ")}. `;
+  return `${known}Compare with =, <, <=, > or >=, and separate conditions with spaces.`;
+}
+
+function results({ matches, hasMore }: Found, open: (address: string) => void): Content[] {
+  if (matches.length === 0) return [element("p", { class: "empty" }, "No agent matches.")];
+  const names = [...new Set(matches.flatMap(({ fields = {} }) => Object.keys(fields)))];
+  const rows = matches.map(({ address, fields = {} }) => {
+    const button = element("button", { type: "button" }, address);
+    button.onclick = () => open(address);
+    return [button, ...names.map((name) => String(fields[name] ?? "–"))];
+  });
+  return [
+    hasMore
+      ? element("p", { class: "caption" }, `Only the first ${LISTED} are listed.`)
+      : undefined,
+    table(["agent", ...names], rows),
+  ];
+}

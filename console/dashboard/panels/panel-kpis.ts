@@ -1,0 +1,59 @@
+/** The indicators against their targets: since the start, and over the last hour. */
+import { byId, element, fill } from "../dom.ts";
+import type { Indicator } from "../model.ts";
+import { duration, milliseconds, share, spaced } from "../words.ts";
+
+/** Shows the members of `kpis` that are indicators. */
+export function showKpis(kpis: Readonly<Record<string, unknown>>): void {
+  const lastHour = (kpis.lastHour ?? {}) as Readonly<Record<string, Indicator | undefined>>;
+  const rows = Object.entries(kpis)
+    .filter((entry): entry is [string, Indicator] => isIndicator(entry[1]))
+    .map(([name, indicator]) => row(name, indicator, lastHour[name]));
+  const head = element(
+    "tr",
+    {},
+    element("th", { scope: "col" }, "indicator, target"),
+    element("th", { scope: "col", class: "n" }, "last hour"),
+    element("th", { scope: "col", class: "n" }, "overall"),
+  );
+  fill(
+    byId("kpis"),
+    element("table", {}, element("thead", {}, head), element("tbody", {}, ...rows)),
+  );
+}
+
+function isIndicator(member: unknown): member is Indicator {
+  return typeof member === "object" && member !== null && "sense" in member;
+}
+
+function row(name: string, overall: Indicator, lastHour: Indicator | undefined): HTMLElement {
+  const { target, sense, unit } = overall;
+  const sign = sense === "at-least" ? "≥" : "≤";
+  const wanted = unit === "share" ? `${Number((target * 100).toFixed(2))}%` : wantedTime(target);
+  const title = element(
+    "td",
+    {},
+    `${spaced(name)} `,
+    element("span", { class: "target" }, `${sign} ${wanted}`),
+  );
+  return element("tr", {}, title, cell(lastHour), cell(overall));
+}
+
+function cell(indicator: Indicator | undefined): HTMLElement {
+  const { value, unit, met, skippedShare } = indicator ?? {};
+  // A symbol as well as a colour, for colour-blind users.
+  const mark = met === undefined ? "" : met ? "✓" : "✕";
+  const said = met === undefined ? "not measured yet" : met ? "met" : "missed";
+  return element(
+    "td",
+    { class: met === false ? "n bad" : "n" },
+    unit === "share" ? share(value, 2) : milliseconds(value),
+    element("span", { class: met ? "kpi-mark good" : "kpi-mark", "aria-hidden": "true" }, mark),
+    element("span", { class: "hidden" }, ` ${said} `),
+    skippedShare ? element("small", {}, `${share(skippedShare)} skipped`) : undefined,
+  );
+}
+
+function wantedTime(ms: number): string {
+  return ms < 60_000 ? milliseconds(ms) : duration(ms).replace(/ 0[sm]$/, "");
+}

@@ -1,0 +1,114 @@
+/** The status summary and the worker table. */
+import { byId, element, fill } from "../dom.ts";
+import type { Status, Worker } from "../model.ts";
+import { count, duration, share } from "../words.ts";
+
+/** Shows a status. */
+export function showStatus(status: Status): void {
+  const { agents, sectors, lastCascadeMs } = status;
+  const active = agents.total === 0 ? 1 : agents.active / agents.total;
+  byId("uptime").textContent = `up ${duration(status.uptimeMs)}`;
+  fill(
+    byId("status"),
+    fact(
+      "Agents",
+      agents.total === 0
+        ? "none active"
+        : `${count(agents.active)} / ${count(agents.total)} active (${share(active)})`,
+      active >= 0.95 ? "" : "poor",
+    ),
+    ...Object.entries(status.kinds ?? {}).map(([kind, { active: loaded, offline, stored }]) =>
+      offline !== undefined
+        ? fact(`${kind}:*`, `${count(loaded)} online, ${count(offline)} offline`)
+        : stored === null
+          ? fact(`${kind}:*`, `${count(loaded)} active, store does not answer`, "bad")
+          : fact(`${kind}:*`, `${count(loaded)} active, ${count(stored)} stored`),
+    ),
+    fact(
+      "Sectors",
+      `${count(sectors.healthy)}/${count(sectors.total)} healthy`,
+      sectors.healthy === sectors.total ? "" : "poor",
+    ),
+    fact("Mean Impedance", `${count(status.meanImpedance)}ms`),
+    fact(
+      "Conflicts (last hour)",
+      count(status.conflictsLastHour),
+      status.conflictsLastHour > 0 ? "bad" : "",
+    ),
+    fact("Mode", status.mode, status.mode === "FULL" ? "good" : "poor"),
+    fact("Last cascade", lastCascadeMs === null ? "never" : `${duration(lastCascadeMs)} ago`),
+    ...(status.frozen ?? []).map(({ scope, agents: standing }) =>
+      fact("FROZEN", `${scope}, ${count(standing)} agents`, "poor"),
+    ),
+    ...Object.entries(status.openCircuits ?? {})
+      .filter(([, open]) => open > 0)
+      .map(([level, open]) => fact("Circuits not closed", `${count(open)} ${level}`, "bad")),
+    ...nodeFacts(status),
+    ...threatFacts(status),
+    fact("In flight", count(status.messages.inFlight)),
+    fact("Lost", count(status.lost), status.lost === 0 ? "" : "bad"),
+  );
+  const elsewhere = (status.nodes?.nodes ?? []).flatMap(({ name, workers = [] }) =>
+    workers.map((worker) => ({ ...worker, name: `${name}/${worker.name}` })),
+  );
+  showWorkers([...status.workerDetails, ...elsewhere]);
+}
+
+/** The nodes of the mesh and their problems; empty for a single process. */
+function nodeFacts({ nodes }: Status): HTMLElement[] {
+  if (nodes === undefined) return [];
+  const missed = [
+    ...nodes.nodes
+      .filter(({ silentMs }) => silentMs !== undefined)
+      .map(({ name, silentMs = 0 }) => `${name} has not answered for ${duration(silentMs)}`),
+    ...nodes.lost.map(({ name }) => `${name} is lost`),
+    ...(nodes.unhosted > 0 ? [`no node runs ${count(nodes.unhosted)} sectors`] : []),
+    ...(nodes.connected ? [] : ["no NATS server answers"]),
+  ];
+  const all = nodes.nodes.map(({ name }) => name).join(", ");
+  return [fact("Nodes", [all, ...missed].join("; "), missed.length === 0 ? "" : "bad")];
+}
+
+/** The open threats and their effects; empty when none is open. */
+function threatFacts({ threats }: Status): HTMLElement[] {
+  if (threats === undefined || threats.open === 0) return [];
+  const what = [
+    `${count(threats.open)} open`,
+    ...(threats.held ? ["frozen until lifted at the console"] : []),
+    ...(threats.weightsLocked ? ["impedance weights locked"] : []),
+    ...(threats.suspended.length > 0 ? [`suspended: ${threats.suspended.join(", ")}`] : []),
+  ];
+  return [fact("THREATS", what.join("; "), "bad")];
+}
+
+function showWorkers(workers: readonly Worker[]): void {
+  const head = element(
+    "tr",
+    {},
+    element("th", { scope: "col" }, "worker"),
+    element("th", { scope: "col" }, "state"),
+    element("th", { scope: "col", class: "n" }, "agents"),
+    element("th", { scope: "col", class: "n" }, "restarts"),
+  );
+  const rows = workers.map((worker) => {
+    const isUnhealthy = worker.state !== "running" && worker.state !== "parked";
+    const at = worker.current === undefined ? {} : { title: worker.current.address };
+    return element(
+      "tr",
+      at,
+      element("td", { class: "mono" }, worker.name),
+      element("td", isUnhealthy ? { class: "bad" } : {}, worker.state),
+      element("td", { class: "n" }, count(worker.agents)),
+      element("td", { class: "n" }, count(worker.restarts)),
+    );
+  });
+  fill(
+    byId("workers"),
+    element("table", {}, element("thead", {}, head), element("tbody", {}, ...rows)),
+  );
+}
+
+function fact(name: string, value: string, tone = ""): HTMLElement {
+  const shown = element("dd", tone === "" ? {} : { class: tone }, value);
+  return element("div", {}, element("dt", {}, name), shown);
+}

@@ -1,0 +1,100 @@
+import { closeSync, openSync } from "node:fs";
+import { createRequire } from "node:module";
+import { MeshError } from "../../api/actor/errors.ts";
+
+/** A prepared statement with positional parameters. */
+export interface SqliteStatement {
+  run(...parameters: readonly SqliteValue[]): unknown;
+  get(...parameters: readonly SqliteValue[]): Record<string, SqliteValue> | undefined;
+  all(...parameters: readonly SqliteValue[]): Record<string, SqliteValue>[];
+}
+
+/** The column types that the mesh uses. */
+export type SqliteValue = string | number | Uint8Array | null;
+
+/** An open database: the synchronous API that `node:sqlite` and `libsql` have in common. */
+export interface SqliteDatabase {
+  exec(sql: string): void;
+  prepare(sql: string): SqliteStatement;
+  close(): void;
+}
+
+/**
+ * Opens a database file, creating it unless `readOnly` is set. Uses Node's built-in SQLite (22.13 and later), or else
+ * the `libsql` package. Throws MESH_NO_SQLITE when neither is available.
+ */
+export function openSqlite(
+  path: string,
+  options: { readonly readOnly?: boolean } = {},
+): SqliteDatabase {
+  const { readOnly = false } = options;
+  const own = ownSqlite();
+  if (own !== undefined) return new own.DatabaseSync(path, { readOnly });
+  return new (packagedSqlite())(path, { readonly: readOnly });
+}
+
+/** Like {@link openSqlite}, but only its owner can read a new file. SQLite would make it world-readable. */
+export function openPrivateSqlite(path: string): SqliteDatabase {
+  closeSync(openSync(path, "a", 0o600));
+  return openSqlite(path);
+}
+
+/** A `prepare` that keeps every statement, so the number of different texts must be bounded. */
+export function cachedPrepare(db: SqliteDatabase): SqliteDatabase["prepare"] {
+  const statements = new Map<string, SqliteStatement>();
+  return (text) => {
+    const statement = statements.get(text) ?? db.prepare(text);
+    statements.set(text, statement);
+    return statement;
+  };
+}
+
+/** Runs `write` in a transaction. If that or the commit throws, nothing is written. */
+export function transaction(db: SqliteDatabase, write: () => void): void {
+  db.exec("BEGIN IMMEDIATE");
+  try {
+    write();
+    db.exec("COMMIT");
+  } catch (error) {
+    try {
+      db.exec("ROLLBACK");
+    } catch {
+      // On a full disk SQLite may already have rolled back.
+    }
+    throw error;
+  }
+}
+
+interface OwnSqlite {
+  readonly DatabaseSync: new (path: string, options: { readOnly: boolean }) => SqliteDatabase;
+}
+type PackagedSqlite = new (path: string, options: { readonly: boolean }) => SqliteDatabase;
+
+/** The first Node version whose SQLite needs no flag. */
+const OWN_FROM: readonly [number, number] = [22, 13];
+
+function ownSqlite(): OwnSqlite | undefined {
+  const [major, minor] = process.versions.node.split(".").map(Number);
+  if (major < OWN_FROM[0] || (major === OWN_FROM[0] && minor < OWN_FROM[1])) return undefined;
+  // Loading it warns that it is experimental, in plain text on the stream of the JSON log.
+  const { emitWarning } = process;
+  process.emitWarning = () => {};
+  try {
+    return process.getBuiltinModule("node:sqlite") as OwnSqlite | undefined;
+  } finally {
+    process.emitWarning = emitWarning;
+  }
+}
+
+function packagedSqlite(): PackagedSqlite {
+  const load = createRequire(import.meta.url);
+  try {
+    return load("libsql") as PackagedSqlite;
+  } catch (error) {
+    throw new MeshError(
+      "MESH_NO_SQLITE",
+      "a mesh with a data directory needs SQLite: install the package libsql, or run on Node 22.13 or later",
+      { cause: error },
+    );
+  }
+}

@@ -1,0 +1,134 @@
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { basename, dirname, join } from "node:path";
+import { MeshError } from "../../api/actor/errors.ts";
+import { isHolderAlive, type LockHolder, ownLockText, parseLock } from "./lock-holder.ts";
+
+/** Real paths of the locks that this thread holds. */
+const held = new Set<string>();
+/** Retries for a lock whose holder has just died. */
+const ATTEMPTS = 10;
+/** How long the creator of a lock file has to write its process id into it, and the polling interval, ms. */
+const EMPTY_MS = 2_000;
+const LOOK_MS = 5;
+
+/** A lock on a directory, held while a mesh runs. */
+export interface FolderLock {
+  release(): void;
+}
+
+/**
+ * Locks a directory for this process by creating a lock file in it. The directory is created when it is missing. A lock
+ * that is empty, garbled or left by a dead process is taken over. Throws MESH_DATA_IN_USE when its holder is alive, and
+ * MESH_DATA_UNWRITABLE when the file cannot be written.
+ */
+export function lockFolder(path: string): FolderLock {
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  const key = join(realpathSync(dirname(path)), basename(path));
+  if (held.has(key)) throw inUse(path, process.pid);
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const file = tryCreate(path);
+    if (file !== undefined) return hold(key, file);
+    const holder = awaitHolder(path);
+    if (holder === undefined && !existsSync(path)) continue;
+    if (holder !== undefined && isHolderAlive(holder)) throw inUse(path, holder.pid);
+    takeAway(path, holder);
+  }
+  throw inUse(path, 0);
+}
+
+/** The file stays open while the lock is held, which distinguishes its holder from a process with the same id. */
+function hold(path: string, file: number): FolderLock {
+  let isHeld = true;
+  held.add(path);
+  return {
+    release() {
+      if (!isHeld) return;
+      isHeld = false;
+      held.delete(path);
+      try {
+        rmSync(path, { force: true });
+      } catch {
+        // A disk that has become read-only keeps the file, which is stale from now on.
+      }
+      closeSync(file);
+    },
+  };
+}
+
+/** Removes a dead process's lock, but not a new one that another process has created meanwhile. */
+function takeAway(path: string, dead: LockHolder | undefined): void {
+  const aside = `${path}.${process.pid}`;
+  try {
+    renameSync(path, aside);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
+    throw error;
+  }
+  const taken = readHolder(aside);
+  const isSame = taken?.text === dead?.text && taken?.file.ino === dead?.file.ino;
+  if (isSame) rmSync(aside, { force: true });
+  else renameSync(aside, path);
+}
+
+/** The open lock file; undefined when one exists already. */
+function tryCreate(path: string): number | undefined {
+  let file: number | undefined;
+  try {
+    file = openSync(path, "wx", 0o600);
+    writeFileSync(file, ownLockText());
+    return file;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "EEXIST") return undefined;
+    if (file !== undefined) {
+      closeSync(file);
+      rmSync(path, { force: true });
+    }
+    throw new MeshError(
+      "MESH_DATA_UNWRITABLE",
+      `dataDir: cannot write ${path} (${(error as Error).message}); ` +
+        "free some space on its disk, or check the permissions of the directory",
+      { cause: error },
+    );
+  }
+}
+
+/** Waits for an empty lock to be written. It is either being taken right now, or was left by a crash or full disk. */
+function awaitHolder(path: string): LockHolder | undefined {
+  const never = new Int32Array(new SharedArrayBuffer(4));
+  for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
+    const holder = readHolder(path);
+    if (holder?.text !== "" || waitedMs >= EMPTY_MS) return holder;
+    Atomics.wait(never, 0, 0, LOOK_MS);
+  }
+}
+
+function readHolder(path: string): LockHolder | undefined {
+  let file: number | undefined;
+  try {
+    file = openSync(path, "r");
+    return parseLock(readFileSync(file, "utf8"), fstatSync(file));
+  } catch {
+    return undefined;
+  } finally {
+    if (file !== undefined) closeSync(file);
+  }
+}
+
+function inUse(path: string, pid: number): MeshError {
+  const who = pid === process.pid ? "another mesh in this process" : `process ${pid}`;
+  return new MeshError(
+    "MESH_DATA_IN_USE",
+    `dataDir: ${dirname(path)} is in use by ${who}; stop it, or give this mesh a separate directory`,
+  );
+}
