@@ -20,7 +20,7 @@ import {
   type ImpedanceClass,
   impedanceClassName,
 } from "../coordination/topology/impedance-class.ts";
-import { FRAME_SEQUENCE_F64 } from "../mailbox/frame.ts";
+import * as Frame from "../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import { seededRandom } from "../platform/clock.ts";
 import { CellRemote } from "./cell-remote.ts";
@@ -243,7 +243,7 @@ export class AgentCell implements ActorContext {
   get turn(): number {
     if (this.slot === 0) return Number.NaN;
     const { doubles } = this.host.thread.view.custody;
-    const sequence = doubles[((this.slot + SLOT_FRAME) >>> 1) + FRAME_SEQUENCE_F64];
+    const sequence = Frame.sequence(doubles, this.slot + SLOT_FRAME);
     // An operation can give an agent two turns: receive and act.
     return this.host.isActing(this) ? -sequence : sequence;
   }

@@ -1,6 +1,7 @@
 import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
-import { FRAME_BYTES, FRAME_DATA } from "../mailbox/frame.ts";
+import { FRAME_BYTES } from "../mailbox/frame.ts";
+import * as Frame from "../mailbox/frame-fields.ts";
 import { SLOT_AUX, SLOT_FRAME, SlotState } from "../mailbox/layout.ts";
 import { FULL } from "../mailbox/ring.ts";
 import type { AgentCell } from "./cell.ts";
@@ -134,7 +135,7 @@ export class Checkpoints {
         "are full (custodyBytes, --custody)";
       throw this.#error("MESH_CUSTODY_FULL", agent, problem);
     }
-    codec.copyTo(custody, slot + SLOT_FRAME + FRAME_DATA, length);
+    codec.copyTo(custody, Frame.data(slot + SLOT_FRAME), length);
     custody.describe(slot, agent, -1, 0);
     custody.words[slot + SLOT_AUX] = length;
     return slot;
@@ -167,7 +168,7 @@ export class Checkpoints {
   bytesOf(agent: number): Uint8Array {
     const { custody } = this.#thread.view;
     const slot = this.#slots[agent];
-    const from = (slot + SLOT_FRAME + FRAME_DATA) * 4;
+    const from = Frame.dataByte(slot + SLOT_FRAME);
     return custody.bytes.subarray(from, from + custody.words[slot + SLOT_AUX]);
   }
 
@@ -204,7 +205,7 @@ export class Checkpoints {
     return codec.decode(
       custody.words,
       custody.bytes,
-      slot + SLOT_FRAME + FRAME_DATA,
+      Frame.data(slot + SLOT_FRAME),
       custody.words[slot + SLOT_AUX],
     );
   }

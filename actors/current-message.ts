@@ -1,11 +1,5 @@
-import {
-  FRAME_CREATED_F64,
-  FRAME_DEADLINE_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_TYPE,
-  FrameKind,
-  frameKind,
-} from "../mailbox/frame.ts";
+import { FrameKind } from "../mailbox/frame.ts";
+import * as Frame from "../mailbox/frame-fields.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_CURRENT, CONTROL_CURRENT_SLOT, SLOT_FRAME } from "../mailbox/layout.ts";
 import type { ThreadContext } from "./thread/context.ts";
@@ -26,7 +20,7 @@ export function isAtMessage(
   if (Atomics.load(control, CONTROL_CURRENT) !== agent + 1) return false;
   const frame = control[CONTROL_CURRENT_SLOT] + SLOT_FRAME;
   const custody = new Float64Array(plan.memory.custody[thread]);
-  return custody[(frame >>> 1) + FRAME_SEQUENCE_F64] === sequence;
+  return Frame.sequence(custody, frame) === sequence;
 }
 
 /**
@@ -36,7 +30,7 @@ export function isAtMessage(
 export function deadlineOf({ custody, threadDoubles }: ThreadView, slot: number): number {
   const { words, doubles } = custody;
   const at = slot + SLOT_FRAME;
-  const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64] || Number.POSITIVE_INFINITY;
-  if (frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION) return deadlineMs;
-  return extendedDeadline(threadDoubles[0], doubles[(at >>> 1) + FRAME_CREATED_F64], deadlineMs);
+  const deadlineMs = Frame.deadlineMs(doubles, at) || Number.POSITIVE_INFINITY;
+  if (Frame.kind(words, at) === FrameKind.OPERATION) return deadlineMs;
+  return extendedDeadline(threadDoubles[0], Frame.createdMs(doubles, at), deadlineMs);
 }

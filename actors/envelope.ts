@@ -1,17 +1,7 @@
 import type { Envelope, OperationEnvelope, Priority } from "../api/actor/context.ts";
 import { rowOfRef, senderRefOf } from "../coordination/registry/child-ref.ts";
-import {
-  FRAME_CREATED_F64,
-  FRAME_DEADLINE_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_SOURCE,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-  frameFlags,
-  frameKind,
-  framePriority,
-} from "../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameFlags, frameKind, framePriority } from "../mailbox/frame.ts";
+import * as Frame from "../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import { firstNameAt } from "../mailbox/origin-id.ts";
 import type { Hooks } from "./hooks.ts";
@@ -47,18 +37,17 @@ export class SlotEnvelope implements Envelope {
   ) {
     const { custody, topology, registry } = thread.view;
     const word = slot + SLOT_FRAME;
-    const double = word >>> 1;
-    const type = custody.words[word + FRAME_TYPE];
-    const source = custody.words[word + FRAME_SOURCE];
+    const type = Frame.type(custody.words, word);
+    const source = Frame.source(custody.words, word);
     const isOperation = frameKind(type) === FrameKind.OPERATION;
     const operation = isOperation ? hooks.operations.envelopeOf(slot, self) : undefined;
-    const sequence = custody.doubles[double + FRAME_SEQUENCE_F64];
+    const sequence = Frame.sequence(custody.doubles, word);
     const isOutside = source < 0 || source === topology.orchestrator;
     this.sender = isOutside ? undefined : senderRefOf(topology, registry, source, sequence);
     this.sequence = sequence;
     this.priority = framePriority(type) as Priority;
-    this.createdMs = custody.doubles[double + FRAME_CREATED_F64];
-    this.deadlineMs = custody.doubles[double + FRAME_DEADLINE_F64] || Number.POSITIVE_INFINITY;
+    this.createdMs = Frame.createdMs(custody.doubles, word);
+    this.deadlineMs = Frame.deadlineMs(custody.doubles, word) || Number.POSITIVE_INFINITY;
     this.redelivered = (frameFlags(type) & FrameFlag.REDELIVERED) !== 0;
     this.messageId = operation?.id ?? messageIdOf(topology, source, this.sequence);
     this.lamport = thread.lamport;

@@ -1,5 +1,4 @@
-import { FRAME_SEQUENCE_F64 } from "../mailbox/frame.ts";
-import { CONTROL_CURRENT, CONTROL_CYCLES, SLOT_FRAME } from "../mailbox/layout.ts";
+import { CONTROL_CURRENT, CONTROL_CYCLES } from "../mailbox/layout.ts";
 import { AwaitingTurns, isThenable } from "./awaiting-turns.ts";
 import type { AgentCell } from "./cell.ts";
 import { Commit } from "./commit.ts";
@@ -189,9 +188,7 @@ export class OpenTurns {
   }
 
   #sequenceOf(slot: number): number {
-    return (
-      this.#thread.view.custody.doubles[((slot + SLOT_FRAME) >>> 1) + FRAME_SEQUENCE_F64] % 2 ** 32
-    );
+    return this.#thread.view.custody.sequenceOf(slot) % 2 ** 32;
   }
 }
 

@@ -1,7 +1,6 @@
 import { isRefusal } from "../api/actor/refusal.ts";
 import { asResult } from "../api/actor/result.ts";
-import { FRAME_TYPE, FrameKind, frameKind } from "../mailbox/frame.ts";
-import { SLOT_FRAME } from "../mailbox/layout.ts";
+import { FrameKind } from "../mailbox/frame.ts";
 import type { ActorLifecycle } from "./actor-lifecycle.ts";
 import type { BehaviorSwap } from "./behavior-swap.ts";
 import type { AgentCell } from "./cell.ts";
@@ -92,7 +91,7 @@ export class Rollback {
     let snapshot = 0;
     // A turn that has stashed its message neither answers nor saves.
     if (cell.behavior.snapshot !== undefined && more.stash?.at(-1) !== slot) {
-      const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+      const kind = view.custody.kindOf(slot);
       const isOperation = kind === FrameKind.OPERATION;
       if (kind !== FrameKind.SIGNAL && !isRefusal(returned)) {
         const result = asResult(returned);

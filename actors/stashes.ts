@@ -1,6 +1,8 @@
 /** Stashed messages: still owned by their agents, but out of the mailbox. */
+
 import { MeshError } from "../api/actor/errors.ts";
-import { FRAME_LENGTH, FRAME_TYPE, FrameKind, frameKind, framePriority } from "../mailbox/frame.ts";
+import { FrameKind } from "../mailbox/frame.ts";
+import * as Frame from "../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import type { AgentCell } from "./cell.ts";
 import type { ThreadContext } from "./thread/context.ts";
@@ -19,7 +21,7 @@ export class Stashes {
     const { more } = cell;
     if (cell.slot === 0)
       throw new MeshError("MESH_NO_MESSAGE", `${cell.address} has no current message to stash`);
-    const kind = frameKind(view.custody.words[cell.slot + SLOT_FRAME + FRAME_TYPE]);
+    const kind = view.custody.kindOf(cell.slot);
     if (kind === FrameKind.OPERATION)
       throw new MeshError("MESH_STASH", "a message for many agents cannot be stashed");
     more.stash ??= [];
@@ -42,12 +44,7 @@ export class Stashes {
     for (let slot = stash.pop(); slot !== undefined; slot = stash.pop()) {
       const { words } = view.custody;
       const at = slot + SLOT_FRAME;
-      mailboxes.pushFront(
-        cell.self,
-        framePriority(words[at + FRAME_TYPE]),
-        slot,
-        words[at + FRAME_LENGTH],
-      );
+      mailboxes.pushFront(cell.self, Frame.priority(words, at), slot, Frame.length(words, at));
     }
     if (running !== undefined) stash.push(running);
     if (mailboxes.depth[cell.self] > 0) runQueue.push(cell.self);

@@ -1,14 +1,8 @@
 /** Checks that can deny a waiting message its turn. */
+
 import { RouteMark } from "../coordination/routing/routes.ts";
-import {
-  FRAME_CREATED_F64,
-  FRAME_DEADLINE_F64,
-  FRAME_SOURCE,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-  frameKind,
-} from "../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameKind } from "../mailbox/frame.ts";
+import * as Frame from "../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import type { AgentCell } from "./cell.ts";
 import { deadlineOf } from "./current-message.ts";
@@ -34,18 +28,18 @@ export function skipReason(
   const { operations } = hooks;
   const { words, doubles } = view.custody;
   const at = slot + SLOT_FRAME;
-  const type = words[at + FRAME_TYPE];
+  const type = Frame.type(words, at);
   const kind = frameKind(type);
-  const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64];
+  const deadlineMs = Frame.deadlineMs(doubles, at);
   const isOver = deadlineMs !== 0 && deadlineMs <= nowMs && deadlineOf(view, slot) <= nowMs;
   if (isOver && !(kind === FrameKind.OPERATION && operations.mayAct(slot, cell.self)))
     return DeadLetterCode.EXPIRED;
   if (isRevoked(view.routes.marks, cell, type)) return DeadLetterCode.REVOKED;
   const isWord = kind === FrameKind.TELL || kind === FrameKind.ASK;
-  const sender = words[at + FRAME_SOURCE];
+  const sender = Frame.source(words, at);
   if (!isWord || sender < 0 || trust === undefined || view.routes.isClear) return NO_BAR;
   // The sender may have been revoked while the message waited. A child is identified by its ancestor's keys.
-  const saidMs = doubles[(at >>> 1) + FRAME_CREATED_F64];
+  const saidMs = Frame.createdMs(doubles, at);
   if (!trust.isVoid(view.routes.homeOf(sender), saidMs)) return NO_BAR;
   trust.refusedRevoked();
   return DeadLetterCode.UNTRUSTED;

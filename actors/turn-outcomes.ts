@@ -4,15 +4,8 @@ import { isRefusal, type RefusalError, reasonOf, refuse } from "../api/actor/ref
 import { asResult, type Result, ready } from "../api/actor/result.ts";
 import { UnsupportedValueError } from "../api/actor/unsupported-value.ts";
 import { observeOutcome } from "../coordination/registry/profile.ts";
-import {
-  FRAME_LENGTH,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-  frameFlags,
-  frameKind,
-  framePriority,
-} from "../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameFlags, frameKind, framePriority } from "../mailbox/frame.ts";
+import * as Frame from "../mailbox/frame-fields.ts";
 import { CONTROL_CURRENT, CONTROL_CURRENT_SLOT, Count, SLOT_FRAME } from "../mailbox/layout.ts";
 import { declareTuple } from "../mailbox/small-writer.ts";
 import type { BehaviorSwap } from "./behavior-swap.ts";
@@ -77,7 +70,7 @@ export class TurnOutcomes {
 
   /** Whether the turn's effects must be journaled. */
   needsJournal(cell: AgentCell, slot: number): boolean {
-    const type = this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    const type = this.#thread.view.custody.typeOf(slot);
     return (
       (frameFlags(type) & FrameFlag.DURABLE) !== 0 ||
       cell.behavior.durable === true ||
@@ -129,7 +122,7 @@ export class TurnOutcomes {
     const { view, counters } = this.#thread;
     const { operations, supervisor } = this.#hooks;
     const slot = cell.slot;
-    const type = view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    const type = view.custody.typeOf(slot);
     const kind = frameKind(type);
     const { extras } = cell;
     if (extras?.stash?.[extras.stash.length - 1] === slot) {
@@ -246,7 +239,7 @@ export class TurnOutcomes {
     const reason = reasonOf(refusal, plan.maxPayloadBytes);
     unstashRunning(cell);
     observeOutcome(view.registry, cell.self, true);
-    const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+    const kind = view.custody.kindOf(slot);
     if (kind === FrameKind.OPERATION) {
       const part = operations.partIn(slot);
       if (part !== undefined && !operations.isHedge(slot, cell.self))
@@ -271,7 +264,7 @@ export class TurnOutcomes {
     const waitedFor = cell.extras?.waitsFor;
     this.#endTurn(cell);
     if (waitedFor !== undefined) cell.more.waitedFor = waitedFor;
-    const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+    const kind = view.custody.kindOf(slot);
     if (kind === FrameKind.OPERATION) {
       operations.skip(slot, cell.self);
       return;
@@ -292,7 +285,7 @@ export class TurnOutcomes {
     if (hasSnapshots && this.#checkpoints.survivesFailure(behavior))
       this.#outbox.unsent.dropDurable(cell);
     unstashRunning(cell);
-    const kind = frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+    const kind = view.custody.kindOf(slot);
     observeOutcome(view.registry, cell.self, false);
     if (kind === FrameKind.ASK)
       this.#replyRouter.refuse(
@@ -320,7 +313,7 @@ export class TurnOutcomes {
     if (slot === 0) return;
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
-    const type = words[at + FRAME_TYPE];
+    const type = Frame.type(words, at);
     const isOperation = frameKind(type) === FrameKind.OPERATION;
     const isDurable = (frameFlags(type) & FrameFlag.DURABLE) !== 0;
     if (isMeshEnd && !(isOperation ? operations.isJournaled(slot) : isDurable)) return;
@@ -335,8 +328,8 @@ export class TurnOutcomes {
       operations.skip(slot, cell.self, true);
       return;
     }
-    words[at + FRAME_TYPE] = type | (FrameFlag.REDELIVERED << 16);
-    mailboxes.pushFront(cell.self, framePriority(type), slot, words[at + FRAME_LENGTH]);
+    Frame.addFlags(words, at, FrameFlag.REDELIVERED);
+    mailboxes.pushFront(cell.self, framePriority(type), slot, Frame.length(words, at));
   }
 
   #endTurn(cell: AgentCell): void {

@@ -6,16 +6,8 @@ import type { Registry } from "../coordination/registry/registry.ts";
 import { RouteMark, type RouteMarks } from "../coordination/routing/routes.ts";
 import { AuthorizedMessage } from "../mailbox/authorized-message.ts";
 import type { Custody } from "../mailbox/custody.ts";
-import {
-  FRAME_DEADLINE_F64,
-  FRAME_LENGTH,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-  frameKind,
-  framePriority,
-  frameType,
-} from "../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameKind, framePriority, frameType } from "../mailbox/frame.ts";
+import * as Frame from "../mailbox/frame-fields.ts";
 import {
   CONTROL_CURRENT,
   CONTROL_CURRENT_SLOT,
@@ -275,9 +267,9 @@ export class TurnRunner implements TurnHooks {
       return false;
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
-    const type = words[at + FRAME_TYPE];
+    const type = Frame.type(words, at);
     // An operation counts no bytes against the mailbox.
-    const bytes = frameKind(type) === FrameKind.OPERATION ? 0 : words[at + FRAME_LENGTH];
+    const bytes = frameKind(type) === FrameKind.OPERATION ? 0 : Frame.length(words, at);
     mailboxes.pushFront(cell.self, framePriority(type), slot, bytes);
     journal.hold(cell.self);
     return true;
@@ -288,8 +280,8 @@ export class TurnRunner implements TurnHooks {
     const { words, doubles } = this.#custody;
     const at = slot + SLOT_FRAME;
     return (
-      (words[at + FRAME_TYPE] & ~INDIFFERENT) === FrameKind.TELL &&
-      doubles[(at >> 1) + FRAME_DEADLINE_F64] === 0 &&
+      (Frame.type(words, at) & ~INDIFFERENT) === FrameKind.TELL &&
+      Frame.deadlineMs(doubles, at) === 0 &&
       cell.behavior.durable !== true
     );
   }
@@ -328,7 +320,7 @@ export class TurnRunner implements TurnHooks {
 
   /** Whether the message is an untraced operation that asks nothing of the agent but one turn. */
   #isImmediate(slot: number): boolean {
-    const type = this.#custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    const type = this.#custody.typeOf(slot);
     return (
       frameKind(type) === FrameKind.OPERATION &&
       !isTraced(type) &&
@@ -339,7 +331,7 @@ export class TurnRunner implements TurnHooks {
   /** The fast path of an operation's turn. It reads the clock, because its deadline and reported latency are exact. */
   #immediateTurn(cell: AgentCell, slot: number): void {
     this.times.catchUp();
-    const deadlineMs = this.#custody.doubles[((slot + SLOT_FRAME) >> 1) + FRAME_DEADLINE_F64];
+    const deadlineMs = Frame.deadlineMs(this.#custody.doubles, slot + SLOT_FRAME);
     const maySkip = deadlineMs <= this.#thread.nowMs || !this.#routes.isClear;
     if (maySkip && this.#skips(cell, slot)) return;
     const message = this.#decode(cell, slot);
@@ -376,8 +368,8 @@ export class TurnRunner implements TurnHooks {
 
   /** The turn of any message. */
   #turn(cell: AgentCell, slot: number): void {
-    const type = this.#custody.words[slot + SLOT_FRAME + FRAME_TYPE];
-    const deadlineMs = this.#custody.doubles[((slot + SLOT_FRAME) >> 1) + FRAME_DEADLINE_F64];
+    const type = this.#custody.typeOf(slot);
+    const deadlineMs = Frame.deadlineMs(this.#custody.doubles, slot + SLOT_FRAME);
     const isDistant = deadlineMs === 0 || deadlineMs - this.#thread.nowMs > DISTANT_DEADLINE_MS;
     const mayShareClock =
       this.#mayShareClock &&
@@ -426,7 +418,7 @@ export class TurnRunner implements TurnHooks {
   }
 
   #isOperation(slot: number): boolean {
-    return frameKind(this.#custody.words[slot + SLOT_FRAME + FRAME_TYPE]) === FrameKind.OPERATION;
+    return this.#custody.kindOf(slot) === FrameKind.OPERATION;
   }
 
   /** Before the handler: tells the watchdog and a successor of this thread which message is running. */

@@ -1,9 +1,11 @@
+import * as Frame from "./frame-fields.ts";
 import {
   CUSTODY_CHUNK_BYTES,
   CUSTODY_MIN_SLOT_BYTES,
   inCells,
   SLOT_AUX,
   SLOT_DEATHS,
+  SLOT_FRAME,
   SLOT_HEADER_BYTES,
   SLOT_LANE,
   SLOT_ORDER_F64,
@@ -106,6 +108,31 @@ export class Custody {
   /** Size of a slot in words. */
   wordsOf(slot: number): number {
     return this.#slabs.wordsOf(slot);
+  }
+
+  /** The type word of the frame in a slot. */
+  typeOf(slot: number): number {
+    return Frame.type(this.words, slot + SLOT_FRAME);
+  }
+
+  /** The FrameKind of the frame in a slot. */
+  kindOf(slot: number): number {
+    return Frame.kind(this.words, slot + SLOT_FRAME);
+  }
+
+  /** The sender of the frame in a slot. */
+  sourceOf(slot: number): number {
+    return Frame.source(this.words, slot + SLOT_FRAME);
+  }
+
+  /** The target of the frame in a slot. */
+  targetOf(slot: number): number {
+    return Frame.target(this.words, slot + SLOT_FRAME);
+  }
+
+  /** The sequence number of the frame in a slot. */
+  sequenceOf(slot: number): number {
+    return Frame.sequence(this.doubles, slot + SLOT_FRAME);
   }
 
   /** Whether messages use less than `share` of the memory not taken by `states`, which is in words. */

@@ -1,5 +1,6 @@
 import {
   FRAME_CREATED_F64,
+  FRAME_DATA,
   FRAME_DEADLINE_F64,
   FRAME_HASH,
   FRAME_LENGTH,
@@ -10,6 +11,7 @@ import {
   FRAME_SOURCE,
   FRAME_TARGET,
   FRAME_TYPE,
+  FrameFlag,
   FrameKind,
 } from "./frame.ts";
 
@@ -62,6 +64,30 @@ export function writeHeader(
   words[word + FRAME_HASH] = header.hash;
 }
 
+/** The inverse of {@link writeHeader}. `priority` is the whole byte, with an answer's state. */
+export function readHeader(
+  words: Int32Array,
+  doubles: Float64Array,
+  word: number,
+  header: Header = emptyHeader(),
+): Header {
+  const type = words[word + FRAME_TYPE];
+  header.kind = type & 0xff;
+  header.priority = (type >>> 8) & 0xff;
+  header.flags = type >>> 16;
+  header.target = words[word + FRAME_TARGET];
+  header.source = words[word + FRAME_SOURCE];
+  const at = word >>> 1;
+  header.operation = doubles[at + FRAME_OPERATION_F64];
+  header.sequence = doubles[at + FRAME_SEQUENCE_F64];
+  header.createdMs = doubles[at + FRAME_CREATED_F64];
+  header.deadlineMs = doubles[at + FRAME_DEADLINE_F64];
+  header.release = doubles[at + FRAME_RELEASE_F64];
+  header.payload = words[word + FRAME_PAYLOAD];
+  header.hash = words[word + FRAME_HASH];
+  return header;
+}
+
 /** Copies all fields of a header. `Object.assign` takes ten times as long. */
 export function copyHeader(from: Header, to: Header): void {
   to.kind = from.kind;
@@ -81,10 +107,10 @@ export function copyHeader(from: Header, to: Header): void {
 const scratch = new Float64Array(1);
 const scratchWords = new Int32Array(scratch.buffer);
 
-/** A Float64 field of a frame, read through its words. */
-export function doubleAt(words: Int32Array, word: number, field: number): number {
-  scratchWords[0] = words[word + field * 2];
-  scratchWords[1] = words[word + field * 2 + 1];
+/** A frame's inline number, for a reader that has no Float64 view of the memory. */
+export function inlineNumberAt(words: Int32Array, word: number): number {
+  scratchWords[0] = words[word + FRAME_RELEASE_F64 * 2];
+  scratchWords[1] = words[word + FRAME_RELEASE_F64 * 2 + 1];
   return scratch[0];
 }
 
@@ -109,4 +135,18 @@ export function emptyHeader(): Header {
   };
   const zeros = { operation: 0, sequence: 0, createdMs: 0, deadlineMs: 0, release: 0 };
   return Object.assign(header, zeros);
+}
+
+/** A frame's message without the frame: its inline number or its encoded bytes. Undefined if it has neither. */
+export function readPayload(
+  words: Int32Array,
+  word: number,
+  bytesAt = (from: number, length: number): { readonly bytes: Uint8Array } => ({
+    bytes: new Uint8Array(words.buffer, words.byteOffset + from, length).slice(),
+  }),
+): { readonly number: number } | { readonly bytes: Uint8Array } | undefined {
+  const flags = words[word + FRAME_TYPE] >>> 16;
+  if ((flags & FrameFlag.NOTHING) !== 0) return undefined;
+  if ((flags & FrameFlag.NUMBER) !== 0) return { number: inlineNumberAt(words, word) };
+  return bytesAt((word + FRAME_DATA) * 4, words[word + FRAME_PAYLOAD]);
 }

@@ -2,18 +2,8 @@ import type { CutDeadLetter } from "../../api/mesh/cut.ts";
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
 import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/mesh-api.ts";
 import { refWithTag } from "../../coordination/registry/child-ref.ts";
-import {
-  FRAME_DATA,
-  FRAME_HASH,
-  FRAME_PAYLOAD,
-  FRAME_RELEASE_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  frameFlags,
-  framePriority,
-} from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { readPayload } from "../../mailbox/header.ts";
 import { childStampAt } from "../messaging/child-stamp.ts";
 import { STORED_LETTER } from "../messaging/dead-letter-code.ts";
 import {
@@ -88,19 +78,18 @@ export class DeadLetterStore implements DeadLetters {
 
   /** Handles a DEAD_LETTER frame; see `Outbox` for its fields. */
   receive(words: Int32Array, doubles: Float64Array, word: number, message: unknown): void {
-    const at = word >>> 1;
-    const code = doubles[at + 2] % 16;
-    const unlisted = Math.floor(doubles[at + 2] / 16);
+    const code = Frame.operation(doubles, word) % 16;
+    const unlisted = Math.floor(Frame.operation(doubles, word) / 16);
     const facts = {
-      atMs: doubles[at + 5],
+      atMs: Frame.deadlineMs(doubles, word),
       reason: DEAD_LETTER_REASONS[code] ?? "undecodable",
-      target: words[word + FRAME_TARGET],
-      sender: words[word + FRAME_SOURCE],
-      sequence: doubles[at + 3],
-      priority: framePriority(words[word + FRAME_TYPE]),
+      target: Frame.target(words, word),
+      sender: Frame.source(words, word),
+      sequence: Frame.sequence(doubles, word),
+      priority: Frame.priority(words, word),
     };
     this.#count(facts.reason, 1 + unlisted);
-    const isStored = words[word + FRAME_HASH] === STORED_LETTER;
+    const isStored = Frame.hash(words, word) === STORED_LETTER;
     const letter = this.#letterOf(facts, message, isStored);
     const { topology } = this.#host;
     const stamp = childStampAt(words, doubles, word);
@@ -109,8 +98,8 @@ export class DeadLetterStore implements DeadLetters {
     if (isStored) {
       const record = {
         ...facts,
-        origin: doubles[at + 4],
-        payload: payloadAt(words, doubles, word),
+        origin: Frame.createdMs(doubles, word),
+        payload: readPayload(words, word),
       };
       this.#stored.add({ letter, record, isOrphan: false });
     } else this.#letters.push(letter);
@@ -264,18 +253,4 @@ export class DeadLetterStore implements DeadLetters {
     this.#total[reason] += count;
     this.#window[reason] += count;
   }
-}
-
-/** A copy of the payload of the frame at `word`. */
-function payloadAt(
-  words: Int32Array,
-  doubles: Float64Array,
-  word: number,
-): CutDeadLetter["payload"] {
-  const flags = frameFlags(words[word + FRAME_TYPE]);
-  if ((flags & FrameFlag.NOTHING) !== 0) return undefined;
-  if ((flags & FrameFlag.NUMBER) !== 0)
-    return { number: doubles[(word >>> 1) + FRAME_RELEASE_F64] };
-  const from = words.byteOffset + (word + FRAME_DATA) * 4;
-  return { bytes: new Uint8Array(words.buffer, from, words[word + FRAME_PAYLOAD]).slice() };
 }

@@ -1,5 +1,6 @@
 import { MeshError } from "../../api/actor/errors.ts";
-import { FRAME_SOURCE, FRAME_TYPE, FrameKind, frameKind } from "../../mailbox/frame.ts";
+import { FrameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
@@ -123,9 +124,9 @@ export class Aborts {
   #nameOf(slot: number): readonly [number, number, number] | undefined {
     const { custody } = this.#thread.view;
     const at = slot + SLOT_FRAME;
-    if (frameKind(custody.words[at + FRAME_TYPE]) !== FrameKind.ASK) return undefined;
+    if (Frame.kind(custody.words, at) !== FrameKind.ASK) return undefined;
     const [, sequence, createdMs] = firstNameAt(custody, at);
-    return [custody.words[at + FRAME_SOURCE], sequence, createdMs];
+    return [Frame.source(custody.words, at), sequence, createdMs];
   }
 }
 

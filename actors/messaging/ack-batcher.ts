@@ -1,11 +1,5 @@
-import {
-  FRAME_DATA,
-  FRAME_OPERATION_F64,
-  FRAME_PAYLOAD,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-} from "../../mailbox/frame.ts";
+import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { Hooks } from "../hooks.ts";
@@ -46,13 +40,10 @@ export class AckBatcher {
 
 /** Passes the receipts in the frame at `word` to main's gateway. */
 export function readReceipts({ words, doubles }: FrameMemory, word: number, to: Gateway): void {
-  const from = (word + FRAME_DATA) / 2;
-  const end = from + words[word + FRAME_PAYLOAD] / 8;
+  const from = Frame.data(word) / 2;
+  const end = from + Frame.payload(words, word) / 8;
   for (let at = from; at < end; at++) to.finished(doubles[at]);
 }
-
-/** Flags, shifted to their position in a frame's type word. */
-const RECEIPT = FrameFlag.RECEIPT << 16;
 
 /**
  * Acknowledges a finished message to main, if it has a receipt. This happens in the cycle that finishes the message, so
@@ -68,8 +59,8 @@ export function acknowledge(
   const { gateway } = hooks;
   const { words, doubles } = view.custody;
   const at = slot + SLOT_FRAME;
-  if ((words[at + FRAME_TYPE] & RECEIPT) === 0) return;
-  const receipt = doubles[(at >>> 1) + FRAME_OPERATION_F64];
+  if (!Frame.has(words, at, FrameFlag.RECEIPT)) return;
+  const receipt = Frame.operation(doubles, at);
   if (gateway !== undefined) gateway.finished(receipt);
   else ackBatcher.add(receipt);
 }

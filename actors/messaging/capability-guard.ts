@@ -10,7 +10,6 @@ import {
 } from "../../coordination/registry/capability.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
-import { FRAME_SOURCE } from "../../mailbox/frame.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import {
   MAX_TOKEN_BYTES,
@@ -153,7 +152,7 @@ export class CapabilityGuard {
   }
 
   #sourceOf(slot: number): number {
-    return this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_SOURCE];
+    return this.#thread.view.custody.sourceOf(slot);
   }
 
   /** Messages from outside come from the owner of the mesh, and an agent needs no token to send to itself. */

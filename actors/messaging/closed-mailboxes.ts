@@ -1,6 +1,5 @@
 import { Fifo } from "../../mailbox/fifo.ts";
-import { FRAME_TARGET } from "../../mailbox/frame.ts";
-import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { Count } from "../../mailbox/layout.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import type { Hooks } from "../hooks.ts";
@@ -82,7 +81,7 @@ export class ClosedMailboxes implements TimerTarget {
     if (slot === FULL) return false;
     this.#leaving.replaceFirst(slot);
     // The agent may have moved back meanwhile.
-    if (view.placement[view.custody.words[slot + SLOT_FRAME + FRAME_TARGET]] === view.thread) {
+    if (view.placement[view.custody.targetOf(slot)] === view.thread) {
       this.#parts.hooks.named?.readdress(slot);
       this.#parts.hooks.inbox.deliver(slot);
     } else if (!this.#forwardSlot(slot)) return false;

@@ -1,19 +1,6 @@
-import {
-  FRAME_BYTES,
-  FRAME_DATA,
-  FRAME_OPERATION_F64,
-  FRAME_PAYLOAD,
-  FRAME_SEQUENCE_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-  frameFlags,
-  frameKind,
-  framePriority,
-} from "../../mailbox/frame.ts";
-import { doubleAt, type Header, writeHeader } from "../../mailbox/header.ts";
+import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { type Header, writeHeader } from "../../mailbox/header.ts";
 import { type DeadMark, entryMemory, entryRoom } from "../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
@@ -88,16 +75,16 @@ export class DeadLetterRouter implements DeadLetterSink {
     const { words, doubles, bytes } = view.custody;
     const at = slot + SLOT_FRAME;
     if (code === DeadLetterCode.REVOKED) trust?.refusedRevoked();
-    if (frameKind(words[at + FRAME_TYPE]) === FrameKind.ASK) {
+    if (Frame.kind(words, at) === FrameKind.ASK) {
       if (code !== DeadLetterCode.EXPIRED)
         this.#replyRouter.refuse(slot, FrameFlag.REFUSED, REFUSALS[code] ?? "it was refused");
       // An ask from another node: main tracks it until it ends, and no answer will tell it, so request a receipt.
-      else if (doubles[(at >>> 1) + FRAME_OPERATION_F64] >= GATEWAY_IDS)
-        words[at + FRAME_TYPE] |= FrameFlag.RECEIPT << 16;
+      else if (Frame.operation(doubles, at) >= GATEWAY_IDS)
+        Frame.addFlags(words, at, FrameFlag.RECEIPT);
     }
     counters.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
     // A durable message that a shutdown cuts off stays in the journal for the next start.
-    if (code === DeadLetterCode.MESH_STOPPING) words[at + FRAME_TYPE] &= ~(FrameFlag.DURABLE << 16);
+    if (code === DeadLetterCode.MESH_STOPPING) Frame.clearFlags(words, at, FrameFlag.DURABLE);
     const mark = this.#markOf(words, doubles, at, code);
     this.#sendDeadLetter(words, doubles, bytes, at, code, mark !== undefined);
     if (mark !== undefined) this.#hooks.journal?.deadIn(slot, mark);
@@ -114,7 +101,7 @@ export class DeadLetterRouter implements DeadLetterSink {
     const doubles = new Float64Array(words.buffer);
     const bytes = new Uint8Array(words.buffer);
     writeHeader(words, doubles, 0, FRAME_BYTES + length, header);
-    if (length > 0) codec.copyTo({ words, bytes }, FRAME_DATA, length);
+    if (length > 0) codec.copyTo({ words, bytes }, Frame.data(0), length);
     // No thread accepted it, so count it as sent and accepted here to keep the totals balanced.
     counters.counts[Count.SENT]++;
     counters.counts[Count.ACCEPTED]++;
@@ -170,10 +157,9 @@ export class DeadLetterRouter implements DeadLetterSink {
   ): DeadMark | undefined {
     const { journal } = this.#hooks;
     const { nowMs } = this.#thread;
-    if (journal === undefined || (frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) === 0)
-      return undefined;
-    const origin = doubles[(at >>> 1) + FRAME_OPERATION_F64];
-    const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
+    if (journal === undefined || !Frame.has(words, at, FrameFlag.DURABLE)) return undefined;
+    const origin = Frame.operation(doubles, at);
+    const sequence = Frame.sequence(doubles, at);
     return { origin, sequence, code, atMs: nowMs };
   }
 
@@ -190,28 +176,27 @@ export class DeadLetterRouter implements DeadLetterSink {
     isStored: boolean,
   ): void {
     const { view, ports } = this.#thread;
-    const flags = frameFlags(words[at + FRAME_TYPE]);
-    const carried = (flags & (CARRIED | FrameFlag.REFERENCE)) !== 0 ? 0 : words[at + FRAME_PAYLOAD];
-    const sequence = doubles[(at >>> 1) + 3];
+    const flags = Frame.flags(words, at);
+    const carried = (flags & (CARRIED | FrameFlag.REFERENCE)) !== 0 ? 0 : Frame.payload(words, at);
     const header: Header = {
       kind: FrameKind.DEAD_LETTER,
-      priority: framePriority(words[at + FRAME_TYPE]),
+      priority: Frame.priority(words, at),
       flags: (flags & FrameFlag.REFERENCE) !== 0 ? FrameFlag.NOTHING : flags,
-      target: words[at + FRAME_TARGET],
-      source: words[at + FRAME_SOURCE],
+      target: Frame.target(words, at),
+      source: Frame.source(words, at),
       operation: code + (this.#unlisted.get(code) ?? 0) * 16,
-      sequence,
+      sequence: Frame.sequence(doubles, at),
       // A stored letter is identified by its origin, which takes this field instead of the creation time.
-      createdMs: doubles[(at >>> 1) + (isStored ? FRAME_OPERATION_F64 : 4)],
+      createdMs: isStored ? Frame.operation(doubles, at) : Frame.createdMs(doubles, at),
       deadlineMs: this.#thread.nowMs,
-      release: doubleAt(words, at, 6),
+      release: Frame.release(doubles, at),
       payload: carried,
       hash: isStored ? STORED_LETTER : 0,
     };
-    const from = (at + FRAME_DATA) * 4;
+    const from = Frame.dataByte(at);
     const write = (to: FrameMemory, word: number): void => {
       writeHeader(to.words, to.doubles, word, FRAME_BYTES + carried, header);
-      if (carried > 0) to.bytes.set(bytes.subarray(from, from + carried), (word + FRAME_DATA) * 4);
+      if (carried > 0) to.bytes.set(bytes.subarray(from, from + carried), Frame.dataByte(word));
     };
     const copy = (): FrameMemory => {
       const frame = entryMemory(new ArrayBuffer(entryRoom(FRAME_BYTES + carried)));

@@ -1,12 +1,5 @@
-import {
-  FRAME_BYTES,
-  FRAME_LENGTH,
-  FRAME_PAYLOAD,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  framePriority,
-} from "../../mailbox/frame.ts";
+import { FRAME_BYTES, FrameFlag, framePriority } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { bytesOfFirstName, firstNameAt } from "../../mailbox/origin-id.ts";
 import { FULL } from "../../mailbox/ring.ts";
@@ -32,12 +25,12 @@ export function sendOn(
   const { view, counters } = thread;
   const { words, bytes } = view.custody;
   const at = slot + SLOT_FRAME;
-  const type = words[at + FRAME_TYPE];
-  const threadId = view.placement[words[at + FRAME_TARGET]];
+  const type = Frame.type(words, at);
+  const threadId = view.placement[Frame.target(words, at)];
   const lane = (framePriority(type) === 3 ? view.lanes.urgentTo : view.lanes.bulkTo)[threadId];
   const trail = trailOf(thread, deduplicator, slot);
   const own =
-    trail === undefined ? words[at + FRAME_LENGTH] : FRAME_BYTES + words[at + FRAME_PAYLOAD];
+    trail === undefined ? Frame.length(words, at) : FRAME_BYTES + Frame.payload(words, at);
   const length = own + (trail?.length ?? 0);
   const word = lane?.tryClaim(length) ?? FULL;
   if (lane === undefined || word === FULL) return false;
@@ -45,14 +38,14 @@ export function sendOn(
   draft.bytes.set(bytes.subarray(at * 4, at * 4 + own), word * 4);
   if (trail !== undefined) {
     draft.bytes.set(trail, word * 4 + own);
-    draft.words[word + FRAME_LENGTH] = length;
-    draft.words[word + FRAME_TYPE] = (type & ~TRACED) | NAMED;
+    Frame.setLength(draft.words, word, length);
+    Frame.setType(draft.words, word, (type & ~TRACED) | NAMED);
   }
   thread.dirty = true;
   counters.counts[Count.SENT]++;
   counters.counts[Count.HANDLED]++;
   // The next holder acknowledges the message and finishes it in the journal.
-  words[at + FRAME_TYPE] = type & ~((FrameFlag.RECEIPT | FrameFlag.DURABLE) << 16);
+  Frame.clearFlags(words, at, FrameFlag.RECEIPT | FrameFlag.DURABLE);
   hooks.cycle.finish(slot, true);
   return true;
 }
@@ -67,7 +60,7 @@ function trailOf(
   const sent = deduplicator.sentDigestsOf(slot);
   if (sent.length === 0) return undefined;
   const { custody } = view;
-  const room = plan.maxPayloadBytes - custody.words[slot + SLOT_FRAME + FRAME_PAYLOAD];
+  const room = plan.maxPayloadBytes - Frame.payload(custody.words, slot + SLOT_FRAME);
   const name = firstNameAt(custody, slot + SLOT_FRAME);
   return Buffer.concat([bytesOfSends(sent, room), bytesOfFirstName(name)]);
 }

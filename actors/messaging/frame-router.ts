@@ -2,13 +2,8 @@ import { PayloadTooLargeError } from "../../api/actor/errors.ts";
 import { sectorOf } from "../../coordination/topology/topology.ts";
 import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import type { WordMemory } from "../../mailbox/copy.ts";
-import {
-  FRAME_BYTES,
-  FRAME_DATA,
-  FrameFlag,
-  FrameKind,
-  MAX_FRAME_KIND,
-} from "../../mailbox/frame.ts";
+import { FRAME_BYTES, FrameFlag, FrameKind, MAX_FRAME_KIND } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { type Header, isMessage, writeHeader } from "../../mailbox/header.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { bytesOfFirstName, type OriginId } from "../../mailbox/origin-id.ts";
@@ -131,7 +126,7 @@ export class FrameRouter {
       if (slot === FULL) return false;
       const { words, doubles } = view.custody;
       writeHeader(words, doubles, slot + SLOT_FRAME, FRAME_BYTES + length, header);
-      if (length > 0) body.copyTo(view.custody, slot + SLOT_FRAME + FRAME_DATA, length);
+      if (length > 0) body.copyTo(view.custody, Frame.data(slot + SLOT_FRAME), length);
       view.custody.describe(slot, header.target, -1, 0);
       counters.counts[Count.SENT]++;
       this.#hooks.inbox.acceptLocal(slot);
@@ -146,7 +141,7 @@ export class FrameRouter {
     }
     const { words, doubles } = lane.draft;
     writeHeader(words, doubles, word, FRAME_BYTES + length, header);
-    if (length > 0) body.copyTo(lane.draft, word + FRAME_DATA, length);
+    if (length > 0) body.copyTo(lane.draft, Frame.data(word), length);
     if (isMessage(header.kind)) counters.counts[Count.SENT]++;
     this.#thread.dirty = true;
     return true;
@@ -163,7 +158,7 @@ export class FrameRouter {
     }
     const { draft } = lane;
     writeHeader(draft.words, draft.doubles, word, FRAME_BYTES + length * 4, header);
-    draft.words.set(words.subarray(0, length), word + FRAME_DATA);
+    draft.words.set(words.subarray(0, length), Frame.data(word));
     this.#thread.dirty = true;
     return true;
   }

@@ -2,17 +2,8 @@ import { NOT_STARTED, QUARANTINED, STOPPED } from "../../coordination/registry/a
 import { observeHop } from "../../coordination/registry/profile.ts";
 import { FLAG_LATENCY_MEASURED } from "../../coordination/registry/registry.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
-import {
-  FRAME_CREATED_F64,
-  FRAME_LENGTH,
-  FRAME_OPERATION_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameKind,
-  frameKind,
-  framePriority,
-} from "../../mailbox/frame.ts";
+import { FrameKind, frameKind, framePriority } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import type { InLane } from "../../mailbox/lanes.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
@@ -108,8 +99,8 @@ export class Inbox implements LocalDelivery {
     const { view, counters, ports, nowMs } = this.#thread;
     const { operations } = this.#hooks;
     const { words } = ring;
-    const target = words[word + FRAME_TARGET];
-    const isOperation = frameKind(words[word + FRAME_TYPE]) === FrameKind.OPERATION;
+    const target = Frame.target(words, word);
+    const isOperation = Frame.kind(words, word) === FrameKind.OPERATION;
     const slot = isOperation
       ? operations.slots.take(ring, word, end, lane)
       : this.#copy(words, word, end, lane);
@@ -123,7 +114,7 @@ export class Inbox implements LocalDelivery {
       operations.begin(slot);
     } else {
       if (this.#samples(target))
-        observeHop(view.registry, target, nowMs - ring.doubles[(word >>> 1) + FRAME_CREATED_F64]);
+        observeHop(view.registry, target, nowMs - Frame.createdMs(ring.doubles, word));
       this.deliver(slot);
     }
     return true;
@@ -139,7 +130,7 @@ export class Inbox implements LocalDelivery {
   }
 
   #copy(words: Int32Array, word: number, end: number, { id, urgent }: InLane): number {
-    const slot = this.overflow.allocate(words[word + FRAME_LENGTH], urgent);
+    const slot = this.overflow.allocate(Frame.length(words, word), urgent);
     // While the overflow fails, the lane waits, and the rest of custody is left to the turns that free it. Main buffers
     // what does not fit: see `outbound-overflow.ts`.
     const mustWait = !urgent && this.#thread.view.thread !== 0 && !this.overflow.isWritable;
@@ -162,7 +153,7 @@ export class Inbox implements LocalDelivery {
     const { view, counters } = this.#thread;
     const { words } = ring;
     // Allocated as urgent: it is held for this cycle only, and must not block the messages behind it.
-    const free = this.overflow.allocate(words[word + FRAME_LENGTH], true);
+    const free = this.overflow.allocate(Frame.length(words, word), true);
     const slot = this.#thread.takeIntoCustody(free, words, word, lane.id, end);
     if (slot === FULL) return false;
     view.custody.stamp(slot, SlotState.QUEUED, 0);
@@ -187,9 +178,9 @@ export class Inbox implements LocalDelivery {
     const { view, mailboxes, runQueue, plan } = this.#thread;
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
-    const type = words[at + FRAME_TYPE];
-    const agent = words[at + FRAME_TARGET];
-    const bytes = words[at + FRAME_LENGTH];
+    const type = Frame.type(words, at);
+    const agent = Frame.target(words, at);
+    const bytes = Frame.length(words, at);
     const cell = this.#cells.cellOf(agent);
     const state = view.registry.state[agent];
     if (
@@ -219,10 +210,10 @@ export class Inbox implements LocalDelivery {
     const { lifecycle } = this.#hooks;
     const { words } = view.custody;
     const at = slot + SLOT_FRAME;
-    const agent = words[at + FRAME_TARGET];
+    const agent = Frame.target(words, at);
     const cell = this.#cells.cellOf(agent);
-    const bytes = words[at + FRAME_LENGTH];
-    const priority = framePriority(words[at + FRAME_TYPE]);
+    const bytes = Frame.length(words, at);
+    const priority = Frame.priority(words, at);
     const { gateway } = this.#hooks;
     if (gateway !== undefined) {
       if (!gateway.take(slot))
@@ -356,14 +347,14 @@ function isForEarlierChild({ custody, registry }: ThreadView, slot: number): boo
   const { words, doubles } = custody;
   const at = slot + SLOT_FRAME;
   const stamp = childStampAt(words, doubles, at);
-  return stamp !== 0 && stamp - 1 !== registry.childTag[words[at + FRAME_TARGET]];
+  return stamp !== 0 && stamp - 1 !== registry.childTag[Frame.target(words, at)];
 }
 
 /** The id of an ask from outside; 0 for any other message. Agents' asks are numbered by their own threads. */
 export function outsideAsk({ custody, topology }: ThreadView, slot: number): number {
   const { words, doubles } = custody;
   const at = slot + SLOT_FRAME;
-  if (frameKind(words[at + FRAME_TYPE]) !== FrameKind.ASK) return 0;
-  if (words[at + FRAME_SOURCE] !== topology.orchestrator) return 0;
-  return doubles[(at >>> 1) + FRAME_OPERATION_F64];
+  if (Frame.kind(words, at) !== FrameKind.ASK) return 0;
+  if (Frame.source(words, at) !== topology.orchestrator) return 0;
+  return Frame.operation(doubles, at);
 }

@@ -1,16 +1,7 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { Custody } from "../../mailbox/custody.ts";
-import {
-  FRAME_LENGTH,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-  frameFlags,
-  frameKind,
-  framePriority,
-} from "../../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameFlags, frameKind, framePriority } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { MessageEntry, OverflowStore } from "../../mailbox/overflow-store.ts";
 import { FULL } from "../../mailbox/ring.ts";
@@ -111,9 +102,9 @@ export class MailboxOverflow implements TimerTarget {
   enqueue(agent: number, slot: number, isOverLimit: boolean, isBusy: boolean): void {
     const { mailboxes, view } = this.#thread;
     const { words } = this.#custody;
-    const type = words[slot + SLOT_FRAME + FRAME_TYPE];
-    const bytes = words[slot + SLOT_FRAME + FRAME_LENGTH];
-    const source = words[slot + SLOT_FRAME + FRAME_SOURCE];
+    const type = Frame.type(words, slot + SLOT_FRAME);
+    const bytes = Frame.length(words, slot + SLOT_FRAME);
+    const source = Frame.source(words, slot + SLOT_FRAME);
     const priority = framePriority(type);
     const isNext = !isBusy && mailboxes.depth[agent] === 0;
     if (isNext) view.gauge.callDepths[agent] = 0;
@@ -204,8 +195,8 @@ export class MailboxOverflow implements TimerTarget {
   #noteCallDepth(agent: number, slot: number): void {
     const { gauge, topology } = this.#thread.view;
     const { words } = this.#custody;
-    const source = words[slot + SLOT_FRAME + FRAME_SOURCE];
-    const isAsk = frameKind(words[slot + SLOT_FRAME + FRAME_TYPE]) === FrameKind.ASK;
+    const source = Frame.source(words, slot + SLOT_FRAME);
+    const isAsk = Frame.kind(words, slot + SLOT_FRAME) === FrameKind.ASK;
     if (!isAsk || source < 0 || source === topology.orchestrator) return;
     const depth = Math.min(DEEPEST, gauge.callDepths[source] + 1);
     gauge.callDepths[agent] = Math.max(gauge.callDepths[agent], depth);
@@ -246,8 +237,8 @@ export class MailboxOverflow implements TimerTarget {
 
   #evictOne(slot: number): MessageEntry {
     const { words } = this.#custody;
-    const type = words[slot + SLOT_FRAME + FRAME_TYPE];
-    const agent = words[slot + SLOT_FRAME + FRAME_TARGET];
+    const type = Frame.type(words, slot + SLOT_FRAME);
+    const agent = Frame.target(words, slot + SLOT_FRAME);
     // Agents share an operation's slot, and recovery looks for the message of an open turn in custody.
     if (frameKind(type) === FrameKind.OPERATION) return slot;
     if (this.#deduplicator.mayBeOpen(type) && this.#deduplicator.isOpen(agent, slot)) return slot;

@@ -1,5 +1,5 @@
 import { Fifo } from "../../mailbox/fifo.ts";
-import { FRAME_BYTES, FRAME_TARGET, framePriority } from "../../mailbox/frame.ts";
+import { FRAME_BYTES, framePriority } from "../../mailbox/frame.ts";
 import { type Header, urgency } from "../../mailbox/header.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
@@ -154,7 +154,7 @@ export class OutgoingQueues {
       return true;
     }
     custody.bytes.set(frame, (place + SLOT_FRAME) * 4);
-    custody.describe(place, custody.words[place + SLOT_FRAME + FRAME_TARGET], -1, 0);
+    custody.describe(place, custody.targetOf(place), -1, 0);
     this.#parts.hooks.inbox.acceptLocal(place);
     return true;
   }

@@ -1,5 +1,6 @@
 import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
-import { FRAME_DATA, FRAME_PAYLOAD, FrameFlag } from "../../mailbox/frame.ts";
+import { FrameFlag } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import type { Header } from "../../mailbox/header.ts";
 import type { PayloadCodec } from "../../mailbox/payload.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
@@ -62,8 +63,8 @@ export function readResponses(
   codec: PayloadCodec,
   onAnswer: (agent: number, value: unknown) => void,
 ): void {
-  const end = word + FRAME_DATA + words[word + FRAME_PAYLOAD] / 4;
-  for (let at = word + FRAME_DATA; at < end; ) {
+  const end = Frame.data(word) + Frame.payload(words, word) / 4;
+  for (let at = Frame.data(word); at < end; ) {
     const agent = words[at];
     const length = words[at + 1];
     at += HEAD_WORDS;

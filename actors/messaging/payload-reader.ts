@@ -1,13 +1,7 @@
 import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
-import {
-  FRAME_DATA,
-  FRAME_PAYLOAD,
-  FRAME_RELEASE_F64,
-  FRAME_TYPE,
-  FrameFlag,
-  frameFlags,
-} from "../../mailbox/frame.ts";
-import { doubleAt } from "../../mailbox/header.ts";
+import { FrameFlag } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { inlineNumberAt } from "../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { SharedPayloads } from "./shared-payloads.ts";
@@ -35,10 +29,10 @@ export class PayloadReader {
 
   /** Like {@link decodeAt}, but keeps an {@link AuthorizedMessage} wrapper with its capabilities and token. */
   decodeWhole(words: Int32Array, bytes: Uint8Array, word: number): unknown {
-    const flags = frameFlags(words[word + FRAME_TYPE]);
+    const flags = Frame.flags(words, word);
     if ((flags & FrameFlag.NOTHING) !== 0) return undefined;
-    if ((flags & FrameFlag.NUMBER) !== 0) return doubleAt(words, word, FRAME_RELEASE_F64);
+    if ((flags & FrameFlag.NUMBER) !== 0) return inlineNumberAt(words, word);
     if ((flags & FrameFlag.REFERENCE) !== 0) return this.#payloads.messageAt(words, word);
-    return this.#thread.codec.decode(words, bytes, word + FRAME_DATA, words[word + FRAME_PAYLOAD]);
+    return this.#thread.codec.decode(words, bytes, Frame.data(word), Frame.payload(words, word));
   }
 }

@@ -1,18 +1,8 @@
 import { PayloadTooLargeError, UndeliverableError } from "../../api/actor/errors.ts";
 import { RefusalError, type RefusalReason } from "../../api/actor/refusal.ts";
 import type { Answer, ConflictDetail, Result } from "../../api/actor/result.ts";
-import {
-  answerPriority,
-  FRAME_HASH,
-  FRAME_OPERATION_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  frameFlags,
-  framePriority,
-  frameTrinary,
-} from "../../mailbox/frame.ts";
+import { answerPriority, FrameFlag, frameFlags, frameTrinary } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { Hooks, JournalHooks } from "../hooks.ts";
@@ -102,11 +92,11 @@ export class ReplyRouter implements AskEnd {
   ): void {
     const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
-    const asker = words[at + FRAME_SOURCE];
-    const agent = words[at + FRAME_TARGET];
-    const id = doubles[(at >>> 1) + FRAME_OPERATION_F64];
-    const edge = words[at + FRAME_HASH] - 1;
-    const urgency = framePriority(words[at + FRAME_TYPE]) === 3 ? 3 : 0;
+    const asker = Frame.source(words, at);
+    const agent = Frame.target(words, at);
+    const id = Frame.operation(doubles, at);
+    const edge = Frame.hash(words, at) - 1;
+    const urgency = Frame.priority(words, at) === 3 ? 3 : 0;
     // Read it now: by the time of the write, the slot holds another message.
     const beganMs = this.#spans.beganMs(slot);
     const { placement, thread, topology, waits } = this.#thread.view;
@@ -136,12 +126,12 @@ export class ReplyRouter implements AskEnd {
   #answer(slot: number, trinary: number, flag: number, value: unknown): void {
     const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
-    const id = doubles[(at >>> 1) + FRAME_OPERATION_F64];
-    const edge = words[at + FRAME_HASH] - 1;
-    const urgency = framePriority(words[at + FRAME_TYPE]) === 3 ? 3 : 0;
+    const id = Frame.operation(doubles, at);
+    const edge = Frame.hash(words, at) - 1;
+    const urgency = Frame.priority(words, at) === 3 ? 3 : 0;
     this.#send(
-      words[at + FRAME_TARGET],
-      words[at + FRAME_SOURCE],
+      Frame.target(words, at),
+      Frame.source(words, at),
       id,
       edge,
       urgency,
@@ -202,8 +192,8 @@ export class ReplyRouter implements AskEnd {
   /** An ANSWER frame has arrived. */
   onAnswer(ring: FrameMemory, word: number): void {
     if (this.#hooks.gateway?.answered(ring, word) === true) return;
-    const type = ring.words[word + FRAME_TYPE];
-    const id = ring.doubles[(word >>> 1) + FRAME_OPERATION_F64];
+    const type = Frame.type(ring.words, word);
+    const id = Frame.operation(ring.doubles, word);
     this.#spans.answered(ring, word);
     let value: unknown;
     try {
@@ -212,7 +202,7 @@ export class ReplyRouter implements AskEnd {
       this.asks.reject(id, error);
       return;
     }
-    const agent = ring.words[word + FRAME_SOURCE];
+    const agent = Frame.source(ring.words, word);
     const { freezeGate } = this.#hooks;
     if (freezeGate.isFrozen) freezeGate.whenRunning(() => this.#arrived(agent, id, type, value));
     else this.#arrived(agent, id, type, value);

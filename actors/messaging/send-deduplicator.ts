@@ -1,16 +1,7 @@
 import { createHash } from "node:crypto";
 import { keepResource, resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
-import {
-  FRAME_CREATED_F64,
-  FRAME_OPERATION_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-  frameFlags,
-  frameKind,
-} from "../../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import type { Header } from "../../mailbox/header.ts";
 import { turnKeyOf } from "../../mailbox/journal-entry.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -122,7 +113,7 @@ export class SendDeduplicator {
     if (this.#left.size === 0) return [];
     const { custody } = this.#thread.view;
     const at = slot + SLOT_FRAME;
-    const agent = custody.words[at + FRAME_TARGET];
+    const agent = Frame.target(custody.words, at);
     const name = nameOf(agent, this.#nameIn(slot));
     const notes = (this.#left.get(agent) ?? []).filter(({ note }) => nameOf(agent, note) === name);
     if (notes.length === 0) return [];
@@ -149,7 +140,7 @@ export class SendDeduplicator {
     if (this.#left.size === 0) return;
     const { words } = this.#thread.view.custody;
     const names = new Set(
-      messages.map((slot) => nameOf(words[slot + SLOT_FRAME + FRAME_TARGET], this.#nameIn(slot))),
+      messages.map((slot) => nameOf(Frame.target(words, slot + SLOT_FRAME), this.#nameIn(slot))),
     );
     this.#drop(({ note }) => note.createdMs !== 0 && !names.has(nameOf(note.agent, note)));
   }
@@ -170,7 +161,7 @@ export class SendDeduplicator {
   /** Drops the records of a message that has ended, whether or not its turn was repeated. */
   forget(slot: number): void {
     if (this.#left.size === 0) return;
-    const target = this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TARGET];
+    const target = this.#thread.view.custody.targetOf(slot);
     const name = nameOf(target, this.#nameIn(slot));
     this.#drop(({ note }) => nameOf(note.agent, note) === name);
   }
@@ -212,7 +203,7 @@ export class SendDeduplicator {
     const { operations } = this.#hooks;
     const { words, doubles } = view.custody;
     const at = cell.slot + SLOT_FRAME;
-    const type = words[at + FRAME_TYPE];
+    const type = Frame.type(words, at);
     const part = operations.partIn(cell.slot);
     if (frameKind(type) === FrameKind.OPERATION && part !== undefined) {
       const acts = operations.isActing(cell.slot, cell.self);
@@ -224,16 +215,15 @@ export class SendDeduplicator {
     }
     const name = this.#nameIn(cell.slot);
     const isDurable = (frameFlags(type) & FrameFlag.DURABLE) !== 0;
-    const origin = doubles[(at >>> 1) + FRAME_OPERATION_F64];
+    const origin = Frame.operation(doubles, at);
     return { ...name, key: isDurable ? [origin, name.sequence] : undefined };
   }
 
   #nameIn(slot: number): Pick<TurnSends, "sequence" | "createdMs"> {
     const { doubles } = this.#thread.view.custody;
-    const at = (slot + SLOT_FRAME) >>> 1;
     return {
-      sequence: doubles[at + FRAME_SEQUENCE_F64],
-      createdMs: doubles[at + FRAME_CREATED_F64],
+      sequence: Frame.sequence(doubles, slot + SLOT_FRAME),
+      createdMs: Frame.createdMs(doubles, slot + SLOT_FRAME),
     };
   }
 

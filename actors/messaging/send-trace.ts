@@ -1,4 +1,5 @@
-import { FRAME_SEQUENCE_F64, FRAME_SOURCE, NOBODY } from "../../mailbox/frame.ts";
+import { NOBODY } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
@@ -14,8 +15,8 @@ export function traceSend(
 ): void {
   const { custody, placement, traces } = thread.view;
   const at = slot + SLOT_FRAME;
-  const causedBy = slot === 0 ? NOBODY : custody.words[at + FRAME_SOURCE];
-  const cause = slot === 0 ? 0 : custody.doubles[(at >> 1) + FRAME_SEQUENCE_F64];
+  const causedBy = slot === 0 ? NOBODY : Frame.source(custody.words, at);
+  const cause = slot === 0 ? 0 : Frame.sequence(custody.doubles, at);
   const causedOn = causedBy < 0 ? 0 : placement[causedBy];
   const { sequence, nowMs } = thread;
   traces.note(sequence, source, target, ++thread.lamport, nowMs, cause, causedBy, causedOn);

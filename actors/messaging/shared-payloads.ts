@@ -3,7 +3,7 @@ import { types } from "node:util";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { RoutingStrategy, Verb } from "../../api/actor/message.ts";
 import type { Trinary } from "../../api/actor/result.ts";
-import { FRAME_DATA, FRAME_HASH, FRAME_PAYLOAD, FRAME_SOURCE } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { interned } from "../../mailbox/interned.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { DIGEST_WORDS, OPERATION_DIGEST } from "../../mailbox/operation-frame.ts";
@@ -91,16 +91,16 @@ export class SharedPayloads {
     const last = this.#last;
     const isLast =
       last !== undefined &&
-      last.slot === words[word + FRAME_PAYLOAD] &&
-      last.hash === words[word + FRAME_HASH];
+      last.slot === Frame.payload(words, word) &&
+      last.hash === Frame.hash(words, word);
     return isLast ? last : this.#lookUp(words, word);
   }
 
   #lookUp(words: Int32Array, word: number): Kept {
-    const slot = words[word + FRAME_PAYLOAD];
+    const slot = Frame.payload(words, word);
     let kept = this.#kept.get(slot);
     // Compare the hash too: main may have reused the slot while the earlier operation is still in a mailbox.
-    if (kept?.hash !== words[word + FRAME_HASH]) {
+    if (kept?.hash !== Frame.hash(words, word)) {
       kept = this.#decode(words, word, slot);
       if (this.#kept.size >= MAX_KEPT) this.#kept.clear();
       this.#kept.set(slot, kept);
@@ -112,20 +112,20 @@ export class SharedPayloads {
 
   #decode(words: Int32Array, word: number, slot: number): Kept {
     const { view, codec } = this.#thread;
-    const thread = view.placement[words[word + FRAME_SOURCE]];
-    const hash = words[word + FRAME_HASH];
+    const thread = view.placement[Frame.source(words, word)];
+    const hash = Frame.hash(words, word);
     const held = view.custodyWords[thread];
     const bytes = view.custodyBytes[thread];
     const frame = slot + SLOT_FRAME;
     // Main frees the slot when the operation ends, so a late reader finds a different hash.
-    if (held[frame + FRAME_HASH] !== hash) {
+    if (Frame.hash(held, frame) !== hash) {
       throw new MeshError(
         "MESH_OPERATION_OVER",
         "the operation's payload is gone: the operation ended before this agent's turn",
       );
     }
-    const from = (frame + FRAME_DATA) * 4;
-    const payload = bytes.subarray(from, from + Math.max(0, held[frame + FRAME_PAYLOAD]));
+    const from = Frame.dataByte(frame);
+    const payload = bytes.subarray(from, from + Math.max(0, Frame.payload(held, frame)));
     const { length } = payload;
     // Copy first, so that the decoded bytes are the checked ones even if shared memory changes in between.
     const copy = new Uint8Array((length + 7) & ~7);

@@ -1,17 +1,8 @@
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
-import {
-  FRAME_CREATED_F64,
-  FRAME_DEADLINE_F64,
-  FRAME_LENGTH,
-  FRAME_OPERATION_F64,
-  FRAME_SOURCE,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-  frameKind,
-} from "../../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import type { Header } from "../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
@@ -206,21 +197,20 @@ export class Spans {
   answered({ words, doubles }: FrameMemory, word: number): void {
     const { telemetry } = this;
     if (telemetry === undefined || this.#asked.size === 0) return;
-    const double = word >>> 1;
-    const id = doubles[double + FRAME_OPERATION_F64];
+    const id = Frame.operation(doubles, word);
     const parent = this.#asked.get(id);
     if (parent === undefined) return;
     this.#asked.delete(id);
-    const startMs = doubles[double + FRAME_DEADLINE_F64];
+    const startMs = Frame.deadlineMs(doubles, word);
     if (startMs === 0) return;
     const { placement } = this.#thread.view;
-    const agent = words[word + FRAME_SOURCE];
+    const agent = Frame.source(words, word);
     const attributes = {
       ...this.attributesOf(agent),
       "mesh.worker": placement[agent],
     };
     const start = { name: "mesh receive", role: "server", attributes, startMs } as const;
-    telemetry.end(telemetry.begin(start, parent), doubles[double + FRAME_CREATED_F64]);
+    telemetry.end(telemetry.begin(start, parent), Frame.createdMs(doubles, word));
   }
 
   #remember(id: number, context: Context | undefined): void {
@@ -242,8 +232,8 @@ export class Spans {
     const { view } = this.#thread;
     const { words, bytes } = view.custody;
     const at = slot + SLOT_FRAME;
-    if (frameKind(words[at + FRAME_TYPE]) !== FrameKind.OPERATION) {
-      const end = at * 4 + words[at + FRAME_LENGTH];
+    if (Frame.kind(words, at) !== FrameKind.OPERATION) {
+      const end = at * 4 + Frame.length(words, at);
       return bytes.slice(end - CONTEXT_BYTES, end);
     }
     try {
@@ -255,7 +245,7 @@ export class Spans {
   }
 
   #typeOf(slot: number): number {
-    return this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    return this.#thread.view.custody.typeOf(slot);
   }
 }
 

@@ -1,21 +1,6 @@
-import {
-  FRAME_BYTES,
-  FRAME_CREATED_F64,
-  FRAME_DATA,
-  FRAME_DEADLINE_F64,
-  FRAME_LENGTH,
-  FRAME_OPERATION_F64,
-  FRAME_PAYLOAD,
-  FRAME_RELEASE_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameKind,
-  frameFlags,
-  frameKind,
-} from "../../mailbox/frame.ts";
-import { type Header, writeHeader } from "../../mailbox/header.ts";
+import { FRAME_BYTES, FrameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { type Header, readHeader, writeHeader } from "../../mailbox/header.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -60,7 +45,7 @@ export class StagedReplies {
     const at = slot + SLOT_FRAME;
     writeHeader(custody.words, custody.doubles, at, bytes, header);
     // A number is in the header.
-    if (length > 0) custody.bytes.set(entry.bytes.subarray(0, length), (at + FRAME_DATA) * 4);
+    if (length > 0) custody.bytes.set(entry.bytes.subarray(0, length), Frame.dataByte(at));
     custody.describe(slot, header.target, -1, 0);
     custody.stamp(slot, SlotState.OUTGOING, counters.cycle);
     // Counted as sent, so that code that waits until everything sent is accepted waits for it too.
@@ -81,27 +66,12 @@ export class StagedReplies {
   adopt(slot: number): { readonly header: Header; readonly bytes: Uint8Array } {
     const { words, doubles, bytes } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
-    const double = (field: number): number => doubles[(at >>> 1) + field];
-    const type = words[at + FRAME_TYPE];
-    const from = (at + FRAME_DATA) * 4;
+    const from = Frame.dataByte(at);
     // Use the frame's length: a trace context may follow the payload.
-    const end = at * 4 + words[at + FRAME_LENGTH];
+    const end = at * 4 + Frame.length(words, at);
     this.#bytes += FRAME_BYTES + end - from;
-    const header: Header = {
-      kind: frameKind(type),
-      // The whole byte, because an answer keeps its state there.
-      priority: (type >>> 8) & 0xff,
-      flags: frameFlags(type),
-      target: words[at + FRAME_TARGET],
-      source: words[at + FRAME_SOURCE],
-      operation: double(FRAME_OPERATION_F64),
-      sequence: double(FRAME_SEQUENCE_F64),
-      createdMs: double(FRAME_CREATED_F64),
-      deadlineMs: double(FRAME_DEADLINE_F64),
-      release: double(FRAME_RELEASE_F64),
-      payload: words[at + FRAME_PAYLOAD],
-      hash: 0,
-    };
+    const header = readHeader(words, doubles, at);
+    header.hash = 0;
     return { header, bytes: bytes.slice(from, end) };
   }
 }

@@ -2,7 +2,7 @@ import type { Clock, Log, Random } from "../../api/actor/ports.ts";
 import { copyWords } from "../../mailbox/copy.ts";
 import { CycleCounters } from "../../mailbox/cycle-counters.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
-import { FRAME_LENGTH, FRAME_TARGET } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   CONTROL_EPOCH,
   CONTROL_LAMPORT_F64,
@@ -173,10 +173,10 @@ export class ThreadContext {
     end: number,
   ): number {
     if (slot === FULL) return FULL;
-    const length = source[word + FRAME_LENGTH];
+    const length = Frame.length(source, word);
     const { custody } = this.view;
     copyWords(source, word, custody.words, slot + SLOT_FRAME, (length + 3) >>> 2);
-    custody.describe(slot, source[word + FRAME_TARGET], lane, end);
+    custody.describe(slot, Frame.target(source, word), lane, end);
     return slot;
   }
 }

@@ -1,7 +1,8 @@
 /** A call of a named agent, and its reply, as the payloads of an ordinary ask or tell. */
+
 import { describeError } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { FRAME_DATA, FRAME_PAYLOAD } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 
 /** Default timeout of a call, ms. */
 export const CALL_TIMEOUT_MS = 30_000;
@@ -13,8 +14,8 @@ const MAX_ERROR_BYTES = 8192;
  * MessagePack array that begins with a short string.
  */
 export function peekName(words: Int32Array, bytes: Buffer, word: number): string | undefined {
-  const at = (word + FRAME_DATA) * 4;
-  if (words[word + FRAME_PAYLOAD] < 3 || (bytes[at] & 0xf0) !== 0x90) return undefined;
+  const at = Frame.dataByte(word);
+  if (Frame.payload(words, word) < 3 || (bytes[at] & 0xf0) !== 0x90) return undefined;
   const marker = bytes[at + 1];
   if ((marker & 0xe0) === 0xa0) return bytes.toString(undefined, at + 2, at + 2 + (marker & 31));
   return marker === 0xd9 ? bytes.toString(undefined, at + 3, at + 3 + bytes[at + 2]) : undefined;
@@ -22,8 +23,8 @@ export function peekName(words: Int32Array, bytes: Buffer, word: number): string
 
 /** The verb of the call in the frame at `word`, read without decoding it; −1 if it has none. */
 export function peekVerb(words: Int32Array, bytes: Uint8Array, word: number): number {
-  const at = (word + FRAME_DATA) * 4;
-  if (words[word + FRAME_PAYLOAD] < 3 || (bytes[at] & 0xf0) !== 0x90 || bytes[at] < 0x92) return -1;
+  const at = Frame.dataByte(word);
+  if (Frame.payload(words, word) < 3 || (bytes[at] & 0xf0) !== 0x90 || bytes[at] < 0x92) return -1;
   const marker = bytes[at + 1];
   let next: number;
   if ((marker & 0xe0) === 0xa0) next = at + 2 + (marker & 31);
@@ -35,9 +36,9 @@ export function peekVerb(words: Int32Array, bytes: Uint8Array, word: number): nu
 
 /** A hash of that name for {@link isNameAt} to confirm, without making a string; −1 unless it is short and ASCII. */
 export function peekHash(words: Int32Array, bytes: Uint8Array, word: number): number {
-  const at = (word + FRAME_DATA) * 4;
+  const at = Frame.dataByte(word);
   const marker = bytes[at + 1];
-  if (words[word + FRAME_PAYLOAD] < 3 || (bytes[at] & 0xf0) !== 0x90) return -1;
+  if (Frame.payload(words, word) < 3 || (bytes[at] & 0xf0) !== 0x90) return -1;
   if ((marker & 0xe0) !== 0xa0 && marker !== 0xd9) return -1;
   const from = marker === 0xd9 ? at + 3 : at + 2;
   const to = from + (marker === 0xd9 ? bytes[at + 2] : marker & 31);
@@ -59,7 +60,7 @@ export function quickHashOf(name: string): number {
 
 /** Whether the frame at `word`, which has a {@link peekHash}, is a call to `name`. */
 export function isNameAt(name: string, bytes: Uint8Array, word: number): boolean {
-  const at = (word + FRAME_DATA) * 4;
+  const at = Frame.dataByte(word);
   const isLong = bytes[at + 1] === 0xd9;
   if ((isLong ? bytes[at + 2] : bytes[at + 1] & 31) !== name.length) return false;
   const from = isLong ? at + 3 : at + 2;

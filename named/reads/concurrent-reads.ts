@@ -3,7 +3,8 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
 import { type Call, isCall } from "../../api/named/call.ts";
-import { FRAME_TYPE, FrameKind, frameKind } from "../../mailbox/frame.ts";
+import { FrameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { Count, SLOT_DEATHS, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import type { ActionCounters } from "../action-counters.ts";
@@ -73,10 +74,7 @@ export class ConcurrentReads {
   #readIn(slot: number, { kind }: Activation): Call | undefined {
     const { view, payloadReader } = this.#parts.thread;
     const { words } = view.custody;
-    if (
-      frameKind(words[slot + SLOT_FRAME + FRAME_TYPE]) !== FrameKind.ASK ||
-      words[slot + SLOT_DEATHS] > 0
-    )
+    if (Frame.kind(words, slot + SLOT_FRAME) !== FrameKind.ASK || words[slot + SLOT_DEATHS] > 0)
       return undefined;
     try {
       const message = payloadReader.decodeSlot(slot);

@@ -1,4 +1,5 @@
 /** Turns the message of a turn into what its device is sent. */
+
 import { createHash } from "node:crypto";
 import { deadlineOf } from "../../actors/current-message.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
@@ -7,7 +8,7 @@ import type { ThreadView } from "../../actors/thread/memory.ts";
 import { isOutside, messageIdOf } from "../../actors/thread/message-id.ts";
 import { type Call, isCall } from "../../api/named/call.ts";
 import type { Delivery } from "../../api/named/devices.ts";
-import { FRAME_SOURCE, FRAME_TYPE, framePriority } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
@@ -41,14 +42,14 @@ export function slotDelivery(
   const { custody, topology } = view;
   const at = slot + SLOT_FRAME;
   const [origin, sequence, createdMs] = firstNameAt(custody, at);
-  const sender = custody.words[at + FRAME_SOURCE];
+  const sender = Frame.source(custody.words, at);
   const deadlineMs = deadlineOf(view, slot);
   const content = contentOf(message, isCalled);
   return {
     id: deliveryIdOf(`${messageIdOf(topology, origin, sequence)} ${createdMs}`),
     ...content,
     from: isOutside(topology, sender) ? undefined : addressIn(view, sender),
-    urgent: framePriority(custody.words[at + FRAME_TYPE]) === 3 || undefined,
+    urgent: Frame.priority(custody.words, at) === 3 || undefined,
     // Like an action with `prepare` and `act`, a call runs both.
     act: content.action !== undefined,
     untilMs: Number.isFinite(deadlineMs) ? deadlineMs : undefined,

@@ -7,8 +7,7 @@ import { refuse } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { keyOfName } from "../../api/named/name.ts";
-import { FRAME_TYPE, FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
-import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import { OperationFlag, ROW_RELEASE_ERROR } from "../../mailbox/operation-frame.ts";
 import { countDeviceCall } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
@@ -109,7 +108,7 @@ export class DeviceTurns implements TimerTarget {
       part === undefined
         ? slotDelivery(view, slot, payload, isCalled)
         : operations.deliveryOf(part, payload, isCalled);
-    const type = view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    const type = view.custody.typeOf(slot);
     const message = this.#open(activation, delivery, part, type);
     message.hasTurn = true;
     const wait: Wait = {

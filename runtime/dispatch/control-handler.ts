@@ -13,7 +13,7 @@ import { rowOfRef } from "../../coordination/registry/child-ref.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { clusterOf, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
-import { FRAME_OPERATION_F64, FRAME_SOURCE, FRAME_TARGET } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
@@ -63,9 +63,9 @@ export class ControlHandler {
 
   onControl(ring: FrameMemory, word: number): void {
     const { payloadReader, outbox, ports, view } = this.#dispatcher;
-    const target = ring.words[word + FRAME_TARGET];
-    const asker = ring.words[word + FRAME_SOURCE];
-    const id = ring.doubles[(word >>> 1) + FRAME_OPERATION_F64];
+    const target = Frame.target(ring.words, word);
+    const asker = Frame.source(ring.words, word);
+    const id = Frame.operation(ring.doubles, word);
     try {
       const request = payloadReader.decodeAt(ring.words, ring.bytes, word) as Request;
       if (

@@ -2,15 +2,8 @@ import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/registry/agent-state.ts";
 import { FLAG_LOST, rowsInUse } from "../../coordination/registry/registry.ts";
-import {
-  FRAME_SEQUENCE_F64,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-  frameFlags,
-  frameKind,
-} from "../../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameFlags } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   CONTROL_CURRENT_SLOT,
   CONTROL_CYCLES,
@@ -151,8 +144,8 @@ function findSuspects(
   const running = view.control[CONTROL_CURRENT_SLOT];
   const suspects = new Set<number>();
   for (const slot of messages) {
-    const agent = words[slot + SLOT_FRAME + FRAME_TARGET];
-    const sequence = doubles[((slot + SLOT_FRAME) >>> 1) + FRAME_SEQUENCE_F64] % 2 ** 32;
+    const agent = Frame.target(words, slot + SLOT_FRAME);
+    const sequence = Frame.sequence(doubles, slot + SLOT_FRAME) % 2 ** 32;
     const suspended =
       view.registry.currentSinceMs[agent] > 0 && view.registry.currentMessage[agent] === sequence;
     if (current === 0 ? !suspended : slot !== running) continue;
@@ -176,7 +169,7 @@ function poisonAmong(
   const due = [...suspects].filter((slot) => words[slot + SLOT_DEATHS] >= maxDeliveries);
   if (due.length < 2 || maxDeliveries === 1) return new Set(due);
   const sinceMs = (slot: number): number =>
-    view.registry.currentSinceMs[words[slot + SLOT_FRAME + FRAME_TARGET]];
+    view.registry.currentSinceMs[Frame.target(words, slot + SLOT_FRAME)];
   const latest = due.reduce((a, b) => (sinceMs(b) > sinceMs(a) ? b : a));
   return new Set(
     due.filter((slot) => slot === latest || words[slot + SLOT_DEATHS] >= 2 * maxDeliveries),
@@ -195,7 +188,7 @@ function redeliver(
   const { words } = view.custody;
   const isLastAttempt = [...suspects]
     .filter((slot) => !poison.has(slot) && words[slot + SLOT_DEATHS] >= plan.maxDeliveries - 1)
-    .map((slot) => words[slot + SLOT_FRAME + FRAME_TARGET]);
+    .map((slot) => Frame.target(words, slot + SLOT_FRAME));
   if (isLastAttempt.length > 1) new SuspectReplay(dispatcher, isLastAttempt).start();
   const overflowed = new OverflowedRedelivery(dispatcher);
   for (const slot of messages) {
@@ -204,12 +197,12 @@ function redeliver(
       continue;
     }
     const at = slot + SLOT_FRAME;
-    words[at + FRAME_TYPE] |= FrameFlag.REDELIVERED << 16;
-    const isOperation = frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION;
+    Frame.addFlags(words, at, FrameFlag.REDELIVERED);
+    const isOperation = Frame.kind(words, at) === FrameKind.OPERATION;
     if (isOperation) sectorCoordinator.slots.recover(slot, counters.committed);
     if (suspects.has(slot)) {
       const deaths = words[slot + SLOT_DEATHS];
-      const agent = isOperation ? hungAgent : words[at + FRAME_TARGET];
+      const agent = isOperation ? hungAgent : Frame.target(words, at);
       const address = addressIn(view, agent);
       ports.log.warn({ actor: address, deaths }, "worker died while this agent had a turn");
       if (poison.has(slot)) {
@@ -221,7 +214,7 @@ function redeliver(
         sectorCoordinator.slots.exclude(slot, agent);
       }
     }
-    if ((frameFlags(words[at + FRAME_TYPE]) & FrameFlag.VOLATILE) !== 0) {
+    if (Frame.has(words, at, FrameFlag.VOLATILE)) {
       deadLetterRouter.deadLetter(slot, DeadLetterCode.VOLATILE);
       continue;
     }

@@ -33,7 +33,8 @@ import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
 import { TurnRunner } from "../../actors/turn-runner.ts";
 import type { GrowingCapabilityTable } from "../../coordination/registry/capability.ts";
 import { createCapabilityTable } from "../../coordination/registry/capability.ts";
-import { FRAME_TYPE, FrameKind, frameFault, frameKind } from "../../mailbox/frame.ts";
+import { FrameKind, frameFault } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import type { InLane } from "../../mailbox/lanes.ts";
 import {
   CONTROL_CYCLES,
@@ -471,7 +472,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
   onFrame(ring: Ring, word: number, end: number): boolean {
     const guard = this.thread.trust?.guards[this.#laneIndex];
     if (guard !== undefined) return guard.onFrame(word, end, this.thread.nowMs, this);
-    if ((ring.words[word + FRAME_TYPE] & 0xff) === FrameKind.BATCH) {
+    if (Frame.kind(ring.words, word) === FrameKind.BATCH) {
       if (!this.#lane.onBatch(word)) this.onGap();
       return true;
     }
@@ -481,7 +482,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
   /** Handles a frame that is verified or needs no verification. */
   onVerified(ring: FrameMemory, word: number, end: number): boolean {
     const { words } = ring;
-    const kind = frameKind(words[word + FRAME_TYPE]);
+    const kind = Frame.kind(words, word);
     const fault = frameFault(words, word, this.view.topology.rows);
     if (fault !== undefined) {
       this.onCorrupt(this.#lane.ring, fault);

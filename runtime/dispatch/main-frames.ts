@@ -1,12 +1,7 @@
 import { readReceipts } from "../../actors/messaging/ack-batcher.ts";
 import { readResponses } from "../../actors/messaging/packed-responses.ts";
-import {
-  FRAME_OPERATION_F64,
-  FRAME_SOURCE,
-  FRAME_TYPE,
-  FrameKind,
-  frameTrinary,
-} from "../../mailbox/frame.ts";
+import { FrameKind, frameTrinary } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import { agentInConflict } from "../../supervisors/conflicts/conflict-reporter.ts";
 import type { Dispatcher } from "./dispatcher.ts";
@@ -30,16 +25,16 @@ export function tellMain(
       if (gateway !== undefined) readReceipts(ring, word, gateway);
       return true;
     case FrameKind.RESPONSE: {
-      const operation = doubles[(word >>> 1) + FRAME_OPERATION_F64];
-      if (words[word + FRAME_SOURCE] === dispatcher.view.topology.orchestrator) {
+      const operation = Frame.operation(doubles, word);
+      if (Frame.source(words, word) === dispatcher.view.topology.orchestrator) {
         readResponses(ring, word, dispatcher.thread.codec, (agent, answer) =>
           sink?.onResponse(agent, operation, 1, answer),
         );
         return true;
       }
       const value = payloadReader.decodeAt(words, bytes, word);
-      const trinary = frameTrinary(words[word + FRAME_TYPE]);
-      sink?.onResponse(words[word + FRAME_SOURCE], operation, trinary, value);
+      const trinary = frameTrinary(Frame.type(words, word));
+      sink?.onResponse(Frame.source(words, word), operation, trinary, value);
       return true;
     }
     case FrameKind.INCIDENT:
@@ -47,7 +42,7 @@ export function tellMain(
       return true;
     case FrameKind.CONFLICT: {
       const report = payloadReader.decodeAt(words, bytes, word);
-      sink?.onConflict(agentInConflict(report, words[word + FRAME_SOURCE]), report);
+      sink?.onConflict(agentInConflict(report, Frame.source(words, word)), report);
       return true;
     }
     case FrameKind.DEAD_LETTER: {

@@ -34,23 +34,9 @@ import {
 import { type ActorResource, resourceIn } from "../../mailbox/actor-resource.ts";
 import type { Custody } from "../../mailbox/custody.ts";
 import { readCounts } from "../../mailbox/cycle-counters.ts";
-import {
-  FRAME_CREATED_F64,
-  FRAME_DATA,
-  FRAME_DEADLINE_F64,
-  FRAME_OPERATION_F64,
-  FRAME_PAYLOAD,
-  FRAME_RELEASE_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-  frameFlags,
-  frameKind,
-  framePriority,
-} from "../../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameFlags, frameKind, framePriority } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { readPayload } from "../../mailbox/header.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import {
   CONTROL_COMMITTED_F64,
@@ -181,7 +167,7 @@ function readThread(
   for (const [agent, slot] of found.checkpoints) {
     // A child that cannot be recreated needs no state.
     if (agent >= topology.spawnBase && !children.has(agent)) continue;
-    const from = (slot + SLOT_FRAME + FRAME_DATA) * 4;
+    const from = Frame.dataByte(slot + SLOT_FRAME);
     const bytes = custody.bytes.slice(from, from + custody.words[slot + SLOT_AUX]);
     into.snapshots.push({ agent, bytes });
   }
@@ -207,7 +193,7 @@ function readLanes(
   const { topology } = view;
   for (const { ring } of viewMemory(plan, thread, 0).lanes.incoming) {
     ring.peek((word) => {
-      const kind = frameKind(ring.words[word + FRAME_TYPE]);
+      const kind = Frame.kind(ring.words, word);
       if (kind === FrameKind.TELL || kind === FrameKind.ASK || kind === FrameKind.SIGNAL)
         into.messages.push(readMessage(ring, word, topology.orchestrator, takenMs));
       else if (kind === FrameKind.OPERATION) into.operations.push(readFrame(ring, word, topology));
@@ -234,33 +220,25 @@ function readOutgoing(
 type Memory = Pick<Custody, "words" | "doubles" | "bytes">;
 
 function readMessage(memory: Memory, at: number, outside: number, takenMs: number): CutMessage {
-  const { words, doubles, bytes } = memory;
+  const { words, doubles } = memory;
   const firstName = broughtNameAt(memory, at);
-  const double = (field: number): number => doubles[(at >>> 1) + field];
-  const type = words[at + FRAME_TYPE];
+  const type = Frame.type(words, at);
   const flags = frameFlags(type);
-  const sender = words[at + FRAME_SOURCE];
-  const deadlineMs = double(FRAME_DEADLINE_F64);
-  const from = (at + FRAME_DATA) * 4;
-  const payload =
-    (flags & FrameFlag.NOTHING) !== 0
-      ? undefined
-      : (flags & FrameFlag.NUMBER) !== 0
-        ? { number: double(FRAME_RELEASE_F64) }
-        : { bytes: bytes.slice(from, from + words[at + FRAME_PAYLOAD]) };
+  const sender = Frame.source(words, at);
+  const deadlineMs = Frame.deadlineMs(doubles, at);
   return {
     kind: kindName(frameKind(type)),
-    target: words[at + FRAME_TARGET],
+    target: Frame.target(words, at),
     sender: sender === outside ? -1 : sender,
     priority: framePriority(type),
-    sequence: double(FRAME_SEQUENCE_F64),
-    createdMs: double(FRAME_CREATED_F64),
+    sequence: Frame.sequence(doubles, at),
+    createdMs: Frame.createdMs(doubles, at),
     leftMs: deadlineMs === 0 ? Number.POSITIVE_INFINITY : deadlineMs - takenMs,
-    payload,
+    payload: readPayload(words, at),
     redelivered: (flags & FrameFlag.REDELIVERED) !== 0,
     deaths: 0,
     ...(firstName !== undefined && { firstName }),
-    ...((flags & FrameFlag.DURABLE) !== 0 && { origin: double(FRAME_OPERATION_F64) }),
+    ...((flags & FrameFlag.DURABLE) !== 0 && { origin: Frame.operation(doubles, at) }),
   };
 }
 
@@ -287,7 +265,6 @@ function readOperation(view: ThreadView, slot: number, committed: number): CutOp
 
 /** An operation's part that its sector's thread has not started. */
 function readFrame({ words, doubles }: Memory, word: number, topology: Topology): CutOperation {
-  const double = (field: number): number => doubles[(word >>> 1) + field];
   let addressed = 0;
   const count = mapWords(topology.agentsPerSector);
   const map = word + OPERATION_MAP;
@@ -297,10 +274,10 @@ function readFrame({ words, doubles }: Memory, word: number, topology: Topology)
   let done = 0;
   for (const bits of progress.subarray(0, count)) done += popCount(bits);
   return {
-    operation: double(FRAME_OPERATION_F64),
-    sector: sectorOf(topology, words[word + FRAME_TARGET]),
-    arrivalMs: double(FRAME_RELEASE_F64),
-    deadlineMs: double(FRAME_DEADLINE_F64),
+    operation: Frame.operation(doubles, word),
+    sector: sectorOf(topology, Frame.target(words, word)),
+    arrivalMs: Frame.release(doubles, word),
+    deadlineMs: Frame.deadlineMs(doubles, word),
     addressed,
     done,
     progress: [...progress],

@@ -17,7 +17,8 @@ import { REGISTRY_LAYOUT, type Registry, useRows } from "../../coordination/regi
 import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
 import { type ActorResource, keepResource } from "../../mailbox/actor-resource.ts";
 import { type Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
-import { FRAME_BYTES, FRAME_DATA, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { type Header, writeHeader } from "../../mailbox/header.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import {
@@ -101,7 +102,7 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
     const slot = allocate(custody, bytes.length, true);
     custody.describe(slot, agent, -1, 0);
     custody.words[slot + SLOT_AUX] = bytes.length;
-    custody.bytes.set(bytes, (slot + SLOT_FRAME + FRAME_DATA) * 4);
+    custody.bytes.set(bytes, Frame.dataByte(slot + SLOT_FRAME));
     custody.stamp(slot, SlotState.CHECKPOINT, 0);
   }
   const stateWords = custodies.map((custody) => custody.usedBytes / 4);
@@ -280,7 +281,7 @@ function restoreMessage(
   };
   const at = slot + SLOT_FRAME;
   writeHeader(custody.words, custody.doubles, at, FRAME_BYTES + whole, header);
-  const from = (at + FRAME_DATA) * 4;
+  const from = Frame.dataByte(at);
   if (bytes !== undefined) custody.bytes.set(bytes, from);
   if (firstName !== undefined) custody.bytes.set(bytesOfFirstName(firstName), from + length);
   custody.describe(slot, target, -1, 0);

@@ -2,13 +2,8 @@ import type { FreezeGate, Hooks } from "../../actors/hooks.ts";
 import type { Outbox } from "../../actors/messaging/outbox.ts";
 import type { ResourceSnapshots } from "../../actors/resource-snapshots.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import {
-  FRAME_DEADLINE_F64,
-  FRAME_SOURCE,
-  FRAME_TYPE,
-  frameKind,
-  ttlPausesWhenFrozen,
-} from "../../mailbox/frame.ts";
+import { ttlPausesWhenFrozen } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   CONTROL_COMMAND,
   CONTROL_FREEZE,
@@ -141,11 +136,11 @@ export class FreezeBarrier implements FreezeGate {
     view.gauge.addFrozenMs(view.thread, pausedMs);
     for (const slot of view.custody.survey(counters.committed).messages) {
       const at = slot + SLOT_FRAME;
-      const deadline = (at >>> 1) + FRAME_DEADLINE_F64;
-      const kind = frameKind(words[at + FRAME_TYPE]);
-      if (doubles[deadline] === 0) continue;
-      if (ttlPausesWhenFrozen(kind, words[at + FRAME_SOURCE], view.topology.orchestrator))
-        doubles[deadline] += pausedMs;
+      const deadlineMs = Frame.deadlineMs(doubles, at);
+      const kind = Frame.kind(words, at);
+      if (deadlineMs === 0) continue;
+      if (ttlPausesWhenFrozen(kind, Frame.source(words, at), view.topology.orchestrator))
+        Frame.setDeadlineMs(doubles, at, deadlineMs + pausedMs);
     }
   }
 

@@ -1,4 +1,4 @@
-import { FRAME_LENGTH } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { JOURNAL_BATCH_BYTES, sealBatch } from "../../mailbox/journal-batch.ts";
 import {
   DEAD_BYTES,
@@ -35,7 +35,7 @@ export class BatchBuilder {
 
   /** Copies the entry at `word` of other memory. */
   add({ words, bytes }: Pick<EntryMemory, "words" | "bytes">, word: number): void {
-    const length = words[word + FRAME_LENGTH];
+    const length = Frame.length(words, word);
     const at = this.#claim(length);
     this.#memory.bytes.set(bytes.subarray(word * 4, word * 4 + length), at);
   }
@@ -88,7 +88,7 @@ export class BatchBuilder {
     const memory = this.#memory;
     for (let at = JOURNAL_BATCH_BYTES, place = 0; at < this.#end; place++) {
       visit(memory, at >>> 2, place);
-      at += entryRoom(memory.words[(at >>> 2) + FRAME_LENGTH]);
+      at += entryRoom(Frame.length(memory.words, at >>> 2));
     }
   }
 

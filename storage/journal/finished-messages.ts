@@ -1,10 +1,5 @@
 import { sectorOf, type Topology } from "../../coordination/topology/topology.ts";
-import {
-  FRAME_OPERATION_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_TARGET,
-  FRAME_TYPE,
-} from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   ENTRY_DATA,
   ENTRY_DETAIL,
@@ -57,11 +52,13 @@ export class FinishedMessages {
 
   /** Applies the entry at `word`, which has this ordinal. */
   apply({ words, doubles }: EntryMemory, word: number, ordinal: number): void {
-    const kind = words[word + FRAME_TYPE] & 0xff;
+    const kind = Frame.kind(words, word);
     if (kind === EntryKind.ACCEPT) {
-      const at = word >>> 1;
-      const [origin, sequence] = [at + FRAME_OPERATION_F64, at + FRAME_SEQUENCE_F64];
-      this.#accepts.set(doubles[origin], doubles[sequence], [words[word + FRAME_TARGET], ordinal]);
+      const origin = Frame.operation(doubles, word);
+      this.#accepts.set(origin, Frame.sequence(doubles, word), [
+        Frame.target(words, word),
+        ordinal,
+      ]);
     }
     if (kind === EntryKind.DEAD) {
       const { origin, sequence } = readDead({ words, doubles }, word);

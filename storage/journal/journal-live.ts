@@ -1,4 +1,4 @@
-import { FRAME_OPERATION_F64, FRAME_SEQUENCE_F64, FRAME_TYPE } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   type DeadMark,
   ENTRY_DATA,
@@ -61,13 +61,9 @@ export class LiveEntries<Value> {
   apply({ words, doubles }: EntryMemory, word: number, keep: () => Value): void {
     const subject = words[word + ENTRY_SUBJECT];
     const data = (word + ENTRY_DATA) >>> 1;
-    switch (words[word + FRAME_TYPE] & 0xff) {
+    switch (Frame.kind(words, word)) {
       case EntryKind.ACCEPT:
-        this.#accept(
-          doubles[(word >>> 1) + FRAME_OPERATION_F64],
-          doubles[(word >>> 1) + FRAME_SEQUENCE_F64],
-          keep(),
-        );
+        this.#accept(Frame.operation(doubles, word), Frame.sequence(doubles, word), keep());
         return;
       case EntryKind.STATE:
         this.states.set(subject, keep());
@@ -107,12 +103,10 @@ export class LiveEntries<Value> {
 
   /** The value stored for the entry at `word`; undefined if the entry is not live. */
   kept({ words, doubles }: EntryMemory, word: number): Value | undefined {
-    switch (words[word + FRAME_TYPE] & 0xff) {
+    switch (Frame.kind(words, word)) {
       case EntryKind.ACCEPT:
         return (
-          this.messages
-            .get(doubles[(word >>> 1) + FRAME_OPERATION_F64])
-            ?.get(doubles[(word >>> 1) + FRAME_SEQUENCE_F64]) ??
+          this.messages.get(Frame.operation(doubles, word))?.get(Frame.sequence(doubles, word)) ??
           this.letterOf(doubles, word)?.message
         );
       case EntryKind.STATE:
@@ -131,9 +125,7 @@ export class LiveEntries<Value> {
 
   /** The dead letter that the ACCEPT entry at `word` has become, if any. */
   letterOf(doubles: Float64Array, word: number): LiveLetter<Value> | undefined {
-    return this.letters
-      .get(doubles[(word >>> 1) + FRAME_OPERATION_F64])
-      ?.get(doubles[(word >>> 1) + FRAME_SEQUENCE_F64]);
+    return this.letters.get(Frame.operation(doubles, word))?.get(Frame.sequence(doubles, word));
   }
 
   /** The number of unfinished messages. */

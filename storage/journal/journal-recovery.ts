@@ -5,21 +5,8 @@ import { CUT_VERSION, type Cut, type CutDeadLetter, type CutMessage } from "../.
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
 import { createTopology, sizeInWords, topologySize } from "../../coordination/topology/topology.ts";
 import type { SentResource } from "../../mailbox/actor-resource.ts";
-import {
-  FRAME_CREATED_F64,
-  FRAME_DATA,
-  FRAME_DEADLINE_F64,
-  FRAME_OPERATION_F64,
-  FRAME_PAYLOAD,
-  FRAME_RELEASE_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  frameFlags,
-  framePriority,
-} from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { readPayload } from "../../mailbox/header.ts";
 import {
   ENTRY_DATA,
   ENTRY_DETAIL,
@@ -89,11 +76,11 @@ export function recoverJournal(files: JournalReader, isForStart = false): Recove
   };
   const read = readJournal(files, (memory, word, ordinal, segment) => {
     const { words, doubles } = memory;
-    const kind = words[word + FRAME_TYPE] & 0xff;
+    const kind = Frame.kind(words, word);
     stopped = kind === EntryKind.STOPPED;
     if (kind === EntryKind.RUN) mesh = JSON.parse(textOf(memory, word)) as JournalMesh;
     else if (kind === EntryKind.SHAPES) shapes = JSON.parse(textOf(memory, word)) as Shape[];
-    else if (kind === EntryKind.ACCEPT) noteSequence(doubles[(word >>> 1) + FRAME_SEQUENCE_F64]);
+    else if (kind === EntryKind.ACCEPT) noteSequence(Frame.sequence(doubles, word));
     else if (kind === EntryKind.DONE) {
       const at = (word + ENTRY_DATA) >>> 1;
       for (let i = 0; i < words[word + ENTRY_SUBJECT]; i++) noteSequence(doubles[at + i * 2 + 1]);
@@ -129,34 +116,23 @@ function keptOf(memory: EntryMemory, word: number, kind: number): Kept["value"] 
 export function messageAt(
   memory: EntryMemory,
   word: number,
-  payloadAt = (from: number, length: number): { readonly bytes: Uint8Array } => ({
-    bytes: memory.bytes.slice(from, from + length),
-  }),
+  payloadAt?: Parameters<typeof readPayload>[2],
 ): CutMessage {
   const { words, doubles } = memory;
   const firstName = broughtNameAt(memory, word);
-  const double = (field: number): number => doubles[(word >>> 1) + field];
-  const flags = frameFlags(words[word + FRAME_TYPE]);
-  const from = (word + FRAME_DATA) * 4;
-  const payload =
-    (flags & FrameFlag.NOTHING) !== 0
-      ? undefined
-      : (flags & FrameFlag.NUMBER) !== 0
-        ? { number: double(FRAME_RELEASE_F64) }
-        : payloadAt(from, words[word + FRAME_PAYLOAD]);
   const message: CutMessage = {
     kind: "tell",
-    target: words[word + FRAME_TARGET],
-    sender: words[word + FRAME_SOURCE],
-    priority: framePriority(words[word + FRAME_TYPE]),
-    sequence: double(FRAME_SEQUENCE_F64),
-    createdMs: double(FRAME_CREATED_F64),
+    target: Frame.target(words, word),
+    sender: Frame.source(words, word),
+    priority: Frame.priority(words, word),
+    sequence: Frame.sequence(doubles, word),
+    createdMs: Frame.createdMs(doubles, word),
     // An absolute deadline here. The caller converts it to the time left once it knows the reference time.
-    leftMs: double(FRAME_DEADLINE_F64) || Number.POSITIVE_INFINITY,
-    payload,
+    leftMs: Frame.deadlineMs(doubles, word) || Number.POSITIVE_INFINITY,
+    payload: readPayload(words, word, payloadAt),
     redelivered: true,
     deaths: 0,
-    origin: double(FRAME_OPERATION_F64),
+    origin: Frame.operation(doubles, word),
   };
   return firstName === undefined ? message : { ...message, firstName };
 }

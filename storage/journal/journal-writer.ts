@@ -1,6 +1,6 @@
 import { RetryLock, releaseRetryLock, tryRetryLock } from "../../actors/thread/retry-lock.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
-import { FRAME_TYPE } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { SEGMENT_BYTES, segmentHeader } from "../../mailbox/journal-batch.ts";
 import { EntryKind, entryMemory } from "../../mailbox/journal-entry.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
@@ -242,7 +242,7 @@ export class JournalWriter {
     if (finished === undefined) return;
     this.#draft.visit((memory, word, place) => {
       // A rewritten entry does not finish its messages a second time, so they keep their age.
-      const isAccept = (memory.words[word + FRAME_TYPE] & 0xff) === EntryKind.ACCEPT;
+      const isAccept = Frame.kind(memory.words, word) === EntryKind.ACCEPT;
       if (isAccept || place >= rewritten) finished.apply(memory, word, ordinal + place);
     });
     if (isCompacted)
@@ -268,7 +268,7 @@ export class JournalWriter {
       for (let i = 0; i < (pass === PASSES - 1 ? 1 : rings.length); i++) {
         const ring = rings[i];
         ring.visit(tails[i], (word) => {
-          if (passOf(ring.words[word + FRAME_TYPE] & 0xff, i) === pass) this.#draft.add(ring, word);
+          if (passOf(Frame.kind(ring.words, word), i) === pass) this.#draft.add(ring, word);
         });
       }
     }

@@ -2,7 +2,7 @@
 
 import type { CutDeadLetter } from "../../api/mesh/cut.ts";
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
-import { FRAME_BYTES, FRAME_DATA, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
+import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { writeHeader } from "../../mailbox/header.ts";
 import {
   DEAD_BYTES,
@@ -34,7 +34,7 @@ export function frameOfLetter(letter: CutDeadLetter): Uint8Array {
     payload: length,
     hash: 0,
   });
-  if (body !== undefined) bytes.set(body, FRAME_DATA * 4);
+  if (body !== undefined) bytes.set(body, FRAME_BYTES);
   return bytes;
 }
 

@@ -1,6 +1,7 @@
 import type { SavedState } from "../../actors/thread/control-requests.ts";
 import type { CutMessage } from "../../api/mesh/cut.ts";
-import { FRAME_TYPE, FrameFlag, frameFlags } from "../../mailbox/frame.ts";
+import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   ENTRY_DATA,
   ENTRY_DETAIL,
@@ -140,7 +141,7 @@ export class OrphanedJournal {
     let shapes = "[]";
     readJournal(files, (memory, word, ordinal) => {
       const { words, doubles, bytes } = memory;
-      const kind = words[word + FRAME_TYPE] & 0xff;
+      const kind = Frame.kind(words, word);
       const subject = words[word + ENTRY_SUBJECT];
       const at = (word + ENTRY_DATA) >>> 1;
       if (kind === EntryKind.SHAPES)
@@ -151,7 +152,7 @@ export class OrphanedJournal {
         const origin = message.origin as number;
         const wasOpen = this.isOpen(origin, message.sequence);
         if (ordinal < read.ordinal && !wasOpen) return;
-        const provisional = wasOpen ? undefined : provisionalOf(words[word + FRAME_TYPE]);
+        const provisional = wasOpen ? undefined : provisionalOf(Frame.type(words, word));
         const entry: LaterEntry = {
           message: Object.assign(message, { provisional, hasSent: false }),
           sent: broughtSendsAt(memory, word),

@@ -2,16 +2,8 @@ import { type MeshPlan, openMessages } from "../../actors/thread/memory.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
 import type { Custody } from "../../mailbox/custody.ts";
-import {
-  FRAME_CREATED_F64,
-  FRAME_DATA,
-  FRAME_LENGTH,
-  FRAME_OPERATION_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_TARGET,
-  FrameFlag,
-  frameFlags,
-} from "../../mailbox/frame.ts";
+import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   ENTRY_BYTES,
   EntryKind,
@@ -63,18 +55,18 @@ function stateEntry({ words, bytes }: Custody, agent: number, slot: number): Uin
   const length = words[slot + SLOT_AUX];
   const entry = entryMemory(new ArrayBuffer(entryRoom(ENTRY_BYTES + length)));
   writeEntry(entry.words, 0, ENTRY_BYTES + length, EntryKind.STATE, agent, length);
-  const from = (slot + SLOT_FRAME + FRAME_DATA) * 4;
+  const from = Frame.dataByte(slot + SLOT_FRAME);
   entry.bytes.set(bytes.subarray(from, from + length), ENTRY_BYTES);
   return entry.bytes;
 }
 
 /** A message's entry is its frame, unchanged. */
 function messageEntry({ words, doubles, bytes }: FrameMemory, at: number, names: DurableNames) {
-  const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
-  const createdMs = doubles[(at >>> 1) + FRAME_CREATED_F64];
-  const name = nameOf({ agent: words[at + FRAME_TARGET], sequence, createdMs });
-  names.set(name, [doubles[(at >>> 1) + FRAME_OPERATION_F64], sequence]);
-  const length = words[at + FRAME_LENGTH];
+  const sequence = Frame.sequence(doubles, at);
+  const createdMs = Frame.createdMs(doubles, at);
+  const name = nameOf({ agent: Frame.target(words, at), sequence, createdMs });
+  names.set(name, [Frame.operation(doubles, at), sequence]);
+  const length = Frame.length(words, at);
   const entry = new Uint8Array(entryRoom(length));
   entry.set(bytes.subarray(at * 4, at * 4 + length));
   return entry;

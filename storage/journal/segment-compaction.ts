@@ -1,5 +1,5 @@
 import type { Topology } from "../../coordination/topology/topology.ts";
-import { FRAME_LENGTH, FRAME_TYPE } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { readBatch, SEGMENT_BYTES, visitEntries } from "../../mailbox/journal-batch.ts";
 import { ENTRY_DATA, EntryKind, type EntryMemory } from "../../mailbox/journal-entry.ts";
 import type { BatchBuilder } from "./batch-builder.ts";
@@ -64,8 +64,8 @@ export class SegmentCompaction {
       const word = this.#words[this.#next];
       if (live.kept(this.#memory, word) !== this.#ordinals[this.#next]) continue;
       draft.add(this.#memory, word);
-      bytes += words[word + FRAME_LENGTH];
-      const kind = words[word + FRAME_TYPE] & 0xff;
+      bytes += Frame.length(words, word);
+      const kind = Frame.kind(words, word);
       const letter = kind === EntryKind.ACCEPT ? live.letterOf(doubles, word) : undefined;
       if (letter !== undefined) draft.addDead(letter.mark);
       if (kind !== EntryKind.OPENED) continue;

@@ -18,16 +18,8 @@ import type { Receipt } from "../../api/actor/receipt.ts";
 import { WaitingReceipt } from "../../api/actor/receipt.ts";
 import { copyBytes } from "../../mailbox/copy.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
-import {
-  FRAME_BYTES,
-  FRAME_DATA,
-  FRAME_LENGTH,
-  FRAME_OPERATION_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_TYPE,
-  FrameFlag,
-  frameFlags,
-} from "../../mailbox/frame.ts";
+import { FRAME_BYTES, FrameFlag } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { type Header, writeHeader } from "../../mailbox/header.ts";
 import type { MessageName } from "../../mailbox/journal-entry.ts";
 import {
@@ -206,7 +198,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     if (word === FULL) return FULL;
     const { words, doubles } = this.#ring;
     writeHeader(words, doubles, word, bytes, header);
-    if (length > 0) codec.copyTo(this.#ring, word + FRAME_DATA, length);
+    if (length > 0) codec.copyTo(this.#ring, Frame.data(word), length);
     return word;
   }
 
@@ -240,7 +232,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   acceptAt(slot: number): boolean {
     const { words, bytes } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
-    const length = words[at + FRAME_LENGTH];
+    const length = Frame.length(words, at);
     const word = this.#ring.tryClaim(length);
     if (word === FULL) return false;
     this.#ring.bytes.set(bytes.subarray(at * 4, at * 4 + length), word * 4);
@@ -304,7 +296,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     const ring = this.#ring;
     let written = 0;
     for (const { mark, frame } of this.#dead) {
-      const length = frame === undefined ? 0 : new Int32Array(frame.buffer)[FRAME_LENGTH];
+      const length = frame === undefined ? 0 : Frame.length(new Int32Array(frame.buffer), 0);
       if (!this.hasRoomFor(frame === undefined ? [0] : [length - FRAME_BYTES, 0])) break;
       if (frame !== undefined) ring.bytes.set(frame.subarray(0, length), ring.tryClaim(length) * 4);
       writeDead(ring, ring.tryClaim(DEAD_BYTES), mark);
@@ -357,11 +349,11 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     }
     const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
-    if ((frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) === 0) return;
+    if (!Frame.has(words, at, FrameFlag.DURABLE)) return;
     // Main runs no turns, so a message that is handled there was handed over to another node.
     const done = this.#hooks.gateway === undefined ? this.#handled : this.#handedOver;
     const list = handled ? done : this.#deadLettered;
-    list.push(doubles[(at >>> 1) + FRAME_OPERATION_F64], doubles[(at >>> 1) + FRAME_SEQUENCE_F64]);
+    list.push(Frame.operation(doubles, at), Frame.sequence(doubles, at));
   }
 
   /** Voids the record of messages finished here for the sector that begins with `agent`; false if there is no space. */
@@ -514,7 +506,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     const refused = this.#waiting.filter(isRefused);
     for (const word of refused.flatMap(({ entries }) => entries ?? [])) {
       // An entry that ends no message. It keeps its length, so the journal recovers only when such a message would fit.
-      const length = words[word + FRAME_LENGTH];
+      const length = Frame.length(words, word);
       words.fill(0, word + ENTRY_DATA, word + entryRoom(length) / 4);
       writeEntry(words, word, length, EntryKind.DONE, 0, 0);
     }
@@ -622,7 +614,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
       this.#states.set(agent, word);
     }
     writeEntry(ring.words, word, length, EntryKind.STATE, agent, bytes);
-    copyBytes(custody, slot + SLOT_FRAME + FRAME_DATA, ring, word + ENTRY_DATA, bytes);
+    copyBytes(custody, Frame.data(slot + SLOT_FRAME), ring, word + ENTRY_DATA, bytes);
     this.#changed.delete(agent);
     this.#ended.delete(agent);
     this.#thread.touch();

@@ -6,15 +6,8 @@ import type { SectorCoordinator } from "../../actors/operations/sector/sector-co
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { causationIdOf } from "../../actors/thread/message-id.ts";
 import type { ConflictDetail } from "../../api/actor/result.ts";
-import {
-  FRAME_CREATED_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_SOURCE,
-  FRAME_TYPE,
-  FrameKind,
-  frameKind,
-  framePriority,
-} from "../../mailbox/frame.ts";
+import { FrameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 
 /** A shard's report to main of a turn that ended in CONFLICT. */
@@ -153,9 +146,9 @@ export class ConflictReporter implements ConflictSink {
     const { view, nowMs } = this.#thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
-    const kind = frameKind(words[at + FRAME_TYPE]);
-    const source = words[at + FRAME_SOURCE];
-    const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
+    const kind = Frame.kind(words, at);
+    const source = Frame.source(words, at);
+    const sequence = Frame.sequence(doubles, at);
     const isOperation = kind === FrameKind.OPERATION;
     const operation = isOperation ? this.#operationOf(slot, agent) : undefined;
     const causationId = isOperation
@@ -167,8 +160,8 @@ export class ConflictReporter implements ConflictSink {
       via: isOperation ? "operation" : kind === FrameKind.ASK ? "ask" : "tell",
       source,
       sequence,
-      priority: framePriority(words[at + FRAME_TYPE]),
-      createdMs: doubles[(at >>> 1) + FRAME_CREATED_F64],
+      priority: Frame.priority(words, at),
+      createdMs: Frame.createdMs(doubles, at),
       lamport: ++this.#thread.lamport,
       ...(causationId !== undefined && { causationId }),
       ...(operation && { operationId: operation.messageId, requires: operation.requires }),

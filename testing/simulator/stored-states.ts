@@ -1,5 +1,5 @@
 import { Custody } from "../../mailbox/custody.ts";
-import { FRAME_DATA } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { controlDoublesOf } from "../../mailbox/lanes.ts";
 import { CONTROL_COMMITTED_F64, SLOT_AUX, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
@@ -50,7 +50,7 @@ export class StoredStates {
         const slot = view.placement[agent] === thread ? checkpoints.get(agent) : undefined;
         if (slot === undefined) continue;
         const { words, bytes } = custody;
-        const at = slot + SLOT_FRAME + FRAME_DATA;
+        const at = Frame.data(slot + SLOT_FRAME);
         stored.set(agent, restoreBooks(codec.decode(words, bytes, at, words[slot + SLOT_AUX])));
       }
     }

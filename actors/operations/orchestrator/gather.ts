@@ -2,7 +2,7 @@ import type { RefusalReason } from "../../../api/actor/refusal.ts";
 import type { ConflictDetail, Trinary } from "../../../api/actor/result.ts";
 import type { SkipCounts, SkipReason } from "../../../api/mesh/operation-api.ts";
 import { mapWords, popCount } from "../../../coordination/primitives/bitmap.ts";
-import { FRAME_CREATED_F64 } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import {
   OperationFlag,
   REPORT_CLUSTERS,
@@ -205,7 +205,7 @@ export class SectorShare {
     const flags = words[word + REPORT_FLAGS];
     if ((flags & ReportFlag.LAST) === 0 || (flags & ReportFlag.FINAL) === 0) return;
     this.final = true;
-    this.reportedMs = doubles[(word >>> 1) + FRAME_CREATED_F64];
+    this.reportedMs = Frame.createdMs(doubles, word);
     this.arrivedMs = nowMs;
   }
 

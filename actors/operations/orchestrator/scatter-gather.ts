@@ -1,16 +1,8 @@
 import { MeshError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import type { CutGather } from "../../../api/mesh/cut.ts";
 import { coordinatorOf } from "../../../coordination/topology/topology.ts";
-import {
-  FRAME_BYTES,
-  FRAME_DATA,
-  FRAME_HASH,
-  FRAME_OPERATION_F64,
-  FRAME_PAYLOAD,
-  FRAME_SOURCE,
-  FrameFlag,
-  FrameKind,
-} from "../../../mailbox/frame.ts";
+import { FRAME_BYTES, FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import { writeHeader } from "../../../mailbox/header.ts";
 import { Count, SLOT_AUX, SLOT_FRAME, SlotState } from "../../../mailbox/layout.ts";
 import {
@@ -257,8 +249,8 @@ export class ScatterGather {
       const isAlive = state === GateState.OPEN || state === GateState.WAITING;
       if (about === undefined || !isAlive) return [];
       const at = gather.payload + SLOT_FRAME;
-      const from = (at + FRAME_DATA) * 4;
-      const payload = bytes.slice(from, from + words[at + FRAME_PAYLOAD]);
+      const from = Frame.dataByte(at);
+      const payload = bytes.slice(from, from + Frame.payload(words, at));
       return [carriedGather(gather, about, state === GateState.OPEN, payload)];
     });
     return [...before, ...out];
@@ -278,12 +270,12 @@ export class ScatterGather {
     if (slot === FULL)
       throw new MeshError("MESH_CUSTODY_FULL", "too many operations hold their payloads at once");
     const digest = digestOf(codec.bytes.subarray(0, length));
-    codec.copyTo(custody, slot + SLOT_FRAME + FRAME_DATA, length);
+    codec.copyTo(custody, Frame.data(slot + SLOT_FRAME), length);
     custody.describe(slot, view.topology.orchestrator, -1, 0);
     custody.words[slot + SLOT_AUX] = 1;
-    custody.words[slot + SLOT_FRAME + FRAME_PAYLOAD] = length;
+    Frame.setPayload(custody.words, slot + SLOT_FRAME, length);
     // Mix in the operation: a later one may reuse the slot with the same bytes.
-    custody.words[slot + SLOT_FRAME + FRAME_HASH] = digest[0] ^ operation;
+    Frame.setHash(custody.words, slot + SLOT_FRAME, digest[0] ^ operation);
     custody.stamp(slot, SlotState.PAYLOAD, 0);
     return { slot, digest };
   }
@@ -351,7 +343,7 @@ export class ScatterGather {
       deadlineMs: plan.deadlineMs,
       release: plan.arrivalMs,
       payload: gather.payload,
-      hash: custody.words[gather.payload + SLOT_FRAME + FRAME_HASH],
+      hash: Frame.hash(custody.words, gather.payload + SLOT_FRAME),
     });
     const at = word >>> 1;
     doubles[at + OPERATION_CLOSE_F64] = plan.closeMs;
@@ -373,11 +365,11 @@ export class ScatterGather {
 
   /** Handles an ACK frame: one sector's progress report. */
   onReport(ring: FrameMemory, word: number): void {
-    const entry = this.#gathers.get(ring.doubles[(word >>> 1) + FRAME_OPERATION_F64]);
+    const entry = this.#gathers.get(Frame.operation(ring.doubles, word));
     if (entry === undefined) return;
     const { view } = this.#thread;
     const { topology } = view;
-    const sector = ring.words[word + FRAME_SOURCE] - coordinatorOf(topology, 0);
+    const sector = Frame.source(ring.words, word) - coordinatorOf(topology, 0);
     const { gather, listener } = entry;
     listener.onFrame?.(sector, ring, word);
     if (!gather.report(sector, ring, word, this.#thread.refreshClock())) return;

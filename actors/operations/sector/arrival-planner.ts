@@ -12,13 +12,8 @@ import type { Load, Observation } from "../../../coordination/prediction/predict
 import { FLAG_LATENCY_REPORTED } from "../../../coordination/registry/registry.ts";
 import { isPerson } from "../../../coordination/registry/timing-class.ts";
 import { isNamedRow } from "../../../coordination/topology/topology.ts";
-import {
-  FRAME_CREATED_F64,
-  FRAME_SOURCE,
-  FRAME_TYPE,
-  FrameKind,
-  frameKind,
-} from "../../../mailbox/frame.ts";
+import { FrameKind } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../../mailbox/layout.ts";
 import {
   OperationFlag,
@@ -307,9 +302,9 @@ export class ArrivalPlanner implements TurnTimings {
     const { view, nowMs } = this.#thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
-    if (frameKind(words[at + FRAME_TYPE]) !== FrameKind.ASK) return;
-    if (words[at + FRAME_SOURCE] !== view.topology.orchestrator) return;
-    const createdMs = doubles[(at >>> 1) + FRAME_CREATED_F64];
+    if (Frame.kind(words, at) !== FrameKind.ASK) return;
+    if (Frame.source(words, at) !== view.topology.orchestrator) return;
+    const createdMs = Frame.createdMs(doubles, at);
     if (sinceMs - createdMs >= WAITED_MS) return;
     const behavior = this.#cells.cellOf(agent)?.behavior;
     // The turn no longer has the message, so decode it again, but only if the behavior weighs messages.

@@ -1,12 +1,7 @@
 import type { Topology } from "../../../coordination/topology/topology.ts";
 import { Custody } from "../../../mailbox/custody.ts";
-import {
-  FRAME_OPERATION_F64,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameKind,
-  frameKind,
-} from "../../../mailbox/frame.ts";
+import { FrameKind } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import { controlDoublesOf } from "../../../mailbox/lanes.ts";
 import { CONTROL_COMMITTED_F64, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import type { MeshPlan } from "../../thread/memory.ts";
@@ -37,9 +32,7 @@ export class CustodyReader {
     const committed = this.#committed;
     return this.#custody
       .survey(committed)
-      .messages.filter(
-        (slot) => frameKind(words[slot + SLOT_FRAME + FRAME_TYPE]) === FrameKind.OPERATION,
-      )
+      .messages.filter((slot) => Frame.kind(words, slot + SLOT_FRAME) === FrameKind.OPERATION)
       .map((slot) => this.#part(slot, committed));
   }
 
@@ -48,9 +41,9 @@ export class CustodyReader {
     const { words, doubles } = this.#custody;
     const at = part.slot + SLOT_FRAME;
     const isSame =
-      frameKind(words[at + FRAME_TYPE]) === FrameKind.OPERATION &&
-      doubles[(at >>> 1) + FRAME_OPERATION_F64] === part.operation &&
-      words[at + FRAME_TARGET] === part.coordinator;
+      Frame.kind(words, at) === FrameKind.OPERATION &&
+      Frame.operation(doubles, at) === part.operation &&
+      Frame.target(words, at) === part.coordinator;
     return isSame ? this.#part(part.slot, this.#committed) : undefined;
   }
 

@@ -1,4 +1,4 @@
-import { FRAME_LENGTH, FRAME_TARGET } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import type { InLane } from "../../../mailbox/lanes.ts";
 import { SLOT_AUX, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import { OPERATION_FLAGS, OperationFlag } from "../../../mailbox/operation-frame.ts";
@@ -24,9 +24,9 @@ export class OperationSlots {
     if (slot === FULL) return FULL;
     const count = (length + 3) >>> 2;
     for (let i = 0; i < count; i++) custody.words[slot + SLOT_FRAME + i] = ring.words[word + i];
-    custody.describe(slot, ring.words[word + FRAME_TARGET], lane.id, end);
+    custody.describe(slot, Frame.target(ring.words, word), lane.id, end);
     custody.words[slot + SLOT_AUX] = SLOT_FRAME + (aligned >>> 2);
-    custody.words[slot + SLOT_FRAME + FRAME_LENGTH] = length;
+    Frame.setLength(custody.words, slot + SLOT_FRAME, length);
     const progress = this.#progressOf(slot);
     progress.clear();
     if ((ring.words[word + OPERATION_FLAGS] & OperationFlag.CARRIED) !== 0)

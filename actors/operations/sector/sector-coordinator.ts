@@ -10,7 +10,6 @@ import {
 import { ABSENT } from "../../../coordination/registry/presence.ts";
 import { SKIP_MARKS } from "../../../coordination/routing/routes.ts";
 import { isNamedRow, namedRowsOf } from "../../../coordination/topology/topology.ts";
-import { FRAME_TYPE } from "../../../mailbox/frame.ts";
 import { HELD } from "../../../mailbox/journal-entry.ts";
 import { CONTROL_ARRIVAL_F64, Count, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import {
@@ -414,7 +413,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       mailboxes.depth[agent] === 0 &&
       view.routes.marks[agent] === 0 &&
       nowMs < part.deadlineMs &&
-      !isTraced(view.custody.words[part.slot + SLOT_FRAME + FRAME_TYPE]) &&
+      !isTraced(view.custody.typeOf(part.slot)) &&
       this.#hooks.journal?.hasRoom !== false &&
       this.isPrepared?.(part, cell.state) === true
     );
@@ -733,7 +732,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       part.known === undefined &&
       this.isOpen(part) &&
       nowMs + this.#heldActs.lostMs(part) < this.#heldActs.endMs(part) &&
-      !isTraced(view.custody.words[part.slot + SLOT_FRAME + FRAME_TYPE]) &&
+      !isTraced(view.custody.typeOf(part.slot)) &&
       this.#hooks.journal?.hasRoom !== false;
     try {
       return mayAct ? this.payloadOf(part) : undefined;

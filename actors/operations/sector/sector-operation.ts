@@ -1,16 +1,8 @@
 import { mapWords } from "../../../coordination/primitives/bitmap.ts";
 import type { Registry } from "../../../coordination/registry/registry.ts";
 import { coordinatorOf, sectorOf } from "../../../coordination/topology/topology.ts";
-import {
-  FRAME_BYTES,
-  FRAME_CREATED_F64,
-  FRAME_DEADLINE_F64,
-  FRAME_OPERATION_F64,
-  FRAME_RELEASE_F64,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  framePriority,
-} from "../../../mailbox/frame.ts";
+import { FRAME_BYTES } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import { SLOT_AUX, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import {
   OPERATION_CLOSE_F64,
@@ -142,17 +134,17 @@ export class SectorOperation {
     this.#words = words;
     this.#doubles = doubles;
     this.slot = slot;
-    this.operation = double(FRAME_OPERATION_F64);
+    this.operation = Frame.operation(doubles, at);
     this.root = double(OPERATION_ROOT_F64);
-    this.sector = sectorOf(topology, words[at + FRAME_TARGET]);
+    this.sector = sectorOf(topology, Frame.target(words, at));
     this.coordinator = coordinatorOf(topology, this.sector);
     this.agents = topology.agentsPerSector;
     this.firstAgent = this.sector * this.agents;
     this.#waited = new Int32Array(mapWords(this.agents));
-    this.priority = framePriority(words[at + FRAME_TYPE]);
-    this.createdMs = double(FRAME_CREATED_F64);
-    this.arrivalMs = double(FRAME_RELEASE_F64);
-    this.deadlineMs = double(FRAME_DEADLINE_F64);
+    this.priority = Frame.priority(words, at);
+    this.createdMs = Frame.createdMs(doubles, at);
+    this.arrivalMs = Frame.release(doubles, at);
+    this.deadlineMs = Frame.deadlineMs(doubles, at);
     this.closeMs = double(OPERATION_CLOSE_F64);
     this.readyBy = double(OPERATION_READY_BY_F64);
     this.weight = double(OPERATION_WEIGHT_F64);
@@ -174,10 +166,12 @@ export class SectorOperation {
   /** Changes the times, also in the frame, from which turns and a replacement thread read them. */
   moveTo({ arrivalMs, closeMs, deadlineMs }: OperationTimes): void {
     const byMs = arrivalMs - this.arrivalMs;
-    const at = (this.slot + SLOT_FRAME) >>> 1;
-    this.#doubles[at + FRAME_RELEASE_F64] = this.arrivalMs = arrivalMs;
-    this.#doubles[at + OPERATION_CLOSE_F64] = this.closeMs = closeMs;
-    this.#doubles[at + FRAME_DEADLINE_F64] = this.deadlineMs = deadlineMs;
+    const at = this.slot + SLOT_FRAME;
+    this.arrivalMs = arrivalMs;
+    this.deadlineMs = deadlineMs;
+    Frame.setRelease(this.#doubles, at, arrivalMs);
+    Frame.setDeadlineMs(this.#doubles, at, deadlineMs);
+    this.#doubles[(at >>> 1) + OPERATION_CLOSE_F64] = this.closeMs = closeMs;
     // Rows count from T, and what has happened stays where it was.
     for (let bit = 0; bit < this.agents; bit++) {
       if (Number.isNaN(this.at(bit, ROW_RELEASE_ERROR))) continue;

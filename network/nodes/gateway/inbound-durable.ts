@@ -3,16 +3,8 @@ import { FrameRouter } from "../../../actors/messaging/frame-router.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
-import {
-  FRAME_LENGTH,
-  FRAME_OPERATION_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-  frameFlags,
-} from "../../../mailbox/frame.ts";
+import { FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import { emptyHeader, type Header } from "../../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../../mailbox/layout.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
@@ -145,7 +137,7 @@ export class InboundDurable {
   take(block: MessageBlock, word: number, offsetMs: number, then: () => void): void {
     const name = durableNameAt(block, word) as DurableName;
     const sent = broughtSendsAt(block, word);
-    this.#place(name, block.words[word + FRAME_TARGET], sent, then, (header) => {
+    this.#place(name, Frame.target(block.words, word), sent, then, (header) => {
       const body = block.bodyAt(word);
       this.#thread.codec.adopt(body, body.length);
       block.describe(word, offsetMs, header);
@@ -163,13 +155,12 @@ export class InboundDurable {
     const { custody } = this.#thread.view;
     const at = slot + SLOT_FRAME;
     const name = durableNameAt(custody, at);
-    const shared = FrameFlag.SHARED << 16;
-    if (name === null || (custody.words[at + FRAME_TYPE] & shared) === 0) return true;
+    if (name === null || !Frame.has(custody.words, at, FrameFlag.SHARED)) return true;
     const sent = broughtSendsAt(custody, at);
-    const lengths = [custody.words[at + FRAME_LENGTH], ...sent.map(() => 0)];
+    const lengths = [Frame.length(custody.words, at), ...sent.map(() => 0)];
     // If the journal has failed, do not wait: the sector starts anyway.
     if (!journal.hasRoomFor(lengths)) return this.isFailing;
-    custody.words[at + FRAME_TYPE] &= ~shared;
+    Frame.clearFlags(custody.words, at, FrameFlag.SHARED);
     journal.acceptAt(slot);
     for (const [place, digest] of sent.entries()) journal.sent(name, place, digest);
     return true;
@@ -250,7 +241,6 @@ export class InboundDurable {
 
 /** The name that identifies the message at `word` in every journal; null if it is not durable. */
 export function durableNameAt({ words, doubles }: FrameMemory, word: number): DurableName | null {
-  if ((frameFlags(words[word + FRAME_TYPE]) & FrameFlag.DURABLE) === 0) return null;
-  const at = word >>> 1;
-  return [doubles[at + FRAME_OPERATION_F64], doubles[at + FRAME_SEQUENCE_F64]];
+  if (!Frame.has(words, word, FrameFlag.DURABLE)) return null;
+  return [Frame.operation(doubles, word), Frame.sequence(doubles, word)];
 }

@@ -5,17 +5,8 @@ import { FrameRouter } from "../../../actors/messaging/frame-router.ts";
 import type { Outbox } from "../../../actors/messaging/outbox.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
-import {
-  FRAME_BYTES,
-  FRAME_DATA,
-  FRAME_LENGTH,
-  FRAME_PAYLOAD,
-  FRAME_SEQUENCE_F64,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-} from "../../../mailbox/frame.ts";
+import { FRAME_BYTES, FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import { emptyHeader, type Header } from "../../../mailbox/header.ts";
 import { MessageBlock } from "../transport/message-block.ts";
 import { nameOf } from "../transport/node-message.ts";
@@ -107,11 +98,11 @@ export class InboundMessages {
 
   #take(node: string, block: MessageBlock, word: number, offsetMs: number): void {
     const { thread, map, lanes, durable, owed, back } = this.#ports;
-    if (block.words[word + FRAME_PAYLOAD] > thread.plan.maxPayloadBytes) {
+    if (Frame.payload(block.words, word) > thread.plan.maxPayloadBytes) {
       this.#takeLong(node, block, word, offsetMs);
       return;
     }
-    const sector = sectorOf(thread.view.topology, block.words[word + FRAME_TARGET]);
+    const sector = sectorOf(thread.view.topology, Frame.target(block.words, word));
     // A higher epoch means that the sector has moved, and this node has not heard yet.
     const isOurs =
       sector >= 0 && map.isHere(sector) && block.epochAt(word) <= map.hostOf(sector).epoch;
@@ -166,7 +157,7 @@ export class InboundMessages {
     const { thread, deadLetterRouter, owed } = this.#ports;
     const { codec, plan } = thread;
     const body = block.bodyAt(word);
-    const keyed = block.words[word + FRAME_PAYLOAD];
+    const keyed = Frame.payload(block.words, word);
     const length = codec.encode(codec.decodeBytes(body.subarray(0, keyed)));
     if (length > plan.maxPayloadBytes) {
       this.#read(block, word, offsetMs);
@@ -176,8 +167,8 @@ export class InboundMessages {
       return;
     }
     const short = new MessageBlock();
-    const to = short.add(block.idAt(word), block.epochAt(word), block.words[word + FRAME_TYPE]);
-    short.words.set(block.words.subarray(word, word + FRAME_DATA), to);
+    const to = short.add(block.idAt(word), block.epochAt(word), Frame.type(block.words, word));
+    short.words.set(block.words.subarray(word, Frame.data(word)), to);
     short.addBody(codec, 0, length, body.subarray(keyed));
     this.#take(node, short, to, offsetMs);
   }
@@ -186,12 +177,12 @@ export class InboundMessages {
     const { owed } = this.#ports;
     const isTell = this.#read(block, word, offsetMs);
     block.frame = word;
-    const length = block.words[word + FRAME_LENGTH] - FRAME_BYTES;
+    const length = Frame.length(block.words, word) - FRAME_BYTES;
     if (!this.#frames.place(this.#header, length, block)) return false;
     owed.add(node, block.idAt(word), !isTell);
     const { kind } = this.#header;
     if (kind === FrameKind.TELL || kind === FrameKind.ASK)
-      this.#trace(node, block.doubles[(word >>> 1) + FRAME_SEQUENCE_F64]);
+      this.#trace(node, Frame.sequence(block.doubles, word));
     return true;
   }
 

@@ -9,7 +9,7 @@ import type { ScatterGather } from "../../../actors/operations/orchestrator/scat
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { GateState, type OperationTimes } from "../../../actors/thread/wave-gate.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
-import { FRAME_LENGTH } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { PayloadCodec } from "../../../mailbox/payload.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
@@ -228,5 +228,5 @@ function movedAbout(about: SentAbout, byMs: number): SentAbout {
 }
 
 function frameAt({ words, bytes }: FrameMemory, word: number): Uint8Array {
-  return bytes.slice(word * 4, word * 4 + words[word + FRAME_LENGTH]);
+  return bytes.slice(word * 4, word * 4 + Frame.length(words, word));
 }

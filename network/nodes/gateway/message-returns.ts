@@ -3,21 +3,9 @@ import { FrameRouter } from "../../../actors/messaging/frame-router.ts";
 import type { Outbox } from "../../../actors/messaging/outbox.ts";
 import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
-import {
-  FRAME_CREATED_F64,
-  FRAME_DEADLINE_F64,
-  FRAME_HASH,
-  FRAME_OPERATION_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  frameFlags,
-  frameKind,
-  framePriority,
-} from "../../../mailbox/frame.ts";
-import { emptyHeader, type Header } from "../../../mailbox/header.ts";
+import { FrameFlag, frameFlags } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
+import { emptyHeader, type Header, readHeader } from "../../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../../mailbox/layout.ts";
 import { firstNameAt } from "../../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
@@ -74,37 +62,23 @@ export class MessageReturns {
     } catch {
       return "unreadable";
     }
-    const type = custody.words[at + FRAME_TYPE];
+    const type = Frame.type(custody.words, at);
     header.flags |= frameFlags(type) & KEPT_FLAGS;
     const sent = broughtSendsAt(custody, at);
     length = this.#frames.name(header, length, firstNameAt(custody, at), sent);
     if (!this.#frames.place(header, length)) return "full";
     if (name !== null) this.#durable?.markDispatched(name, header.target);
     // The agent's thread reports the completion. Main only forwards the message.
-    custody.words[at + FRAME_TYPE] = type & ~(PROMISED << 16);
+    Frame.clearFlags(custody.words, at, PROMISED);
     return "home";
   }
 
   #headerAt({ words, doubles }: FrameMemory, word: number): Header {
-    const type = words[word + FRAME_TYPE];
-    const at = word >>> 1;
-    const header = this.#header;
-    header.kind = frameKind(type);
-    header.priority = framePriority(type);
-    header.flags = 0;
-    header.target = words[word + FRAME_TARGET];
-    header.source = words[word + FRAME_SOURCE];
-    header.operation = doubles[at + FRAME_OPERATION_F64];
+    const header = readHeader(words, doubles, word, this.#header);
+    header.priority = Frame.priority(words, word);
     // A durable message keeps its sequence number, which identifies it in the journal.
-    header.sequence =
-      (frameFlags(type) & FrameFlag.DURABLE) === 0
-        ? this.#outbox.nextSequence()
-        : doubles[at + FRAME_SEQUENCE_F64];
-    header.createdMs = doubles[at + FRAME_CREATED_F64];
-    header.deadlineMs = doubles[at + FRAME_DEADLINE_F64];
-    header.release = 0;
-    header.payload = 0;
-    header.hash = words[word + FRAME_HASH];
+    if ((header.flags & FrameFlag.DURABLE) === 0) header.sequence = this.#outbox.nextSequence();
+    header.flags = header.release = header.payload = 0;
     return header;
   }
 }

@@ -2,23 +2,13 @@ import { DeadLetterCode } from "../../../actors/messaging/dead-letter-code.ts";
 import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import {
-  FRAME_CREATED_F64,
-  FRAME_DATA,
-  FRAME_DEADLINE_F64,
-  FRAME_LENGTH,
-  FRAME_OPERATION_F64,
-  FRAME_PAYLOAD,
-  FRAME_RELEASE_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
   FrameFlag,
   frameFlags,
   frameKind,
   framePriority,
   frameType,
 } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../../mailbox/layout.ts";
 import { bytesOfOwnName } from "../../../mailbox/origin-id.ts";
 import { PayloadCodec } from "../../../mailbox/payload.ts";
@@ -49,14 +39,14 @@ export class MessageWriter {
     const { custody } = view;
     const at = slot + SLOT_FRAME;
     const { words, doubles } = custody;
-    const type = words[at + FRAME_TYPE];
-    const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64];
+    const type = Frame.type(words, at);
+    const deadlineMs = Frame.deadlineMs(doubles, at);
     if (deadlineMs !== 0 && deadlineMs <= nowMs) return DeadLetterCode.EXPIRED;
     const flags = frameFlags(type);
     const isKeyed = (flags & FrameFlag.KEYED) !== 0;
     let payload = 0;
     try {
-      if (isKeyed) payload = words[at + FRAME_PAYLOAD];
+      if (isKeyed) payload = Frame.payload(words, at);
       else if ((flags & EMPTY) === 0)
         payload = this.#wire.encode(this.#payloadReader.decodeAt(words, custody.bytes, at));
     } catch {
@@ -66,18 +56,16 @@ export class MessageWriter {
     const trail = this.#trailAt(custody, at, flags);
     const carried = (flags & (CARRIED | FrameFlag.DURABLE)) | FrameFlag.NAMED;
     const word = block.add(id, epoch, frameType(frameKind(type), framePriority(type), carried));
-    const to = word >>> 1;
-    const from = at >>> 1;
-    block.words[word + FRAME_TARGET] = words[at + FRAME_TARGET];
+    Frame.setTarget(block.words, word, Frame.target(words, at));
     // Children are known only on their own node, so name the agent that they belong to. Without a sender, their
     // messages would pass for the mesh owner's, and their asks would get no answer.
-    block.words[word + FRAME_SOURCE] = view.routes.homeOf(words[at + FRAME_SOURCE]);
-    block.doubles[to + FRAME_OPERATION_F64] = doubles[from + FRAME_OPERATION_F64];
-    block.doubles[to + FRAME_SEQUENCE_F64] = doubles[from + FRAME_SEQUENCE_F64];
-    block.doubles[to + FRAME_CREATED_F64] = doubles[from + FRAME_CREATED_F64];
-    block.doubles[to + FRAME_DEADLINE_F64] = deadlineMs;
-    block.doubles[to + FRAME_RELEASE_F64] = doubles[from + FRAME_RELEASE_F64];
-    if (isKeyed) block.addBody(custody, at + FRAME_DATA, payload, trail);
+    Frame.setSource(block.words, word, view.routes.homeOf(Frame.source(words, at)));
+    Frame.setOperation(block.doubles, word, Frame.operation(doubles, at));
+    Frame.setSequence(block.doubles, word, Frame.sequence(doubles, at));
+    Frame.setCreatedMs(block.doubles, word, Frame.createdMs(doubles, at));
+    Frame.setDeadlineMs(block.doubles, word, deadlineMs);
+    Frame.setRelease(block.doubles, word, Frame.release(doubles, at));
+    if (isKeyed) block.addBody(custody, Frame.data(at), payload, trail);
     else block.addBody(this.#wire, 0, payload, trail);
     return undefined;
   }
@@ -86,7 +74,7 @@ export class MessageWriter {
   #trailAt(memory: FrameMemory, word: number, flags: number): Uint8Array {
     if ((flags & FrameFlag.NAMED) === 0) return bytesOfOwnName(memory, word);
     const { words, bytes } = memory;
-    const end = word * 4 + words[word + FRAME_LENGTH];
-    return bytes.subarray((word + FRAME_DATA) * 4 + words[word + FRAME_PAYLOAD], end);
+    const end = word * 4 + Frame.length(words, word);
+    return bytes.subarray(Frame.dataByte(word) + Frame.payload(words, word), end);
   }
 }

@@ -11,18 +11,8 @@ import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { isCall } from "../../../api/named/call.ts";
 import { isNamedRow, kindOf, sectorOf } from "../../../coordination/topology/topology.ts";
 import { Fifo } from "../../../mailbox/fifo.ts";
-import {
-  FRAME_DEADLINE_F64,
-  FRAME_LENGTH,
-  FRAME_OPERATION_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-  frameFlags,
-  frameKind,
-} from "../../../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import { isOfMain } from "../../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
@@ -223,7 +213,7 @@ export class NodeGateway implements Gateway {
   take(slot: number): boolean {
     const { view } = this.#thread;
     const { words } = view.custody;
-    const target = words[slot + SLOT_FRAME + FRAME_TARGET];
+    const target = Frame.target(words, slot + SLOT_FRAME);
     const sector = sectorOf(view.topology, target);
     if (sector < 0) return false;
     if (this.#returnToSource(slot)) return true;
@@ -237,8 +227,8 @@ export class NodeGateway implements Gateway {
     held.isTaken = isTaken;
     if (name !== null) this.#named.set(...name, held);
     held.row = this.#rows.rowOf(view.custody, slot + SLOT_FRAME);
-    held.counted = this.#rows.count(held.row, words[slot + SLOT_FRAME + FRAME_LENGTH], 1);
-    const sender = words[slot + SLOT_FRAME + FRAME_SOURCE];
+    held.counted = this.#rows.count(held.row, Frame.length(words, slot + SLOT_FRAME), 1);
+    const sender = Frame.source(words, slot + SLOT_FRAME);
     const isOfTurn =
       name === null ? this.#isEarlyStep(held, sender) : this.#dependsOnCopy(name, slot, isTaken);
     held.isUnwritten = this.#unwritten?.keeps(held.id, sender, isOfTurn) === true;
@@ -252,8 +242,7 @@ export class NodeGateway implements Gateway {
     if (!isTaken && !isOfMain(origin)) return true;
     const { custody } = this.#thread.view;
     const at = slot + SLOT_FRAME;
-    const isProvisional =
-      (frameFlags(custody.words[at + FRAME_TYPE]) & FrameFlag.PROVISIONAL) !== 0;
+    const isProvisional = Frame.has(custody.words, at, FrameFlag.PROVISIONAL);
     return isProvisional || broughtSendsAt(custody, at).length > 0;
   }
 
@@ -313,8 +302,8 @@ export class NodeGateway implements Gateway {
     const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
     const releaseFlags = FrameFlag.DURABLE | FrameFlag.VOLATILE;
-    if ((frameFlags(words[at + FRAME_TYPE]) & releaseFlags) !== 0) return false;
-    const unfinishedInbound = this.#pendingAcks.giveUp(doubles[(at >>> 1) + FRAME_OPERATION_F64]);
+    if (Frame.has(words, at, releaseFlags)) return false;
+    const unfinishedInbound = this.#pendingAcks.giveUp(Frame.operation(doubles, at));
     if (unfinishedInbound === undefined) return false;
     this.send(unfinishedInbound.node, [NodeKind.BACK, [unfinishedInbound.id]]);
     this.#end(0, slot);
@@ -334,10 +323,10 @@ export class NodeGateway implements Gateway {
     held.node = node;
     if (node === undefined) return;
     const { words } = this.#thread.view.custody;
-    const type = words[held.slot + SLOT_FRAME + FRAME_TYPE];
+    const type = Frame.type(words, held.slot + SLOT_FRAME);
     if ((frameFlags(type) & FrameFlag.SHARED) !== 0) {
       // That node has it from the shared cut and is responsible for it. The local journal has no entry for it.
-      words[held.slot + SLOT_FRAME + FRAME_TYPE] = type & ~(PROMISED << 16);
+      Frame.clearFlags(words, held.slot + SLOT_FRAME, PROMISED);
       this.#end(held.id, held.slot);
       return;
     }
@@ -375,9 +364,8 @@ export class NodeGateway implements Gateway {
       const at = held.slot + SLOT_FRAME;
       // The agent's row now belongs to its thread, or to main again.
       if (this.#map.isHere(sector)) held.counted = false;
-      else if (!held.counted)
-        held.counted = this.#rows.count(held.row, words[at + FRAME_LENGTH], 1);
-      const isDurable = (frameFlags(words[at + FRAME_TYPE]) & FrameFlag.DURABLE) !== 0;
+      else if (!held.counted) held.counted = this.#rows.count(held.row, Frame.length(words, at), 1);
+      const isDurable = Frame.has(words, at, FrameFlag.DURABLE);
       if (!(isDurable || this.#isCall(held)) || held.node === undefined) this.#route(held);
     }
   }
@@ -387,8 +375,8 @@ export class NodeGateway implements Gateway {
     const { custody, topology } = this.#thread.view;
     const at = slot + SLOT_FRAME;
     return (
-      frameKind(custody.words[at + FRAME_TYPE]) === FrameKind.ASK &&
-      kindOf(topology, custody.words[at + FRAME_TARGET]) === "coordinator"
+      Frame.kind(custody.words, at) === FrameKind.ASK &&
+      kindOf(topology, Frame.target(custody.words, at)) === "coordinator"
     );
   }
 
@@ -448,8 +436,8 @@ export class NodeGateway implements Gateway {
     const { words, doubles } = custody;
     return [...this.#held].flatMap(([id, { slot }]) => {
       const at = slot + SLOT_FRAME;
-      const isMains = words[at + FRAME_SOURCE] === topology.orchestrator;
-      return isMains && asks.includes(doubles[(at >>> 1) + FRAME_OPERATION_F64]) ? [id] : [];
+      const isMains = Frame.source(words, at) === topology.orchestrator;
+      return isMains && asks.includes(Frame.operation(doubles, at)) ? [id] : [];
     });
   }
 
@@ -471,7 +459,7 @@ export class NodeGateway implements Gateway {
       this.#deadLetter(id, slot, fault);
       return false;
     }
-    const type = this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    const type = this.#thread.view.custody.typeOf(slot);
     // Volatile messages are delivered at most once, so nothing tracks them after this.
     if ((frameFlags(type) & FrameFlag.VOLATILE) !== 0 && frameKind(type) !== FrameKind.ASK)
       this.#end(id, slot);
@@ -491,7 +479,7 @@ export class NodeGateway implements Gateway {
     const { words } = this.#thread.view.custody;
     for (const [id, held] of this.#held) {
       if (held.name === null || held.isUnwritten) continue;
-      const sender = words[held.slot + SLOT_FRAME + FRAME_SOURCE];
+      const sender = Frame.source(words, held.slot + SLOT_FRAME);
       held.isUnwritten = this.#unwritten?.keeps(id, sender, true) === true;
       if (held.isUnwritten) held.node = undefined;
     }
@@ -582,8 +570,8 @@ export class NodeGateway implements Gateway {
     const { words, doubles } = this.#thread.view.custody;
     for (const [id, { slot }] of this.#held) {
       const at = slot + SLOT_FRAME;
-      const deadlineMs = doubles[(at >>> 1) + FRAME_DEADLINE_F64];
-      const isAsk = frameKind(words[at + FRAME_TYPE]) === FrameKind.ASK;
+      const deadlineMs = Frame.deadlineMs(doubles, at);
+      const isAsk = Frame.kind(words, at) === FrameKind.ASK;
       if (isAsk && deadlineMs !== 0 && deadlineMs <= nowMs)
         this.#deadLetter(id, slot, DeadLetterCode.EXPIRED);
     }
@@ -604,7 +592,7 @@ export class NodeGateway implements Gateway {
   /** Drops a duplicate. This node has another copy, which stays open in the journal. */
   #drop(id: number, slot: number): void {
     this.#forget(id, slot);
-    this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE] &= ~(PROMISED << 16);
+    Frame.clearFlags(this.#thread.view.custody.words, slot + SLOT_FRAME, PROMISED);
     this.#end(0, slot);
   }
 
@@ -618,6 +606,6 @@ export class NodeGateway implements Gateway {
 
   #uncount(row: number, slot: number): void {
     const { words } = this.#thread.view.custody;
-    this.#rows.count(row, words[slot + SLOT_FRAME + FRAME_LENGTH], -1);
+    this.#rows.count(row, Frame.length(words, slot + SLOT_FRAME), -1);
   }
 }

@@ -2,7 +2,7 @@ import type { DepartureQueue } from "../../../actors/messaging/gateway.ts";
 import { MAX_WAITING_BYTES } from "../../../actors/messaging/send-backlog.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
-import { FRAME_LENGTH } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { LaneQueue } from "./lane-queue.ts";
 import type { RemoteRows } from "./remote-rows.ts";
@@ -73,7 +73,7 @@ export class OutboundOverflow implements DepartureQueue {
   ): boolean {
     // At this size only urgent messages still arrive, and they can wait on their own lane.
     if (this.#bytes >= 2 * this.#maxBytes) return false;
-    const length = words[word + FRAME_LENGTH];
+    const length = Frame.length(words, word);
     const target = this.#rows.rowOf({ words, bytes }, word);
     const frame = bytes.slice(word * 4, word * 4 + length);
     const isCounted =

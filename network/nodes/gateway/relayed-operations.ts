@@ -11,7 +11,7 @@ import type {
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { GateState } from "../../../actors/thread/wave-gate.ts";
 import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
-import { FRAME_CREATED_F64, FRAME_OPERATION_F64 } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import {
   OperationFlag,
   REPORT_PLANNED_F64,
@@ -404,8 +404,10 @@ export class RelayedOperations implements GatherRelay {
     if (this.#sent.get(operation)?.nodeOf.get(sector) !== node) return;
     const memory = memoryOf(frame);
     const { doubles } = memory;
-    doubles[FRAME_OPERATION_F64] = operation;
-    for (const field of [FRAME_CREATED_F64, REPORT_PLANNED_F64, REPORT_TAKEN_F64])
+    Frame.setOperation(doubles, 0, operation);
+    const createdMs = Frame.createdMs(doubles, 0);
+    if (createdMs !== 0) Frame.setCreatedMs(doubles, 0, createdMs - offsetMs);
+    for (const field of [REPORT_PLANNED_F64, REPORT_TAKEN_F64])
       if (doubles[field] !== 0) doubles[field] -= offsetMs;
     this.#gathers.onReport(memory, 0);
   }

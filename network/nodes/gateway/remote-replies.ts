@@ -7,17 +7,13 @@ import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
 import {
-  FRAME_LENGTH,
-  FRAME_OPERATION_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
   FrameFlag,
   FrameKind,
   frameFlags,
   frameKind,
   frameTrinary,
 } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../../mailbox/layout.ts";
 import { PayloadCodec } from "../../../mailbox/payload.ts";
 import { type FrameMemory, FULL } from "../../../mailbox/ring.ts";
@@ -66,7 +62,7 @@ export class RemoteReplies {
   /** Delivers a remote reply to the sender of the ask in a slot of main's custody. */
   take(slot: number, trinary: number, flags: number, bytes: Uint8Array): void {
     const value = this.#wire.decodeBytes(bytes);
-    const type = this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE];
+    const type = this.#thread.view.custody.typeOf(slot);
     if (frameKind(type) === FrameKind.ASK) this.#relay(slot, trinary, flags, value);
     else this.#replyControl(slot, value);
   }
@@ -91,21 +87,21 @@ export class RemoteReplies {
     const { view } = this.#thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
-    const asker = words[at + FRAME_SOURCE];
-    const id = doubles[(at >>> 1) + FRAME_OPERATION_F64];
+    const asker = Frame.source(words, at);
+    const id = Frame.operation(doubles, at);
     if (id === 0) return;
     if (asker === view.topology.orchestrator) this.#asks.resolve(id, { state: 1, value });
-    else this.#outbox.posts.replyControl(words[at + FRAME_TARGET], asker, id, value);
+    else this.#outbox.posts.replyControl(Frame.target(words, at), asker, id, value);
   }
 
   /** Handles a reply on one of main's lanes. False if it is for neither a remote agent nor a departing one. */
   give(ring: FrameMemory, word: number): boolean {
     const { words, doubles } = ring;
-    const number = doubles[(word >>> 1) + FRAME_OPERATION_F64];
+    const number = Frame.operation(doubles, word);
     if (number < GATEWAY_IDS) return this.#forwardToLeaving(ring, word);
     const pendingAcks = this.#pendingAcks.answered(number);
     if (pendingAcks !== undefined) {
-      const type = words[word + FRAME_TYPE];
+      const type = Frame.type(words, word);
       let length: number;
       let flags = frameFlags(type) & (FrameFlag.FAILED | FrameFlag.REFUSED);
       try {
@@ -120,7 +116,7 @@ export class RemoteReplies {
       this.#send(
         pendingAcks.node,
         [NodeKind.ANSWER, pendingAcks.id, frameTrinary(type), flags, value],
-        words[word + FRAME_SOURCE],
+        Frame.source(words, word),
       );
     }
     return true;
@@ -129,12 +125,12 @@ export class RemoteReplies {
   /** Forwards a reply to an agent whose sector is leaving. Main treats it as remote, but it still waits here. */
   #forwardToLeaving(ring: FrameMemory, word: number): boolean {
     const { view } = this.#thread;
-    const target = ring.words[word + FRAME_TARGET];
+    const target = Frame.target(ring.words, word);
     const sector = sectorOf(view.topology, target);
     if (sector < 0) return false;
     const { lanes } = view;
     const lane = lanes.bulkTo[this.#map.homeOf(sector)];
-    const length = ring.words[word + FRAME_LENGTH];
+    const length = Frame.length(ring.words, word);
     const to = lane?.tryClaim(length) ?? FULL;
     // Drop the reply if there is no room. Replies may be lost.
     if (lane === undefined || to === FULL) return true;

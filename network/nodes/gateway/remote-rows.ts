@@ -18,7 +18,7 @@ import {
   sectorOf,
   type Topology,
 } from "../../../coordination/topology/topology.ts";
-import { FRAME_TARGET } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import { boundsAcrossNodes } from "../../../mailbox/overflow.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { peekName } from "../../../named/calls/calls.ts";
@@ -157,7 +157,7 @@ export class RemoteRows {
   /** The row in which the frame at `word` is counted: its target's, or for a call the one that its name picks. */
   rowOf({ words, bytes }: Pick<FrameMemory, "words" | "bytes">, word: number): number {
     const { topology } = this.#view;
-    const target = words[word + FRAME_TARGET];
+    const target = Frame.target(words, word);
     if (!takesCalls(topology, target)) return target;
     const name = peekName(words, Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), word);
     return name === undefined ? target : queueRowOf(topology, target, hashOf(name));

@@ -2,22 +2,13 @@ import type { FrameBody } from "../../../actors/messaging/frame-router.ts";
 import { copyBytes, copyWords, type WordMemory } from "../../../mailbox/copy.ts";
 import {
   FRAME_BYTES,
-  FRAME_CREATED_F64,
-  FRAME_DATA,
-  FRAME_DEADLINE_F64,
-  FRAME_HASH,
-  FRAME_LENGTH,
-  FRAME_PAYLOAD,
-  FRAME_RELEASE_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
   FrameFlag,
   frameFault,
   frameFlags,
   frameKind,
   framePriority,
 } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import type { Header } from "../../../mailbox/header.ts";
 import { FIRST_NAME_BYTES } from "../../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
@@ -40,7 +31,7 @@ import { CARRIED } from "./node-message.ts";
  * the same shapes as an earlier one omits them, and the hash field of its header holds that payload's word offset. Its
  * length fields still describe the full payload.
  */
-const SHAPES_AT = FRAME_HASH;
+
 /** Maximum payloads per block whose shapes other payloads can refer to. */
 const MAX_SHAPES = 16;
 const BEFORE_WORDS = 4;
@@ -78,14 +69,14 @@ export class MessageBlock implements FrameMemory, FrameBody {
     const word = (from >>> 2) + BEFORE_WORDS;
     this.doubles[from >>> 3] = id;
     this.doubles[(from >>> 3) + 1] = epoch;
-    this.words[word + FRAME_TYPE] = type;
+    Frame.setType(this.words, word, type);
     return word;
   }
 
   /** Completes the current message with the `payload` bytes at word `from` of `source`, followed by `trail`. */
   addBody(source: WordMemory, from: number, payload: number, trail: Uint8Array): void {
     const body = this.length >>> 2;
-    const word = body - FRAME_DATA;
+    const word = body - FRAME_BYTES / 4;
     const count = payload === 0 ? 0 : wordsOfShapes(source.words[from]);
     const mayShare = count > 0 && count * 4 <= payload && !isDurableAt(this.words, word);
     const shapes = mayShare ? this.#share(source.words, from, count, body) : 0;
@@ -95,9 +86,9 @@ export class MessageBlock implements FrameMemory, FrameBody {
     this.#grow(end);
     this.length = end;
     const { words } = this;
-    words[word + FRAME_LENGTH] = FRAME_BYTES + payload + trail.length;
-    words[word + FRAME_PAYLOAD] = payload;
-    words[word + SHAPES_AT] = shapes;
+    Frame.setLength(words, word, FRAME_BYTES + payload + trail.length);
+    Frame.setPayload(words, word, payload);
+    Frame.setHash(words, word, shapes);
     this.doubles[(end >>> 3) - 1] = 0;
     copyBytes(source, from + leftOut, this, body, rest);
     this.bytes.set(trail, body * 4 + rest);
@@ -147,9 +138,9 @@ export class MessageBlock implements FrameMemory, FrameBody {
     const { words } = this;
     const left = this.length - word * 4;
     if (left < FRAME_BYTES) return `${left} bytes instead of a frame`;
-    const length = words[word + FRAME_LENGTH];
-    const behind = length - FRAME_BYTES - words[word + FRAME_PAYLOAD] - FIRST_NAME_BYTES;
-    if (!this.#findsShapes(word)) return `shapes at word ${words[word + SHAPES_AT]}`;
+    const length = Frame.length(words, word);
+    const behind = length - FRAME_BYTES - Frame.payload(words, word) - FIRST_NAME_BYTES;
+    if (!this.#findsShapes(word)) return `shapes at word ${Frame.hash(words, word)}`;
     if (this.#lengthAt(word) > left || behind < 0 || behind % 8 !== 0)
       return `a frame of ${length} bytes, where ${left} are left`;
     return frameFault(words, word, rows);
@@ -158,53 +149,52 @@ export class MessageBlock implements FrameMemory, FrameBody {
   /** Whether a frame's omitted shapes lie earlier in the block and fit within its payload length. */
   #findsShapes(word: number): boolean {
     const { words } = this;
-    const at = words[word + SHAPES_AT];
+    const at = Frame.hash(words, word);
     if (at === 0) return true;
     const count = this.#leftOutAt(word);
     const isBefore = at > 0 && count > 0 && at + count <= word;
-    return isBefore && count * 4 <= words[word + FRAME_PAYLOAD] && !isDurableAt(words, word);
+    return isBefore && count * 4 <= Frame.payload(words, word) && !isDurableAt(words, word);
   }
 
   /** Number of words omitted from a frame's payload. */
   #leftOutAt(word: number): number {
-    const at = this.words[word + SHAPES_AT];
+    const at = Frame.hash(this.words, word);
     return at === 0 ? 0 : wordsOfShapes(this.words[at]);
   }
 
   /** Size of a frame as stored in this block, bytes. */
   #lengthAt(word: number): number {
-    return this.words[word + FRAME_LENGTH] - this.#leftOutAt(word) * 4;
+    return Frame.length(this.words, word) - this.#leftOutAt(word) * 4;
   }
 
   /** Fills `header` from the frame at `word`, converting times from a clock that is `offsetMs` ahead. */
   describe(word: number, offsetMs: number, header: Header): void {
     const { words, doubles } = this;
-    const at = word >>> 1;
-    const type = words[word + FRAME_TYPE];
-    const deadlineMs = doubles[at + FRAME_DEADLINE_F64];
+    const type = Frame.type(words, word);
+    const deadlineMs = Frame.deadlineMs(doubles, word);
     header.kind = frameKind(type);
     header.priority = framePriority(type);
     header.flags = (frameFlags(type) & CARRIED) | FrameFlag.NAMED;
-    header.target = words[word + FRAME_TARGET];
-    header.source = words[word + FRAME_SOURCE];
-    header.createdMs = doubles[at + FRAME_CREATED_F64] - offsetMs;
+    header.target = Frame.target(words, word);
+    header.source = Frame.source(words, word);
+    header.createdMs = Frame.createdMs(doubles, word) - offsetMs;
     header.deadlineMs = deadlineMs === 0 ? 0 : deadlineMs - offsetMs;
-    header.release = doubles[at + FRAME_RELEASE_F64];
-    header.payload = words[word + FRAME_PAYLOAD];
+    header.release = Frame.release(doubles, word);
+    header.payload = Frame.payload(words, word);
   }
 
   copyTo(to: WordMemory, word: number, length: number): void {
     const { frame, words } = this;
     const leftOut = this.#leftOutAt(frame);
-    copyWords(words, words[frame + SHAPES_AT], to.words, word, leftOut);
-    copyBytes(this, frame + FRAME_DATA, to, word + leftOut, length - leftOut * 4);
+    copyWords(words, Frame.hash(words, frame), to.words, word, leftOut);
+    copyBytes(this, Frame.data(frame), to, word + leftOut, length - leftOut * 4);
   }
 
   /** The bytes after the header of the frame at `word`, including any omitted shapes. */
   bodyAt(word: number): Uint8Array {
     const { bytes, words } = this;
-    const rest = bytes.subarray((word + FRAME_DATA) * 4, word * 4 + this.#lengthAt(word));
-    const at = words[word + SHAPES_AT] * 4;
+    const rest = bytes.subarray(Frame.dataByte(word), word * 4 + this.#lengthAt(word));
+    const at = Frame.hash(words, word) * 4;
     if (at === 0) return rest;
     return Buffer.concat([bytes.subarray(at, at + this.#leftOutAt(word) * 4), rest]);
   }
@@ -222,7 +212,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
 
 /** Durable frames never omit shapes, because other code reads them in place. */
 function isDurableAt(words: Int32Array, word: number): boolean {
-  return (frameFlags(words[word + FRAME_TYPE]) & FrameFlag.DURABLE) !== 0;
+  return Frame.has(words, word, FrameFlag.DURABLE);
 }
 
 function inDoubles(bytes: number): number {

@@ -4,7 +4,8 @@ import type { Log } from "../../../api/actor/ports.ts";
 import type { ReadToken, TrustStatus } from "../../../api/mesh/trust-api.ts";
 import { EVIDENCE_FORMAT, type Evidence, type KeyOrder } from "../../../api/mesh/trust-types.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";
-import { FRAME_BYTES, FRAME_SOURCE, FRAME_TYPE } from "../../../mailbox/frame.ts";
+import { FRAME_BYTES } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import { type Certificate, readCertificate } from "../crypto/certificate.ts";
 import { LIFETIME_MS } from "../crypto/certificate-chain.ts";
 import { fingerprintOf, issueSession } from "../crypto/identity.ts";
@@ -340,11 +341,11 @@ export class MeshTrust {
 
   #write({ thread, index, target, urgent, header, frame, levels }: EvidenceRecord): Evidence {
     const words = new Int32Array(header.buffer);
-    const number = words[FRAME_TYPE] >>> 16;
+    const number = Frame.flags(words, 0);
     const posted = this.#memory.find(thread, number);
     if (posted === undefined)
       throw new MeshError("MESH_EVIDENCE", `evidence: session ${number} is no longer kept`);
-    const sender = new Int32Array(frame.slice(0, FRAME_BYTES).buffer)[FRAME_SOURCE];
+    const sender = Frame.source(new Int32Array(frame.slice(0, FRAME_BYTES).buffer), 0);
     return {
       format: EVIDENCE_FORMAT,
       frame: hexOf(frame),

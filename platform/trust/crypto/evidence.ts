@@ -6,6 +6,7 @@
  *     root's certificate ─▶ conductor ─▶ session              the thread that the batch came from
  *     root's certificate ─▶ sector ─▶ agent ─▶ the same key   the agent, if the mesh has identities
  */
+
 import { createHash } from "node:crypto";
 import type { Evidence } from "../../../api/mesh/trust-types.ts";
 import { EVIDENCE_FORMAT } from "../../../api/mesh/trust-types.ts";
@@ -20,21 +21,8 @@ import {
   BATCH_SIGNATURE_BYTES,
   BATCH_SOURCE,
 } from "../../../mailbox/batch.ts";
-import {
-  FRAME_BYTES,
-  FRAME_CREATED_F64,
-  FRAME_LENGTH,
-  FRAME_PAYLOAD,
-  FRAME_RELEASE_F64,
-  FRAME_SEQUENCE_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  FrameKind,
-  frameFlags,
-  framePriority,
-} from "../../../mailbox/frame.ts";
+import { FRAME_BYTES, FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { type ChainFault, checkChain, type TrustedChain } from "./certificate-chain.ts";
 import { leafHash, rootOfProof } from "./hash-tree.ts";
@@ -108,16 +96,16 @@ export function verifyEvidence(given: unknown, check: EvidenceCheck): Proven | E
   if (header.length !== BATCH_BYTES) return "header";
   const head = wordsOf(header);
   // In such a batch the leaves are runs of frames, not single messages.
-  if ((head.words[FRAME_TYPE] & BATCH_IN_RUNS) !== 0) return "header";
+  if ((Frame.type(head.words, 0) & BATCH_IN_RUNS) !== 0) return "header";
   const message = wordsOf(frame);
-  const kind = message.words[FRAME_TYPE] & 0xff;
-  if (frame.length < FRAME_BYTES || message.words[FRAME_LENGTH] !== frame.length) return "frame";
+  const kind = Frame.kind(message.words, 0);
+  if (frame.length < FRAME_BYTES || Frame.length(message.words, 0) !== frame.length) return "frame";
   if (kind !== FrameKind.TELL && kind !== FrameKind.ASK) return "frame";
   const anchor = readCertificate(bytesOf(evidence.session[0] ?? ""));
   if (typeof anchor === "string") return `session: ${anchor}`;
   if (check.root !== undefined && fingerprintOf(anchor.publicKey) !== check.root) return "root";
-  const createdMs = message.doubles[FRAME_CREATED_F64];
-  const sender = message.words[FRAME_SOURCE];
+  const createdMs = Frame.createdMs(message.doubles, 0);
+  const sender = Frame.source(message.words, 0);
   const chains = checkChains(evidence, anchor, { createdMs, sender }, check);
   if (typeof chains === "string") return chains;
   const { session, identity } = chains;
@@ -132,9 +120,9 @@ export function verifyEvidence(given: unknown, check: EvidenceCheck): Proven | E
     meshId: Buffer.from(anchor.meshId).toString("hex"),
     kind: kind === FrameKind.TELL ? "tell" : "ask",
     sender,
-    target: message.words[FRAME_TARGET],
-    priority: framePriority(message.words[FRAME_TYPE]),
-    sequence: message.doubles[FRAME_SEQUENCE_F64],
+    target: Frame.target(message.words, 0),
+    priority: Frame.priority(message.words, 0),
+    sequence: Frame.sequence(message.doubles, 0),
     createdMs,
     thread,
     epoch,
@@ -213,12 +201,12 @@ function contentOf(
   frame: Uint8Array,
   { words, doubles }: Words,
 ): Pick<Proven, "payload" | "number" | "payloadSha256"> {
-  const flags = frameFlags(words[FRAME_TYPE]);
+  const flags = Frame.flags(words, 0);
   const sha = (bytes: Uint8Array): string => createHash("sha256").update(bytes).digest("hex");
   if ((flags & FrameFlag.NUMBER) !== 0)
-    return { number: doubles[FRAME_RELEASE_F64], payloadSha256: sha(new Uint8Array(0)) };
+    return { number: Frame.release(doubles, 0), payloadSha256: sha(new Uint8Array(0)) };
   if ((flags & FrameFlag.NOTHING) !== 0) return { payloadSha256: sha(new Uint8Array(0)) };
-  const payload = frame.subarray(FRAME_BYTES, FRAME_BYTES + words[FRAME_PAYLOAD]);
+  const payload = frame.subarray(FRAME_BYTES, FRAME_BYTES + Frame.payload(words, 0));
   return { payload: Buffer.from(payload).toString("hex"), payloadSha256: sha(payload) };
 }
 

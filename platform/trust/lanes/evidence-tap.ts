@@ -1,5 +1,6 @@
 import { BATCH_BYTES } from "../../../mailbox/batch.ts";
-import { FRAME_SOURCE, FRAME_TARGET, FRAME_TYPE, FrameKind } from "../../../mailbox/frame.ts";
+import { FrameKind } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 
 /**
  * Shared memory in which a thread hands evidence to main: one message from or to an actor, with its proof. On a signed
@@ -113,9 +114,9 @@ export class EvidenceTap {
 
 /** Whether the frame at `word` is a tell or an ask from or to `row`. */
 export function isMessageOf(words: Int32Array, word: number, row: number): boolean {
-  const kind = words[word + FRAME_TYPE] & 0xff;
+  const kind = Frame.kind(words, word);
   if (kind !== FrameKind.TELL && kind !== FrameKind.ASK) return false;
-  return words[word + FRAME_SOURCE] === row || words[word + FRAME_TARGET] === row;
+  return Frame.source(words, word) === row || Frame.target(words, word) === row;
 }
 
 function rounded(length: number): number {

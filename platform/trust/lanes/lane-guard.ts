@@ -10,13 +10,8 @@ import {
   BATCH_SIGNATURE_BYTES,
   BATCH_SOURCE,
 } from "../../../mailbox/batch.ts";
-import {
-  FRAME_LENGTH,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameKind,
-} from "../../../mailbox/frame.ts";
+import { FrameKind } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import type { InLane } from "../../../mailbox/lanes.ts";
 import {
   CELL_BYTES,
@@ -140,7 +135,7 @@ export class LaneGuard {
   onFrame(word: number, end: number, nowMs: number, reader: GuardedReader): boolean {
     const { ring } = this.#lane;
     this.#nowMs = nowMs;
-    if ((ring.words[word + FRAME_TYPE] & 0xff) === FrameKind.BATCH) {
+    if (Frame.kind(ring.words, word) === FrameKind.BATCH) {
       if (this.#budget.state(nowMs) === "slowed") return false;
       if (this.#taken < this.#count) this.#refuse("moved", this.#count - this.#taken, reader);
       this.#open(word, (end - BATCH_CELLS) | 0, nowMs, reader, false);
@@ -184,7 +179,7 @@ export class LaneGuard {
     let taken = 0;
     ring.visit(accepted, (word, position) => {
       taken++;
-      if ((ring.words[word + FRAME_TYPE] & 0xff) !== FrameKind.BATCH) return;
+      if (Frame.kind(ring.words, word) !== FrameKind.BATCH) return;
       header = word;
       at = position;
       taken = 0;
@@ -266,7 +261,7 @@ export class LaneGuard {
         target: this.#self,
         urgent: this.#lane.urgent,
         header: this.#header,
-        frame: bytes.subarray(at * 4, at * 4 + words[at + FRAME_LENGTH]),
+        frame: bytes.subarray(at * 4, at * 4 + Frame.length(words, at)),
         levels: this.#tree.proof(index),
       });
       return;
@@ -281,7 +276,7 @@ export class LaneGuard {
     const cells = ring.capacityBytes / CELL_BYTES;
     // An attacker who can write the ring can also forge its tail, so cap it at the capacity.
     const published = Math.min(cells, (ring.tail - position) | 0);
-    if (this.#head.words[FRAME_LENGTH] !== BATCH_BYTES) return "form";
+    if (Frame.length(this.#head.words, 0) !== BATCH_BYTES) return "form";
     if (count < 1 || count > published - BATCH_CELLS) return "form";
     if (this.#words.length < count) {
       this.#words = new Int32Array(count * 2);
@@ -294,8 +289,8 @@ export class LaneGuard {
     for (let i = 0; i < count; ) {
       const cell = (position + used) & (cells - 1);
       const at = RING_CELLS + cell * CELL_WORDS;
-      const length = ring.words[at + FRAME_LENGTH];
-      const isPadding = (ring.words[at + FRAME_TYPE] & 0xff) === FrameKind.PADDING;
+      const length = Frame.length(ring.words, at);
+      const isPadding = Frame.kind(ring.words, at) === FrameKind.PADDING;
       const taken = (length + CELL_BYTES - 1) >>> 6;
       const left = cells - cell;
       if (length < CELL_BYTES || taken > left || used + taken > published) return "form";
@@ -313,7 +308,7 @@ export class LaneGuard {
     this.#copyCells(ring, first & (cells - 1), used - BATCH_CELLS);
     // Use the lengths validated above: the ring may have been changed before the copy was made.
     for (let i = 0; i < count; i++)
-      this.#copy.words[this.#words[i] + FRAME_LENGTH] = this.#lengths[i];
+      Frame.setLength(this.#copy.words, this.#words[i], this.#lengths[i]);
     return undefined;
   }
 
@@ -338,7 +333,7 @@ export class LaneGuard {
     if (!(Number.isSafeInteger(epoch) && Number.isSafeInteger(sequence) && sequence > 0))
       return "form";
     if (epoch < this.#epoch) return "epoch";
-    const session = this.#keys.find(words[FRAME_TYPE] >>> 16, epoch, nowMs);
+    const session = this.#keys.find(Frame.flags(words, 0), epoch, nowMs);
     if (typeof session === "string") return session;
     const last = epoch === this.#epoch ? this.#sequence : 0;
     if (sequence <= last && !(again && sequence === last)) return "replay";
@@ -372,23 +367,23 @@ export class LaneGuard {
   }
 
   get #isInRuns(): boolean {
-    return (this.#head.words[FRAME_TYPE] & BATCH_IN_RUNS) !== 0;
+    return (Frame.type(this.#head.words, 0) & BATCH_IN_RUNS) !== 0;
   }
 
   #isMessage(at: number): boolean {
-    const kind = this.#copy.words[at + FRAME_TYPE] & 0xff;
+    const kind = Frame.kind(this.#copy.words, at);
     return kind === FrameKind.TELL || kind === FrameKind.ASK || kind === FrameKind.SIGNAL;
   }
 
   /** Checks that the frame's sender may use this lane. Main holds the identities, so it may act for any sender. */
   #refusalOf(at: number): Refusal | undefined {
     const { words } = this.#copy;
-    const kind = words[at + FRAME_TYPE] & 0xff;
+    const kind = Frame.kind(words, at);
     if (kind !== FrameKind.TELL && kind !== FrameKind.ASK)
       return this.#refusalOfControlFrame(at, kind);
-    const target = words[at + FRAME_TARGET];
+    const target = Frame.target(words, at);
     if (this.#placement[target] === this.#source && this.passes(target)) return undefined;
-    const sender = words[at + FRAME_SOURCE];
+    const sender = Frame.source(words, at);
     if (sender < 0) return this.#source === 0 ? undefined : "not-delegated";
     if (this.#source !== 0 && this.#placement[sender] !== this.#source) return "not-delegated";
     return this.#memory.isRevoked(sender) ? "revoked" : undefined;
@@ -397,7 +392,7 @@ export class LaneGuard {
   /** Checks frames other than tells and asks: a worker may not issue operations, and acts only for its own agents. */
   #refusalOfControlFrame(at: number, kind: number): Refusal | undefined {
     if (this.#source === 0 || OF_THREADS.has(kind)) return undefined;
-    const sender = this.#copy.words[at + FRAME_SOURCE];
+    const sender = Frame.source(this.#copy.words, at);
     if (kind === FrameKind.OPERATION || sender < 0) return "not-delegated";
     // An agent's last frames may arrive after its sector has moved to another node.
     const isFromSource = this.#placement[sender] === this.#source || this.passes(sender);

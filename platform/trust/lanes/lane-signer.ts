@@ -5,7 +5,8 @@ import {
   BATCH_ROOT,
   BATCH_SIGNATURE,
 } from "../../../mailbox/batch.ts";
-import { FRAME_LENGTH, FRAME_TYPE, FrameKind } from "../../../mailbox/frame.ts";
+import { FrameKind } from "../../../mailbox/frame.ts";
+import * as Frame from "../../../mailbox/frame-fields.ts";
 import type { BatchObserver, BatchSigner } from "../../../mailbox/lanes.ts";
 import { CELL_BYTES, CELL_WORDS, inCells, RING_CELLS } from "../../../mailbox/layout.ts";
 import type { DraftMemory } from "../../../mailbox/ring.ts";
@@ -58,13 +59,16 @@ export class LaneSigner implements BatchSigner, BatchObserver {
   sign(draft: DraftMemory, word: number, count: number, target: number, urgent: boolean): void {
     const { words, bytes } = draft;
     const inRuns = this.#tap.wanted < 0;
-    words[word + FRAME_TYPE] =
-      FrameKind.BATCH | (inRuns ? BATCH_IN_RUNS : 0) | (this.#number << 16);
+    Frame.setType(
+      words,
+      word,
+      FrameKind.BATCH | (inRuns ? BATCH_IN_RUNS : 0) | (this.#number << 16),
+    );
     this.#tree.clear();
     let run = nextFrame(draft, word);
     for (let i = 1, at = run; i <= count; i++) {
       const next = nextFrame(draft, at);
-      const length = words[at + FRAME_LENGTH];
+      const length = Frame.length(words, at);
       if (!inRuns) this.#tree.add(bytes, at * 4, at * 4 + length);
       else if (i === count || next === RING_CELLS) {
         this.#tree.add(bytes, run * 4, at * 4 + inCells(length));
@@ -82,12 +86,12 @@ export class LaneSigner implements BatchSigner, BatchObserver {
     for (let i = 0, at = word; i < count; i++) {
       at = nextFrame(ring, at);
       if (!isMessageOf(ring.words, at, row)) continue;
-      const bytes = new Uint8Array(BATCH_BYTES + ring.words[at + FRAME_LENGTH]);
+      const bytes = new Uint8Array(BATCH_BYTES + Frame.length(ring.words, at));
       const [header, frame] = [bytes.subarray(0, BATCH_BYTES), bytes.subarray(BATCH_BYTES)];
       header.set(ring.bytes.subarray(word * 4, word * 4 + header.length));
       frame.set(ring.bytes.subarray(at * 4, at * 4 + frame.length));
       const words = new Int32Array(bytes.buffer, 0, BATCH_BYTES / 4);
-      words[FRAME_TYPE] = FrameKind.BATCH | (this.#number << 16);
+      Frame.setType(words, 0, FrameKind.BATCH | (this.#number << 16));
       words[BATCH_COUNT] = 1;
       this.#tree.clear();
       this.#tree.add(bytes, BATCH_BYTES, bytes.length);
@@ -110,9 +114,9 @@ export class LaneSigner implements BatchSigner, BatchObserver {
 
 /** Word offset of the frame after the one at `word`, skipping padding and wrapping around the ring. */
 export function nextFrame(ring: DraftMemory, word: number): number {
-  const cells = (ring.words[word + FRAME_LENGTH] + (CELL_BYTES - 1)) >>> 6;
+  const cells = (Frame.length(ring.words, word) + (CELL_BYTES - 1)) >>> 6;
   const end = RING_CELLS + (ring.capacityBytes / CELL_BYTES) * CELL_WORDS;
   const next = word + cells * CELL_WORDS;
   if (next >= end) return RING_CELLS;
-  return (ring.words[next + FRAME_TYPE] & 0xff) === FrameKind.PADDING ? RING_CELLS : next;
+  return Frame.kind(ring.words, next) === FrameKind.PADDING ? RING_CELLS : next;
 }
