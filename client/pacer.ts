@@ -3,6 +3,7 @@ import {
   FRAMES_PER_SECOND,
   JSON_BYTES_PER_FRAME,
 } from "../api/protocol/frames.ts";
+import { TokenBucket } from "../coordination/primitives/token-bucket.ts";
 import { bytesOf } from "./frame-text.ts";
 
 /** The share of the mesh's rate that is used. The rest, and the mesh's burst, are for frames that the network bunches. */
@@ -14,22 +15,20 @@ const CREDIT = 2;
 export class Pacer {
   /** The agents that have joined, each of which raises the limit. */
   agents = 0;
-  #budget = 0;
-  #refilledMs = Number.NEGATIVE_INFINITY;
+  readonly #budget = new TokenBucket();
 
   /** A frame for an agent has arrived. */
   credit(): void {
-    this.#budget += CREDIT;
+    this.#budget.tokens += CREDIT;
   }
 
   /** How many of these frames may be sent now. They are counted as sent. */
   take(texts: readonly string[], nowMs: number): number {
     const rate = SHARE * (FRAMES_PER_SECOND + FRAMES_PER_AGENT * this.agents);
-    this.#budget = Math.min(rate, this.#budget + (rate * (nowMs - this.#refilledMs)) / 1000);
-    this.#refilledMs = nowMs;
+    this.#budget.refill(nowMs, rate, rate);
     let count = 0;
-    while (count < texts.length && this.#budget > 0)
-      this.#budget -= 2 + bytesOf(texts[count++]) / JSON_BYTES_PER_FRAME;
+    while (count < texts.length && this.#budget.tokens > 0)
+      this.#budget.tokens -= 2 + bytesOf(texts[count++]) / JSON_BYTES_PER_FRAME;
     return count;
   }
 }

@@ -1,6 +1,6 @@
 import { withOpenCircuits } from "../actors/inspection/open-circuits.ts";
 import { resolve } from "../actors/resolve.ts";
-import { hashOf, sectorOfHash } from "../actors/thread/names.ts";
+import { coordinatorOfName } from "../actors/thread/addresses.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Log } from "../api/actor/ports.ts";
@@ -11,7 +11,7 @@ import type { Devices } from "../api/named/device-access.ts";
 import { createCapabilityTable } from "../coordination/registry/capability.ts";
 import { rowOfRef } from "../coordination/registry/child-ref.ts";
 import { addressOf } from "../coordination/topology/address.ts";
-import { coordinatorOf, type Topology } from "../coordination/topology/topology.ts";
+import type { Topology } from "../coordination/topology/topology.ts";
 import { NamedClient } from "../named/client.ts";
 import type { GroupRequest } from "../named/groups/group-rpc.ts";
 import { isDeviceRequest } from "../named/remote/protocol.ts";
@@ -22,7 +22,7 @@ import { planMesh } from "../runtime/config/mesh-plan.ts";
 import type { Settings } from "../runtime/config/options.ts";
 import { haltMain } from "../runtime/drain.ts";
 import { localServices } from "../runtime/local-services.ts";
-import { MainServices } from "../runtime/main-services.ts";
+import type { MainServices } from "../runtime/main-services.ts";
 import { MeshFacade } from "../runtime/mesh-facade.ts";
 import { behaviorOf, catalogOf, type MainModule } from "../runtime/modules/behavior-modules.ts";
 import { checkStarted } from "../runtime/start-check.ts";
@@ -39,8 +39,9 @@ import type { JournalDisk } from "./simulator/journal-disk.ts";
 import type { Oracle } from "./simulator/oracle.ts";
 import { findOutsideWaits } from "./simulator/outside-waits.ts";
 import type { SeededRandom } from "./simulator/random.ts";
+import { SimulatedHost } from "./simulator/simulated-host.ts";
 import { SimulatedJournal } from "./simulator/simulated-journal.ts";
-import { type Incarnation, Threads } from "./simulator/threads.ts";
+import type { Incarnation, Threads } from "./simulator/threads.ts";
 import type { VirtualTime } from "./simulator/virtual-time.ts";
 
 /** The simulated disk copies a whole segment at each write, so segments are small. */
@@ -103,7 +104,7 @@ export class VirtualProcess
   readonly #adapterServices: AdapterServices;
   /** By thread: the calls of its named agents that main has not answered, and their waits for the model. */
   readonly #namedCalls: { open: number }[] = [];
-  #isAlive = true;
+  readonly #host: SimulatedHost;
   /** Set while the workers start or stop, which may await the user's hooks. */
   #transition: "start" | "stop" | undefined = "start";
 
@@ -141,7 +142,7 @@ export class VirtualProcess
         isInstant: !machine.slowDisk,
         acts: (agent) => behaviors[moduleOf?.[agent] ?? 0].act !== undefined,
       },
-      () => this.#isAlive,
+      () => this.#host.isAlive,
     );
     this.#journal = journal;
     const from = journal.cut;
@@ -154,30 +155,28 @@ export class VirtualProcess
       journal.plan,
     );
     this.#adapterServices = new AdapterServices(modules, settings.moduleOptions, log, time);
-    this.threads = new Threads({
-      ...machine,
+    const { trace, oracle, chance } = machine;
+    this.#host = new SimulatedHost({
+      time,
+      trace,
+      oracle,
+      chance,
+      log,
       plan,
       behaviors: (incarnation) => this.#load(incarnation),
-      listener: () => this.main.workerSupervisor,
       onDeath() {},
-    });
-    const later: Scheduler = (delayMs, act) => time.later(delayMs, () => this.#onMain(act));
-    const main = new MainServices({
-      plan,
       capabilities,
-      clock: time,
-      later,
-      log,
-      workers: this.threads,
       from,
       journal,
-      behaviors,
+      mainBehaviors: behaviors,
       breakers: settings.breakers,
       operators: machine.options.operators,
       named: code.kinds && { store, selections: () => this.named?.selections },
       openConflictLog: async () => machine.conflictDisk.log,
     });
+    const { mainServices: main, threads, later } = this.#host;
     this.main = main;
+    this.threads = threads;
     this.later = later;
     this.invariants = new Invariants(main.dispatcher, machine.oracle);
     const table = memory[memory.length - 1];
@@ -195,10 +194,6 @@ export class VirtualProcess
       ...localServices(main, this.named, hub),
       reloads: { reload: refuseReload },
     });
-  }
-
-  #onMain(act: () => void): void {
-    this.threads.inside(0, () => this.#isAlive && act());
   }
 
   #load({ dispatcher, isAlive }: Incarnation): readonly Behavior[] {
@@ -249,7 +244,7 @@ export class VirtualProcess
         const service = (await this.#adapterServices.opened)[place];
         if (service.call === undefined)
           throw new MeshError("MESH_NO_DESK", `module ${place} has no main-thread handler`);
-        return this.#isAlive ? structuredClone(await service.call(copy)) : undefined;
+        return this.#host.isAlive ? structuredClone(await service.call(copy)) : undefined;
       };
       serve().then(
         (value) => isAlive() && resolveCall(value),
@@ -261,10 +256,8 @@ export class VirtualProcess
   /** Starts the workers and their agents. `mesh` is what the modules' main-thread services get. */
   async start(mesh: Mesh): Promise<void> {
     const { main } = this;
-    this.#journal.begin(main.dispatcher, (act) => this.#onMain(act));
-    await this.threads.start(main.dispatcher);
-    await main.conflicts.open();
-    if (!this.#isAlive) return;
+    await this.#host.boot();
+    if (!this.#host.isAlive) return;
     this.#adapterServices.open(mesh);
     main.setState("running");
     main.resumePending();
@@ -283,18 +276,18 @@ export class VirtualProcess
 
   /** False once it has stopped or crashed. */
   get isAlive(): boolean {
-    return this.#isAlive;
+    return this.#host.isAlive;
   }
 
   /** True until `start` has finished. */
   get isStarting(): boolean {
-    return this.#isAlive && this.#transition === "start";
+    return this.#host.isAlive && this.#transition === "start";
   }
 
   /** Whether no message is in flight and every worker runs. */
   get isIdle(): boolean {
     const { dispatcher, statusReader } = this.main;
-    if (!this.#isAlive) return true;
+    if (!this.#host.isAlive) return true;
     return (
       this.threads.areUp &&
       !dispatcher.busy &&
@@ -312,21 +305,21 @@ export class VirtualProcess
 
   /** Runs the journal's writer and one duty cycle; false if neither had anything to do at this time. */
   step(): boolean {
-    if (!this.#isAlive) return false;
+    if (!this.#host.isAlive) return false;
     const hasWritten = this.#journal.step();
     return this.threads.step() !== "none" || hasWritten;
   }
 
   /** Main's housekeeping. */
   tick(): void {
-    if (this.#isAlive && this.#transition === undefined && !this.threads.isStalled(0))
+    if (this.#host.isAlive && this.#transition === undefined && !this.threads.isStalled(0))
       this.main.tick();
   }
 
   /** A key for each wait that virtual time cannot end. */
   outsideWaits(): readonly string[] {
     // A turn may be waiting for this write.
-    if (!this.#isAlive || this.#journal.isWriting) return [];
+    if (!this.#host.isAlive || this.#journal.isWriting) return [];
     if (this.#transition !== undefined) return [this.#transition];
     if (this.#devices?.isBusy === true) return ["devices"];
     const found: string[] = [];
@@ -343,7 +336,7 @@ export class VirtualProcess
     const { topology, named } = this;
     const { thread, view } = this.main.dispatcher;
     if (typeof agent === "string" && named?.kinds.some(({ name }) => agent.startsWith(`${name}:`)))
-      return view.placement[coordinatorOf(topology, sectorOfHash(hashOf(agent), topology.sectors))];
+      return view.placement[coordinatorOfName(topology, agent)];
     return view.placement[rowOfRef(topology, resolve(thread, agent) as ActorRef)];
   }
 
@@ -375,8 +368,8 @@ export class VirtualProcess
 
   /** Ends the process at once. What the journal has not written is lost. */
   halt(): Promise<void> {
-    if (!this.#isAlive) return Promise.resolve();
-    this.#isAlive = false;
+    if (!this.#host.isAlive) return Promise.resolve();
+    this.#host.isAlive = false;
     this.threads.halt();
     this.main.setState("stopped");
     haltMain(this.main);

@@ -5,7 +5,7 @@ import { kindOfName } from "../../api/named/name.ts";
 import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import { isNamedRow, type Topology } from "../../coordination/topology/topology.ts";
 import type { NameTable } from "./name-table.ts";
-import { hashOf, sectorOfHash } from "./names.ts";
+import { sectorOfName } from "./names.ts";
 
 /** The part of a thread's view that addresses need. */
 export interface AddressView {
@@ -47,7 +47,7 @@ export function isSelected(address: string, wanted: string): boolean {
 
 /** The coordinator that takes the calls of a named agent. */
 export function coordinatorOfName(topology: Topology, name: string): number {
-  return topology.coordinatorBase + sectorOfHash(hashOf(name), topology.sectors);
+  return topology.coordinatorBase + sectorOfName(name, topology.sectors);
 }
 
 /** The address that a message was meant for. A call names its agent, and is sent to a coordinator or a named row. */

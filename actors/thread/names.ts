@@ -53,6 +53,11 @@ export function sectorOfHash(hash: number, sectors: number): number {
   return Math.floor((hash * sectors) / HASHES);
 }
 
+/** The sector, from 0, that owns a name. */
+export function sectorOfName(name: string, sectors: number): number {
+  return sectorOfHash(hashOf(name), sectors);
+}
+
 /** The hashes [from, to) of `count` sectors from `sector` on. */
 export function hashRange(sector: number, sectors: number, count = 1): [from: number, to: number] {
   return [Math.ceil((sector * HASHES) / sectors), Math.ceil(((sector + count) * HASHES) / sectors)];

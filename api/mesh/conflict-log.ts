@@ -180,6 +180,31 @@ export function dataHash(data: string): string {
   return createHash("sha256").update(data).digest("hex");
 }
 
+/** The data that these entries put into quarantine. */
+export function heldBy(entries: readonly Append[]): Held[] {
+  return entries.flatMap(({ entry, data }) => {
+    if (data === undefined || entry.kind !== "conflict") return [];
+    const { conflictId, atMs } = entry.record;
+    return { conflictId, atMs, bytes: Buffer.byteLength(data), data };
+  });
+}
+
+/** The ids to evict from `mayGo`, in order, so that the quarantine fits its limits. */
+export function surplusOf(
+  { count, bytes }: HeldSums,
+  mayGo: readonly Omit<Held, "data">[],
+  maxCount: number,
+  maxBytes: number,
+): readonly string[] {
+  const surplus: string[] = [];
+  for (const held of mayGo) {
+    if (count - surplus.length <= maxCount && bytes <= maxBytes) break;
+    surplus.push(held.conflictId);
+    bytes -= held.bytes;
+  }
+  return surplus;
+}
+
 /** Builds a conflict's history; the last resolution gives its state. */
 export function historyOf(
   record: ConflictRecord,

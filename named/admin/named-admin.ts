@@ -3,7 +3,7 @@ import { MAX_STATE_TEXT, printed } from "../../actors/inspection/printed.ts";
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import { coordinatorOfName, isName, rowAddressOf, rowIn } from "../../actors/thread/addresses.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { checkKey, hashOf, sectorOfHash } from "../../actors/thread/names.ts";
+import { checkKey, sectorOfName } from "../../actors/thread/names.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
@@ -272,7 +272,7 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
   }
 
   #sectorOf(name: string): number {
-    return sectorOfHash(hashOf(name), this.#parts.view.topology.sectors);
+    return sectorOfName(name, this.#parts.view.topology.sectors);
   }
 }
 

@@ -4,7 +4,8 @@ import {
   type ScatterOptions,
 } from "../../actors/operations/orchestrator/operation-plan.ts";
 import { RowSelection } from "../../actors/operations/orchestrator/selection.ts";
-import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
+import { sectorOfName } from "../../actors/thread/names.ts";
 import { describeError } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
@@ -14,7 +15,6 @@ import { type Call, resultOf } from "../../api/named/call.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { FindOptions, Match } from "../../api/named/queries.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { callOf } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
@@ -138,7 +138,7 @@ export class GroupRunner {
     const active = new Set(roster.names().values());
     const needed = new Int32Array(sectors);
     const count = (name: string): void => {
-      if (++needed[sectorOfHash(hashOf(name), sectors)] <= named / sectors) return;
+      if (++needed[sectorOfName(name, sectors)] <= named / sectors) return;
       const text = `stored: the agents of ${kind} cannot all be active at once; raise maxActive, or call them one by one`;
       throw new MeshError("MESH_TOO_MANY_AGENTS", text);
     };
@@ -167,7 +167,7 @@ export class GroupRunner {
     const { topology } = this.#main.thread.view;
     const { signal, priority = 1 } = given;
     const load = async (name: string): Promise<void> => {
-      const target = coordinatorOf(topology, sectorOfHash(hashOf(name), topology.sectors));
+      const target = coordinatorOfName(topology, name);
       const options = { priority, timeoutMs: CALL_TIMEOUT_MS };
       try {
         const answer = await this.#main.ingress.ask(target, [name, Verb.LOAD], options);

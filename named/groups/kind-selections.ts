@@ -4,7 +4,7 @@ import type {
   ListUnreachedRequest,
 } from "../../actors/thread/control-requests.ts";
 import type { NameTable } from "../../actors/thread/name-table.ts";
-import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
+import { sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { MqttDeviceStatus } from "../../api/named/device-access.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
@@ -165,7 +165,7 @@ export class KindSelections implements NamedSelections {
   async #load(all: readonly string[]): Promise<void> {
     const { view, plan } = this.#main.thread;
     const bySector = this.#sectors().map((): string[] => []);
-    for (const name of all) bySector[sectorOfHash(hashOf(name), bySector.length)].push(name);
+    for (const name of all) bySector[sectorOfName(name, bySector.length)].push(name);
     await Promise.all(
       bySector.map(async (left, sector) => {
         const target = coordinatorOf(view.topology, sector);

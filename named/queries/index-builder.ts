@@ -1,5 +1,5 @@
 import type { IndexProgress, SyncIndexRequest } from "../../actors/thread/control-requests.ts";
-import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
+import { sectorOfName } from "../../actors/thread/names.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { KindEntry } from "../catalog.ts";
 import type { Directory } from "../directory.ts";
@@ -117,7 +117,7 @@ export class IndexBuilder {
   async #outdated(names: readonly string[]): Promise<StoredAgent[]> {
     const { store, directory, contents, thread } = this.#parts;
     const own = names.filter((name) =>
-      directory.isOpen(sectorOfHash(hashOf(name), thread.view.topology.sectors)),
+      directory.isOpen(sectorOfName(name, thread.view.topology.sectors)),
     );
     const outdated: StoredAgent[] = [];
     for (const agent of await store.load(own)) {

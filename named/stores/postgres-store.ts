@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
+import { sectorOfHash, sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { PgClient, PgRow, PgValue } from "../../platform/databases/postgres.ts";
 import { PgPool } from "../../platform/databases/postgres-pool.ts";
@@ -222,7 +222,7 @@ export class PostgresStore implements AgentStore, SharedStore {
       for (const batch of [agents, pages])
         await query(SQL.save, all, tokens, ...saveColumnsOf(batch, sectors));
       for (const { name, revision, body } of bodies) {
-        const sector = sectorOfHash(hashOf(name), sectors);
+        const sector = sectorOfName(name, sectors);
         await query(SQL.saveBody, [sector], [tokens[sector]], Buffer.from(name), revision, body);
       }
     }

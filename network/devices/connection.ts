@@ -25,6 +25,7 @@ import {
   FrameError,
   parseDeviceFrames,
 } from "../../api/protocol/parse-device-frame.ts";
+import { TokenBucket } from "../../coordination/primitives/token-bucket.ts";
 import type { ConnectionClock } from "./connection-clock.ts";
 import type { FlushQueue } from "./flush-queue.ts";
 import { encodeFrame, writeBatches } from "./frame-writer.ts";
@@ -101,9 +102,8 @@ export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
   #readsGroups = false;
   #isClosed = false;
   #isPaused = false;
-  /** Frames that it may still send, and when that was last raised. */
-  #budget = 2 * Limit.FRAMES_PER_SECOND;
-  #refilledMs: number;
+  /** Frames that it may still send. */
+  readonly #budget: TokenBucket;
   /** Timeouts are counted by ticks, so that a pause of the mesh does not count against its devices. */
   #silentSeconds = 0;
   #unechoedSeconds = 0;
@@ -141,7 +141,8 @@ export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
     this.clock = clock;
     this.serial = serial;
     this.#sleeps = host.sleeps;
-    this.openedMs = this.#refilledMs = host.clock.nowMs();
+    this.openedMs = host.clock.nowMs();
+    this.#budget = new TokenBucket(2 * Limit.FRAMES_PER_SECOND, this.openedMs);
   }
 
   receive(bytes: Uint8Array): void {
@@ -171,10 +172,9 @@ export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
 
   /** Counts frames against the rate limit. False if that has closed the connection. */
   spend(frames: number): boolean {
-    this.#budget -= frames;
-    if (this.#budget >= 0) return true;
-    this.#refill(this.#host.clock.nowMs());
-    if (this.#budget >= 0) return true;
+    this.#budget.tokens -= frames;
+    if (this.#budget.tokens >= 0) return true;
+    if (this.#budget.refill(this.#host.clock.nowMs(), this.#rate, 2 * this.#rate) >= 0) return true;
     this.close("flood", `expected at most ${this.#rate} frames a second`);
     return false;
   }
@@ -272,7 +272,7 @@ export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
     this.#endGroup();
     this.#secondsSinceSend = 0;
     this.#lengthSincePing += text.length;
-    if (credit > 0) this.#budget = Math.min(this.#budget + credit, this.#mostBudget);
+    if (credit > 0) this.#budget.tokens = Math.min(this.#budget.tokens + credit, this.#mostBudget);
     if (this.#unsent?.push(text) !== undefined) return;
     this.#unsent = [text];
     this.#host.flushes.soon(this);
@@ -362,12 +362,6 @@ export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
     return 2 * this.#rate + (this.#joined * Limit.MAX_FRAME_BYTES) / Limit.JSON_BYTES_PER_FRAME;
   }
 
-  #refill(nowMs: number): void {
-    const earned = ((nowMs - this.#refilledMs) * this.#rate) / 1000;
-    this.#budget = Math.min(this.#budget + Math.floor(earned), 2 * this.#rate);
-    this.#refilledMs = nowMs;
-  }
-
   #end(reason: CloseReason, message: string): void {
     this.#endGroup();
     const last = encodeFrame({ type: "close", ...refusalOf(reason, message) });
@@ -433,7 +427,7 @@ export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
   #onEcho(nowMs: number): void {
     const { pingId, exchanges } = this.clock;
     this.#unechoedSeconds = this.#lengthBeforePing = 0;
-    this.#budget++;
+    this.#budget.tokens++;
     for (const agent of this.#callers ?? []) {
       agent.calls?.confirm(pingId);
       if (!agent.calls?.size) this.#callers?.delete(agent);
@@ -532,7 +526,7 @@ export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
     this.#agents[frame.agent] = agent;
     this.#joining++;
     // A gateway sends all its joins at once, and again if its tickets are stale. The queue of checks paces those.
-    if (++this.#joins <= 2 * MAX_AGENTS_PER_CONNECTION) this.#budget += 2;
+    if (++this.#joins <= 2 * MAX_AGENTS_PER_CONNECTION) this.#budget.tokens += 2;
     else if (!this.spend(1)) return;
     this.#enqueue(agent, async () => {
       const admission = await this.#host.roster.authenticate(agent, frame, this.#challenge);

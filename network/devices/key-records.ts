@@ -7,10 +7,11 @@
  *   #tags.lamp:porch   { own, operator }    both together are its index fields
  *   #:changed     { mark }                  different after each change by an operator, for other nodes to notice
  */
+
 import { MeshError } from "../../api/actor/errors.ts";
 import type { DeviceKey, Tags } from "../../api/named/device-access.ts";
 import { type AgentStore, RESERVED_PREFIX } from "../../named/stores/store.ts";
-import { Batcher } from "./batcher.ts";
+import { batched } from "../../platform/batch-queue.ts";
 
 const FORMAT = 1;
 const KEY_PREFIX = `${RESERVED_PREFIX}:`;
@@ -46,8 +47,8 @@ export class KeyRecords {
 
   constructor(store: KeyStore) {
     this.#store = store;
-    this.#loads = new Batcher(store.load.bind(store));
-    this.#swaps = new Batcher(store.swap.bind(store));
+    this.#loads = batched(store.load.bind(store));
+    this.#swaps = batched(store.swap.bind(store));
   }
 
   device(address: string): Promise<Entry<Omit<DeviceKey, "address">>> {
@@ -84,11 +85,11 @@ export class KeyRecords {
   }
 
   async #read<Value>(name: string): Promise<Entry<Value>> {
-    const expected = (await this.#loads.add(name))?.record;
+    const expected = (await this.#loads(name))?.record;
     return {
       value: expected && decode(name, expected),
       replace: (value, fields) =>
-        this.#swaps.add({ name, expected, fields, record: value && encode(value) }),
+        this.#swaps({ name, expected, fields, record: value && encode(value) }),
     };
   }
 }

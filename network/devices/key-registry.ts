@@ -3,8 +3,8 @@ import { InvalidOptionError, UnknownActorError } from "../../api/actor/errors.ts
 import type { Clock } from "../../api/actor/ports.ts";
 import type { DeviceKey, DeviceKeyQuery, DeviceKeys } from "../../api/named/device-access.ts";
 import type { RemoteKind } from "../../api/named/devices.ts";
+import { batched } from "../../platform/batch-queue.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import { Batcher } from "./batcher.ts";
 import { KeyRecords, type KeyStore } from "./key-records.ts";
 import { DEFAULT_MAX_DEVICES } from "./limits.ts";
 import { isPublicKey } from "./proof.ts";
@@ -50,7 +50,7 @@ export class KeyRegistry implements DeviceKeys {
   readonly tags: TagRegistry;
   readonly #records: KeyRecords;
   readonly #clock: Clock;
-  readonly #enrolling = new Batcher((all: readonly Enrolment[]) => this.#enrolAll(all));
+  readonly #enrolling = batched((all: readonly Enrolment[]) => this.#enrolAll(all));
 
   /** `isKeyless` knows the devices that exist without a key, as those of MQTT do. */
   constructor(
@@ -97,7 +97,7 @@ export class KeyRegistry implements DeviceKeys {
 
   /** Stores the first key of a device. Rejects with RefusalError if the key, the address or the kind is taken. */
   async enrol(kind: RemoteKind, address: string, publicKey: string): Promise<DeviceKey> {
-    const outcome = await this.#enrolling.add({ kind, address, publicKey });
+    const outcome = await this.#enrolling({ kind, address, publicKey });
     if (outcome.status === "rejected") throw outcome.reason;
     this.enrolments++;
     return outcome.value;

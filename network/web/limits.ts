@@ -1,4 +1,5 @@
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import { TokenBucket } from "../../coordination/primitives/token-bucket.ts";
 import type { ClientLimits } from "./api.ts";
 
 const MIB = 1024 * 1024;
@@ -54,14 +55,12 @@ export function limitError(limits: ClientLimits, name: keyof typeof EXCEEDED): M
   return new MeshError(code, `limits.${name}: the server allows ${limits[name]} ${text}`);
 }
 
-/** A leaky bucket, stored as the time at which it is empty. */
-export class Rate {
-  #emptyMs = Number.NEGATIVE_INFINITY;
-
-  /** Adds `amount`, unless the bucket is full. It may overfill, so that no amount is too large ever to pass. */
+/** A rate limit with a burst of two seconds. */
+export class Rate extends TokenBucket {
+  /** Takes `amount`, unless the bucket is empty. */
   take(amount: number, perSecond: number, nowMs: number): boolean {
-    if (this.#emptyMs - nowMs >= BURST_SECONDS * 1000) return false;
-    this.#emptyMs = Math.max(this.#emptyMs, nowMs) + (amount * 1000) / perSecond;
+    if (this.refill(nowMs, perSecond, BURST_SECONDS * perSecond) <= 0) return false;
+    this.tokens -= amount;
     return true;
   }
 }

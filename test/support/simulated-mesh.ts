@@ -8,15 +8,13 @@ import {
   type TopologyOptions,
 } from "../../coordination/topology/topology.ts";
 import { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
-import { MainServices } from "../../runtime/main-services.ts";
 import { EventTrace } from "../../testing/simulator/event-trace.ts";
 import type { JournalDisk } from "../../testing/simulator/journal-disk.ts";
 import { Oracle } from "../../testing/simulator/oracle.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";
+import { SimulatedHost } from "../../testing/simulator/simulated-host.ts";
 import { SimulatedJournal } from "../../testing/simulator/simulated-journal.ts";
 import { planOf, SILENT } from "../../testing/simulator/simulation.ts";
-import { Threads } from "../../testing/simulator/threads.ts";
 import { VirtualTime } from "../../testing/simulator/virtual-time.ts";
 
 /** Microtask turns after each step. */
@@ -55,58 +53,35 @@ export interface SimulatedMeshOptions {
 }
 
 /** A simulated mesh (main and workers, without load or faults) in a virtual time that it may share with others. */
-export class SimulatedMesh {
-  readonly mainServices: MainServices;
-  readonly threads: Threads;
+export class SimulatedMesh extends SimulatedHost {
   readonly plan: MeshPlan;
-  readonly journal: SimulatedJournal | undefined;
-  /** False once its process has died; its pending events are then dropped. */
-  isAlive = true;
   readonly #time: VirtualTime;
 
   constructor(world: MeshWorld, options: SimulatedMeshOptions) {
     const { time, seed } = world;
     const { behavior, number, hasNodes, disk } = options;
-    this.#time = time;
     const topology = createTopology(options.topology);
     const parts = { ...options, seed: seed + number };
     const journal = disk && new SimulatedJournal(world, disk, options, () => this.isAlive);
-    this.journal = journal;
     const plan = {
       ...planOf(parts, topology, [behavior], new Uint16Array(topology.agents)),
       ...(journal !== undefined && { journal: journal.plan, hasNodes }),
     };
-    this.plan = plan;
-    this.threads = new Threads({
+    super({
       ...world,
       plan,
       behaviors: [behavior],
       chance: new SeededRandom(seed, `threads ${number}`),
       log: SILENT,
-      listener: () => this.mainServices.workerSupervisor,
       onDeath() {},
-    });
-    this.mainServices = new MainServices({
-      plan,
       capabilities: createCapabilityTable([]),
-      clock: time,
-      later: this.later,
-      log: SILENT,
-      workers: this.threads,
       openEndpoint: hasNodes ? (ports) => new NodeEndpoint(ports) : undefined,
       journal,
       ...(journal?.cut !== undefined && { from: journal.cut }),
     });
+    this.plan = plan;
+    this.#time = time;
   }
-
-  /** Runs `act` in main's event loop, as soon as main is not stalled. */
-  inside(act: () => void): void {
-    // Check again: the mesh may die during a stall.
-    if (this.isAlive) this.threads.inside(0, () => this.isAlive && act());
-  }
-
-  /** Main's timers. */
-  readonly later: Scheduler = (ms, act) => this.#time.later(ms, () => this.inside(act));
 
   /** Waits inside an agent's turn. Never resolves if the agent's thread dies. */
   wait(agent: number, ms: number): Promise<void> {
@@ -125,9 +100,7 @@ export class SimulatedMesh {
 
   /** Resolves when all its agents are up. */
   async start(): Promise<void> {
-    this.journal?.begin(this.mainServices.dispatcher, (act) => this.inside(act));
-    await this.threads.start(this.mainServices.dispatcher);
-    await this.mainServices.conflicts.open();
+    await this.boot();
     this.mainServices.setState("running");
   }
 

@@ -1,4 +1,4 @@
-import { createMemory, type MeshPlan, planLanes } from "../../actors/thread/memory.ts";
+import type { MeshPlan } from "../../actors/thread/memory.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
@@ -17,13 +17,12 @@ import {
   type Topology,
   type TopologyOptions,
 } from "../../coordination/topology/topology.ts";
-import { DEFAULT_BOUNDS } from "../../mailbox/overflow.ts";
 import type { DoneIds, LinkReceiver } from "../../network/nodes/transport/link.ts";
 import { microtasksDone, turnOfEventLoop } from "../../platform/scheduler.ts";
+import { barePlan } from "../../runtime/config/bare-plan.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import { MainServices } from "../../runtime/main-services.ts";
+import type { MainServices } from "../../runtime/main-services.ts";
 import { SETTLE_TURNS } from "../../runtime/workers/duty.ts";
-import { completeSupervision } from "../../supervisors/restart.ts";
 import { Watchdog } from "../../supervisors/watchdog.ts";
 import type { TraceMix } from "../demo/traces.ts";
 import { Accounts } from "./accounts.ts";
@@ -47,8 +46,9 @@ import { SeededRandom } from "./random.ts";
 import { elsewhereAgent } from "./remote-agent.ts";
 import { SimulatedSystems } from "./remote-systems.ts";
 import { Replays } from "./replays.ts";
+import { SimulatedHost } from "./simulated-host.ts";
 import { StoredStates } from "./stored-states.ts";
-import { Threads } from "./threads.ts";
+import type { Threads } from "./threads.ts";
 import { Transitions } from "./transitions.ts";
 import { VirtualTime } from "./virtual-time.ts";
 import { type Load, Workload } from "./workload.ts";
@@ -146,6 +146,7 @@ class Simulation {
   readonly #time = new VirtualTime();
   readonly #trace: EventTrace;
   readonly #oracle: Oracle;
+  readonly #host: SimulatedHost;
   readonly #threads: Threads;
   readonly #mainServices: MainServices;
   readonly #chaos: Chaos;
@@ -203,7 +204,7 @@ class Simulation {
         : live.skills.map((skills) => agentOf(skills))
     ) as readonly Behavior[];
     const plan = planOf(options, topology, behaviors, moduleOf);
-    const threads = new Threads({
+    this.#host = new SimulatedHost({
       plan,
       behaviors,
       time,
@@ -211,21 +212,12 @@ class Simulation {
       trace,
       oracle,
       log: SILENT,
-      listener: () => this.#mainServices.workerSupervisor,
       onDeath: (thread) => {
         for (let agent = 0; agent < agents; agent++)
           if (placement[agent] === thread) elsewhere.detach(agent);
       },
       sabotage: sabotage?.thread,
-    });
-    this.#threads = threads;
-    const mainServices = new MainServices({
-      plan,
       capabilities: createCapabilityTable(plan.capabilities),
-      clock: time,
-      later: (delayMs, act) => time.later(delayMs, () => threads.inside(0, act)),
-      log: SILENT,
-      workers: threads,
       openConflictLog: async () => {
         const log = { ...this.#disk.log };
         sabotage?.disk?.(log, this.#disk);
@@ -234,6 +226,8 @@ class Simulation {
       // A what-if simulation assumes that the operation is approved.
       ...(live !== undefined && { operators: { approve: async () => true } }),
     });
+    const { threads, mainServices } = this.#host;
+    this.#threads = threads;
     this.#mainServices = mainServices;
     sabotage?.mainServices?.(mainServices);
     this.#watchdog = new Watchdog(plan, time, WATCHDOG_MS, (hang) =>
@@ -280,8 +274,7 @@ class Simulation {
 
   async run(): Promise<SimulationOutcome> {
     const { forMs, script = [] } = this.#options;
-    await this.#threads.start(this.#mainServices.dispatcher);
-    await this.#mainServices.conflicts.open();
+    await this.#host.boot();
     this.#mainServices.setState("running");
     this.#listen();
     this.#transitions.begin();
@@ -468,32 +461,15 @@ export function planOf(
   behaviors: readonly Behavior[],
   moduleOf: Uint16Array,
 ): MeshPlan {
-  const threads = options.workers + 1;
-  const maxPayloadBytes = 64 * 1024;
-  const lanes = planLanes(threads, maxPayloadBytes);
-  const custodyBytes = options.custodyBytes ?? 64 * 1024 * 1024;
-  const memory = createMemory(topology, threads, lanes, custodyBytes, "arrival");
-  const { isProgram } = createRegistry(memory.registry, topology.rows);
+  const plan = barePlan(
+    options.topology,
+    options.workers,
+    options.custodyBytes ?? 64 * 1024 * 1024,
+  );
+  const { isProgram } = createRegistry(plan.memory.registry, topology.rows);
   for (const agent of options.live?.programs ?? []) isProgram[agent] = 1;
-  return {
-    topology: options.topology,
-    threads,
-    lanes,
-    bounds: DEFAULT_BOUNDS,
-    maxPayloadBytes,
-    maxDeliveries: 3,
-    heartbeatMs: 5000,
-    supervision: completeSupervision(),
-    restart: "transient",
-    modules: [],
-    moduleOf,
-    moduleOptions: [],
-    moduleMemory: [],
-    capabilities: behaviors.flatMap(({ capabilities = [] }) => capabilities),
-    seed: options.seed,
-    predictor: "arrival",
-    memory,
-  };
+  const capabilities = behaviors.flatMap(({ capabilities = [] }) => capabilities);
+  return { ...plan, moduleOf, capabilities, seed: options.seed };
 }
 
 function modulesOf(agents: number): Uint16Array {

@@ -1,6 +1,6 @@
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { NameTable } from "../../../actors/thread/name-table.ts";
-import { checkKey, hashOf, sectorOfHash } from "../../../actors/thread/names.ts";
+import { checkKey, sectorOfName } from "../../../actors/thread/names.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type {
   Delivery,
@@ -298,7 +298,7 @@ export class LocalDevices implements DeviceHub {
   }
 
   #sectorOf(name: string): number {
-    return sectorOfHash(hashOf(name), this.#parts.thread.view.topology.sectors);
+    return sectorOfName(name, this.#parts.thread.view.topology.sectors);
   }
 
   /** Whether this node runs the agent's sector. */

@@ -1,4 +1,4 @@
-import { hashOf, sectorOfHash } from "../../../actors/thread/names.ts";
+import { sectorOfName } from "../../../actors/thread/names.ts";
 import type { MeshError } from "../../../api/actor/errors.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
 import type {
@@ -96,7 +96,7 @@ export class DistributedDevices implements DeviceHub {
     const { local, endpoint, clock, later } = this.#ports;
     const [kind, capabilities] = local.admit(kindName, key, claimed);
     const name = `${kindName}:${key}`;
-    const sector = sectorOfHash(hashOf(name), endpoint.topology.sectors);
+    const sector = sectorOfName(name, endpoint.topology.sectors);
     const host = this.#hostOf(sector);
     if (host === undefined) throw unavailable(name, "no node runs its sector now");
     const link = new RoutedLink(this.#router, {

@@ -1,6 +1,7 @@
 import type { Delivery, DeviceLink, DeviceSession } from "../../../api/named/devices.ts";
+import type { BatchQueue } from "../../../platform/batch-queue.ts";
 import type { FromDevice, SessionFacts, ToDevice } from "../../nodes/transport/device-relay.ts";
-import { RelayQueue } from "./relay-queue.ts";
+import { relayQueue } from "./relay-queue.ts";
 
 /** A device's clock estimate, which only `inspect` reads, goes with one heartbeat in this many. */
 const HEARTBEATS_PER_CLOCK = 4;
@@ -34,12 +35,12 @@ export class RelayedLinks {
   /** One way to the other node, ms. It is part of each device's latency there. */
   latencyMs = 0;
   readonly #calls: RelayCalls;
-  readonly #queue: RelayQueue<FromDevice>;
+  readonly #queue: BatchQueue<FromDevice>;
   readonly #sessions = new Map<number, RelayedSession>();
 
   constructor(calls: RelayCalls) {
     this.#calls = calls;
-    this.#queue = new RelayQueue({
+    this.#queue = relayQueue({
       send: calls.send,
       onRefused: (item, { code, message }) => {
         if (item[0] === "ready" || item[0] === "acted")

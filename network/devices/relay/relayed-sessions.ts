@@ -1,7 +1,8 @@
 import type { DeviceClock, DeviceSession } from "../../../api/named/devices.ts";
+import type { BatchQueue } from "../../../platform/batch-queue.ts";
 import type { FromDevice, SessionFacts, ToDevice } from "../../nodes/transport/device-relay.ts";
 import type { LatestJoins } from "./latest-joins.ts";
-import { RelayQueue } from "./relay-queue.ts";
+import { relayQueue } from "./relay-queue.ts";
 import type { Uplink } from "./relayed-links.ts";
 
 interface Relayed {
@@ -12,12 +13,12 @@ interface Relayed {
 /** The sector's end of a relay: the devices that are connected to one other node, as sessions of the local hub. */
 export class RelayedSessions {
   readonly #hub: LatestJoins;
-  readonly #queue: RelayQueue<ToDevice>;
+  readonly #queue: BatchQueue<ToDevice>;
   readonly #devices = new Map<number, Relayed>();
 
   constructor(hub: LatestJoins, send: (items: readonly ToDevice[]) => Promise<unknown>) {
     this.#hub = hub;
-    this.#queue = new RelayQueue({
+    this.#queue = relayQueue({
       send,
       onRefused: (item, { code, message }) => {
         if (item[0] === "deliver")

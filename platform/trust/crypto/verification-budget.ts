@@ -7,10 +7,12 @@
  *       └──────────────────────────────────────────────────────────────────┘ then one try at a time
  */
 
+import { TokenBucket } from "../../../coordination/primitives/token-bucket.ts";
+
 /** Failures allowed without slowing a peer, for batches damaged by a memory error or left by a dying thread. */
 const FREE_FAILURES = 32;
-/** One failure is forgiven per this many ms, so a peer that always fails gets 100 verifications a second. */
-const REFILL_MS = 10;
+/** A peer that always fails gets this many verifications a second. */
+const FORGIVEN_PER_SECOND = 100;
 /** Consecutive failures after which a peer is refused. */
 const REFUSED_AFTER = 1_000;
 /** How long a peer is refused, ms. */
@@ -21,8 +23,7 @@ export type PeerState = "open" | "slowed" | "refused";
 
 /** One peer's budget of failed verifications. Uses constant memory. */
 export class VerificationBudget {
-  #left = FREE_FAILURES;
-  #sinceMs = 0;
+  readonly #left = new TokenBucket(FREE_FAILURES, 0);
   #inRow = 0;
   #refusedUntilMs = 0;
   readonly #refusedAfter: number;
@@ -37,10 +38,9 @@ export class VerificationBudget {
   /** Whether this peer's input may be verified now. Reading the state uses no budget. */
   state(nowMs: number): PeerState {
     // Fast path for a peer without failures.
-    if (this.#left === FREE_FAILURES && this.#refusedUntilMs === 0) return "open";
+    if (this.#left.tokens === FREE_FAILURES && this.#refusedUntilMs === 0) return "open";
     if (nowMs < this.#refusedUntilMs) return "refused";
-    this.#refill(nowMs);
-    return this.#left >= 1 ? "open" : "slowed";
+    return this.#left.refill(nowMs, FORGIVEN_PER_SECOND, FREE_FAILURES) >= 1 ? "open" : "slowed";
   }
 
   succeeded(): void {
@@ -49,19 +49,12 @@ export class VerificationBudget {
   }
 
   failed(nowMs: number): void {
-    this.#refill(nowMs);
-    this.#left = Math.max(0, this.#left - 1);
+    const left = this.#left.refill(nowMs, FORGIVEN_PER_SECOND, FREE_FAILURES);
+    this.#left.tokens = Math.max(0, left - 1);
     this.failures++;
     this.#inRow++;
     if (this.#inRow < this.#refusedAfter) return;
     this.#refusedUntilMs = nowMs + REFUSED_MS;
-    this.#left = 0;
-  }
-
-  #refill(nowMs: number): void {
-    // A clock that was set back forgives nothing.
-    const passedMs = Math.max(0, nowMs - this.#sinceMs);
-    this.#left = Math.min(FREE_FAILURES, this.#left + passedMs / REFILL_MS);
-    this.#sinceMs = Math.max(this.#sinceMs, nowMs);
+    this.#left.tokens = 0;
   }
 }

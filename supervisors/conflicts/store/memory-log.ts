@@ -1,16 +1,21 @@
-import type {
-  Append,
-  Conflict,
-  ConflictFile,
-  ConflictFilter,
-  ConflictHistory,
-  Held,
-  HeldSums,
-  LogExpectation,
-  RecordedOperation,
-  Verification,
+import {
+  type Append,
+  type Conflict,
+  type ConflictFile,
+  type ConflictFilter,
+  type ConflictHistory,
+  DEFAULT_LIMIT,
+  dataHash,
+  entryText,
+  type Held,
+  type HeldSums,
+  heldBy,
+  historyOf,
+  type LogExpectation,
+  type RecordedOperation,
+  surplusOf,
+  type Verification,
 } from "../../../api/mesh/conflict-log.ts";
-import { DEFAULT_LIMIT, dataHash, entryText, historyOf } from "../../../api/mesh/conflict-log.ts";
 import type { StoredAudit } from "../../../api/mesh/store-api.ts";
 import type {
   ConflictRecord,
@@ -63,25 +68,23 @@ export class MemoryLog implements ConflictFile {
   append(entries: readonly Append[]): ChainHead {
     // Serialize first, so that an invalid entry leaves no partial state.
     const texts = entries.map(entryText);
-    entries.forEach(({ entry, data }, i) => {
+    entries.forEach(({ entry }, i) => {
       this.#head = extendChain(this.#head, texts[i]);
       this.#entries.push({ number: this.#head.count, hash: this.#head.hash, text: texts[i] });
       this.#bytes += texts[i].length;
       this.#counts.set(entry.kind, (this.#counts.get(entry.kind) ?? 0) + 1);
-      this.#note(readValue(texts[i]) as Append["entry"], data);
+      this.#note(readValue(texts[i]) as Append["entry"]);
     });
+    for (const held of heldBy(entries)) this.#held.set(held.conflictId, held);
     this.#trim();
     return this.#head;
   }
 
-  #note(entry: Append["entry"], data: string | undefined): void {
+  #note(entry: Append["entry"]): void {
     switch (entry.kind) {
       case "conflict": {
         const { record } = entry;
         this.#conflicts.set(record.conflictId, { record, resolutions: [], quarantine: [] });
-        if (data === undefined) return;
-        const { conflictId, atMs } = record;
-        this.#held.set(conflictId, { conflictId, atMs, bytes: Buffer.byteLength(data), data });
         return;
       }
       case "resolution":
@@ -178,17 +181,15 @@ export class MemoryLog implements ConflictFile {
   }
 
   surplus(maxCount: number, maxBytes: number): readonly string[] {
-    let { count, bytes } = this.heldSums();
-    const surplus: string[] = [];
-    for (const held of [...this.#held.values()].sort((a, b) => newerFirst(b, a))) {
-      if (count <= maxCount && bytes <= maxBytes) break;
-      const known = this.#conflicts.get(held.conflictId);
-      if (known === undefined || standing(known).state !== "resolved") continue;
-      surplus.push(held.conflictId);
-      count--;
-      bytes -= held.bytes;
-    }
-    return surplus;
+    const mayGo = [...this.#held.values()].filter(
+      ({ conflictId }) => this.#conflicts.get(conflictId)?.resolutions.at(-1)?.state === "resolved",
+    );
+    return surplusOf(
+      this.heldSums(),
+      mayGo.sort((a, b) => newerFirst(b, a)),
+      maxCount,
+      maxBytes,
+    );
   }
 
   operations(limit: number): readonly RecordedOperation[] {

@@ -4,32 +4,21 @@ import { join } from "node:path";
 import { MeshError } from "../../../api/actor/errors.ts";
 import {
   type Append,
-  type Conflict,
-  type ConflictFilter,
-  type ConflictHistory,
   type ConflictLog,
   dataHash,
-  entryText,
   type Held,
-  type HeldSums,
+  heldBy,
   type LogExpectation,
-  type RecordedOperation,
   type Verification,
 } from "../../../api/mesh/conflict-log.ts";
-import type { StoredAudit } from "../../../api/mesh/store-api.ts";
-import type { EntryKind, InboxNote } from "../../../coordination/conflicts/conflict-entry.ts";
-import {
-  type ChainHead,
-  EMPTY_CHAIN,
-  extendChain,
-} from "../../../coordination/conflicts/log-chain.ts";
+import { type ChainHead, EMPTY_CHAIN } from "../../../coordination/conflicts/log-chain.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import type { PgClient, PgRow, PgValue } from "../../../platform/databases/postgres.ts";
 import { replaceFile } from "../../../platform/files/atomic-write.ts";
 import { fingerprintOf, signerOf } from "../../../platform/trust/crypto/identity.ts";
 import { nativeSignatures } from "../../../platform/trust/crypto/native-signatures.ts";
 import type { Signer } from "../../../platform/trust/crypto/signatures.ts";
-import { headSigner, signHead } from "../../../platform/trust/crypto/signed-head.ts";
+import { headSigner } from "../../../platform/trust/crypto/signed-head.ts";
 import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
 import { logSigner } from "../../../platform/trust/keys/log-signer.ts";
 import { randomSecret } from "../../../platform/trust/keys/sealed-file.ts";
@@ -39,22 +28,16 @@ import {
   readAnchor,
 } from "../../../platform/trust/logs/chain-anchor.ts";
 import { SignedCheck } from "../../../platform/trust/logs/signed-check.ts";
-import { LogQueries, type LogQuery, surplusOf } from "./log-queries.ts";
-import {
-  auditOf,
-  columnsOf,
-  conflictOf,
-  type EntryColumns,
-  entryOf,
-  heldOf,
-  historyFrom,
-  noteOf,
-  operationOf,
-  sizeOf,
-  sumsOf,
-} from "./log-rows.ts";
 import { assertReadable, type LinkListener, PostgresConnections } from "./postgres-connections.ts";
-import { POSTGRES_DIALECT, SCHEMA_NAME } from "./postgres-schema.ts";
+import { columnsOf, POSTGRES_DIALECT, SCHEMA_NAME } from "./postgres-schema.ts";
+import {
+  type ChainedEntry,
+  chainEntries,
+  entryOf,
+  type LogRow,
+  type LogValues,
+  SqlLog,
+} from "./sql-log.ts";
 import type { StorePlan } from "./store-plan.ts";
 
 /** Entries read per page when verifying the chains. */
@@ -65,7 +48,7 @@ const BEAT_MS = 5_000;
 const ANCHOR_FILE = "conflicts-store.head";
 const NODE_FILE = "conflicts-store.node";
 
-const COLUMNS: readonly (keyof EntryColumns)[] = [
+const COLUMNS = [
   "kind",
   "conflict_id",
   "at_ms",
@@ -99,10 +82,9 @@ export interface PostgresTask {
  * wait for another node, and a node knows its head without a query. Queries cover all nodes, except those for the
  * quarantine and inbox, which are per node. An append is one statement, which the server syncs before replying.
  */
-export class PostgresLog implements ConflictLog {
+export class PostgresLog extends SqlLog<true> implements ConflictLog {
   readonly node: string;
   readonly #link: PostgresConnections;
-  readonly #queries: LogQueries;
   readonly #anchorPath: string | undefined;
   readonly #anchor: ChainAnchor | undefined;
   /** Undefined when read-only. */
@@ -121,10 +103,10 @@ export class PostgresLog implements ConflictLog {
     toRead: boolean,
     listener?: LinkListener,
   ) {
+    super(POSTGRES_DIALECT, node);
     this.node = node;
     this.#displayName = store.shown;
     this.#link = new PostgresConnections(store, node, listener);
-    this.#queries = new LogQueries(POSTGRES_DIALECT, node);
     this.#anchorPath = dataDir && join(dataDir, ANCHOR_FILE);
     if (toRead) return;
     this.#signer =
@@ -178,13 +160,10 @@ export class PostgresLog implements ConflictLog {
 
   async #append(entries: readonly Append[], after: number | undefined): Promise<ChainHead> {
     const known = this.#requireWritable();
-    const texts = entries.map(entryText);
-    const heads: ChainHead[] = [];
-    let head = known;
-    for (const text of texts) {
-      head = extendChain(head, text);
-      heads.push(head);
-    }
+    const chained = chainEntries(known, entries, this.#signer as Signer, chainName(this.node));
+    const texts = chained.map(({ text }) => text);
+    const { count, hash } = chained.at(-1) ?? known;
+    const head = { count, hash };
     const client = await this.#writer();
     if (after !== undefined && known.count === after + texts.length) {
       // A thread that has died committed this append, and this thread found it when opening the log.
@@ -197,7 +176,7 @@ export class PostgresLog implements ConflictLog {
         throw this.#truncationError(known, found);
     } else {
       try {
-        await client.query(...this.#insertion(entries, texts, heads));
+        await client.query(...this.#insertion(chained, heldBy(entries)));
       } catch (error) {
         throw this.#link.failed(error);
       }
@@ -261,31 +240,20 @@ export class PostgresLog implements ConflictLog {
   }
 
   #insertion(
-    entries: readonly Append[],
-    texts: readonly string[],
-    heads: readonly ChainHead[],
+    chained: readonly ChainedEntry[],
+    held: readonly Held[],
   ): [string, readonly PgValue[]] {
-    const columns = texts.map(columnsOf);
-    const last = heads[heads.length - 1];
-    const signature = signHead(this.#signer as Signer, chainName(this.node), last);
+    const columns = chained.map(({ text }) => columnsOf(text));
     const values: PgValue[] = [
       this.node,
-      heads.map(({ count }) => count),
-      heads.map(({ hash }) => hash),
-      texts,
-      heads.map((head) => (head === last ? signature : null)),
-      ...COLUMNS.map((name) => columns.map((column) => column[name])),
+      ...(["count", "hash", "text", "signature"] as const).map((name) =>
+        chained.map((entry) => entry[name]),
+      ),
+      ...COLUMNS.map((name) => columns.map((column) => column[name] ?? null)),
     ];
-    const held = entries.flatMap(({ entry, data }) =>
-      data !== undefined && entry.kind === "conflict" ? [{ record: entry.record, data }] : [],
-    );
     if (held.length === 0) return [INSERT, values];
-    values.push(
-      held.map(({ record }) => record.conflictId),
-      held.map(({ record }) => record.atMs),
-      held.map(({ data }) => Buffer.byteLength(data)),
-      held.map(({ data }) => data),
-    );
+    for (const name of ["conflictId", "atMs", "bytes", "data"] as const)
+      values.push(held.map((each) => each[name]));
     return [INSERT_WITH_DATA, values];
   }
 
@@ -293,65 +261,10 @@ export class PostgresLog implements ConflictLog {
     return this.#known ?? EMPTY_CHAIN;
   }
 
-  async list(filter: ConflictFilter): Promise<readonly Conflict[]> {
-    const rows = await this.#read(this.#queries.list(filter));
-    return rows.map((row) => ({ ...conflictOf(row), ...this.#elsewhere(row) }));
-  }
-
-  async get(conflictId: string): Promise<ConflictHistory | undefined> {
-    const rows = await this.#read(this.#queries.get(conflictId));
-    const history = historyFrom(rows);
-    if (history === undefined) return undefined;
-    const first = rows.find(({ body }) => entryOf(body).kind === "conflict");
-    return { ...history, ...(first && this.#elsewhere(first)) };
-  }
-
-  #elsewhere({ node }: PgRow): { readonly elsewhere?: string } {
-    return node === this.node ? {} : { elsewhere: String(node) };
-  }
-
-  async inbox(openOnly: boolean): Promise<readonly InboxNote[]> {
-    return (await this.#read(this.#queries.inbox(openOnly))).map(noteOf);
-  }
-
-  async held(limit: number): Promise<readonly Omit<Held, "data">[]> {
-    return (await this.#read(this.#queries.held(limit))).map(heldOf);
-  }
-
-  async heldOf(conflictId: string): Promise<Held | undefined> {
-    const [row] = await this.#read(this.#queries.heldOf(conflictId));
-    return row && { ...heldOf(row), data: String(row.data) };
-  }
-
   async drop(conflictIds: readonly string[]): Promise<void> {
     this.#requireWritable();
     const text = `DELETE FROM ${SCHEMA_NAME}.held WHERE conflict_id = ANY($1)`;
     await this.#link.read(text, [conflictIds]);
-  }
-
-  async heldSums(): Promise<HeldSums> {
-    return sumsOf((await this.#read(this.#queries.heldSums()))[0]);
-  }
-
-  async surplus(maxCount: number, maxBytes: number): Promise<readonly string[]> {
-    const sums = await this.heldSums();
-    if (sums.count <= maxCount && sums.bytes <= maxBytes) return [];
-    const mayGo = (await this.#read(this.#queries.heldOfResolved())).map(sizeOf);
-    return surplusOf(sums, mayGo, maxCount, maxBytes);
-  }
-
-  async operations(limit: number): Promise<readonly RecordedOperation[]> {
-    const rows = await this.#read(this.#queries.newest("operation", limit));
-    return rows.map((row) => ({ ...operationOf(row), ...this.#elsewhere(row) }));
-  }
-
-  async audits(limit: number, own?: boolean): Promise<readonly StoredAudit[]> {
-    const rows = await this.#read(this.#queries.newest("audit", limit, own));
-    return rows.map((row) => ({ ...auditOf(row), ...this.#elsewhere(row) }));
-  }
-
-  async count(kind: EntryKind): Promise<number> {
-    return Number((await this.#read(this.#queries.count(kind)))[0].n);
   }
 
   /** Verifies the chains of all nodes. This node's chain must also reach its anchor. */
@@ -394,7 +307,7 @@ export class PostgresLog implements ConflictLog {
         if (!check.add(Number(row.seq), body, String(row.hash), row.signature))
           return faultIn(node, check);
         const columns = columnsOf(body);
-        const wrong = COLUMNS.find((name) => (row[name] ?? null) !== columns[name]);
+        const wrong = COLUMNS.find((name) => (row[name] ?? null) !== (columns[name] ?? null));
         if (wrong !== undefined)
           return `node ${node}: entry ${after}: its column ${wrong} does not match its text`;
       }
@@ -428,11 +341,14 @@ export class PostgresLog implements ConflictLog {
     this.#anchor?.close();
   }
 
-  #read({ text, values }: LogQuery): Promise<readonly PgRow[]> {
+  protected async query<T>(
+    text: string,
+    values: LogValues,
+    read: (rows: readonly LogRow[]) => T,
+  ): Promise<T> {
     // PostgreSQL text cannot contain NUL, so such a value matches nothing.
-    if (values.some((value) => typeof value === "string" && value.includes("\0")))
-      return Promise.resolve([]);
-    return this.#link.read(text, values);
+    if (values.some((value) => typeof value === "string" && value.includes("\0"))) return read([]);
+    return read(await this.#link.read(text, values));
   }
 
   /** Serializes writes, because each extends the chain from the previous one. */

@@ -8,16 +8,16 @@
  * The database itself enforces the chain. For any user, it rejects an entry that does not follow its node's last one by
  * number and hash, and every update, delete and truncate.
  */
+
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { PgClient, PgFailure, PgRow } from "../../../platform/databases/postgres.ts";
-import type { LogDialect } from "./log-queries.ts";
+import { entryOf, type LogDialect } from "./sql-log.ts";
 
 export const SCHEMA_NAME = "mesh_30k";
 export const POSTGRES_DIALECT: LogDialect = Object.freeze({
   log: `${SCHEMA_NAME}.log`,
   held: `${SCHEMA_NAME}.held`,
   order: "place",
-  node: "node",
   state: (alias: string) => `${alias}.state`,
   act: (alias: string) => `${alias}.act`,
 });
@@ -230,4 +230,19 @@ export async function serverFacts(db: Pick<PgClient, "query">): Promise<PgRow> {
        current_setting('server_version_num') AS version, pg_is_in_recovery() AS replica`,
   );
   return rows[0];
+}
+
+/** The search columns of an entry, derived from its stored text, so that they always agree with it. */
+export function columnsOf(body: string): Readonly<Record<string, string | number | undefined>> {
+  const entry = entryOf(body);
+  const { kind } = entry;
+  if (kind === "conflict") {
+    const { conflictId, atMs, agent, type, priority } = entry.record;
+    return { kind, conflict_id: conflictId, at_ms: atMs, agent, type, priority };
+  }
+  if (kind === "resolution")
+    return { kind, conflict_id: entry.resolution.conflictId, state: entry.resolution.state };
+  if (kind === "quarantine") return { kind, conflict_id: entry.note.conflictId };
+  if (kind === "inbox") return { kind, item_id: entry.note.itemId, act: entry.note.act };
+  return { kind };
 }

@@ -3,29 +3,17 @@ import { join } from "node:path";
 import { MeshError } from "../../../api/actor/errors.ts";
 import {
   type Append,
-  type Conflict,
   type ConflictFile,
-  type ConflictFilter,
-  type ConflictHistory,
   dataHash,
   entryText,
-  type Held,
-  type HeldSums,
+  heldBy,
   type LogExpectation,
-  type RecordedOperation,
   type Verification,
 } from "../../../api/mesh/conflict-log.ts";
-import type { StoredAudit } from "../../../api/mesh/store-api.ts";
-import type {
-  ConflictRecord,
-  EntryKind,
-  InboxNote,
-} from "../../../coordination/conflicts/conflict-entry.ts";
 import {
   ChainCheck,
   type ChainHead,
   EMPTY_CHAIN,
-  extendChain,
 } from "../../../coordination/conflicts/log-chain.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import {
@@ -33,7 +21,6 @@ import {
   openPrivateSqlite,
   openSqlite,
   type SqliteDatabase,
-  type SqliteValue,
   transaction,
 } from "../../../platform/databases/sqlite.ts";
 import { syncDirectory } from "../../../platform/files/atomic-write.ts";
@@ -41,7 +28,7 @@ import { logFiles } from "../../../platform/files/data-paths.ts";
 import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
 import { nativeSignatures } from "../../../platform/trust/crypto/native-signatures.ts";
 import type { Signer } from "../../../platform/trust/crypto/signatures.ts";
-import { headSigner, signHead } from "../../../platform/trust/crypto/signed-head.ts";
+import { headSigner } from "../../../platform/trust/crypto/signed-head.ts";
 import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
 import {
   logSigner,
@@ -56,17 +43,7 @@ import {
   readUnsignedAnchor,
 } from "../../../platform/trust/logs/chain-anchor.ts";
 import { SignedCheck } from "../../../platform/trust/logs/signed-check.ts";
-import { type LogDialect, LogQueries, type LogQuery, surplusOf } from "./log-queries.ts";
-import {
-  auditOf,
-  conflictOf,
-  heldOf,
-  historyFrom,
-  noteOf,
-  operationOf,
-  sizeOf,
-  sumsOf,
-} from "./log-rows.ts";
+import { chainEntries, type LogDialect, type LogRow, type LogValues, SqlLog } from "./sql-log.ts";
 
 const LOCK_FILE = "conflicts.lock";
 /** The log's name, which its signatures cover. */
@@ -121,13 +98,9 @@ const DIALECT: LogDialect = {
   log: "log",
   held: "held",
   order: "seq",
-  node: undefined,
   state: (alias) => `json_extract(${alias}.body, '$.resolution.state')`,
   act: (alias) => `json_extract(${alias}.body, '$.note.act')`,
 };
-const QUERIES = new LogQueries(DIALECT);
-
-type Row = Record<string, SqliteValue>;
 
 /**
  * The conflict log in an SQLite file, in WAL mode with a single writer. Each append is synced before it returns. Calls
@@ -136,7 +109,7 @@ type Row = Record<string, SqliteValue>;
  * An unsigned log is adopted once, if its chain is intact and as long as `conflicts.head` says. An incident and every
  * verification (`takenOver`) report that, because earlier changes to those entries cannot be detected.
  */
-export class SqliteLog implements ConflictFile {
+export class SqliteLog extends SqlLog<false> implements ConflictFile {
   readonly #db: SqliteDatabase;
   readonly #lock: SqliteDatabase | undefined;
   readonly #anchor: ChainAnchor | undefined;
@@ -160,6 +133,7 @@ export class SqliteLog implements ConflictFile {
     dataDir: string,
     options: { readonly toRead?: boolean; readonly env?: KeyEnvironment } = {},
   ) {
+    super(DIALECT);
     const { toRead = false, env = {} } = options;
     if (!toRead) mkdirSync(dataDir, { recursive: true, mode: 0o700 });
     const { log, anchor } = logFiles(dataDir);
@@ -255,94 +229,37 @@ export class SqliteLog implements ConflictFile {
   }
 
   append(entries: readonly Append[], after?: number): ChainHead {
-    const texts = entries.map(entryText);
-    if (after !== undefined && this.#isAppended(after, texts)) return this.#head;
-    let head = this.#head;
+    if (after !== undefined && this.#isAppended(after, entries)) return this.#head;
+    const chained = chainEntries(this.#head, entries, this.#signer as Signer, NAME);
     transaction(this.#db, () => {
       const add = this.#sql("INSERT INTO log (seq, hash, body, signature) VALUES (?, ?, ?, ?)");
-      for (let i = 0; i < entries.length; i++) {
-        const { entry, data } = entries[i];
-        head = extendChain(head, texts[i]);
-        const isLast = i === entries.length - 1;
-        const signature = isLast ? signHead(this.#signer as Signer, NAME, head) : null;
-        add.run(head.count, head.hash, texts[i], signature);
-        if (data !== undefined && entry.kind === "conflict") this.#hold(entry.record, data);
-      }
+      const hold = this.#sql(
+        "INSERT INTO held (conflict_id, at_ms, bytes, data) VALUES (?, ?, ?, ?)",
+      );
+      for (const { count, hash, text, signature } of chained) add.run(count, hash, text, signature);
+      for (const { conflictId, atMs, bytes, data } of heldBy(entries))
+        hold.run(conflictId, atMs, bytes, data);
     });
-    this.#head = head;
+    const { count, hash } = chained.at(-1) ?? this.#head;
+    this.#head = { count, hash };
     // Only after the commit: an anchor ahead of the log would make an intact log look truncated.
-    this.#anchor?.write(head);
-    return head;
+    this.#anchor?.write(this.#head);
+    return this.#head;
   }
 
   /** Whether these entries already follow entry `after`, because an earlier call succeeded and its reply was lost. */
-  #isAppended(after: number, texts: readonly string[]): boolean {
-    if (this.#head.count !== after + texts.length) return false;
-    return this.#sql("SELECT body FROM log WHERE seq = ?").get(after + 1)?.body === texts[0];
-  }
-
-  #hold(record: ConflictRecord, data: string): void {
-    this.#sql("INSERT INTO held (conflict_id, at_ms, bytes, data) VALUES (?, ?, ?, ?)").run(
-      record.conflictId,
-      record.atMs,
-      Buffer.byteLength(data),
-      data,
-    );
+  #isAppended(after: number, entries: readonly Append[]): boolean {
+    if (this.#head.count !== after + entries.length) return false;
+    const row = this.#sql("SELECT body FROM log WHERE seq = ?").get(after + 1);
+    return row?.body === (entries[0] && entryText(entries[0]));
   }
 
   head(): ChainHead {
     return this.#head;
   }
 
-  list(filter: ConflictFilter): readonly Conflict[] {
-    return this.#all(QUERIES.list(filter)).map(conflictOf);
-  }
-
-  get(conflictId: string): ConflictHistory | undefined {
-    return historyFrom(this.#all(QUERIES.get(conflictId)));
-  }
-
-  inbox(openOnly: boolean): readonly InboxNote[] {
-    return this.#all(QUERIES.inbox(openOnly)).map(noteOf);
-  }
-
-  held(limit: number): readonly Omit<Held, "data">[] {
-    return this.#all(QUERIES.held(limit)).map(heldOf);
-  }
-
-  heldOf(conflictId: string): Held | undefined {
-    const [row] = this.#all(QUERIES.heldOf(conflictId));
-    return row && { ...heldOf(row), data: String(row.data) };
-  }
-
   drop(conflictIds: readonly string[]): void {
-    for (const conflictId of conflictIds) {
-      const { text, values } = QUERIES.drop(conflictId);
-      this.#sql(text).run(...values);
-    }
-  }
-
-  heldSums(): HeldSums {
-    return sumsOf(this.#all(QUERIES.heldSums())[0]);
-  }
-
-  surplus(maxCount: number, maxBytes: number): readonly string[] {
-    const sums = this.heldSums();
-    if (sums.count <= maxCount && sums.bytes <= maxBytes) return [];
-    const mayGo = this.#all(QUERIES.heldOfResolved()).map(sizeOf);
-    return surplusOf(sums, mayGo, maxCount, maxBytes);
-  }
-
-  operations(limit: number): readonly RecordedOperation[] {
-    return this.#all(QUERIES.newest("operation", limit)).map(operationOf);
-  }
-
-  audits(limit: number): readonly StoredAudit[] {
-    return this.#all(QUERIES.newest("audit", limit)).map(auditOf);
-  }
-
-  count(kind: EntryKind): number {
-    return Number(this.#all(QUERIES.count(kind))[0].n);
+    for (const id of conflictIds) this.#sql("DELETE FROM held WHERE conflict_id = ?").run(id);
   }
 
   verify({ signers, head: noted }: LogExpectation = {}): Verification {
@@ -416,8 +333,8 @@ export class SqliteLog implements ConflictFile {
     this.#lock?.close();
   }
 
-  #all({ text, values }: LogQuery): Row[] {
-    return this.#sql(text).all(...values);
+  protected query<T>(text: string, values: LogValues, read: (rows: readonly LogRow[]) => T): T {
+    return read(this.#sql(text).all(...values));
   }
 }
 

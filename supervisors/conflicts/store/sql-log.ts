@@ -1,0 +1,240 @@
+/** What the conflict logs in SQLite and PostgreSQL share: their queries, and how entries are chained and signed. */
+
+import {
+  type Append,
+  type Conflict,
+  type ConflictFilter,
+  type ConflictHistory,
+  DEFAULT_LIMIT,
+  entryText,
+  type Held,
+  type HeldSums,
+  historyOf,
+  type RecordedOperation,
+  surplusOf,
+} from "../../../api/mesh/conflict-log.ts";
+import type { StoredAudit } from "../../../api/mesh/store-api.ts";
+import type {
+  EntryKind,
+  InboxNote,
+  LogEntry,
+} from "../../../coordination/conflicts/conflict-entry.ts";
+import { type ChainHead, extendChain } from "../../../coordination/conflicts/log-chain.ts";
+import { readValue } from "../../../coordination/conflicts/written-value.ts";
+import type { Signer } from "../../../platform/trust/crypto/signatures.ts";
+import { signHead } from "../../../platform/trust/crypto/signed-head.ts";
+
+/** One engine's table and column names. */
+export interface LogDialect {
+  readonly log: string;
+  readonly held: string;
+  /** The column that orders entries, across all nodes in a shared store. */
+  readonly order: string;
+  /** SQL for the state of the resolution in row `alias`. */
+  state(alias: string): string;
+  /** SQL for the act of the inbox note in row `alias`. */
+  act(alias: string): string;
+}
+
+/** A row of a result, by column. */
+export type LogRow = Readonly<Record<string, unknown>>;
+/** The values of a query's `?` placeholders. */
+export type LogValues = readonly (string | number)[];
+/** SQLite answers at once, and PostgreSQL later. */
+type Answer<IsAsync, T> = IsAsync extends true ? Promise<T> : T;
+
+/** The reading methods of `ConflictLog`. Those for the quarantine and the inbox cover only this node. */
+export abstract class SqlLog<IsAsync extends boolean> {
+  readonly #dialect: LogDialect;
+  /** This node's name, as a list for the placeholder of `#isOwn`. Empty if the log has a single writer. */
+  readonly #own: readonly string[];
+
+  /** With `node`, the tables have a column of that name. */
+  constructor(dialect: LogDialect, node?: string) {
+    this.#dialect = dialect;
+    this.#own = node === undefined ? [] : [node];
+  }
+
+  /** Runs a query, and passes its rows to `read`. */
+  protected abstract query<T>(
+    text: string,
+    values: LogValues,
+    read: (rows: readonly LogRow[]) => T,
+  ): Answer<IsAsync, T>;
+
+  list(filter: ConflictFilter): Answer<IsAsync, readonly Conflict[]> {
+    const { log, order } = this.#dialect;
+    const conditions = Object.entries({
+      "c.agent = ?": filter.agent,
+      "c.type = ?": filter.type,
+      "c.priority = ?": filter.priority,
+      "c.at_ms >= ?": filter.sinceMs,
+      "c.at_ms < ?": filter.untilMs,
+      [`${this.#stateOf("c")} = ?`]: filter.state,
+      "c.node = ?": filter.own === true ? this.#own[0] : undefined,
+    }).filter((pair): pair is [string, string | number] => pair[1] !== undefined);
+    const text = `SELECT ${this.#columns}, ${this.#latestResolution("c", "r.body")} AS last FROM ${log} c
+      WHERE c.kind = 'conflict'${conditions.map(([condition]) => ` AND ${condition}`).join("")} ORDER BY c.${order} DESC LIMIT ?`;
+    const values = [...conditions.map(([, value]) => value), filter.limit ?? DEFAULT_LIMIT];
+    return this.query(text, values, (rows) =>
+      rows.map((row) => ({ ...conflictOf(row), ...this.#elsewhere(row) })),
+    );
+  }
+
+  get(conflictId: string): Answer<IsAsync, ConflictHistory | undefined> {
+    const { log, order } = this.#dialect;
+    const text = `SELECT ${this.#columns} FROM ${log} c WHERE c.conflict_id = ? ORDER BY c.${order}`;
+    return this.query(text, [conflictId], (rows) => {
+      const entries = rows.map(({ body }) => entryOf(body));
+      const at = entries.findIndex(({ kind }) => kind === "conflict");
+      const first = entries[at];
+      if (first?.kind !== "conflict") return undefined;
+      const resolutions = entries.flatMap((each) =>
+        each.kind === "resolution" ? each.resolution : [],
+      );
+      const notes = entries.flatMap((each) => (each.kind === "quarantine" ? each.note : []));
+      return { ...historyOf(first.record, resolutions, notes), ...this.#elsewhere(rows[at]) };
+    });
+  }
+
+  inbox(openOnly: boolean): Answer<IsAsync, readonly InboxNote[]> {
+    const { log, order, act } = this.#dialect;
+    const isOpen = `NOT EXISTS (SELECT 1 FROM ${log} d WHERE d.kind = 'inbox' AND d.item_id = c.item_id
+      AND ${act("d")} IN ('approved', 'denied', 'closed'))`;
+    const text = `SELECT c.body AS body FROM ${log} c
+      WHERE c.kind = 'inbox' AND ${this.#isOwn}${openOnly ? ` AND ${isOpen}` : ""} ORDER BY c.${order}`;
+    return this.query(text, this.#own, (rows) =>
+      rows.map((row) => entryOf<"inbox">(row.body).note),
+    );
+  }
+
+  held(limit: number): Answer<IsAsync, readonly Omit<Held, "data">[]> {
+    const text = `SELECT conflict_id, at_ms, bytes ${this.#ownHeld} ORDER BY at_ms DESC, conflict_id DESC LIMIT ?`;
+    return this.query(text, [...this.#own, limit], (rows) => rows.map(heldOf));
+  }
+
+  heldOf(conflictId: string): Answer<IsAsync, Held | undefined> {
+    const text = `SELECT conflict_id, at_ms, bytes, data ${this.#ownHeld} AND conflict_id = ?`;
+    const read = ([row]: readonly LogRow[]) => row && { ...heldOf(row), data: String(row.data) };
+    return this.query(text, [...this.#own, conflictId], read);
+  }
+
+  heldSums(): Answer<IsAsync, HeldSums> {
+    return this.#withSums((sums) => sums);
+  }
+
+  surplus(maxCount: number, maxBytes: number): Answer<IsAsync, readonly string[]> {
+    const text = `SELECT conflict_id, at_ms, bytes ${this.#ownHeld} AND ${this.#stateOf("c")} = 'resolved'
+      ORDER BY at_ms, conflict_id`;
+    return this.#withSums((sums) => {
+      if (sums.count <= maxCount && sums.bytes <= maxBytes) return [];
+      const read = (rows: readonly LogRow[]) =>
+        surplusOf(sums, rows.map(heldOf), maxCount, maxBytes);
+      // A promise of a promise is one promise.
+      return this.query(text, this.#own, read) as readonly string[];
+    });
+  }
+
+  operations(limit: number): Answer<IsAsync, readonly RecordedOperation[]> {
+    return this.#newest("operation", limit, false, ({ operation }) => operation);
+  }
+
+  audits(limit: number, own = false): Answer<IsAsync, readonly StoredAudit[]> {
+    return this.#newest("audit", limit, own, ({ entry }) => ({ entry }));
+  }
+
+  count(kind: EntryKind): Answer<IsAsync, number> {
+    const text = `SELECT count(*) AS n FROM ${this.#dialect.log} WHERE kind = ?`;
+    return this.query(text, [kind], ([{ n }]) => Number(n));
+  }
+
+  #withSums<T>(read: (sums: HeldSums) => T): Answer<IsAsync, T> {
+    const text = `SELECT count(*) AS n, coalesce(sum(bytes), 0) AS bytes ${this.#ownHeld}`;
+    return this.query(text, this.#own, ([{ n, bytes }]) =>
+      read({ count: Number(n), bytes: Number(bytes) }),
+    );
+  }
+
+  #newest<Kind extends EntryKind, T>(
+    kind: Kind,
+    limit: number,
+    own: boolean,
+    read: (entry: Extract<LogEntry, { kind: Kind }>) => T,
+  ): Answer<IsAsync, readonly T[]> {
+    const { log, order } = this.#dialect;
+    const text = `SELECT ${this.#columns} FROM ${log} c
+      WHERE c.kind = ?${own ? ` AND ${this.#isOwn}` : ""} ORDER BY c.${order} DESC LIMIT ?`;
+    return this.query(text, [kind, ...(own ? this.#own : []), limit], (rows) =>
+      rows.map((row) => ({ ...read(entryOf(row.body)), ...this.#elsewhere(row) })),
+    );
+  }
+
+  #stateOf(alias: string): string {
+    return `coalesce(${this.#latestResolution(alias, this.#dialect.state("r"))}, 'open')`;
+  }
+
+  #latestResolution(alias: string, what: string): string {
+    const { log, order } = this.#dialect;
+    return `(SELECT ${what} FROM ${log} r WHERE r.conflict_id = ${alias}.conflict_id
+      AND r.kind = 'resolution' ORDER BY r.${order} DESC LIMIT 1)`;
+  }
+
+  get #columns(): string {
+    return this.#own.length === 0 ? "c.body AS body" : "c.body AS body, c.node AS node";
+  }
+
+  get #isOwn(): string {
+    return this.#own.length === 0 ? "1 = 1" : "c.node = ?";
+  }
+
+  get #ownHeld(): string {
+    return `FROM ${this.#dialect.held} c WHERE ${this.#isOwn}`;
+  }
+
+  #elsewhere({ node }: LogRow): { readonly elsewhere?: string } {
+    return node === this.#own[0] ? {} : { elsewhere: String(node) };
+  }
+}
+
+/** An entry as it is stored. */
+export interface ChainedEntry extends ChainHead {
+  readonly text: string;
+  /** Only the last entry of an append has one. */
+  readonly signature: string | null;
+}
+
+/** Serializes entries and chains them to `head`. `log` is the log's name, which the signature covers. */
+export function chainEntries(
+  head: ChainHead,
+  entries: readonly Append[],
+  signer: Signer,
+  log: string,
+): ChainedEntry[] {
+  let last = head;
+  return entries.map(entryText).map((text, i) => {
+    last = extendChain(last, text);
+    return {
+      ...last,
+      text,
+      signature: i === entries.length - 1 ? signHead(signer, log, last) : null,
+    };
+  });
+}
+
+/** Parses the text of an entry. */
+export function entryOf<Kind extends EntryKind = EntryKind>(
+  body: unknown,
+): Extract<LogEntry, { kind: Kind }> {
+  return readValue(String(body)) as Extract<LogEntry, { kind: Kind }>;
+}
+
+function conflictOf({ body, last }: LogRow): Conflict {
+  const { record } = entryOf<"conflict">(body);
+  if (last === null) return { record, state: "open" };
+  const { resolution } = entryOf<"resolution">(last);
+  return { record, state: resolution.state, resolution };
+}
+
+function heldOf(row: LogRow): Omit<Held, "data"> {
+  return { conflictId: String(row.conflict_id), bytes: Number(row.bytes), atMs: Number(row.at_ms) };
+}
