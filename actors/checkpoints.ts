@@ -1,5 +1,6 @@
 import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
+import { errorText } from "../coordination/primitives/values.ts";
 import { FRAME_BYTES } from "../mailbox/frame.ts";
 import * as Frame from "../mailbox/frame-fields.ts";
 import { SLOT_AUX, SLOT_FRAME, SlotState } from "../mailbox/layout.ts";
@@ -113,7 +114,11 @@ export class Checkpoints {
     try {
       length = codec.encode(snapshot, "snapshot");
     } catch (cause) {
-      throw this.#error("MESH_SNAPSHOT_UNENCODABLE", agent, `cannot be encoded: ${textOf(cause)}`);
+      throw this.#error(
+        "MESH_SNAPSHOT_UNENCODABLE",
+        agent,
+        `cannot be encoded: ${errorText(cause)}`,
+      );
     }
     if (length > plan.maxPayloadBytes) {
       const problem = `is ${length} bytes, at most ${plan.maxPayloadBytes} (maxPayloadBytes, --max-payload)`;
@@ -230,8 +235,4 @@ export class Checkpoints {
     this.#slots[agent] = slot;
     this.#words += this.#thread.view.custody.wordsOf(slot);
   }
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

@@ -1,3 +1,4 @@
+import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
 import {
   NOT_STARTED,
   QUARANTINED,
@@ -146,7 +147,5 @@ export class DeathWatch {
 }
 
 function add(map: Map<number, Set<number>>, key: number, value: number): void {
-  const set = map.get(key);
-  if (set === undefined) map.set(key, new Set([value]));
-  else set.add(value);
+  getOrCreate(map, key, () => new Set()).add(value);
 }

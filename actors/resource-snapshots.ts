@@ -1,4 +1,5 @@
 import type { Behavior } from "../api/actor/behavior.ts";
+import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
 import { QUARANTINED, STOPPED } from "../coordination/registry/agent-state.ts";
 import { refOf } from "../coordination/registry/child-ref.ts";
 import {
@@ -140,9 +141,7 @@ export class ResourceSnapshots {
       this.#slots.push(slot);
       switch (resource.kind) {
         case "timer": {
-          const others = this.#timers.get(resource.agent);
-          if (others === undefined) this.#timers.set(resource.agent, [resource]);
-          else others.push(resource);
+          getOrCreate(this.#timers, resource.agent, () => []).push(resource);
           break;
         }
         case "child":

@@ -1,5 +1,7 @@
 /** Extracts logins from NATS server URLs, and strips them before a URL is printed. */
 
+import { attempt } from "../coordination/primitives/values.ts";
+
 /** NATS login details. `credentials` is the path of a `.creds` file. */
 export interface NatsLogin {
   readonly credentials?: string | undefined;
@@ -37,9 +39,5 @@ export function loginOf(servers: readonly string[], given: NatsLogin): NatsLogin
 }
 
 function unescaped(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
+  return attempt(() => decodeURIComponent(text), text);
 }

@@ -9,3 +9,12 @@ export function untilAborted<T>(promise: Promise<T>, signals: readonly AbortSign
     promise.then(resolve, reject).finally(done);
   });
 }
+
+/** Settles like `promise`, or resolves to undefined when `signal` aborts. */
+export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    const leave = (): void => resolve(undefined);
+    signal.addEventListener("abort", leave, { once: true });
+    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", leave));
+  });
+}

@@ -1,4 +1,5 @@
 import { Session, url } from "node:inspector";
+import { SerialTasks } from "./promises.ts";
 
 /** Time that a thread has to report its stack, ms. */
 const STACK_MS = 1500;
@@ -49,10 +50,10 @@ export const systemDebugger: DebuggerPort = {
   isPaused: (threadId) => inSession((session) => isPaused(session, threadId)).catch(() => false),
 };
 
-let turn: Promise<unknown> = Promise.resolve();
+const sessions = new SerialTasks();
 
 function inSession<T>(use: (session: Session) => Promise<T>): Promise<T> {
-  const next = turn.then(async () => {
+  return sessions.run(async () => {
     const session = new Session();
     session.connect();
     try {
@@ -61,8 +62,6 @@ function inSession<T>(use: (session: Session) => Promise<T>): Promise<T> {
       session.disconnect();
     }
   });
-  turn = next.catch(() => undefined);
-  return next;
 }
 
 /** A paused thread reports that to every session that enables its debugger, and stays paused when the session ends. */

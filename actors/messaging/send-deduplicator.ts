@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { keepResource, resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
@@ -130,9 +131,7 @@ export class SendDeduplicator {
       this.#thread.giveBack(slot);
       return;
     }
-    const others = this.#left.get(note.agent);
-    if (others === undefined) this.#left.set(note.agent, [{ slot, note }]);
-    else others.push({ slot, note });
+    getOrCreate(this.#left, note.agent, () => []).push({ slot, note });
   }
 
   /** Keeps only the adopted records of these messages, and those of operations, which main may resume. */

@@ -1,4 +1,5 @@
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
 import { FrameFlag, FrameKind, frameKind } from "../../mailbox/frame.ts";
@@ -215,11 +216,7 @@ export class Spans {
 
   #remember(id: number, context: Context | undefined): void {
     if (context === undefined) return;
-    if (this.#asked.size >= MAX_ASKED) {
-      const [oldest] = this.#asked.keys();
-      this.#asked.delete(oldest);
-    }
-    this.#asked.set(id, context);
+    setNewest(this.#asked, id, context, MAX_ASKED);
   }
 
   /** The trace context that the sender's current message carried. */

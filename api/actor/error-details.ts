@@ -1,5 +1,7 @@
 /** Errors as plain data of a bounded size, so that they can cross threads, processes and nodes. */
 
+import { attempt } from "../../coordination/primitives/values.ts";
+
 /** What was thrown, with its causes. */
 export interface ErrorDetails {
   /** `NonError` for a thrown value that is not an Error. */
@@ -141,11 +143,11 @@ function detailsOf(thrown: unknown, limits: Limits, seen: Set<unknown>): ErrorDe
       ? []
       : [detailsOf(value, limits, seen)];
   const [causeDetails] = inner(cause);
-  const aggregated = guarded(
+  const aggregated = attempt(
     () => (Array.isArray(errors) ? errors.slice(0, limits.errors).flatMap(inner) : []),
     [],
   );
-  const properties = guarded(() => propertiesOf(thrown, limits), {});
+  const properties = attempt(() => propertiesOf(thrown, limits), {});
   const short = Math.min(MAX_NAME, limits.text);
   const head = { name: isError ? cut(name, short) : NON_ERROR, message };
   return {
@@ -190,9 +192,9 @@ function propertiesOf(value: unknown, limits: Limits): Record<string, string | n
 }
 
 function textOf(value: unknown): string {
-  const text = guarded(() => String(value), "[object Object]");
+  const text = attempt(() => String(value), "[object Object]");
   if (text !== "[object Object]" || typeof value === "string") return text;
-  return guarded(() => JSON.stringify(value) ?? text, text);
+  return attempt(() => JSON.stringify(value) ?? text, text);
 }
 
 function isCode(value: unknown): value is string | number {
@@ -201,15 +203,7 @@ function isCode(value: unknown): value is string | number {
 
 /** Getters and proxies may throw. */
 function read(value: unknown, key: string): unknown {
-  return guarded(() => (value as Record<string, unknown> | undefined)?.[key], undefined);
-}
-
-function guarded<T>(get: () => T, fallback: T): T {
-  try {
-    return get();
-  } catch {
-    return fallback;
-  }
+  return attempt(() => (value as Record<string, unknown> | undefined)?.[key], undefined);
 }
 
 /** Also replaces half a surrogate pair, which UTF-8 cannot carry. */

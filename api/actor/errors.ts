@@ -103,3 +103,10 @@ function inspectBriefly(value: unknown): string {
   const text = typeof value === "string" ? JSON.stringify(value) : String(value);
   return text.length > 80 ? `${text.slice(0, 77)}…` : text;
 }
+
+/** Returns `value` if it is a whole number from `min` to `max`, and otherwise throws InvalidOptionError. */
+export function checkWholeNumber(field: string, value: unknown, min: number, max: number): number {
+  if (typeof value === "number" && Number.isInteger(value) && value >= min && value <= max)
+    return value;
+  throw new InvalidOptionError(field, value, `a whole number from ${min} to ${max}`);
+}

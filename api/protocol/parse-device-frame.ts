@@ -1,4 +1,5 @@
 /** Parses and checks what a device sends. Only the mesh needs it. */
+import { isRecord } from "../../coordination/primitives/values.ts";
 import {
   type DeviceFrame,
   MAX_AGENTS_PER_CONNECTION,
@@ -57,14 +58,14 @@ const CAPABILITIES: Rule = {
 const ERROR: Rule = {
   expected: `{ message, name?, code? } of strings, the last two of at most ${MAX_ID_LENGTH} characters`,
   test: (value) =>
-    isObject(value) &&
+    isRecord(value) &&
     typeof value.message === "string" &&
     [value.name, value.code].every(optional(ID).test),
 };
 const TICKET: Rule = {
   expected: "{ session, number, settled }, a string and two whole numbers",
   test: (value) =>
-    isObject(value) &&
+    isRecord(value) &&
     ID.test(value.session) &&
     [value.number, value.settled].every(Number.isSafeInteger),
 };
@@ -82,7 +83,7 @@ const FIELDS: Record<DeviceFrame["type"], Record<string, Rule>> = {
     ticket: optional(ID),
     joinToken: optional(TEXT),
     capabilities: optional(CAPABILITIES),
-    tags: optional({ expected: "an object", test: isObject }),
+    tags: optional({ expected: "an object", test: isRecord }),
   },
   leave: { agent: AGENT },
   ready: { agent: AGENT, id: ID, processingMs: optional(number("ms from 0 up", 0)) },
@@ -172,7 +173,7 @@ export function checkHeartbeat(view: DataView, byteLength: number): number {
 }
 
 function checked(frame: unknown): DeviceFrame {
-  if (!isObject(frame)) throw wrong("frame", "an object with a type", frame);
+  if (!isRecord(frame)) throw wrong("frame", "an object with a type", frame);
   if (isPlainReport(frame)) return frame as unknown as DeviceFrame;
   const rules = RULES.get(frame.type);
   if (rules === undefined)
@@ -195,10 +196,6 @@ function checked(frame: unknown): DeviceFrame {
 function isPlainReport({ type, agent, id, at, processingMs }: Record<string, unknown>): boolean {
   const ms = type === "acted" ? at : type === "ready" ? processingMs : undefined;
   return Number.isFinite(ms) && (ms as number) >= 0 && AGENT.test(agent) && ID.test(id);
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function wrong(field: string, expected: string, value: unknown): FrameError {

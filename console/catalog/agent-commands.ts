@@ -2,6 +2,7 @@
 
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { AgentFilter, Inspection, Mesh } from "../../api/mesh/mesh-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import {
   IMPEDANCE_CLASSES,
   type ImpedanceClass,
@@ -112,9 +113,7 @@ export const agentsCommand: MeshCommand = meshCommand({
     if (args.stored === true) return storedPage(mesh, within as string, args.after, limit ?? 100);
     const filter: AgentFilter = {
       ...(word !== undefined && { class: classOfWord(word) }),
-      ...(state !== undefined && { state }),
-      ...(capability !== undefined && { capability }),
-      ...(within !== undefined && { within }),
+      ...defined({ state, capability, within }),
       ...(slow === true && { slow }),
       limit: limit ?? 100,
     };

@@ -5,6 +5,7 @@ import type { Answer } from "../../api/actor/result.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
 import { kindOfName } from "../../api/named/name.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
@@ -162,11 +163,7 @@ interface AskTargets {
 
 /** The selection for a sample, without the options that were not given. */
 function selectionOf({ sample, capability, select }: AskTargets): AskSelection {
-  return {
-    ...(select !== undefined && { select }),
-    ...(capability !== undefined && { capability }),
-    ...(sample !== undefined && { sample }),
-  };
+  return defined({ select, capability, sample });
 }
 
 function renderGroups({ asked, responses, groups }: AskGroups, style: Style): string {

@@ -19,6 +19,7 @@ import {
   type Resolution,
 } from "../../coordination/conflicts/conflict-entry.ts";
 import type { ChainHead } from "../../coordination/conflicts/log-chain.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { messageOf } from "../command/message.ts";
 import {
@@ -187,8 +188,7 @@ export const conflictsCommand: MeshCommand = meshCommand({
       resolution: await mesh.conflicts.resolve(String(id), {
         ...(method !== undefined && { method }),
         ...(value !== undefined && { value: typeof value === "string" ? messageOf(value) : value }),
-        ...(outcome !== undefined && { outcome }),
-        ...(by !== undefined && { by }),
+        ...defined({ outcome, by }),
       }),
     };
   },
@@ -241,8 +241,7 @@ async function conflictOf(conflicts: Readable, id: string): Promise<ConflictHist
 async function listed(conflicts: Readable, wanted: Wanted): Promise<readonly RecordedConflict[]> {
   const { agent, type, priority, state, last, limit = 50 } = wanted;
   const filter: ConflictFilter = {
-    ...(agent !== undefined && { agent }),
-    ...(type !== undefined && { type }),
+    ...defined({ agent, type }),
     ...(priority !== undefined && { priority: priority as ConflictPriority }),
     ...(state !== undefined && { state }),
   };

@@ -2,6 +2,8 @@
 
 import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
 import type { BroadcastResult } from "../../api/mesh/mesh-api.ts";
+import { withinMs } from "../../platform/promises.ts";
+import { unlessAborted } from "../../platform/until-aborted.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE_OR_CALL,
@@ -123,16 +125,8 @@ function renderBroadcast(outcome: BroadcastOutcome, style: Style): string {
 /** The final status of a receipt, or `waiting` after the timeout or an abort. */
 async function settled(receipt: Receipt, signal: AbortSignal): Promise<ReceiptStatus> {
   if (receipt.status !== "waiting") return receipt.status;
-  const patience = new AbortController();
-  const timer = setTimeout(() => patience.abort(), RECEIPT_WAIT_MS);
-  try {
-    const enough = AbortSignal.any([signal, patience.signal]);
-    const impatient = new Promise<ReceiptStatus>((resolve) => {
-      if (enough.aborted) resolve("waiting");
-      enough.addEventListener("abort", () => resolve("waiting"), { once: true });
-    });
-    return await Promise.race([receipt, impatient]);
-  } finally {
-    clearTimeout(timer);
-  }
+  if (signal.aborted) return "waiting";
+  return (
+    (await withinMs(unlessAborted(Promise.resolve(receipt), signal), RECEIPT_WAIT_MS)) ?? "waiting"
+  );
 }

@@ -7,6 +7,7 @@ import type {
   OperationProgress,
 } from "../../api/mesh/operation-api.ts";
 import type { QuorumOf } from "../../coordination/planning/quorum.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../command/command.ts";
 import {
@@ -54,9 +55,7 @@ export const forecastCommand: MeshCommand = meshCommand({
   changes: false,
   run: ({ mesh }, { select, quorum, quorumOf, limit, ...words }): Promise<Forecast> =>
     mesh.forecast(operationOf(words), {
-      ...(select !== undefined && { select }),
-      ...(quorum !== undefined && { quorum }),
-      ...(quorumOf !== undefined && { quorumOf }),
+      ...defined({ select, quorum, quorumOf }),
       limit: limit ?? SKIPS_LISTED,
     }),
   render: renderForecast,
@@ -157,11 +156,7 @@ function gatherOptions(
   onProgress: OnProgress,
 ): GatherOptions {
   return {
-    ...(select !== undefined && { select }),
-    ...(quorum !== undefined && { quorum }),
-    ...(quorumOf !== undefined && { quorumOf }),
-    ...(window !== undefined && { windowMs: window }),
-    ...(timeout !== undefined && { timeoutMs: timeout }),
+    ...defined({ select, quorum, quorumOf, windowMs: window, timeoutMs: timeout }),
     signal,
     onProgress,
   };

@@ -6,6 +6,7 @@
 import { randomUUID } from "node:crypto";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { didYouMean } from "../../coordination/nearest.ts";
+import { untilAborted } from "../../platform/until-aborted.ts";
 import { visibleTo } from "../operator/error-visibility.ts";
 import { operatorOf, RefusedError } from "../operator/role.ts";
 import { UsageError } from "../terminal/exit.ts";
@@ -56,7 +57,7 @@ export async function runOnMesh(
   signal.throwIfAborted();
   const run = { commands, mesh, command, args, signal, tell, watch, order };
   // Do not make the caller wait for work that cannot be cancelled: its shard may hang.
-  return unlessCancelled(watch === undefined ? performOnMesh(run) : admitted(run, watch), signal);
+  return untilAborted(watch === undefined ? performOnMesh(run) : admitted(run, watch), [signal]);
 }
 
 function admitted(run: Run, watch: CommandWatch): Promise<unknown> {
@@ -86,19 +87,6 @@ async function throughAuthorizer(
     throw error instanceof RefusedError ? authorizer.refuseCommand(error, caller, step) : error;
   }
   return authorizer.run(caller, step, act, (data) => command.failed(data));
-}
-
-async function unlessCancelled<T>(running: Promise<T>, signal: AbortSignal): Promise<T> {
-  let onAbort = (): void => {};
-  const cancelled = new Promise<never>((_, reject) => {
-    onAbort = () => reject(signal.reason);
-    signal.addEventListener("abort", onAbort, { once: true });
-  });
-  try {
-    return await Promise.race([running, cancelled]);
-  } finally {
-    signal.removeEventListener("abort", onAbort);
-  }
 }
 
 interface Run {

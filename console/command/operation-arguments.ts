@@ -5,6 +5,7 @@ import { VERBS, type Verb } from "../../api/actor/message.ts";
 import type { Operation } from "../../api/mesh/operation-api.ts";
 import type { ArrivalTime } from "../../coordination/planning/arrival-time.ts";
 import { QUORUM_BASES, type QuorumOf } from "../../coordination/planning/quorum.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import type { Parameter } from "./command.ts";
 import { callWords, DAY_MS, messageOf, PRIORITY, TTL, timeoutParameter } from "./message.ts";
@@ -144,9 +145,7 @@ export function operationOf(words: OperationWords): Operation {
   return {
     payload: message ?? null,
     verb: verb ?? "sync",
-    ...(at !== undefined && { at }),
-    ...(readyBy !== undefined && { readyBy }),
-    ...(holds !== undefined && { hold: holds }),
+    ...defined({ at, readyBy, hold: holds }),
     ...(priority !== undefined && { priority: priority as Priority }),
     ...(ttl !== undefined && { ttlMs: ttl }),
   };

@@ -2,6 +2,7 @@
 
 import { once } from "node:events";
 import { describeError, formatError } from "../../api/actor/error-details.ts";
+import { isRecord } from "../../coordination/primitives/values.ts";
 import {
   ConfigError,
   codeOf,
@@ -11,7 +12,6 @@ import {
   NoMeshError,
   UsageError,
 } from "../terminal/exit.ts";
-import { isRecord } from "../terminal/plain.ts";
 import { styleFor } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { Ticker } from "../terminal/ticker.ts";

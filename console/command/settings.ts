@@ -17,6 +17,7 @@ import type { RestartType } from "../../api/mesh/supervision.ts";
 import { TRUST_LEVELS, type TrustLevel } from "../../api/mesh/trust-api.ts";
 import type { RemoteKindOptions } from "../../api/named/devices.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction/prediction.ts";
+import { splitCamelCase } from "../../coordination/primitives/values.ts";
 import type { ClassShares } from "../../coordination/topology/class-mix.ts";
 import { MAX_AGENTS } from "../../coordination/topology/shape.ts";
 import { VALUE_MODES, type ValueMode } from "../../mailbox/value-modes.ts";
@@ -530,7 +531,7 @@ export const NOT_SHARED: readonly (keyof Settings)[] = [
 
 /** `logFile` as a flag without its dashes and as a key of mesh.yaml: `log-file`. */
 export function flagOf(key: string): string {
-  return key.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+  return splitCamelCase(key, "-");
 }
 
 /** `logFile` as an environment variable: `MESH_LOG_FILE`. */

@@ -3,7 +3,7 @@
  * is treated as the owner, because Node does not expose peer credentials. The socket only reads shared memory and
  * forwards messages, so it responds even while every shard is blocked.
  */
-import { chmodSync, unlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { packageVersion } from "../../platform/version.ts";
@@ -50,7 +50,7 @@ export async function openControl(options: ControlOptions): Promise<Control> {
   // Without the lock, two concurrent starts could both find the socket stale and remove each other's new one.
   const server = await withLock(`${path}.lock`, async () => {
     await refuseLiving(data, env);
-    removeIfThere(path);
+    rmSync(path, { force: true });
     return listen(path, options);
   });
   try {
@@ -58,13 +58,13 @@ export async function openControl(options: ControlOptions): Promise<Control> {
   } catch (error) {
     // A listening socket would keep the process alive.
     server.net.close();
-    removeIfThere(pidPath(data));
+    rmSync(pidPath(data), { force: true });
     throw new ConsoleError("CONSOLE_SOCKET", `${pidPath(data)}: ${errorMessageOf(error)}`);
   }
   return {
     path,
     close: async () => {
-      removeIfThere(pidPath(data));
+      rmSync(pidPath(data), { force: true });
       for (const connection of server.connections) connection.close();
       await new Promise<void>((resolve) => server.net.close(() => resolve()));
     },
@@ -133,12 +133,4 @@ function accept(
   connections.add(connection);
   socket.on("close", () => connections.delete(connection));
   connection.hello({ version: packageVersion(), pid: process.pid, size });
-}
-
-function removeIfThere(path: string): void {
-  try {
-    unlinkSync(path);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
-  }
 }

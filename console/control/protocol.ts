@@ -15,10 +15,11 @@
  *
  * An unparsable request gets an error with a null id. A client can do nothing beyond what the commands offer.
  */
+
 import type { ErrorDetails } from "../../api/actor/error-details.ts";
+import { isCount, isRecord } from "../../coordination/primitives/values.ts";
 import type { Size } from "../command/mesh-connection.ts";
 import { ROLES, type Role } from "../operator/role.ts";
-import { isRecord } from "../terminal/plain.ts";
 
 /** Protocol version. Increment it when an older console could not understand a newer mesh. */
 export const PROTOCOL = 3;
@@ -136,8 +137,4 @@ function asOf(document: Record<string, unknown>): AsRequest | undefined {
 
 function isOrder(value: unknown): value is string {
   return typeof value === "string" && value !== "" && value.length <= MAX_ORDER;
-}
-
-function isCount(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0;
 }

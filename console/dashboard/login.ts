@@ -1,4 +1,5 @@
 /** The sign-in page, and the account button that shows the current user. */
+import { labelled } from "./acts.ts";
 import { ask } from "./ask-dialog.ts";
 import { createCredential, hasAuthenticators, signWith, whyNot } from "./credentials.ts";
 import { byId, type Content, element, fill } from "./dom.ts";
@@ -258,8 +259,4 @@ function askInvitation(session: DashboardSession): void {
       return "…";
     },
   });
-}
-
-function labelled(name: string, input: HTMLElement): HTMLElement {
-  return element("label", {}, element("span", { class: "quiet" }, name), input);
 }

@@ -3,6 +3,8 @@
  * interpretation.
  */
 
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+
 /** A training example. */
 export interface Example {
   readonly features: readonly string[];
@@ -215,11 +217,7 @@ function encode(
   const ids = new Map<string, number>();
   const counts: number[] = [];
   const idOf = (feature: string): number => {
-    let id = ids.get(feature);
-    if (id === undefined) {
-      id = counts.push(0) - 1;
-      ids.set(feature, id);
-    }
+    const id = getOrCreate(ids, feature, () => counts.push(0) - 1);
     counts[id]++;
     return id;
   };

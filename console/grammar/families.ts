@@ -1,5 +1,7 @@
 /** Synonym families (families.txt), matched by stem, so that what is learned about one word applies to its synonyms. */
+
 import { readFileSync } from "node:fs";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 
 /** Irregular forms that suffix stripping cannot handle. */
 const IRREGULAR: ReadonlyMap<string, string> = new Map(
@@ -25,12 +27,7 @@ const stems = new Map<string, string>();
 
 /** The stem of a word. */
 export function stemOf(word: string): string {
-  let stem = stems.get(word);
-  if (stem === undefined) {
-    stem = cut(IRREGULAR.get(word) ?? word);
-    stems.set(word, stem);
-  }
-  return stem;
+  return getOrCreate(stems, word, () => cut(IRREGULAR.get(word) ?? word));
 }
 
 function cut(word: string): string {

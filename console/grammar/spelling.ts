@@ -2,7 +2,9 @@
  * Typo correction. An unknown word becomes the common word at edit distance 1 (2 for long words), if there is exactly
  * one. Short words are corrected only for transposed, doubled or missing letters.
  */
+
 import { editDistance } from "../../coordination/nearest.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 
 /** Shorter words have too many neighbors. */
 const SHORTEST = 4;
@@ -22,9 +24,7 @@ export class Spelling {
   constructor(said: Iterable<string>, common: Iterable<string>) {
     this.#knownWords = new Set(said);
     for (const word of common) {
-      const list = this.#common.get(word.length);
-      if (list === undefined) this.#common.set(word.length, new Set([word]));
-      else list.add(word);
+      getOrCreate(this.#common, word.length, () => new Set()).add(word);
     }
   }
 
@@ -40,12 +40,7 @@ export class Spelling {
   right(word: string): string {
     if (word.length < SHORTEST || this.#knownWords.has(word) || !/^[a-z]{4,20}$/.test(word))
       return word;
-    let meant = this.#found.get(word);
-    if (meant === undefined) {
-      meant = this.#corrected(word) ?? word;
-      this.#found.set(word, meant);
-    }
-    return meant;
+    return getOrCreate(this.#found, word, () => this.#corrected(word) ?? word);
   }
 
   #corrected(word: string): string | undefined {

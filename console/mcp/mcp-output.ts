@@ -1,6 +1,6 @@
 /** Size limits for tool results, because a model has a limited context and pays per token. */
+import { isRecord } from "../../coordination/primitives/values.ts";
 import { formatNumber } from "../terminal/format.ts";
-import { isRecord } from "../terminal/plain.ts";
 
 /** Maximum characters of a result's text. */
 export const MAX_TEXT = 32_768;

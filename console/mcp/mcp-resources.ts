@@ -9,6 +9,7 @@
  *
  * Sectors and clusters are listed. Agents are too many to list, so clients find them by completion.
  */
+import { attempt } from "../../coordination/primitives/values.ts";
 import { addresses } from "../command/completion.ts";
 import type { Size } from "../command/mesh-connection.ts";
 import { ConsoleError } from "../terminal/exit.ts";
@@ -125,7 +126,7 @@ export function readingOf(
   if (whole !== undefined) return { command: whole.name, args: {} };
   const [, kindName, written] = /^mesh:\/\/(\w+)\/(.{1,2000})$/.exec(uri) ?? [];
   const kind = KINDS.find(({ name }) => name === kindName);
-  const address = decoded(written ?? "");
+  const address = attempt(() => decodeURIComponent(written ?? ""));
   if (kind === undefined || address === undefined || !kind.address.test(address)) return undefined;
   return { command: "inspect", args: { address } };
 }
@@ -139,13 +140,4 @@ export function completions(uriTemplate: string, fragment: string, size: Size): 
   return addresses(fragment, size)
     .filter((address) => address.startsWith(fragment) && address !== "orchestrator")
     .map((address) => `${address}${deeper}`);
-}
-
-/** Clients may write the slashes of an address as `%2F`. */
-function decoded(written: string): string | undefined {
-  try {
-    return decodeURIComponent(written);
-  } catch {
-    return undefined;
-  }
 }

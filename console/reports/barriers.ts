@@ -22,7 +22,7 @@ export function circuitsAt(mesh: Mesh, place: string): readonly CircuitStatus[] 
 }
 
 /** Whether one of two addresses is within the other. */
-function isOneLine(one: string, other: string): boolean {
+export function isOneLine(one: string, other: string): boolean {
   return `${one}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${one}/`);
 }
 

@@ -5,6 +5,7 @@
  */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import type { AgentImpedance } from "../../coordination/registry/agent-impedance.ts";
 
 /** A cluster whose mean is far above the mean expected from its agents' classes. */
@@ -77,9 +78,7 @@ function highClusters(
 ): HighCluster[] {
   const members = new Map<string, AgentImpedance[]>();
   for (const row of rows) {
-    const known = members.get(row.clusterId);
-    if (known === undefined) members.set(row.clusterId, [row]);
-    else known.push(row);
+    getOrCreate(members, row.clusterId, () => []).push(row);
   }
   return [...members]
     .map(([cluster, own]) => ({
@@ -113,9 +112,7 @@ interface ClassScores {
 function classScores(rows: readonly AgentImpedance[]): ReadonlyMap<string, ClassScores> {
   const scores = new Map<string, number[]>();
   for (const { agentClass, impedanceScore } of rows) {
-    const known = scores.get(agentClass);
-    if (known === undefined) scores.set(agentClass, [impedanceScore]);
-    else known.push(impedanceScore);
+    getOrCreate(scores, agentClass, () => []).push(impedanceScore);
   }
   return new Map([...scores].map(([agentClass, all]) => [agentClass, usualOf(all)]));
 }

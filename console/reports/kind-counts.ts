@@ -1,5 +1,7 @@
 /** The numbers of named agents by kind. */
+
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { withinMs } from "../../platform/promises.ts";
 import { formatNumber } from "../terminal/format.ts";
 
 /** By kind. `stored` is null while the store does not answer. */
@@ -19,12 +21,7 @@ const SHOWN_KINDS = 20;
 export async function kindsOf(mesh: Mesh): Promise<KindTable | undefined> {
   const { named } = mesh;
   if (named === undefined) return undefined;
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<undefined>((resolve) => {
-    timer = setTimeout(() => resolve(undefined), STORE_MS);
-  });
-  const counts = await Promise.race([named.counts().catch(() => undefined), late]);
-  clearTimeout(timer);
+  const counts = await withinMs(named.counts(), STORE_MS).catch(() => undefined);
   const limit = mesh.topology.named;
   const activeOnly = (kind: string): KindTable[string] => ({
     active: mesh.agents({ within: `${kind}:*`, limit }).length,

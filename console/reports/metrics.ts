@@ -2,6 +2,7 @@
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Kpi } from "../../coordination/kpis/kpi.ts";
+import { splitCamelCase } from "../../coordination/primitives/values.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import type { KindTable } from "./kind-counts.ts";
 import { MetricsText } from "./metrics-text.ts";
@@ -78,7 +79,7 @@ function writeStatus(text: MetricsText, mesh: Mesh): void {
     "mesh_messages_total",
     "counter",
     "Messages by outcome.",
-    Object.entries(counted).map(([what, count]) => [{ what: snake(what) }, count]),
+    Object.entries(counted).map(([what, count]) => [{ what: splitCamelCase(what, "_") }, count]),
   );
   text.family(
     "mesh_messages_shed_total",
@@ -359,8 +360,4 @@ function unitOf({ unit }: Kpi): string {
 
 function inUnit({ unit }: Kpi, value: number | undefined): number | undefined {
   return value === undefined || unit !== "ms" ? value : value / 1_000;
-}
-
-function snake(name: string): string {
-  return name.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
 }

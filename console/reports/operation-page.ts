@@ -7,6 +7,7 @@ import {
   formatMs,
   formatNumber,
   formatShare,
+  isKnown,
 } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { type Column, facts, table } from "../terminal/table.ts";
@@ -49,7 +50,7 @@ export function renderOperation(document: OperationDocument, style: Style): stri
     ...unreported(document),
     ...errors("release − plan", document.releaseErrorMs),
   ];
-  if (known(document.arrivalErrorMs.p50)) pairs.push(["waited for T", formatMs(document.idleMs)]);
+  if (isKnown(document.arrivalErrorMs.p50)) pairs.push(["waited for T", formatMs(document.idleMs)]);
   for (const [name, tier] of Object.entries(document.tiers ?? {})) {
     const share = `${formatNumber(tier.reached)} of ${formatNumber(tier.expected)}`;
     pairs.push([name, `${share} confirmed after ${formatMs(tier.elapsedMs)}`]);
@@ -147,7 +148,7 @@ function unreported({ ready, acted }: OperationDocument): [string, string][] {
 /** A line of error quantiles, or none if there were no samples. */
 function errors(name: string, quantiles: ErrorQuantiles, within50?: number): [string, string][] {
   const { p50, p90, p99 } = quantiles;
-  if (!known(p50)) return [];
+  if (!isKnown(p50)) return [];
   const line = `p50 ${formatMs(p50)}, p90 ${formatMs(p90)}, p99 ${formatMs(p99)}`;
   const near = within50 === undefined ? "" : `; ${formatShare(within50, 1)} within 50ms`;
   return [[name, line + near]];
@@ -159,7 +160,7 @@ function phaseLine({ addressed, ready, threshold, degraded }: PhaseDocument, sty
 }
 
 function earliest(atMs: number, inMs: number): string {
-  if (!known(atMs)) return "unreachable";
+  if (!isKnown(atMs)) return "unreachable";
   return `in ${formatDuration(Math.max(0, inMs))}, at ${formatMoment(atMs)}`;
 }
 
@@ -170,9 +171,4 @@ function skipTable(skips: Forecast["skips"], style: Style): string {
       : [skip.address, skip.reason.replace("_", " "), "–"],
   );
   return table(SKIP_COLUMNS, rows, "none of them listed", style);
-}
-
-/** NaN and infinite figures arrive as null after JSON. */
-function known(figure: number | null): boolean {
-  return figure !== null && Number.isFinite(figure);
 }

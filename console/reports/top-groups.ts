@@ -1,10 +1,12 @@
 /** The cluster and sector lists of `top`: their agents' load, worst first. */
+
 import type { CircuitState } from "../../api/mesh/circuit-api.ts";
 import type { GroupLevel, GroupLoad } from "../../api/mesh/live-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import type { Column } from "../terminal/table.ts";
+import { isOneLine } from "./barriers.ts";
 
 /** What clusters and sectors can be sorted by. */
 export const GROUP_SORTS = [
@@ -60,9 +62,7 @@ export function groupRows(
 
 /** Whether either address equals or contains the other. */
 function isAlong(address: string, within: string | undefined): boolean {
-  if (within === undefined) return true;
-  const [one, other] = [`${address}/`, `${within}/`];
-  return one.startsWith(other) || other.startsWith(one);
+  return within === undefined || isOneLine(address, within);
 }
 
 /** The columns of {@link groupCells}. */

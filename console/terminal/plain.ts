@@ -70,8 +70,3 @@ function plainRecord(value: object, path: Set<object>): object {
   }
   return copy;
 }
-
-/** True for an object that is neither null nor an array. */
-export function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}

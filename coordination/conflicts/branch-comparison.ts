@@ -2,6 +2,7 @@
  * Compares two contexts property by property, for the BRANCH_AND_RECONCILE strategy. A property that only one has is
  * not a contradiction: the other is merely behind. A property with different values in the two is a contradiction.
  */
+import { isPlainObject } from "../primitives/values.ts";
 import { writeMeaning } from "./written-value.ts";
 
 /** A path at which the two branches have different values. */
@@ -42,7 +43,7 @@ interface Found {
 }
 
 function compare(expected: unknown, received: unknown, path: string, found: Found): unknown {
-  if (isRecord(expected) && isRecord(received)) {
+  if (isPlainObject(expected) && isPlainObject(received)) {
     const merged: Record<string, unknown> = {};
     for (const name of new Set([...Object.keys(expected), ...Object.keys(received)])) {
       const inner = path === "" ? name : `${path}.${name}`;
@@ -77,9 +78,4 @@ function same(a: unknown, b: unknown): boolean {
   const meaning = writeMeaning(a);
   // Values that cannot be compared count as different.
   return meaning !== undefined && meaning === writeMeaning(b);
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  // Not an array, Date, Map or any other built-in type: those are compared whole.
-  return Object.prototype.toString.call(value) === "[object Object]";
 }

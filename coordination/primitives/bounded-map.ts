@@ -14,3 +14,17 @@ export function setNewest<K, V>(map: Map<K, V>, key: K, value: V, limit: number)
   map.set(key, value);
   evictOldest(map, limit);
 }
+
+/** The value of `key`, which is created and stored if the map has none. */
+export function getOrCreate<K, V>(
+  map: Pick<Map<K, V>, "get"> & { set(key: K, value: V): unknown },
+  key: K,
+  create: () => NoInfer<V>,
+): V {
+  let value = map.get(key);
+  if (value === undefined) {
+    value = create();
+    map.set(key, value);
+  }
+  return value;
+}

@@ -14,6 +14,7 @@ import type { AllForecastOptions, AllOptions, AllResult } from "../../api/named/
 import { type Call, resultOf } from "../../api/named/call.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { FindOptions, Match } from "../../api/named/queries.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { callOf } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
@@ -305,9 +306,7 @@ function settingsOf(options: Omit<AllOptions, "forecast">): [Operation, GatherOp
     { payload: undefined, at, readyBy, priority },
     {
       ...{ quorum, windowMs, answers: true },
-      ...(quorumOf !== undefined && { quorumOf }),
-      ...(timeoutMs !== undefined && { timeoutMs }),
-      ...(signal !== undefined && { signal }),
+      ...defined({ quorumOf, timeoutMs, signal }),
     },
   ];
 }

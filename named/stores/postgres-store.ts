@@ -3,6 +3,7 @@ import { sectorOfHash, sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { PgClient, PgRow, PgValue } from "../../platform/databases/postgres.ts";
 import { PgPool } from "../../platform/databases/postgres-pool.ts";
+import { SerialTasks, withinMs } from "../../platform/promises.ts";
 import {
   connectionConfig,
   storeError,
@@ -62,7 +63,7 @@ export class PostgresStore implements AgentStore, SharedStore {
   /** By sector. */
   readonly #tokens = new Map<number, string>();
   /** Settles with the latest write. Later calls wait for it, so that they take effect in order. */
-  #written: Promise<unknown> = Promise.resolve();
+  readonly #writes = new SerialTasks();
   #hasWritten = false;
 
   private constructor(options: PostgresStoreOptions) {
@@ -246,15 +247,14 @@ export class PostgresStore implements AgentStore, SharedStore {
 
   async close(): Promise<void> {
     // Do not wait long for an unresponsive server.
-    await new Promise((resolve) => {
-      const late = setTimeout(resolve, CLOSE_MS);
-      const done = (): void => resolve(clearTimeout(late));
-      this.#written.then(() => this.#pool.end()).then(done, done);
-    });
+    await withinMs(
+      this.#writes.idle.then(() => this.#pool.end()),
+      CLOSE_MS,
+    ).catch(() => {});
   }
 
   async #read(text: string, ...values: PgValue[]): Promise<readonly PgRow[]> {
-    await this.#written;
+    await this.#writes.idle;
     return this.#session((query) => query(text, ...values));
   }
 
@@ -279,9 +279,7 @@ export class PostgresStore implements AgentStore, SharedStore {
   }
 
   #inOrder<T>(work: (query: Query, client: PgClient) => Promise<T>): Promise<T> {
-    const result = this.#written.then(() => this.#session(work));
-    this.#written = result.catch(() => {});
-    return result;
+    return this.#writes.run(() => this.#session(work));
   }
 
   async #session<T>(work: (query: Query, client: PgClient) => Promise<T>): Promise<T> {

@@ -1,6 +1,7 @@
 import type { Clock } from "../../api/actor/ports.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
 import type { Enrolment } from "../../named/groups/kind-selections.ts";
+import { withinMs } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { KeyRegistry } from "./key-registry.ts";
 
@@ -48,10 +49,10 @@ export class Enrolments {
       this.#reading.get(kind) ?? this.#read(kind, known).finally(() => this.#reading.delete(kind));
     this.#reading.set(kind, reading);
     if (known === undefined) return reading;
-    return new Promise((resolve) => {
-      const cancel = this.#ports.later(PATIENCE_MS, () => resolve(known));
-      reading.then(resolve, () => resolve(known)).finally(cancel);
-    });
+    return withinMs(reading, PATIENCE_MS, this.#ports.later).then(
+      (read) => read ?? known,
+      () => known,
+    );
   }
 
   async #read(kind: string, known: Listed | undefined): Promise<Listed> {

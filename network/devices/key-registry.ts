@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { InvalidOptionError, UnknownActorError } from "../../api/actor/errors.ts";
+import { checkWholeNumber, InvalidOptionError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { DeviceKey, DeviceKeyQuery, DeviceKeys } from "../../api/named/device-access.ts";
 import type { RemoteKind } from "../../api/named/devices.ts";
@@ -75,8 +75,7 @@ export class KeyRegistry implements DeviceKeys {
       throw new InvalidOptionError("kind", kind, "the name of a remote kind");
     if (after !== undefined && !checked(after).startsWith(`${kind}:`))
       throw new InvalidOptionError("after", after, `an address that begins with ${kind}:`);
-    if (!Number.isInteger(limit) || limit < 1 || limit > MAX_PAGE)
-      throw new InvalidOptionError("limit", limit, `a whole number from 1 to ${MAX_PAGE}`);
+    checkWholeNumber("limit", limit, 1, MAX_PAGE);
     const addresses = await this.#records.addresses(kind, after, limit);
     return (await Promise.all(addresses.map((each) => this.get(each)))).flatMap((key) => key ?? []);
   }

@@ -1,4 +1,5 @@
 /** Assembles one completion from its streamed deltas, or from a whole message. */
+
 import type {
   LlmChatMessage,
   LlmChoice,
@@ -6,7 +7,8 @@ import type {
   LlmPart,
   LlmToolCall,
 } from "../../api/mesh/llm-api.ts";
-import { type Fields, fieldsOf, isFields, listOf, parsed, textOf } from "./json-fields.ts";
+import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
+import { type Fields, fieldsOf, listOf, textOf } from "./json-fields.ts";
 
 /** A completion with its assistant message. */
 export type ModelChoice = LlmChoice & { readonly message: LlmChatMessage };
@@ -43,7 +45,7 @@ export class ChatChoice {
 
   /** Adds an entry of a response's `choices`. */
   add(choice: Fields): void {
-    const isWhole = !isFields(choice.delta) && isFields(choice.message);
+    const isWhole = !isRecord(choice.delta) && isRecord(choice.message);
     this.hasWholeMessage ||= isWhole;
     const { content, tool_calls: calls, ...rest } = fieldsOf(choice.delta ?? choice.message);
     merge(this.#message, rest);
@@ -72,10 +74,10 @@ export class ChatChoice {
       (FILTERED.has(finish) ? `the endpoint withheld the answer (${finish})` : "");
     const calls = this.#calls.map(({ index: _, ...call }, place) => this.#completed(call, place));
     const legacy = this.#message.function_call;
-    const toolCalls = (isFields(legacy) ? [{ id: "call_0", function: legacy }] : calls).map(
+    const toolCalls = (isRecord(legacy) ? [{ id: "call_0", function: legacy }] : calls).map(
       toolCallOf,
     );
-    const json = wantsJson ? parsed(text) : undefined;
+    const json = wantsJson ? parseJson(text) : undefined;
     const message: Fields = { ...this.#message, role: "assistant" };
     message.content = parts || (text === "" && toolCalls.length > 0 ? null : text);
     if (calls.length > 0) message.tool_calls = calls;
@@ -115,7 +117,7 @@ export class ChatChoice {
   #addCall(delta: Fields, isWhole: boolean): void {
     const tool = toolOf(delta);
     // llama.cpp and TGI have sent the arguments as an object.
-    if (isFields(tool.arguments)) tool.arguments = JSON.stringify(tool.arguments);
+    if (isRecord(tool.arguments)) tool.arguments = JSON.stringify(tool.arguments);
     let call = isWhole ? undefined : this.#continuedBy(delta);
     if (call === undefined) {
       call = {};
@@ -138,7 +140,7 @@ export class ChatChoice {
     const isAnother =
       id && call.id
         ? id !== call.id
-        : argumentsOf(delta) !== "" && parsed(argumentsOf(call)) !== undefined;
+        : argumentsOf(delta) !== "" && parseJson(argumentsOf(call)) !== undefined;
     return isAnother ? undefined : call;
   }
 
@@ -161,7 +163,7 @@ function argumentsOf(call: Fields): string {
 
 function toolCallOf(call: Fields): LlmToolCall {
   const written = argumentsOf(call);
-  const input = parsed(written);
+  const input = parseJson(written);
   return {
     id: textOf(call.id),
     name: textOf(toolOf(call).name),
@@ -177,7 +179,7 @@ function merge(into: Fields, delta: Fields): Fields {
     const known = into[name];
     if (Array.isArray(value)) {
       if (value.length > 0) into[name] = append(Array.isArray(known) ? known : [], value);
-    } else if (isFields(value)) into[name] = merge(fieldsOf(known), value);
+    } else if (isRecord(value)) into[name] = merge(fieldsOf(known), value);
     else if (typeof value === "string" && PIECEWISE.test(name)) into[name] = textOf(known) + value;
     else into[name] = value;
   }

@@ -1,7 +1,9 @@
 /** Builds chat completion requests and bounds their cost. */
+
 import type { LlmChatMessage, LlmMessage } from "../../api/mesh/llm-api.ts";
+import { isRecord } from "../../coordination/primitives/values.ts";
 import { withCollections } from "../json-collections.ts";
-import { type Fields, isFields, listOf } from "./json-fields.ts";
+import { type Fields, listOf } from "./json-fields.ts";
 import type { Amount } from "./llm-budget.ts";
 
 /** The two names of the limit on completion tokens. */
@@ -170,9 +172,9 @@ function conversationOf(
 }
 
 function isChatMessage(one: unknown): one is LlmChatMessage {
-  if (!isFields(one) || typeof one.role !== "string") return false;
+  if (!isRecord(one) || typeof one.role !== "string") return false;
   const content = one.content ?? "";
-  return typeof content === "string" || (Array.isArray(content) && content.every(isFields));
+  return typeof content === "string" || (Array.isArray(content) && content.every(isRecord));
 }
 
 /** The bytes that the model may read. Tool definitions and schemas become part of the prompt, so they count too. */

@@ -1,7 +1,8 @@
 /** Interprets the errors that chat endpoints report, by status or inside a response with status 200. */
+import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
 import { retryAfterMs } from "../back-off.ts";
 import { isRetryableStatus } from "../http/http-retry.ts";
-import { type Fields, fieldsOf, isFields, parsed, textOf } from "./json-fields.ts";
+import { type Fields, fieldsOf, textOf } from "./json-fields.ts";
 
 /**
  * - `rejected`: this request is invalid or too large.
@@ -58,7 +59,7 @@ export class EndpointError extends Error {
 
   /** An error inside a response with status 200. It has the status that it names, or else 500. */
   static inResponse(data: Fields): EndpointError {
-    const error = isFields(data.error) ? data.error : data;
+    const error = isRecord(data.error) ? data.error : data;
     // FastChat's codes are a status and two more digits.
     const fastChat = Math.floor(Number(error.error_code) / 100);
     // TGI's error is only a text.
@@ -113,9 +114,9 @@ export class EndpointError extends Error {
 
 function messageOf(status: number, text: string): string {
   if (status >= 300 && status < 400) return "redirects are not followed: configure the final URL";
-  const body = parsed(text);
+  const body = parseJson(text);
   const data = fieldsOf(Array.isArray(body) ? body[0] : body);
-  const error = isFields(data.error) ? data.error : data;
+  const error = isRecord(data.error) ? data.error : data;
   const said = textOf(error.message) || textOf(error.error) || textOf(error.text) || text;
   // OpenRouter's message is only "Provider returned error".
   const detail = textOf(fieldsOf(error.metadata).raw);

@@ -1,11 +1,13 @@
 /** Validates the options of a language model. */
+
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
+import { isRecord } from "../../coordination/primitives/values.ts";
 import type { BackOff } from "../back-off.ts";
 import { splitLogin } from "../http/http-headers.ts";
 import { KindOptions } from "../kind-options.ts";
 import { type ChatDefaults, chatRequest, LIMIT_FIELDS, MAX_TOKENS } from "./chat-request.ts";
-import { type Fields, fieldsOf, isFields } from "./json-fields.ts";
+import { type Fields, fieldsOf } from "./json-fields.ts";
 import type { Limits } from "./llm-budget.ts";
 import type { Endpoint } from "./openai-transport.ts";
 import { RESPONSES_DEFAULTS } from "./responses-api.ts";
@@ -142,7 +144,7 @@ function readChat(field: string, read: KindOptions, defaults: Fields): ChatDefau
 
 function readRequest(field: string, read: KindOptions): Fields {
   const request = read.raw("request") ?? {};
-  if (!isFields(request))
+  if (!isRecord(request))
     throw new InvalidOptionError(`${field}.request`, request, "request fields by name");
   const taken = NOT_IN_REQUEST.find((name) => name in request);
   if (taken === undefined) return request;

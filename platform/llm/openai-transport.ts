@@ -1,10 +1,12 @@
 /** Sends chat requests with the `openai` package, through the mesh's HTTP pool. The package is loaded on first use. */
+
 import type { OpenAI } from "openai";
 import type { Stream } from "openai/streaming";
 import { MeshError } from "../../api/actor/errors.ts";
+import { parseJson } from "../../coordination/primitives/values.ts";
 import { HttpPool } from "../http/http-pool.ts";
 import { EndpointError } from "./endpoint-error.ts";
-import { type Fields, fieldsOf, parsed } from "./json-fields.ts";
+import { type Fields, fieldsOf } from "./json-fields.ts";
 import { ResponsesReader, responsesBody } from "./responses-api.ts";
 
 /** The limits and callbacks of one request. */
@@ -168,7 +170,7 @@ async function readResponse(
     if (/^\s*</.test(text)) throw notACompletion();
     if (/^\s*[{[]/.test(text)) {
       for (let more = await next(); more !== undefined; more = await next()) text += more;
-      const completion = parsed(text);
+      const completion = parseJson(text);
       if (completion === undefined) throw notACompletion();
       onChunk(completion);
       if (!Array.isArray(fieldsOf(completion)[listField])) throw notACompletion();
@@ -194,7 +196,7 @@ async function readResponse(
     if (!isDone) signal.throwIfAborted();
     // Older versions of llama.cpp report errors in a field that event parsers ignore.
     const error = /\nerror: ?(.+)/.exec(tail)?.[1];
-    if (error !== undefined) throw EndpointError.inResponse({ error: parsed(error) ?? error });
+    if (error !== undefined) throw EndpointError.inResponse({ error: parseJson(error) ?? error });
     return isDone;
   } finally {
     reader?.cancel().catch(() => {});

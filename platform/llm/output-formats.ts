@@ -1,7 +1,9 @@
 /** The ways to ask for JSON that fits a schema. Endpoints differ in which they accept. */
+
 import { LlmError } from "../../api/mesh/llm-api.ts";
+import { isRecord } from "../../coordination/primitives/values.ts";
 import { EndpointError } from "./endpoint-error.ts";
-import { type Fields, fieldsOf, isFields } from "./json-fields.ts";
+import { type Fields, fieldsOf } from "./json-fields.ts";
 
 /** In the order in which they are tried. `strict` is not first, because it allows only some schemas. */
 export const OUTPUT_FORMATS = ["json_schema", "strict", "json_object", "prompt"] as const;
@@ -53,7 +55,7 @@ export function refusesFormat(error: unknown): boolean {
 /** The schema with no further properties in its objects, as `strict` requires. */
 function closed(schema: unknown): unknown {
   if (Array.isArray(schema)) return schema.map(closed);
-  if (!isFields(schema)) return schema;
+  if (!isRecord(schema)) return schema;
   const copy = Object.fromEntries(Object.entries(schema).map(([key, it]) => [key, closed(it)]));
   if (copy.type === "object" && Object.keys(fieldsOf(copy.properties)).length > 0)
     copy.additionalProperties ??= false;

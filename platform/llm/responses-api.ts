@@ -1,5 +1,6 @@
 /** Translates between chat completions, which the rest of the client speaks, and OpenAI's Responses API. */
-import { type Fields, fieldsOf, isFields, listOf, textOf } from "./json-fields.ts";
+import { isRecord } from "../../coordination/primitives/values.ts";
+import { type Fields, fieldsOf, listOf, textOf } from "./json-fields.ts";
 
 /** Nothing is stored at the endpoint, so the model's reasoning travels with the conversation. */
 export const RESPONSES_DEFAULTS: Fields = {
@@ -27,10 +28,10 @@ export function responsesBody(chat: Fields): Fields {
   const lenient = (given: Fields): Fields =>
     given.function || given.json_schema ? { strict: false, ...flat(given) } : flat(given);
   if (tools) body.tools = listOf(tools).map(lenient);
-  if (choice) body.tool_choice = isFields(choice) ? flat(choice) : choice;
+  if (choice) body.tool_choice = isRecord(choice) ? flat(choice) : choice;
   if (effort) body.reasoning = { ...fieldsOf(body.reasoning), effort };
   if (verbosity) body.text = { ...fieldsOf(body.text), verbosity };
-  if (isFields(format)) body.text = { ...fieldsOf(body.text), format: lenient(format) };
+  if (isRecord(format)) body.text = { ...fieldsOf(body.text), format: lenient(format) };
   return body;
 }
 

@@ -2,8 +2,9 @@ import { readFileSync } from "node:fs";
 import { open, rename, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
+import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
 import { limitedPurses } from "./budget-shares.ts";
-import { fieldsOf, isFields, parsed } from "./json-fields.ts";
+import { fieldsOf } from "./json-fields.ts";
 import type { BudgetTree } from "./llm-budget.ts";
 
 const VERSION = 1;
@@ -59,8 +60,8 @@ export class SpendingFile {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return {};
       throw this.#error((error as Error).message);
     }
-    const { version, period, used } = fieldsOf(parsed(this.#written));
-    if (version !== VERSION || !isFields(used) || !Object.values(used).every(Number.isFinite))
+    const { version, period, used } = fieldsOf(parseJson(this.#written));
+    if (version !== VERSION || !isRecord(used) || !Object.values(used).every(Number.isFinite))
       throw this.#error("it is damaged or from a newer release; delete it to count from zero");
     return period === this.#period ? (used as Record<string, number>) : {};
   }

@@ -1,4 +1,4 @@
-import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import { createTopology, type TopologyOptions } from "../../coordination/topology/topology.ts";
 import { hasKinds } from "./remote-kinds.ts";
@@ -56,8 +56,7 @@ export function namedTopology(
   maxActive: number = DEFAULT_MAX_ACTIVE,
   fixed?: TopologyOptions,
 ): TopologyOptions {
-  if (!Number.isInteger(maxActive) || maxActive < 1 || maxActive > MAX_ACTIVE)
-    throw new InvalidOptionError("maxActive", maxActive, `a whole number from 1 to ${MAX_ACTIVE}`);
+  checkWholeNumber("maxActive", maxActive, 1, MAX_ACTIVE);
   const sectors =
     fixed === undefined
       ? Math.max(1, Math.min(SECTORS, Math.floor(maxActive / ACTIVE_PER_SECTOR)))

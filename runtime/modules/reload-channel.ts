@@ -2,8 +2,10 @@
  * Commands from main that switch a worker's agents to another version of their module. They use the port that closes
  * when the thread exits: a dead thread does not reply, and its successor starts with the active version.
  */
+
 import type { MessagePort } from "node:worker_threads";
 import type { SavedState } from "../../actors/thread/control-requests.ts";
+import { Deferred } from "../../platform/promises.ts";
 
 /** A version command; `module` is the module's index. */
 export type VersionOrder =
@@ -74,10 +76,7 @@ export type ChangeVersion = (order: VersionOrder) => Promise<Changed>;
 
 /** Starts queuing commands. They run one at a time once the returned function has been given a handler. */
 export function serveVersions(port: MessagePort): (change: ChangeVersion) => void {
-  let begin: (change: ChangeVersion) => void = () => {};
-  const begun = new Promise<ChangeVersion>((resolve) => {
-    begin = resolve;
-  });
+  const { promise: begun, resolve: begin } = new Deferred<ChangeVersion>();
   let last: Promise<unknown> = begun;
   port.on("message", ({ kind, id, order }: Order) => {
     if (kind !== "version") return;

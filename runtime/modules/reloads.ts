@@ -7,6 +7,7 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { ReloadOptions, ReloadResult } from "../../api/mesh/reload-api.ts";
 import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
+import { SerialTasks } from "../../platform/promises.ts";
 import { isUsersFile } from "../config/agent-modules.ts";
 import type { ModuleVersions } from "./module-versions.ts";
 import { ModuleWatch } from "./module-watch.ts";
@@ -50,7 +51,7 @@ export class Reloads {
   readonly #topology: Topology;
   #watch: ModuleWatch | undefined;
   /** Serializes reloads. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #reloads = new SerialTasks();
 
   constructor(ports: ReloadPorts, versions: ModuleVersions) {
     this.#ports = ports;
@@ -68,14 +69,12 @@ export class Reloads {
     if (!(windowMs >= 0 && windowMs <= MAX_WINDOW_MS))
       throw new InvalidOptionError("windowMs", windowMs, `ms from 0 to ${MAX_WINDOW_MS}`);
     const places = this.placesOf(name);
-    const turn = this.#last.then(async () => {
+    return this.#reloads.run(async () => {
       this.#ports.assertNotFrozen("reload");
       const results: ReloadResult[] = [];
       for (const place of places) results.push(await this.#reload(place, windowMs, agree));
       return results;
     });
-    this.#last = turn.catch(() => {});
-    return turn;
   }
 
   /** Starts reloading modules whenever their files change. */

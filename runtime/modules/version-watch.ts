@@ -5,6 +5,7 @@ import type { Incident } from "../../api/mesh/incident-api.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { sectorsOfShard } from "../../coordination/topology/placement.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
+import { withinMs } from "../../platform/promises.ts";
 
 /** Subscriptions to a mesh's failures; each returns an unsubscribe function. */
 export interface Failures {
@@ -62,14 +63,8 @@ export class VersionWatch {
   }
 
   /** The first failure within `windowMs` from now; undefined when there is none. */
-  async first(windowMs: number): Promise<string | undefined> {
-    let timer: NodeJS.Timeout | undefined;
-    const over = new Promise<undefined>((resolve) => {
-      timer = setTimeout(resolve, windowMs, undefined);
-    });
-    const why = await Promise.race([this.#failed, over]);
-    clearTimeout(timer);
-    return why;
+  first(windowMs: number): Promise<string | undefined> {
+    return withinMs(this.#failed, windowMs);
   }
 
   close(): void {

@@ -1,7 +1,9 @@
 /** The worker threads of a mesh. They are created first, so that they load their code while main opens the stores. */
+
 import { Piscina } from "piscina";
 import { memoryLimitBytes, youngGenerationMib } from "../../platform/heap.ts";
 import { codeUrl } from "../../platform/package-files.ts";
+import { withinMs } from "../../platform/promises.ts";
 import { agentThreadFlags } from "../../platform/worker-flags.ts";
 import type { SpareTask } from "./shard.ts";
 
@@ -40,9 +42,6 @@ export function startThreads(workers: number, preload: readonly string[]): Pisci
 export async function endUnusedThreads(pool: Piscina): Promise<void> {
   // Node 20 may abort the whole process if a thread is terminated while it loads modules.
   const task: SpareTask = { spare: true, sources: [] };
-  const loaded = Promise.allSettled(pool.threads.map(() => pool.run(task)));
-  let timer: NodeJS.Timeout | undefined;
-  await Promise.race([loaded, new Promise((resolve) => (timer = setTimeout(resolve, LOADING_MS)))]);
-  clearTimeout(timer);
+  await withinMs(Promise.allSettled(pool.threads.map(() => pool.run(task))), LOADING_MS);
   await pool.destroy();
 }

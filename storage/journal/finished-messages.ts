@@ -1,3 +1,4 @@
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { sectorOf, type Topology } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import {
@@ -107,9 +108,7 @@ export class FinishedMessages {
     for (let at = 0; at < ended.length; at += STRIDE) {
       if (ended[at + ORDINAL] > last) continue;
       const first = sectorOf(topology, ended[at + AGENT]) * topology.agentsPerSector;
-      const names = bySector.get(first);
-      if (names === undefined) bySector.set(first, [ended[at], ended[at + 1]]);
-      else names.push(ended[at], ended[at + 1]);
+      getOrCreate(bySector, first, () => []).push(ended[at], ended[at + 1]);
     }
     return bySector;
   }

@@ -1,3 +1,4 @@
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import type { JournalReader } from "./journal-files.ts";
 
 /** Segments that stay in memory. Messages are read in the order of sending, which is nearly that of the segments. */
@@ -20,10 +21,7 @@ export class SegmentPayloads {
   /** The bytes of a segment. */
   read(segment: string): Uint8Array {
     const bytes = this.#cache.get(segment) ?? this.#files.read(segment);
-    this.#cache.delete(segment);
-    this.#cache.set(segment, bytes);
-    if (this.#cache.size > CACHED_SEGMENTS)
-      this.#cache.delete(this.#cache.keys().next().value as string);
+    setNewest(this.#cache, segment, bytes, CACHED_SEGMENTS);
     return bytes;
   }
 }

@@ -29,6 +29,7 @@ import {
 } from "../../coordination/conflicts/conflict.ts";
 import type { ConflictRecord, Resolution } from "../../coordination/conflicts/conflict-entry.ts";
 import { readValue, writeValue } from "../../coordination/conflicts/written-value.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { addressOf, indexOfAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import { kindOf, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
 import { ConflictQueue, MAX_QUEUED } from "./conflict-queue.ts";
@@ -133,8 +134,7 @@ export class ConflictService implements Conflicts {
       ...valuesOf(item),
       ...(Number.isFinite(due) && { dueMs: due }),
       ...(!isOutside(topology, source) && { source: addressOf(topology, source) }),
-      ...(operationId !== undefined && { operationId }),
-      ...(item.unnamed !== undefined && { alsoUnnamed: item.unnamed }),
+      ...defined({ operationId, alsoUnnamed: item.unnamed }),
     };
   }
 
@@ -463,12 +463,14 @@ function valuesOf({
     type,
     ...(about !== undefined && { about }),
     ...(expected !== undefined && { expected: needed ?? expected }),
-    ...(received !== undefined && { received }),
-    ...(contextHash !== undefined && { contextHash }),
-    ...(divergenceDepth !== undefined && { divergenceDepth }),
-    ...(affectsAgentCount !== undefined && { affectsAgentCount }),
-    ...(expectedFrom !== undefined && { expectedFrom }),
-    ...(receivedFrom !== undefined && { receivedFrom }),
-    ...(events !== undefined && { events }),
+    ...defined({
+      received,
+      contextHash,
+      divergenceDepth,
+      affectsAgentCount,
+      expectedFrom,
+      receivedFrom,
+      events,
+    }),
   };
 }

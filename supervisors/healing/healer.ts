@@ -6,6 +6,7 @@ import { clusterAddress } from "../../coordination/topology/address.ts";
 import { clusterOf } from "../../coordination/topology/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
+import { SerialTasks } from "../../platform/promises.ts";
 import type { WorkerHost } from "../worker-host.ts";
 import { ContextDonors } from "./context-donors.ts";
 import {
@@ -57,7 +58,7 @@ interface Course {
 export class Healer {
   readonly #ports: HealPorts;
   readonly #examination: Diagnostics;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #healings = new SerialTasks();
 
   constructor(ports: HealPorts) {
     this.#ports = ports;
@@ -65,9 +66,7 @@ export class Healer {
   }
 
   heal(target: string, options: HealOptions = {}): Promise<HealResult> {
-    const healing = this.#last.then(() => this.#heal(target, options));
-    this.#last = healing.catch(() => {});
-    return healing;
+    return this.#healings.run(() => this.#heal(target, options));
   }
 
   async #heal(target: string, options: HealOptions): Promise<HealResult> {

@@ -19,6 +19,7 @@ import {
   type OperatingMode,
   rankOf,
 } from "../../coordination/safeguards/operating-mode.ts";
+import { unlessAborted } from "../../platform/until-aborted.ts";
 
 /** Maximum operations waiting for a better mode; further ones are refused. */
 const MAX_QUEUED = 256;
@@ -344,15 +345,6 @@ export class MeshModes implements Modes {
       routes.setMark(from, agentsPerSector, RouteMark.UNHEALTHY, isHealthyOnly && !healthy[sector]);
     }
   }
-}
-
-/** The promise's value, or undefined if the signal aborts first, even if the promise ignores the signal. */
-function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T | undefined> {
-  return new Promise((resolve, reject) => {
-    const leave = (): void => resolve(undefined);
-    signal.addEventListener("abort", leave, { once: true });
-    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", leave));
-  });
 }
 
 /** A value from a file or another node may not be a valid mode. */

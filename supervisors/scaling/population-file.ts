@@ -1,8 +1,7 @@
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isSameSize } from "../../coordination/topology/spawn-capacity.ts";
 import type { TopologySize } from "../../coordination/topology/topology.ts";
-import { replaceFile } from "../../platform/files/atomic-write.ts";
+import { readIfPresent, replaceFile } from "../../platform/files/atomic-write.ts";
 
 /** The occupied agent slots of a mesh, as ranges; `to` is exclusive. */
 export type Runs = readonly { readonly from: number; readonly to: number }[];
@@ -38,11 +37,7 @@ export class PopulationFile {
   }
 
   #read(): { readonly size: TopologySize; readonly agents: Runs } | undefined {
-    try {
-      return JSON.parse(readFileSync(this.#path, "utf8"));
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-      throw error;
-    }
+    const text = readIfPresent(this.#path);
+    return text === undefined ? undefined : JSON.parse(text);
   }
 }

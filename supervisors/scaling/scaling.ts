@@ -1,7 +1,12 @@
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import { selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
+import {
+  checkWholeNumber,
+  InvalidOptionError,
+  MeshError,
+  MeshStoppedError,
+} from "../../api/actor/errors.ts";
 import type {
   GrowOptions,
   GrowResult,
@@ -160,7 +165,7 @@ export class Scaling implements Scale {
 
   async remove(count: number, options: ShrinkOptions & Chosen = {}): Promise<ShrinkResult> {
     const { population, thread } = this.#ports;
-    const drainMs = whole("drainMs", options.drainMs ?? 30_000, 1, 86_400_000);
+    const drainMs = checkWholeNumber("drainMs", options.drainMs ?? 30_000, 1, 86_400_000);
     const { chosen, within } = options;
     const plan =
       chosen === undefined ? this.selectForRemoval(count, within) : this.#byCluster(chosen);
@@ -396,18 +401,13 @@ interface Growth {
 
 function readGrowth({ stableBeats = 3, timeoutMs = 600_000 }: GrowOptions): Growth {
   return {
-    beats: whole("stableBeats", stableBeats, 1, 1_000),
-    timeoutMs: whole("timeoutMs", timeoutMs, 1, 86_400_000),
+    beats: checkWholeNumber("stableBeats", stableBeats, 1, 1_000),
+    timeoutMs: checkWholeNumber("timeoutMs", timeoutMs, 1, 86_400_000),
   };
 }
 
 function checkCount(count: number): void {
-  whole("count", count, 1, 10_000_000);
-}
-
-function whole(field: string, value: number, least: number, most: number): number {
-  if (Number.isInteger(value) && value >= least && value <= most) return value;
-  throw new InvalidOptionError(field, value, `a whole number from ${least} to ${most}`);
+  checkWholeNumber("count", count, 1, 10_000_000);
 }
 
 /** Splits a range at cluster boundaries, because a command covers the agents of one lead. */

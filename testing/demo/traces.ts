@@ -2,6 +2,7 @@ import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import { packageUrl } from "../../platform/package-files.ts";
 import { drawPeople, drawServerless } from "./synthetic-traces.ts";
@@ -131,9 +132,7 @@ function assign(
   const isPath = series.rttMs.length > 0;
   const lists = isPath ? paths : works;
   for (const name of part?.classes ?? [series.impedanceClass]) {
-    const list = lists.get(name);
-    if (list === undefined) lists.set(name, [series]);
-    else list.push(series);
+    getOrCreate(lists, name, () => []).push(series);
   }
 }
 

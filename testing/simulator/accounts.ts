@@ -1,4 +1,5 @@
 import type { DeadLetter } from "../../api/mesh/mesh-api.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import type { Books, Entry } from "./bookkeeper.ts";
 import type { Oracle } from "./oracle.ts";
 
@@ -77,11 +78,6 @@ export class Accounts {
   }
 
   #accountOf(stream: string): Account {
-    let account = this.#accounts.get(stream);
-    if (account === undefined) {
-      account = { given: 0, acknowledged: 0, dead: 0 };
-      this.#accounts.set(stream, account);
-    }
-    return account;
+    return getOrCreate(this.#accounts, stream, () => ({ given: 0, acknowledged: 0, dead: 0 }));
   }
 }

@@ -1,4 +1,5 @@
 import { type Append, type ConflictLog, promised } from "../../api/mesh/conflict-log.ts";
+import { pauseOn } from "../../platform/promises.ts";
 import { MemoryLog } from "../../supervisors/conflicts/store/memory-log.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
@@ -52,10 +53,7 @@ export class Disk {
     after: number | undefined,
   ): ReturnType<ConflictLog["append"]> {
     const fault = this.#time.currentMs < this.#untilMs ? this.#fault : undefined;
-    if (fault === "slow")
-      await new Promise<void>((resolve) => {
-        this.#time.later(SLOW_MS, resolve);
-      });
+    if (fault === "slow") await pauseOn(this.#time.later, SLOW_MS);
     if (fault === "full") throw new Error("ENOSPC: no space left on device, write, as simulated");
     // The previous call succeeded but was reported as failed.
     const hasAlready = after !== undefined && this.#file.head().count === after + entries.length;

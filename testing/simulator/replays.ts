@@ -1,3 +1,4 @@
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import { hash32 } from "../demo/synthetic-traces.ts";
 import type { TraceMix } from "../demo/traces.ts";
@@ -86,22 +87,16 @@ function replayOf(
     if (usualMs === 0) return { values: NO_VALUES, scale: 1, instead: measuredMs };
     return { values, scale: measuredMs / usualMs, instead: Math.min(instead, measuredMs) };
   }
-  let replay = shared.get(values);
-  if (replay === undefined) {
-    replay = { values, scale: 1, instead };
-    shared.set(values, replay);
-  }
-  return replay;
+  return getOrCreate(shared, values, () => ({ values, scale: 1, instead }));
 }
 
 const medians = new WeakMap<Float32Array, number>();
 
 /** 0 for an empty array. */
 function medianOf(values: Float32Array): number {
-  let median = medians.get(values);
-  if (median === undefined) {
-    median = Float32Array.from(values).sort()[values.length >> 1] ?? 0;
-    medians.set(values, median);
-  }
-  return median;
+  return getOrCreate(
+    medians,
+    values,
+    () => Float32Array.from(values).sort()[values.length >> 1] ?? 0,
+  );
 }

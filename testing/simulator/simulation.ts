@@ -18,6 +18,7 @@ import {
   type TopologyOptions,
 } from "../../coordination/topology/topology.ts";
 import type { DoneIds, LinkReceiver } from "../../network/nodes/transport/link.ts";
+import { pauseOn } from "../../platform/promises.ts";
 import { microtasksDone, turnOfEventLoop } from "../../platform/scheduler.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
@@ -315,10 +316,7 @@ class Simulation {
     let end: { readonly error?: unknown } | undefined;
     use({
       mainServices: this.#mainServices,
-      pause: (ms) =>
-        new Promise((resolve) => {
-          time.later(ms, resolve);
-        }),
+      pause: (ms) => pauseOn(time.later, ms),
       elapsedMs: () => time.elapsedMs,
       runFor: (ms) => {
         endMs = Math.max(endMs, time.currentMs + ms);

@@ -1,7 +1,8 @@
-import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
+import { checkWholeNumber, MeshError } from "../../../api/actor/errors.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
 import type { EndedOperation } from "../../../api/mesh/live-api.ts";
 import type { OperationTrace, OperationTraceOptions } from "../../../api/mesh/trace-api.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { Gather, GatherEnd } from "../orchestrator/gather.ts";
 import type { GatherWatcher, ScatterGather } from "../orchestrator/scatter-gather.ts";
@@ -75,8 +76,7 @@ export class OperationHistory implements GatherWatcher {
   /** See `Traces.operation`. */
   trace(operationId: string, options: OperationTraceOptions = {}): OperationTrace {
     const { limit = PATHS, within } = options;
-    if (!Number.isInteger(limit) || limit < 1 || limit > MAX_PATHS)
-      throw new InvalidOptionError("limit", limit, `a whole number from 1 to ${MAX_PATHS}`);
+    checkWholeNumber("limit", limit, 1, MAX_PATHS);
     const { topology } = this.#view;
     const spans = within === undefined ? undefined : selectRange(topology, within);
     const found = this.#find(operationId);
@@ -92,8 +92,7 @@ export class OperationHistory implements GatherWatcher {
       state,
       createdMs,
       ...(arrivalMs > 0 && { arrivalMs }),
-      ...(gateMs !== undefined && { gateMs }),
-      ...(endedMs !== undefined && { endedMs }),
+      ...defined({ gateMs, endedMs }),
       selected: hops.reduce((sum, { agents }) => sum + agents, found.leftOut),
       ready: hops.reduce((sum, { ready }) => sum + ready, 0),
       sectors: hops.length,

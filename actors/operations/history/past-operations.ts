@@ -1,4 +1,4 @@
-import { InvalidOptionError } from "../../../api/actor/errors.ts";
+import { checkWholeNumber } from "../../../api/actor/errors.ts";
 import type { EndedOperation, Live } from "../../../api/mesh/live-api.ts";
 import type { RecordedOperation } from "../../../api/mesh/trace-api.ts";
 import type { OperationEntry } from "../../../coordination/conflicts/conflict-entry.ts";
@@ -53,8 +53,7 @@ export class PastOperations implements GatherWatcher {
 
   /** Newest first. InvalidOptionError for an invalid limit. */
   async list(limit: number = DEFAULT_LIMIT): Promise<readonly RecordedOperation[]> {
-    if (!Number.isInteger(limit) || limit < 1 || limit > MAX_OPERATIONS)
-      throw new InvalidOptionError("limit", limit, `a whole number from 1 to ${MAX_OPERATIONS}`);
+    checkWholeNumber("limit", limit, 1, MAX_OPERATIONS);
     if (this.#isShared) return this.#store().operations(limit);
     return this.#live.endedOperations().toReversed().slice(0, limit).map(entryOf);
   }

@@ -1,5 +1,6 @@
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import type { AvoidedRoute, Routes } from "../../../api/mesh/operation-api.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import type { CapabilityTable } from "../../../coordination/registry/capability.ts";
 import type { RouteTable } from "../../../coordination/routing/routes.ts";
 
@@ -22,10 +23,7 @@ export class MeshRoutes implements Routes {
     const { capability, reason } = options;
     const capabilityBit = this.#bitOf(capability);
     try {
-      this.#table.avoid(target, this.#nowMs(), {
-        ...(capabilityBit !== undefined && { capabilityBit }),
-        ...(reason !== undefined && { reason }),
-      });
+      this.#table.avoid(target, this.#nowMs(), defined({ capabilityBit, reason }));
     } catch (error) {
       const expected = /expected (.+), got /s.exec((error as Error).message)?.[1];
       if (!(error instanceof RangeError) || expected === undefined) throw error;
@@ -52,8 +50,7 @@ export class MeshRoutes implements Routes {
       target,
       sinceMs,
       ...(capabilityBit !== undefined && { capability: this.#capabilities.names[capabilityBit] }),
-      ...(reason !== undefined && { reason }),
-      ...(conflictId !== undefined && { conflictId }),
+      ...defined({ reason, conflictId }),
     }));
   }
 
@@ -69,10 +66,7 @@ export class MeshRoutes implements Routes {
     for (const { target, capability, reason, conflictId } of routes) {
       if (conflictId !== undefined) continue;
       if (capability !== undefined && this.#capabilities.bitOf(capability) < 0) continue;
-      this.avoid(target, {
-        ...(capability !== undefined && { capability }),
-        ...(reason !== undefined && { reason }),
-      });
+      this.avoid(target, defined({ capability, reason }));
     }
   }
 

@@ -14,6 +14,7 @@ import type {
   PipelineResult,
 } from "../../../api/mesh/operation-api.ts";
 import { writeMeaning } from "../../../coordination/conflicts/written-value.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { tagOf } from "../../../coordination/registry/child-ref.ts";
 import {
   countCapable,
@@ -397,9 +398,7 @@ export class Delegations {
     const { orchestrator } = thread.view.topology;
     const asked: AskOptions = {
       timeoutMs,
-      ...(signal !== undefined && { signal }),
-      ...(priority !== undefined && { priority }),
-      ...(ttlMs !== undefined && { ttlMs }),
+      ...defined({ signal, priority, ttlMs }),
       // The receiver checks them again: its capabilities may change while the message is in transit.
       ...(requiresCapabilities?.length && { requiresCapabilities }),
     };

@@ -1,4 +1,4 @@
-import { InvalidOptionError, UnknownActorError } from "../../../api/actor/errors.ts";
+import { checkWholeNumber, UnknownActorError } from "../../../api/actor/errors.ts";
 import type { Peers } from "../../../api/mesh/peers.ts";
 import type {
   ClassRecord,
@@ -17,6 +17,7 @@ import {
   IMPEDANCE_CLASSES,
   impedanceClassName,
 } from "../../../coordination/topology/impedance-class.ts";
+import { withinMs } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { ControlSender } from "../../messaging/control-sender.ts";
 import type { ThreadContext } from "../../thread/context.ts";
@@ -118,8 +119,7 @@ export class MeshTasks implements Tasks {
     agents: readonly string[],
     { timeoutMs = TASK_MS }: { readonly timeoutMs?: number } = {},
   ): Promise<ReassignResult> {
-    if (!Number.isInteger(timeoutMs) || timeoutMs < 1 || timeoutMs > 86_400_000)
-      throw new InvalidOptionError("timeoutMs", timeoutMs, "a whole number from 1 to 86400000");
+    checkWholeNumber("timeoutMs", timeoutMs, 1, 86_400_000);
     const beganMs = this.#nowMs();
     const from = agents.map((address) => this.#indexOf(address));
     const taken = this.#placed()
@@ -138,26 +138,14 @@ export class MeshTasks implements Tasks {
       taken.map(async ({ entry, at, to }): Promise<Reassignment> => {
         const old = this.#address(at.agent);
         if (to < 0) return { from: old, elapsedMs: 0 };
-        const result = await this.#within(entry.ended, timeoutMs - (this.#nowMs() - beganMs));
+        const leftMs = Math.max(0, timeoutMs - (this.#nowMs() - beganMs));
+        const result = await withinMs(entry.ended, leftMs, this.#ports.later);
         const elapsedMs = this.#nowMs() - beganMs;
         if (result === undefined) return { from: old, to: this.#address(to), elapsedMs };
         return { from: old, to: result.agent, state: result.answer.state, elapsedMs };
       }),
     );
     return { tasks, released: agents.filter((_, i) => released[i]) };
-  }
-
-  /** The promise's value, or undefined if it takes longer than `ms`. */
-  async #within<T>(promise: Promise<T>, ms: number): Promise<T | undefined> {
-    let cancel = (): void => {};
-    const late = new Promise<undefined>((resolve) => {
-      cancel = this.#ports.later(Math.max(0, ms), () => resolve(undefined));
-    });
-    try {
-      return await Promise.race([promise, late]);
-    } finally {
-      cancel();
-    }
   }
 
   /** Withdraws these tasks from an agent on any node; true if that ended a turn. */

@@ -1,5 +1,6 @@
 import type { DelegationResult } from "../../../api/mesh/operation-api.ts";
 import type { FinishedTasks } from "../../../api/mesh/task-api.ts";
+import { Deferred } from "../../../platform/promises.ts";
 
 /** An open delegation. */
 export interface Entry {
@@ -43,10 +44,7 @@ export class TaskTable {
   }
 
   open(needs: readonly number[]): Entry & { settle(result: DelegationResult | undefined): void } {
-    let settle = (_result: DelegationResult | undefined): void => {};
-    const ended = new Promise<DelegationResult | undefined>((resolve) => {
-      settle = resolve;
-    });
+    const { promise: ended, resolve: settle } = new Deferred<DelegationResult | undefined>();
     const entry = {
       needs,
       ended,

@@ -2,6 +2,7 @@
 
 import { DEAD_LETTER_REASONS } from "../../../api/mesh/dead-letter-reasons.ts";
 import type { DeadLetter, DeadLetters } from "../../../api/mesh/mesh-api.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { briefly, type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choice, flag, text, wholeNumber } from "../../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../../reports/silent-nodes.ts";
@@ -100,11 +101,7 @@ export const deadLettersCommand: MeshCommand = meshCommand({
       checkKnown(mesh.deadLetters, id, node);
       return { replayed: id, accepted: await mesh.deadLetters.replay(id, node) };
     }
-    const filter = {
-      ...(reason !== undefined && { reason }),
-      ...(target !== undefined && { target }),
-      ...(limit !== undefined && { limit }),
-    };
+    const filter = defined({ reason, target, limit });
     if (action === "replay")
       return { counts: await mesh.deadLetters.replayAll({ ...filter, ...(node && { node }) }) };
     const silence = silenceOf(mesh.status().nodes);

@@ -1,4 +1,5 @@
 /** `kpis`: shows the key performance indicators against their targets. */
+import { splitCamelCase } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choice } from "../../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../../reports/silent-nodes.ts";
@@ -85,7 +86,7 @@ function renderPresent(kpis: Indicators, style: Style): string {
 /** All indicators against their targets. */
 export function kpiTable(kpis: Indicators, style: Style): string {
   const rows = indicatorsOf(kpis).map(([name, indicator]) => [
-    wordsOf(name),
+    splitCamelCase(name, " "),
     figure(indicator),
     target(indicator),
     met(indicator, style),
@@ -100,7 +101,10 @@ function renderHistory(spans: readonly Span[], by: (typeof SPANS)[number], style
   const columns: Column[] = [
     { heading: by === "operation" ? "ENDED" : "FROM" },
     ...(by === "operation" ? [{ heading: "KIND" }] : []),
-    ...names.map((name) => ({ heading: wordsOf(name).toUpperCase(), align: "right" as const })),
+    ...names.map((name) => ({
+      heading: splitCamelCase(name, " ").toUpperCase(),
+      align: "right" as const,
+    })),
     { heading: "SKIPPED", align: "right" },
   ];
   const rows = spans.map((span) => [
@@ -125,11 +129,6 @@ function indicatorsOf(kpis: Indicators): [name: string, indicator: Indicator][] 
     const member = entry[1] as Partial<Indicator> | null | undefined;
     return typeof member === "object" && member !== null && member.sense !== undefined;
   });
-}
-
-/** `cascadeLatencyP95` in words: `cascade latency p95`. */
-function wordsOf(name: string): string {
-  return name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
 }
 
 function figure({ unit, value }: Indicator): string {

@@ -1,5 +1,7 @@
 /** `trace`: shows a message's causal chain or an operation's paths, hop by hop with timings. */
+
 import type { Hop, OperationTrace, Trace } from "../../../api/mesh/trace-api.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { text, wholeNumber } from "../../command/values.ts";
 import { renderOperationTrace } from "../../reports/trace-page.ts";
@@ -64,10 +66,7 @@ export const traceCommand: MeshCommand = meshCommand({
   },
   run: ({ mesh }, { target, limit, within }): Promise<Trace | OperationTrace> => {
     if (!isOperation(target)) return mesh.traces.of(target);
-    return mesh.traces.operation(target, {
-      ...(limit !== undefined && { limit }),
-      ...(within !== undefined && { within }),
-    });
+    return mesh.traces.operation(target, defined({ limit, within }));
   },
   render: (trace, style) =>
     "paths" in trace ? renderOperationTrace(trace, style) : renderTrace(trace, style),

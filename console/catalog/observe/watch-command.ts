@@ -1,11 +1,12 @@
 /** `watch`: repeats a read-only command until the user quits. */
+
 import { emitKeypressEvents } from "node:readline";
+import { Deferred } from "../../../platform/promises.ts";
 import { type Command, changesWith, type MeshCommand, meshCommand } from "../../command/command.ts";
 import { type FrontEnd, print, printJson, styleOf } from "../../command/front-end.ts";
 import type { MeshConnection } from "../../command/mesh-connection.ts";
 import { readLineOf } from "../../command/typed-line.ts";
 import { duration, text, wholeNumber } from "../../command/values.ts";
-import { Deferred } from "../../terminal/deferred.ts";
 import { EXIT, UsageError } from "../../terminal/exit.ts";
 import { formatDuration } from "../../terminal/format.ts";
 import { toPlain } from "../../terminal/plain.ts";

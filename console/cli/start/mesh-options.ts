@@ -1,8 +1,10 @@
 /** Converts settings to mesh options. */
+
 import { pathToFileURL } from "node:url";
 import type { Cut } from "../../../api/mesh/cut.ts";
 import type { MeshEvents, MeshOptions } from "../../../api/mesh/mesh-api.ts";
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { codeUrl } from "../../../platform/package-files.ts";
 import { hasOnlyKinds, type Settings } from "../../command/settings.ts";
 
@@ -21,8 +23,7 @@ export interface Boot {
 /** Builds the options of `createMesh`. Unset settings are omitted, so that the mesh's own defaults apply. */
 export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
   const mailbox = {
-    ...(settings.mailboxMessages !== undefined && { maxMessages: settings.mailboxMessages }),
-    ...(settings.mailboxBytes !== undefined && { maxBytes: settings.mailboxBytes }),
+    ...defined({ maxMessages: settings.mailboxMessages, maxBytes: settings.mailboxBytes }),
     ...(settings.mailboxOverflow !== undefined && {
       overflow: settings.mailboxOverflow as NonNullable<MeshOptions["mailbox"]>["overflow"] & {},
     }),
@@ -31,10 +32,12 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
   return {
     ...(!hasOnlyKinds(settings) && fixedAgents(settings, boot)),
     ...(settings.kinds !== undefined && { kinds: pathToFileURL(settings.kinds) }),
-    ...(settings.remoteKinds !== undefined && { remoteKinds: settings.remoteKinds }),
-    ...(settings.llm !== undefined && { llm: settings.llm }),
-    ...(settings.maxActive !== undefined && { maxActive: settings.maxActive }),
-    ...(boot.from !== undefined && { from: boot.from }),
+    ...defined({
+      remoteKinds: settings.remoteKinds,
+      llm: settings.llm,
+      maxActive: settings.maxActive,
+      from: boot.from,
+    }),
     mailbox,
     dataDir: settings.data,
     ...(settings.store !== undefined && {
@@ -47,23 +50,25 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
     signal: boot.signal,
     onProgress: boot.onProgress,
     ...(boot.fresh === true && { fresh: true }),
-    ...(boot.logFile !== undefined && { logFile: boot.logFile }),
-    ...(settings.logBodies !== undefined && { logBodies: settings.logBodies }),
-    ...(settings.watch !== undefined && { watch: settings.watch }),
-    ...(settings.workers !== undefined && { workers: settings.workers }),
-    ...(settings.heartbeat !== undefined && { heartbeatMs: settings.heartbeat }),
-    ...(settings.dataWait !== undefined && { dataWaitMs: settings.dataWait }),
-    ...(settings.watchdog !== undefined && { watchdogMs: settings.watchdog }),
-    ...(settings.checkpoint !== undefined && { checkpointMs: settings.checkpoint }),
-    ...(settings.maxPayload !== undefined && { maxPayloadBytes: settings.maxPayload }),
-    ...(settings.maxDeliveries !== undefined && { maxDeliveries: settings.maxDeliveries }),
-    ...(settings.custody !== undefined && { custodyBytes: settings.custody }),
-    ...(settings.overflow !== undefined && { overflowBytes: settings.overflow }),
-    ...(settings.restart !== undefined && { restart: settings.restart }),
-    ...(settings.predictor !== undefined && { predictor: settings.predictor }),
-    ...(settings.trust !== undefined && { trust: settings.trust }),
-    ...(settings.values !== undefined && { values: settings.values }),
-    ...(settings.seed !== undefined && { seed: settings.seed }),
+    ...defined({
+      logFile: boot.logFile,
+      logBodies: settings.logBodies,
+      watch: settings.watch,
+      workers: settings.workers,
+      heartbeatMs: settings.heartbeat,
+      dataWaitMs: settings.dataWait,
+      watchdogMs: settings.watchdog,
+      checkpointMs: settings.checkpoint,
+      maxPayloadBytes: settings.maxPayload,
+      maxDeliveries: settings.maxDeliveries,
+      custodyBytes: settings.custody,
+      overflowBytes: settings.overflow,
+      restart: settings.restart,
+      predictor: settings.predictor,
+      trust: settings.trust,
+      values: settings.values,
+      seed: settings.seed,
+    }),
     ...(settings.join !== undefined && { nodes: nodeOptions(settings, settings.join) }),
   };
 }
@@ -78,8 +83,7 @@ function fixedAgents(settings: Settings, boot: Boot): MeshOptions {
       sectors,
       clustersPerSector: clusters,
       agentsPerCluster: agents,
-      ...(settings.classes !== undefined && { classes: settings.classes }),
-      ...(settings.growth !== undefined && { growth: settings.growth }),
+      ...defined({ classes: settings.classes, growth: settings.growth }),
     },
   };
 }
@@ -87,24 +91,22 @@ function fixedAgents(settings: Settings, boot: Boot): MeshOptions {
 /** The `nodes` option for the server at `join`. */
 export function nodeOptions(settings: Settings, join: string): NodeOptions {
   const { joinCreds, joinUser, joinPassword, joinToken, joinCa, joinCert, joinKey } = settings;
-  const tls = {
-    ...(joinCa !== undefined && { ca: joinCa }),
-    ...(joinCert !== undefined && { cert: joinCert }),
-    ...(joinKey !== undefined && { key: joinKey }),
-  };
+  const tls = defined({ ca: joinCa, cert: joinCert, key: joinKey });
   return {
     join,
-    ...(settings.node !== undefined && { name: settings.node }),
-    ...(settings.meshName !== undefined && { mesh: settings.meshName }),
-    ...(settings.nodes !== undefined && { expected: settings.nodes }),
-    ...(settings.lease !== undefined && { leaseMs: settings.lease }),
-    ...(settings.sharedStore !== undefined && { sharedStore: settings.sharedStore }),
-    ...(settings.frames !== undefined && { frames: settings.frames }),
-    ...(settings.joinSecret !== undefined && { secret: settings.joinSecret }),
-    ...(joinCreds !== undefined && { credentials: joinCreds }),
-    ...(joinUser !== undefined && { user: joinUser }),
-    ...(joinPassword !== undefined && { password: joinPassword }),
-    ...(joinToken !== undefined && { token: joinToken }),
+    ...defined({
+      name: settings.node,
+      mesh: settings.meshName,
+      expected: settings.nodes,
+      leaseMs: settings.lease,
+      sharedStore: settings.sharedStore,
+      frames: settings.frames,
+      secret: settings.joinSecret,
+      credentials: joinCreds,
+      user: joinUser,
+      password: joinPassword,
+      token: joinToken,
+    }),
     ...(Object.keys(tls).length > 0 && { tls }),
   };
 }

@@ -6,6 +6,7 @@ import type { Cut } from "../../../api/mesh/cut.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { countNamed } from "../../../named/stores/cut-counts.ts";
 import { defaultDataWaitMs, notifyReady, whenFree } from "../../../platform/deploys.ts";
+import { Deferred, withDeadline } from "../../../platform/promises.ts";
 import { rootSecretFault } from "../../../platform/trust/keys/root-proof.ts";
 import { countStates } from "../../../storage/freeze/cut-states.ts";
 import { renderReload } from "../../catalog/repair/reload-command.ts";
@@ -26,7 +27,6 @@ import { onStopRequest } from "../../process/stop-requests.ts";
 import { Repl } from "../../repl.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
 import { type StatusDocument, statusDocument } from "../../reports/status.ts";
-import { Deferred } from "../../terminal/deferred.ts";
 import { ConsoleError, EXIT } from "../../terminal/exit.ts";
 import {
   formatCount,
@@ -355,17 +355,14 @@ export class RunningMesh {
     const { drain } = this.#settings;
     const message = `stopping: up to ${formatDuration(drain)} for work in progress`;
     say(this.#frontEnd, this.#typed ? `${message}; Ctrl-C stops at once` : message);
-    const { promise: late, reject } = new Deferred<never>();
-    const timer = setTimeout(() => {
-      const over = formatDuration(drain + STOP_GRACE_MS);
-      reject(new ConsoleError("CONSOLE_STOP", `the mesh has not stopped within ${over}`));
-    }, drain + STOP_GRACE_MS);
-    try {
-      await Promise.race([mesh.stop({ deadlineMs: drain }), late]);
-      say(this.#frontEnd, "stopped");
-    } finally {
-      clearTimeout(timer);
-    }
+    const limitMs = drain + STOP_GRACE_MS;
+    const text = `the mesh has not stopped within ${formatDuration(limitMs)}`;
+    await withDeadline(
+      mesh.stop({ deadlineMs: drain }),
+      limitMs,
+      () => new ConsoleError("CONSOLE_STOP", text),
+    );
+    say(this.#frontEnd, "stopped");
   }
 
   /** Reports reloads, threats, and lost or recovered workers. Returns a function that unsubscribes. */

@@ -1,7 +1,9 @@
 // The protocol between an isolated process and its worker. The process is untrusted: its messages are validated, and
 // each is attributed to the agent that owns the turn.
+
 import type { CleanupReason } from "../../../api/actor/behavior.ts";
 import type { ErrorDetails } from "../../../api/actor/error-details.ts";
+import { isCount } from "../../../coordination/primitives/values.ts";
 
 /** A command from the worker to the process. */
 export type Order =
@@ -115,10 +117,6 @@ export function readChildMessage(given: unknown): ChildMessage | undefined {
     default:
       return undefined;
   }
-}
-
-function isCount(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0;
 }
 
 /** Its other members are checked by `reviveError`. */

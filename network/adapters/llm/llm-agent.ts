@@ -1,4 +1,5 @@
 // Adapter for language models behind an OpenAI-compatible chat endpoint. Each message is one completion.
+
 import { type Behavior, defineAgent } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import { type RefusalError, refuse } from "../../../api/actor/refusal.ts";
@@ -6,9 +7,9 @@ import { conflict, type Result, ready } from "../../../api/actor/result.ts";
 import type { AdapterService, AdapterServiceHost, AgentHost } from "../../../api/mesh/agent-api.ts";
 import { type LlmAgentOptions, type LlmAnswer, LlmError } from "../../../api/mesh/llm-api.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import { isRecord } from "../../../coordination/primitives/values.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";
 import { BudgetError } from "../../../platform/llm/completion.ts";
-import { isFields } from "../../../platform/llm/json-fields.ts";
 import { attendModel, modelBytes, openModel } from "../../../platform/llm/mesh-model.ts";
 import type { ModelAnswer, ModelClient } from "../../../platform/llm/model-client.ts";
 import { answerChannel, CHANNEL_FIELD } from "../../../platform/llm-channel.ts";
@@ -50,7 +51,7 @@ async function receive(
   ctx: ActorContext,
   maxBytes: number,
 ): Promise<Result | RefusalError> {
-  const id = isFields(message) ? message[CHANNEL_FIELD] : undefined;
+  const id = isRecord(message) ? message[CHANNEL_FIELD] : undefined;
   const channel = typeof id === "string" ? answerChannel(id) : undefined;
   try {
     if (ctx.envelope.redelivered) channel?.post({ type: "restart" });

@@ -17,6 +17,7 @@ import { restoreBuffers } from "../../../named/remote/buffers.ts";
 import { ConnectionTable } from "../../../named/remote/connection-table.ts";
 import { type DeviceRequest, OUTGOING_ITEMS } from "../../../named/remote/protocol.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import { type Callees, DeviceCalls } from "./device-calls.ts";
 import { CapabilityGrants } from "./grants.ts";
@@ -153,7 +154,7 @@ export class LocalDevices implements DeviceHub {
     link.isBinding = true;
     try {
       for (let attempt = 0; attempt < BIND_ATTEMPTS; attempt++) {
-        if (attempt > 1) await this.#pause(backOffMs(BIND_BACK_OFF, attempt - 1));
+        if (attempt > 1) await pauseOn(this.#parts.later, backOffMs(BIND_BACK_OFF, attempt - 1));
         if (link.isDetached) break;
         if (!this.isHere(name)) return "its sector does not run on this node now";
         const row = this.#names.rowOf(name);
@@ -305,10 +306,6 @@ export class LocalDevices implements DeviceHub {
   isHere(name: string): boolean {
     const { topology, placement } = this.#parts.thread.view;
     return placement[coordinatorOf(topology, this.#sectorOf(name))] !== 0;
-  }
-
-  #pause(delayMs: number): Promise<void> {
-    return new Promise((resolve) => this.#parts.later(delayMs, resolve));
   }
 }
 

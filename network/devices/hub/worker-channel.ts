@@ -1,6 +1,7 @@
 import { buffersIn } from "../../../named/remote/buffers.ts";
 import { HeartbeatWriter } from "../../../named/remote/heartbeat-ring.ts";
 import { REPORT_ITEMS, type Reports, type Updates } from "../../../named/remote/protocol.ts";
+import { Deferred } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 
 /** Heartbeats wait up to this long for the worker, ms, except the first of a connection. Waking it costs as much as hundreds of them. */
@@ -100,10 +101,7 @@ export class WorkerChannel {
   }
 
   #newConfirmation(): Confirmation {
-    let resolve: (isApplied: boolean) => void;
-    const promise = new Promise<boolean>((settle) => {
-      resolve = settle;
-    });
+    const { promise, resolve } = new Deferred<boolean>();
     const settle = (isApplied: boolean): void => {
       cancel();
       if (this.#unsent?.promise === promise) this.#unsent = undefined;

@@ -1,10 +1,12 @@
 /** What the payloads of MQTT devices mean. */
+
 import { isUtf8 } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import type { MqttCommand, MqttOptions } from "../../../api/named/mqtt.ts";
 import { MAX_DEPTH } from "../../../api/protocol/frames.ts";
 import { depthOf } from "../../../api/protocol/parse-device-frame.ts";
 import { tagValues } from "../../../api/protocol/typed-json.ts";
+import { isPlainObject } from "../../../coordination/primitives/values.ts";
 
 const ON_OR_OFF = /^(on|off)$/;
 
@@ -41,7 +43,7 @@ export function saysOnline(payload: Buffer, online: MqttOptions["presence"]["onl
  * and readings. `previous` is the message before it on that topic.
  */
 export function isAnswer(reply: unknown, command: MqttCommand, previous: unknown): boolean {
-  if (!isRecord(reply)) return true;
+  if (!isPlainObject(reply)) return true;
   const { action, argument } = command;
   const named = Object.keys(reply).find((field) => stemOf(field) === stemOf(action));
   if (named !== undefined) {
@@ -51,11 +53,11 @@ export function isAnswer(reply: unknown, command: MqttCommand, previous: unknown
   // Tasmota's answer to a command that it does not know or cannot run.
   if (Object.hasOwn(reply, "Command")) return true;
   const asked = typeof argument === "string" ? decodePayload(Buffer.from(argument)) : argument;
-  if (!isRecord(asked)) return false;
+  if (!isPlainObject(asked)) return false;
   // Zigbee2MQTT repeats a device's whole state in each message, and the device may adjust a value.
   const fields = Object.keys(asked).filter((field) => Object.hasOwn(reply, field));
   const hasChanged = (field: string): boolean =>
-    isRecord(previous) && field in previous
+    isPlainObject(previous) && field in previous
       ? !isDeepStrictEqual(reply[field], previous[field])
       : !ON_OR_OFF.test(textOf(asked[field]));
   return fields.some(hasChanged) || (fields.length > 0 && isAsAsked(reply, asked));
@@ -63,7 +65,7 @@ export function isAnswer(reply: unknown, command: MqttCommand, previous: unknown
 
 /** An empty text only asks for the value. A brightness of 255 is reported as 254. */
 function isAsAsked(got: unknown, asked: unknown): boolean {
-  if (isRecord(got) && isRecord(asked))
+  if (isPlainObject(got) && isPlainObject(asked))
     return Object.keys(asked).every((key) => !(key in got) || isAsAsked(got[key], asked[key]));
   if (typeof got === "number" && typeof asked === "number")
     return Math.abs(got - asked) <= Math.abs(asked) / 100;
@@ -77,8 +79,4 @@ function stemOf(name: string): string {
 
 function textOf(value: unknown): string {
   return typeof value === "string" ? value.toLowerCase() : `${JSON.stringify(value)}`;
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return Object.prototype.toString.call(value) === "[object Object]";
 }

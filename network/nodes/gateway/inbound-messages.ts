@@ -4,6 +4,7 @@ import type { DeadLetterRouter } from "../../../actors/messaging/dead-letter-rou
 import { FrameRouter } from "../../../actors/messaging/frame-router.ts";
 import type { Outbox } from "../../../actors/messaging/outbox.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
+import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
@@ -200,11 +201,7 @@ export class InboundMessages {
 
   /** Records the message's source node and remote id as its cause in the local trace. */
   #trace(node: string, cause: number): void {
-    let place = this.#places.get(node);
-    if (place === undefined) {
-      place = -1 - this.#places.size;
-      this.#places.set(node, place);
-    }
+    const place = getOrCreate(this.#places, node, () => -1 - this.#places.size);
     const { thread } = this.#ports;
     const { sequence, source, target, createdMs } = this.#header;
     const lamport = ++thread.lamport;

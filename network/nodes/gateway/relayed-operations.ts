@@ -10,7 +10,7 @@ import type {
 } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { GateState } from "../../../actors/thread/wave-gate.ts";
-import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
+import { evictOldest, getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import {
   OperationFlag,
@@ -152,9 +152,7 @@ export class RelayedOperations implements GatherRelay {
     if (node === undefined) return false;
     const sent = this.#sent.get(gather.operation) ?? this.#begin(gather, undefined);
     sent.nodeOf.set(share.sector, node);
-    const waiting = sent.waiting.get(node);
-    if (waiting === undefined) sent.waiting.set(node, [share]);
-    else waiting.push(share);
+    getOrCreate(sent.waiting, node, () => []).push(share);
     share.sent = true;
     this.#flushSoon(sent);
     return true;

@@ -6,6 +6,7 @@ import { RouteMark } from "../../../coordination/routing/routes.ts";
 import { leadOf } from "../../../coordination/topology/topology.ts";
 import { controlOf } from "../../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../../mailbox/layout.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import { type DurablePast, NO_PAST } from "./inbound-durable.ts";
 import type { NodeGateway } from "./node-gateway.ts";
@@ -118,7 +119,7 @@ export class SectorMigration {
     const { gateway, thread } = this.#ports;
     while (tenure.holds() && !gateway.promise(sector)) {
       thread.nudge();
-      await this.#wait(POLL_MS);
+      await pauseOn(this.#ports.later, POLL_MS);
     }
     await gateway.durable?.written();
   }
@@ -247,7 +248,7 @@ export class SectorMigration {
           { agent: from, error: String(error) },
           "cannot start a sector yet: its states do not fit on this node",
         );
-        await this.#wait(UNFIT_MS);
+        await pauseOn(this.#ports.later, UNFIT_MS);
       }
     }
     return false;
@@ -259,7 +260,7 @@ export class SectorMigration {
     const endMs = clock.nowMs() + drainMs;
     for (let idleChecks = 0; idleChecks < IDLE_CHECKS && clock.nowMs() < endMs; ) {
       idleChecks = this.#isIdle(sector) ? idleChecks + 1 : 0;
-      await this.#wait(POLL_MS);
+      await pauseOn(this.#ports.later, POLL_MS);
     }
   }
 
@@ -302,10 +303,6 @@ export class SectorMigration {
       }
     };
     await Promise.all(Array.from({ length: clustersPerSector }, (_, i) => move(first + i)));
-  }
-
-  #wait(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#ports.later(ms, () => resolve()));
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Clock, Log } from "../../../api/actor/ports.ts";
 import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { JournalPart, JournalTail } from "../../../storage/journal/journal-tail.ts";
 import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
@@ -124,7 +125,7 @@ export class JournalReplicator {
   /** Resolves once it is known whether other nodes continued from this journal, or that cannot be checked now. */
   async open(): Promise<void> {
     void this.replicate();
-    while (this.#isReplicating && this.#at === undefined) await this.#wait(POLL_MS);
+    while (this.#isReplicating && this.#at === undefined) await pauseOn(this.#ports.later, POLL_MS);
   }
 
   /** Moves on from a sealed log to the next unsealed one. */
@@ -279,7 +280,7 @@ export class JournalReplicator {
     while (this.name === name && !this.#isClosed) {
       await this.replicate();
       const ms = this.#isReplicating ? POLL_MS : AGAIN_MS;
-      if (this.name === name) await this.#wait(ms);
+      if (this.name === name) await pauseOn(this.#ports.later, ms);
     }
   }
 
@@ -289,7 +290,7 @@ export class JournalReplicator {
     const endMs = clock.nowMs() + TIMEOUT_MS;
     while (!this.#isAtEnd && mayCopy() && bus.isStoreUp && clock.nowMs() < endMs) {
       await this.replicate();
-      await this.#wait(POLL_MS);
+      await pauseOn(this.#ports.later, POLL_MS);
     }
   }
 
@@ -299,10 +300,6 @@ export class JournalReplicator {
     if (tail.isAwaited) log.warn({ why }, "the journal is not replicated: only this node has it");
     tail.copied(false);
     later(AGAIN_MS, () => void this.replicate());
-  }
-
-  #wait(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#ports.later(ms, () => resolve()));
   }
 
   get #isAtEnd(): boolean {
@@ -323,7 +320,7 @@ export class JournalReplicator {
   async #forget(): Promise<void> {
     const { bus, clock } = this.#ports;
     const endMs = clock.nowMs() + TIMEOUT_MS;
-    while (this.#isReplicating && clock.nowMs() < endMs) await this.#wait(POLL_MS);
+    while (this.#isReplicating && clock.nowMs() < endMs) await pauseOn(this.#ports.later, POLL_MS);
     if (this.#isReplicating || this.#at === undefined || this.#isSealed) return;
     const last = (await bus.entries(this.name, this.#last || undefined)).at(-1);
     // A later entry would be a seal, meaning that another node is reading the log.

@@ -1,5 +1,6 @@
 import type { Clock, Log } from "../../../api/actor/ports.ts";
 import { topologySize } from "../../../coordination/topology/topology.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
 import type { JournalTail } from "../../../storage/journal/journal-tail.ts";
@@ -205,7 +206,7 @@ export class LocalJournal {
     const endMs = clock.nowMs() + TIMEOUT_MS;
     const mustWait = (): boolean =>
       this.#fenced.isPending || (!this.copy.isCaughtUp && clock.nowMs() < endMs);
-    while (holds() && mustWait()) await this.#wait();
+    while (holds() && mustWait()) await pauseOn(this.#ports.later, POLL_MS);
     if (!holds()) return;
     this.#fenced.regained(sector);
     // Record that only this disk has the sector's writes.
@@ -220,7 +221,8 @@ export class LocalJournal {
     const { orphans, endpoint } = this.#ports;
     const { orphan, offsetMs } = await orphans.open(log);
     const isWritten = await endpoint.inherit(orphan.messages, offsetMs);
-    while (isWritten && !this.copy.isCaughtUp && !this.#isClosed) await this.#wait();
+    while (isWritten && !this.copy.isCaughtUp && !this.#isClosed)
+      await pauseOn(this.#ports.later, POLL_MS);
     return isWritten && !this.#isClosed;
   }
 
@@ -312,9 +314,5 @@ export class LocalJournal {
     const isOver = leases.held === 0 && endpoint.held === 0;
     if (isOver) await this.#register.leave(this.copy.name).catch(() => {});
     await this.copy.close(isOver);
-  }
-
-  #wait(): Promise<void> {
-    return new Promise((resolve) => this.#ports.later(POLL_MS, () => resolve()));
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock } from "../../../api/actor/ports.ts";
+import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { PayloadCodec } from "../../../mailbox/payload.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { JournalReader } from "../../../storage/journal/journal-files.ts";
@@ -175,9 +176,7 @@ function filesOf(parts: readonly JournalPart[]): JournalReader {
     const follows = isNext || (segment === next.segment && offset === next.offset);
     if (!follows || part.isBeginning === true) segments.clear();
     const name = segmentName(segment);
-    const before = segments.get(name);
-    if (before === undefined) segments.set(name, [bytes]);
-    else before.push(bytes);
+    getOrCreate(segments, name, () => []).push(bytes);
     next = behind(part);
   }
   return {

@@ -1,5 +1,6 @@
 import type { Clock } from "../../../api/actor/ports.ts";
 import type { NodeCounts } from "../../../api/mesh/node-api.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { Gossip } from "../gateway/gossip.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { DistributedEvents } from "./events.ts";
@@ -59,9 +60,6 @@ function countsOf(local: Sources): NodeCounts {
     circuits: local.circuits.list().slice(0, MAX_CIRCUITS),
     threatList: local.threats.list().slice(0, MAX_THREATS),
     tasks: { open: open.slice(0, MAX_TASKS), finished },
-    ...(threats !== undefined && { threats }),
-    ...(frozen !== undefined && { frozen }),
-    ...(conflictsLastHour !== undefined && { conflictsLastHour }),
-    ...(lastCascadeMs !== undefined && { lastCascadeMs }),
+    ...defined({ threats, frozen, conflictsLastHour, lastCascadeMs }),
   };
 }

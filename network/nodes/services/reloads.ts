@@ -1,5 +1,6 @@
 import { basename } from "node:path";
 import type { ReloadOptions, ReloadResult } from "../../../api/mesh/reload-api.ts";
+import { Deferred } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { TrialResult } from "./calls.ts";
 import type { LocalReloads } from "./local-services.ts";
@@ -88,10 +89,7 @@ export class DistributedReloads {
   /** Switches to the new version, and reports when the window ends. Both versions are kept until the verdict. */
   #try(trial: string, module: string, options: ReloadOptions): Promise<TrialResult> {
     return new Promise((resolve, reject) => {
-      let decide = (_why: string | undefined): void => {};
-      const decided = new Promise<string | undefined>((settle) => {
-        decide = settle;
-      });
+      const { promise: decided, resolve: decide } = new Deferred<string | undefined>();
       let cancel = (): void => {};
       const results = this.#local.reload(module, options, async (why) => {
         resolve(why === undefined ? {} : { why });

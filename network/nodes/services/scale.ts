@@ -7,6 +7,7 @@ import type {
   ShrinkOptions,
   ShrinkResult,
 } from "../../../api/mesh/scale-api.ts";
+import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";
 import type { Scaling } from "../../../supervisors/scaling/scaling.ts";
@@ -119,9 +120,7 @@ export class DistributedScale implements Scale {
       const node = this.#nodes.hostOf(address);
       if (node === undefined)
         throw new MeshError("MESH_NODE_SILENT", `scale: no node runs the sector of ${address}`);
-      const chosen = byNode.get(node);
-      if (chosen === undefined) byNode.set(node, [agent]);
-      else chosen.push(agent);
+      getOrCreate(byNode, node, () => []).push(agent);
     }
     return byNode;
   }

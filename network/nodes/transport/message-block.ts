@@ -10,6 +10,7 @@ import {
 } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import type { Header } from "../../../mailbox/header.ts";
+import { entryRoom } from "../../../mailbox/journal-entry.ts";
 import { FIRST_NAME_BYTES } from "../../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { wordsOfShapes } from "../../../mailbox/self-describing-codec.ts";
@@ -82,7 +83,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
     const shapes = mayShare ? this.#share(source.words, from, count, body) : 0;
     const leftOut = shapes === 0 ? 0 : count;
     const rest = payload - leftOut * 4;
-    const end = this.length + inDoubles(rest + trail.length);
+    const end = this.length + entryRoom(rest + trail.length);
     this.#grow(end);
     this.length = end;
     const { words } = this;
@@ -121,7 +122,7 @@ export class MessageBlock implements FrameMemory, FrameBody {
 
   /** Word offset of the next frame; undefined after the last. */
   next(word: number): number | undefined {
-    const behind = word * 4 + inDoubles(this.#lengthAt(word));
+    const behind = word * 4 + entryRoom(this.#lengthAt(word));
     return behind >= this.length ? undefined : behind / 4 + BEFORE_WORDS;
   }
 
@@ -213,8 +214,4 @@ export class MessageBlock implements FrameMemory, FrameBody {
 /** Durable frames never omit shapes, because other code reads them in place. */
 function isDurableAt(words: Int32Array, word: number): boolean {
   return Frame.has(words, word, FrameFlag.DURABLE);
-}
-
-function inDoubles(bytes: number): number {
-  return (bytes + 7) & ~7;
 }

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
+import { checkWholeNumber, InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
 import { systemClock } from "../../clock.ts";
 import { replaceFile } from "../../files/atomic-write.ts";
 import { lockFolder } from "../../files/directory-lock.ts";
@@ -275,8 +275,7 @@ function mustBe({ name, hosts, tier, days }: TierRequest): void {
       "nothing",
       "the host names or addresses that clients use to reach the server",
     );
-  if (!Number.isInteger(days) || days < 1 || days > MAX_DAYS)
-    throw new InvalidOptionError("days", days, `a whole number from 1 to ${MAX_DAYS}`);
+  checkWholeNumber("days", days, 1, MAX_DAYS);
 }
 
 /** A validity period starting now, in whole seconds, which is the resolution of X.509. */

@@ -12,6 +12,7 @@ import {
 } from "../../../mailbox/batch.ts";
 import { FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
+import { entryRoom } from "../../../mailbox/journal-entry.ts";
 import type { InLane } from "../../../mailbox/lanes.ts";
 import {
   CELL_BYTES,
@@ -417,12 +418,8 @@ export class LaneGuard {
   }
 }
 
-function rounded(length: number): number {
-  return (length + 7) & ~7;
-}
-
 function frameMemory(byteLength: number): FrameMemory {
-  const buffer = new ArrayBuffer(rounded(byteLength));
+  const buffer = new ArrayBuffer(entryRoom(byteLength));
   return {
     words: new Int32Array(buffer),
     doubles: new Float64Array(buffer),

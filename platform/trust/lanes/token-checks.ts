@@ -1,4 +1,9 @@
 import { createHash } from "node:crypto";
+import {
+  evictOldest,
+  getOrCreate,
+  setNewest,
+} from "../../../coordination/primitives/bounded-map.ts";
 import { type Certificate, readCertificate } from "../crypto/certificate.ts";
 import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { NOTHING_REVOKED } from "../crypto/revocation.ts";
@@ -77,8 +82,7 @@ export class TokenChecks {
       return found;
     }
     budget.succeeded();
-    if (this.#known.size >= MAX_KEPT) this.#known.delete(this.#known.keys().next().value as string);
-    this.#known.set(name, found);
+    setNewest(this.#known, name, found, MAX_KEPT);
     return found;
   }
 
@@ -88,13 +92,8 @@ export class TokenChecks {
   }
 
   #budgetOf(sender: number): VerificationBudget {
-    let budget = this.#budgets.get(sender);
-    if (budget === undefined) {
-      budget = new VerificationBudget();
-      if (this.#budgets.size >= MAX_BUDGETS)
-        this.#budgets.delete(this.#budgets.keys().next().value as number);
-      this.#budgets.set(sender, budget);
-    }
+    const budget = getOrCreate(this.#budgets, sender, () => new VerificationBudget());
+    evictOldest(this.#budgets, MAX_BUDGETS);
     return budget;
   }
 }

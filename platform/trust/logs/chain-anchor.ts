@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
-import { closeSync, constants, fdatasyncSync, openSync, readFileSync, writeSync } from "node:fs";
+import { closeSync, constants, fdatasyncSync, openSync, writeSync } from "node:fs";
 import { type ChainHead, EMPTY_CHAIN } from "../../../coordination/conflicts/log-chain.ts";
+import { readIfPresent } from "../../files/atomic-write.ts";
 import { nativeSignatures } from "../crypto/native-signatures.ts";
 import type { Signer } from "../crypto/signatures.ts";
 import { HEAD_SIGNATURE_LENGTH, headSigner, signHead } from "../crypto/signed-head.ts";
@@ -32,7 +33,7 @@ export class ChainAnchor {
   constructor(path: string, log: string, signer: Signer) {
     this.#log = log;
     this.#signer = signer;
-    const [first, second] = placesOf(readWhole(path), log);
+    const [first, second] = placesOf(readIfPresent(path, "latin1") ?? "", log);
     this.#file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
     // The next write overwrites the older slot, or an unreadable one.
     this.#turn = (first?.count ?? -1) > (second?.count ?? -1) ? 1 : 0;
@@ -55,14 +56,14 @@ export class ChainAnchor {
 
 /** The last anchored head; undefined if the file is missing or has no validly signed head. */
 export function readAnchor(path: string, log: string): Anchored | undefined {
-  const [first, second] = placesOf(readWhole(path), log);
+  const [first, second] = placesOf(readIfPresent(path, "latin1") ?? "", log);
   return (second?.count ?? -1) > (first?.count ?? -1) ? second : first;
 }
 
 /** Reads an anchor in the older, unsigned format, which has a checksum in place of the signature. */
 export function readUnsignedAnchor(path: string): ChainHead | undefined {
   let last: ChainHead | undefined;
-  for (const line of readWhole(path).split("\n")) {
+  for (const line of (readIfPresent(path, "latin1") ?? "").split("\n")) {
     const [, text, count, hash, sum] =
       /^((\d{16}) ([0-9a-f]{64})) ([0-9a-f]{16})$/.exec(line) ?? [];
     if (text === undefined || !createHash("sha256").update(text).digest("hex").startsWith(sum))
@@ -75,15 +76,6 @@ export function readUnsignedAnchor(path: string): ChainHead | undefined {
 /** Differs from the log's own name, so that a signature inside a truncated log cannot be reused for the anchor. */
 function signedName(log: string): string {
   return `anchor/${log}`;
-}
-
-function readWhole(path: string): string {
-  try {
-    return readFileSync(path, "latin1");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return "";
-    throw error;
-  }
 }
 
 function placesOf(text: string, log: string): readonly (Anchored | undefined)[] {

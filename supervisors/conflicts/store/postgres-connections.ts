@@ -10,6 +10,7 @@ import {
   type PgValue,
 } from "../../../platform/databases/postgres.ts";
 import { PgPool } from "../../../platform/databases/postgres-pool.ts";
+import { withinMs } from "../../../platform/promises.ts";
 import { lockNode, type NodeLock } from "./node-lock.ts";
 import {
   migrate,
@@ -127,7 +128,7 @@ export class PostgresConnections {
     this.#writer = undefined;
     this.#lock = undefined;
     // Do not wait long for an unresponsive server, so that the process can exit.
-    await Promise.race([ended, pause(CONNECT_MS)]);
+    await withinMs(ended, CONNECT_MS);
   }
 
   async #checkServer(client: PgClient): Promise<void> {
@@ -241,10 +242,6 @@ function errorTextFor({ code = "", message }: PgFailure, hasPassword: boolean): 
 function numbered(text: string): string {
   let place = 0;
   return text.replaceAll("?", () => `$${++place}`);
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms).unref());
 }
 
 /** For read-only access: rejects with MESH_STORE unless the tables exist in this program's version. */

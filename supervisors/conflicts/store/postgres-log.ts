@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { MeshError } from "../../../api/actor/errors.ts";
 import {
@@ -14,7 +14,8 @@ import {
 import { type ChainHead, EMPTY_CHAIN } from "../../../coordination/conflicts/log-chain.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import type { PgClient, PgRow, PgValue } from "../../../platform/databases/postgres.ts";
-import { replaceFile } from "../../../platform/files/atomic-write.ts";
+import { readIfPresent, replaceFile } from "../../../platform/files/atomic-write.ts";
+import { SerialTasks } from "../../../platform/promises.ts";
 import { fingerprintOf, signerOf } from "../../../platform/trust/crypto/identity.ts";
 import { nativeSignatures } from "../../../platform/trust/crypto/native-signatures.ts";
 import type { Signer } from "../../../platform/trust/crypto/signatures.ts";
@@ -94,7 +95,8 @@ export class PostgresLog extends SqlLog<true> implements ConflictLog {
   #known: ChainHead | undefined;
   /** The chain's head when the connection was opened. Cleared by the next append. */
   #found: ChainHead | undefined;
-  #turn: Promise<unknown> = Promise.resolve();
+  /** Each write extends the chain from the previous one. */
+  readonly #writes = new SerialTasks();
   #beat: NodeJS.Timeout | undefined;
 
   private constructor(
@@ -155,7 +157,7 @@ export class PostgresLog extends SqlLog<true> implements ConflictLog {
   }
 
   append(entries: readonly Append[], after?: number): Promise<ChainHead> {
-    return this.#inTurn(() => this.#append(entries, after));
+    return this.#writes.run(() => this.#append(entries, after));
   }
 
   async #append(entries: readonly Append[], after: number | undefined): Promise<ChainHead> {
@@ -336,7 +338,7 @@ export class PostgresLog extends SqlLog<true> implements ConflictLog {
 
   async close(): Promise<void> {
     clearInterval(this.#beat);
-    await this.#turn;
+    await this.#writes.idle;
     await this.#link.close();
     this.#anchor?.close();
   }
@@ -351,20 +353,15 @@ export class PostgresLog extends SqlLog<true> implements ConflictLog {
     return read(await this.#link.read(text, values));
   }
 
-  /** Serializes writes, because each extends the chain from the previous one. */
-  #inTurn<T>(act: () => Promise<T>): Promise<T> {
-    const done = this.#turn.then(act);
-    this.#turn = done.catch(() => {});
-    return done;
-  }
-
   /** Detects that the store is down or back while nothing is written. Errors go to the listener. */
   #checkHealth(): void {
-    this.#inTurn(async () => {
-      const { writer } = this.#link;
-      if (writer === undefined) await this.#writer();
-      else await writer.query("SELECT 1").catch((error) => this.#link.drop(error));
-    }).catch(() => {});
+    this.#writes
+      .run(async () => {
+        const { writer } = this.#link;
+        if (writer === undefined) await this.#writer();
+        else await writer.query("SELECT 1").catch((error) => this.#link.drop(error));
+      })
+      .catch(() => {});
   }
 
   #requireWritable(): ChainHead {
@@ -402,12 +399,7 @@ function chainName(node: string): string {
 }
 
 function readName(dataDir: string): string | undefined {
-  try {
-    return readFileSync(join(dataDir, NODE_FILE), "utf8").trim() || undefined;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw error;
-  }
+  return readIfPresent(join(dataDir, NODE_FILE))?.trim() || undefined;
 }
 
 /** The node name stored in the data directory, generated on first use. */

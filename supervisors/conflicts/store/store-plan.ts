@@ -1,4 +1,4 @@
-import { InvalidOptionError } from "../../../api/actor/errors.ts";
+import { checkWholeNumber, InvalidOptionError } from "../../../api/actor/errors.ts";
 import type { StoreOptions } from "../../../api/mesh/store-api.ts";
 import { type PgTls, takeTls } from "../../../platform/databases/postgres-tls.ts";
 
@@ -37,12 +37,7 @@ export function readStore(
   const url = readUrl(given.url, env);
   if (node !== undefined && (typeof node !== "string" || !NODE_NAME.test(node)))
     throw new InvalidOptionError("store.node", node, "1 to 64 of a-z A-Z 0-9 . _ -");
-  if (!Number.isInteger(connections) || connections < 1 || connections > MAX_CONNECTIONS)
-    throw new InvalidOptionError(
-      "store.connections",
-      connections,
-      `a whole number from 1 to ${MAX_CONNECTIONS}`,
-    );
+  checkWholeNumber("store.connections", connections, 1, MAX_CONNECTIONS);
   const password = given.password ?? (url.password === "" ? env[STORE_PASSWORD] : undefined);
   if (password !== undefined && typeof password !== "string")
     throw new InvalidOptionError("store.password", typeof password, "text");
