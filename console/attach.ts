@@ -1,7 +1,9 @@
 /** The `attach` command: opens a REPL on a mesh that runs in another process. */
+
 import { type FrontEndCommand, frontEndCommand, type Parameter } from "./command/command.ts";
 import { dataFolder, type FrontEnd, type LanguageModel, say } from "./command/front-end.ts";
-import { choice, text } from "./command/values.ts";
+import { choiceOption } from "./command/parameters.ts";
+import { text } from "./command/values.ts";
 import { ControlClient } from "./control/control-client.ts";
 import { languageModel, MODEL_PARAMETERS } from "./grammar/language-model.ts";
 import { ROLES, type Role } from "./operator/role.ts";
@@ -9,12 +11,13 @@ import { Repl, type ReplOutcome } from "./repl.ts";
 import { EXIT } from "./terminal/exit.ts";
 
 /** `--role`: lets the user restrict their own session to a lower role. */
-export const ROLE_PARAMETER: Parameter<Role | undefined> = Object.freeze({
-  schema: choice(ROLES).optional(),
-  help: `limit this session to a role: ${ROLES.join(", ")} (default: the role of the socket's owner)`,
-  value: "role",
-  complete: ROLES,
-});
+export const ROLE_PARAMETER: Parameter<Role | undefined> = Object.freeze(
+  choiceOption(
+    "role",
+    ROLES,
+    `limit this session to a role: ${ROLES.join(", ")} (default: the role of the socket's owner)`,
+  ),
+);
 
 /** `attach [--data DIR] [--role ROLE]`. */
 export const attachCommand: FrontEndCommand = frontEndCommand({

@@ -10,7 +10,8 @@ import {
 import { workersOf } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand, type Parameter } from "../command/command.ts";
 import { isNameIn } from "../command/named-call.ts";
-import { choice, flag, text, wholeNumber } from "../command/values.ts";
+import { choiceOption, countOption } from "../command/parameters.ts";
+import { choice, flag, text } from "../command/values.ts";
 import { renderInspection } from "../reports/inspection.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatCount } from "../terminal/format.ts";
@@ -63,12 +64,7 @@ export const agentsCommand: MeshCommand = meshCommand({
       value: "class",
       complete: CLASSES,
     },
-    state: {
-      schema: choice(STATES).optional(),
-      help: `filter by state: ${STATES.join(", ")}`,
-      value: "state",
-      complete: STATES,
-    },
+    state: choiceOption("state", STATES, `filter by state: ${STATES.join(", ")}`),
     capability: {
       schema: text("the name of a capability").optional(),
       help: "filter by capability",
@@ -88,11 +84,7 @@ export const agentsCommand: MeshCommand = meshCommand({
       value: "name",
     },
     slow: { schema: flag().optional(), help: "slowest first" },
-    limit: {
-      schema: wholeNumber(1, 10_000_000).optional(),
-      help: "maximum number of agents to list (default: 100)",
-      value: "N",
-    },
+    limit: countOption(1, 10_000_000, "maximum number of agents to list (default: 100)"),
   },
   examples: [
     "agents --slow --limit 10",

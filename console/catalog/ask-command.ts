@@ -18,7 +18,8 @@ import {
 } from "../command/message.ts";
 import { askNamed, isNameIn, messageFor } from "../command/named-call.ts";
 import { SELECT } from "../command/operation-arguments.ts";
-import { text, wholeNumber } from "../command/values.ts";
+import { countOption } from "../command/parameters.ts";
+import { text } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
@@ -74,11 +75,11 @@ export const askCommand: MeshCommand = meshCommand({
         (words.length === 1 && !ADDRESSED.test(words[0])),
     },
     message: MESSAGE_OR_CALL,
-    sample: {
-      schema: wholeNumber(1, 1_000_000).optional(),
-      help: "number of agents to ask when there is no address (default: 100)",
-      value: "N",
-    },
+    sample: countOption(
+      1,
+      1_000_000,
+      "number of agents to ask when there is no address (default: 100)",
+    ),
     capability: {
       schema: text("the name of a capability").optional(),
       help: "sample only agents with this capability",

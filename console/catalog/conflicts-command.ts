@@ -23,14 +23,12 @@ import { defined } from "../../coordination/primitives/values.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { messageOf } from "../command/message.ts";
 import {
-  anything,
-  chainHead,
-  choice,
-  duration,
-  text,
-  wholeNumber,
-  words,
-} from "../command/values.ts";
+  choiceArgument,
+  choiceOption,
+  countOption,
+  durationOption,
+} from "../command/parameters.ts";
+import { anything, chainHead, text, wholeNumber, words } from "../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDay, formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
@@ -73,12 +71,7 @@ export const conflictsCommand: MeshCommand = meshCommand({
     "that it prints somewhere else, pass it back with --head, and pin the signer with --signer. Exit code 1 if " +
     "verification fails, or if resolve leaves the conflict to a person.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "list (default), show or resolve with an id, or verify",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "list (default), show or resolve with an id, or verify"),
     id: {
       schema: text("the id of a conflict").optional(),
       help: "id of a conflict",
@@ -90,39 +83,24 @@ export const conflictsCommand: MeshCommand = meshCommand({
       value: "address",
       complete: "address",
     },
-    type: {
-      schema: choice(CONFLICT_TYPES).optional(),
-      help: `filter by type: ${CONFLICT_TYPES.join(", ")}`,
-      value: "type",
-      complete: CONFLICT_TYPES,
-    },
+    type: choiceOption("type", CONFLICT_TYPES, `filter by type: ${CONFLICT_TYPES.join(", ")}`),
     priority: {
       schema: wholeNumber(0, 4).optional(),
       help: "filter by priority: 0 (background) to 4 (critical)",
       value: "0-4",
     },
-    state: {
-      schema: choice(CONFLICT_STATES).optional(),
-      help: `filter by state: ${CONFLICT_STATES.join(", ")}`,
-      value: "state",
-      complete: CONFLICT_STATES,
-    },
-    last: {
-      schema: duration(1, TEN_YEARS_MS).optional(),
-      help: "only conflicts in this period, counted back from the newest match",
-      value: "duration",
-    },
-    limit: {
-      schema: wholeNumber(1, 1_000_000).optional(),
-      help: "maximum number of conflicts to list (default: 50)",
-      value: "N",
-    },
-    method: {
-      schema: choice(RESOLUTION_METHODS).optional(),
-      help: "resolve with this strategy (default: the suggested one)",
-      value: "method",
-      complete: RESOLUTION_METHODS,
-    },
+    state: choiceOption("state", CONFLICT_STATES, `filter by state: ${CONFLICT_STATES.join(", ")}`),
+    last: durationOption(
+      1,
+      TEN_YEARS_MS,
+      "only conflicts in this period, counted back from the newest match",
+    ),
+    limit: countOption(1, 1_000_000, "maximum number of conflicts to list (default: 50)"),
+    method: choiceOption(
+      "method",
+      RESOLUTION_METHODS,
+      "resolve with this strategy (default: the suggested one)",
+    ),
     value: {
       schema: anything("a value").optional(),
       help: "resolve by giving the correct value: JSON, or text",

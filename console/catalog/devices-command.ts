@@ -1,4 +1,5 @@
 /** `devices`: lists the devices that have enrolled, and revokes, rotates and forgets their keys. */
+
 import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type {
@@ -11,7 +12,8 @@ import type {
 } from "../../api/named/device-access.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { choice, text, wholeNumber } from "../command/values.ts";
+import { choiceArgument, countOption } from "../command/parameters.ts";
+import { text } from "../command/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import { formatCount, formatDay, formatMs, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
@@ -67,12 +69,7 @@ export const devicesCommand: MeshCommand = meshCommand({
     "that the join token can enrol it again. Keys are shared by all nodes, but only devices that are connected to " +
     "this node are shown as online. tag shows a device's tags, and with --set changes them.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "list (default), revoke, rotate, forget or tag",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "list (default), revoke, rotate, forget or tag"),
     device: {
       schema: text("a device such as lamp:porch").optional(),
       help: "a device; list also takes a kind",
@@ -89,11 +86,7 @@ export const devicesCommand: MeshCommand = meshCommand({
       help: "tag: the tags to set; a name without a value removes its tag",
       value: "name=value,…",
     },
-    limit: {
-      schema: wholeNumber(1, MAX_LISTED).optional(),
-      help: `list: the most devices to show (default: ${DEFAULT_LIMIT})`,
-      value: "N",
-    },
+    limit: countOption(1, MAX_LISTED, `list: the most devices to show (default: ${DEFAULT_LIMIT})`),
   },
   examples: [
     "devices",

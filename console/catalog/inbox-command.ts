@@ -1,7 +1,9 @@
 /** `inbox`: lists and decides the approvals and questions that wait for a person. */
+
 import type { HumanInbox, InboxItem } from "../../api/mesh/conflict-api.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
-import { choice, flag, text } from "../command/values.ts";
+import { choiceArgument } from "../command/parameters.ts";
+import { flag, text } from "../command/values.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDay, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
@@ -27,12 +29,7 @@ export const inboxCommand: MeshCommand = meshCommand({
   help: "List, show, approve, deny or comment on items that wait for a person.",
   details: "An open item does not block the mesh. The requester continues when the answer arrives.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "list (default), or show, approve, deny or comment with an id",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "list (default), or show, approve, deny or comment with an id"),
     id: {
       schema: text("the id of an item").optional(),
       help: "id of an item",

@@ -17,7 +17,7 @@ import {
   operationOf,
   WORDS_HELP,
 } from "../command/operation-arguments.ts";
-import { choice, wholeNumber } from "../command/values.ts";
+import { choiceOption, countOption } from "../command/parameters.ts";
 import { renderForecast, renderOperation } from "../reports/operation-page.ts";
 import {
   type OperationDocument,
@@ -42,11 +42,11 @@ export const forecastCommand: MeshCommand = meshCommand({
   details: WORDS_HELP,
   parameters: {
     ...OPERATION,
-    limit: {
-      schema: wholeNumber(0, 1_000_000).optional(),
-      help: `maximum number of skipped agents to list, slowest first (default: ${SKIPS_LISTED})`,
-      value: "N",
-    },
+    limit: countOption(
+      0,
+      1_000_000,
+      `maximum number of skipped agents to list, slowest first (default: ${SKIPS_LISTED})`,
+    ),
   },
   examples: [
     `forecast sync --at "in 500ms"`,
@@ -97,12 +97,11 @@ export const cascadeCommand: MeshCommand = meshCommand({
       ...OPERATION.quorum,
       help: "share of agents that must be READY (default: 0.95; parallel: 0.9; priority-first: per class)",
     },
-    strategy: {
-      schema: choice(STRATEGIES).optional(),
-      help: "wave (default; tier by tier), parallel, or priority-first (class by class)",
-      value: "strategy",
-      complete: STRATEGIES,
-    },
+    strategy: choiceOption(
+      "strategy",
+      STRATEGIES,
+      "wave (default; tier by tier), parallel, or priority-first (class by class)",
+    ),
     ...GATHER,
   },
   examples: [

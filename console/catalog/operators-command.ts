@@ -1,4 +1,5 @@
 /** `operators`: manages the operators who may log in, and their credentials. */
+
 import { MeshError } from "../../api/actor/errors.ts";
 import {
   type CommandWatch,
@@ -6,7 +7,8 @@ import {
   type MeshSession,
   meshCommand,
 } from "../command/command.ts";
-import { choice, flag, hours, text, words } from "../command/values.ts";
+import { choiceArgument, choiceOption } from "../command/parameters.ts";
+import { flag, hours, text, words } from "../command/values.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { clientAddress } from "../operator/client-address.ts";
 import { INVITED_MS } from "../operator/logins.ts";
@@ -76,23 +78,20 @@ export const operatorsCommand: MeshCommand = meshCommand({
     "and the hours in which they may destroy, grant or revoke. A violation suspends the operator and freezes the " +
     "mesh (see threats). Operators are stored under operators/ in the data directory.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "list (default), invite, limit, remove, break-glass or no-break-glass",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(
+      ACTIONS,
+      "list (default), invite, limit, remove, break-glass or no-break-glass",
+    ),
     name: {
       schema: text("the name of an operator").optional(),
       help: "name of the operator",
       place: "positional",
     },
-    role: {
-      schema: choice(ROLES).optional(),
-      help: `invite: the operator's role: ${ROLES.join(", ")} (default: operate)`,
-      value: "role",
-      complete: ROLES,
-    },
+    role: choiceOption(
+      "role",
+      ROLES,
+      `invite: the operator's role: ${ROLES.join(", ")} (default: operate)`,
+    ),
     from: {
       schema: words("addresses, separated by commas", 64).optional(),
       help: "limit: addresses the operator may log in from (default: any)",

@@ -1,4 +1,5 @@
 /** `quarantine`: manages conflicting data that is withheld from the mesh until someone decides on it. */
+
 import type {
   Quarantine,
   QuarantinedData,
@@ -6,7 +7,8 @@ import type {
   Release,
 } from "../../api/mesh/conflict-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { choice, text, wholeNumber } from "../command/values.ts";
+import { choiceArgument, choiceOption, countOption } from "../command/parameters.ts";
+import { text } from "../command/values.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatBytes, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
@@ -36,23 +38,17 @@ export const quarantineCommand: MeshCommand = meshCommand({
     "release sends the message to its agent again, or prints the data with --to caller. Exit code 1 if the agent " +
     "refuses the message, or if there was nothing to discard.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "list (default), show, release or discard with an id",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "list (default), show, release or discard with an id"),
     id: {
       schema: text("the id of a conflict").optional(),
       help: "id of a conflict",
       place: "positional",
     },
-    to: {
-      schema: choice(RECEIVERS).optional(),
-      help: "recipient of the released data (default: the agent, if the data is its message)",
-      value: "agent|caller",
-      complete: RECEIVERS,
-    },
+    to: choiceOption(
+      "agent|caller",
+      RECEIVERS,
+      "recipient of the released data (default: the agent, if the data is its message)",
+    ),
     reason: {
       schema: text("a reason").optional(),
       help: "reason for discarding it",
@@ -63,11 +59,7 @@ export const quarantineCommand: MeshCommand = meshCommand({
       help: "name of the person who decides",
       value: "name",
     },
-    limit: {
-      schema: wholeNumber(1, 1_000_000).optional(),
-      help: "maximum number of items to list (default: 50)",
-      value: "N",
-    },
+    limit: countOption(1, 1_000_000, "maximum number of items to list (default: 50)"),
   },
   examples: ["quarantine", "quarantine release conflict-hogw9h0rah6a4ab1 --to caller"],
   changes: ({ action }) => action === "release" || action === "discard",

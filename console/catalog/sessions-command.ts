@@ -1,6 +1,8 @@
 /** `sessions`: lists and ends dashboard sessions. */
+
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { choice, flag, text } from "../command/values.ts";
+import { choiceArgument } from "../command/parameters.ts";
+import { flag, text } from "../command/values.ts";
 import { endMsOf, type LoginSession } from "../operator/login-sessions.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatDuration } from "../terminal/format.ts";
@@ -37,12 +39,7 @@ export const sessionsCommand: MeshCommand = meshCommand({
     "A session ends after 15 minutes without use, 8 hours after it began, when its operator logs in again or " +
     "logs out, or when it is killed. Its page then receives no more data.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "list (default) or kill",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "list (default) or kill"),
     which: {
       schema: text("a session, an operator, or all").optional(),
       help: "a session such as s-0a1b2c3d4e5f, an operator, or all",

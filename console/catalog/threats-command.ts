@@ -1,8 +1,10 @@
 /** `threats`: lists detected attacks and the mesh's responses, and lifts them. */
+
 import { resolve } from "node:path";
 import type { Threat, ThreatStatus, Threats } from "../../api/mesh/threat-api.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../command/command.ts";
-import { choice, text, wholeNumber } from "../command/values.ts";
+import { choiceArgument, countOption } from "../command/parameters.ts";
+import { text } from "../command/values.ts";
 import { operatorOf, placeBeyond } from "../operator/role.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
@@ -40,12 +42,7 @@ export const threatsCommand: MeshCommand = meshCommand({
     "operator's signature from the last 15 minutes, given by running the same `threats lift` in the dashboard. " +
     "If there are no keys and no other operator, anyone at the console who is not suspended can lift it.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "list (default), or show or lift with an id",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "list (default), or show or lift with an id"),
     id: {
       schema: text("the id of a threat").optional(),
       help: "a threat, such as threat-1",
@@ -63,11 +60,7 @@ export const threatsCommand: MeshCommand = meshCommand({
       value: "file",
       fromText: (written) => resolve(written),
     },
-    limit: {
-      schema: wholeNumber(1, 1_000).optional(),
-      help: "maximum number of threats to list, newest first (default: 50)",
-      value: "N",
-    },
+    limit: countOption(1, 1_000, "maximum number of threats to list, newest first (default: 50)"),
   },
   examples: [
     "threats",

@@ -1,9 +1,11 @@
 /** `tokens`: issues, narrows and shows short-lived capability tokens for calling guarded actions. */
+
 import type { TokenRequest } from "../../api/actor/context.ts";
 import type { ReadToken, Trust } from "../../api/mesh/trust-api.ts";
 import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../api/mesh/trust-types.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { choice, duration, text, words } from "../command/values.ts";
+import { durationOption } from "../command/parameters.ts";
+import { choice, text, words } from "../command/values.ts";
 import { ConsoleError, UsageError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
@@ -59,11 +61,11 @@ export const tokensCommand: MeshCommand = meshCommand({
       value: "address",
       complete: "address",
     },
-    ttl: {
-      schema: duration(1, TOKEN_LIFETIME_MS).optional(),
-      help: "lifetime, up to 15m (default: 5m; narrow: the remaining lifetime)",
-      value: "duration",
-    },
+    ttl: durationOption(
+      1,
+      TOKEN_LIFETIME_MS,
+      "lifetime, up to 15m (default: 5m; narrow: the remaining lifetime)",
+    ),
   },
   examples: [
     "tokens grant sector-1/cluster-1/agent-1 --capabilities refund --audience sector-2",

@@ -7,7 +7,8 @@ import { NAME } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
 import { escapeLines } from "../terminal/text-width.ts";
 import type { Parameter } from "./command.ts";
-import { anything, duration, wholeNumber } from "./values.ts";
+import { durationOption } from "./parameters.ts";
+import { anything, wholeNumber } from "./values.ts";
 
 /** One day in ms, the longest timeout. */
 export const DAY_MS = 86_400_000;
@@ -36,22 +37,18 @@ export const PRIORITY: Parameter<number | undefined> = Object.freeze({
 } as const);
 
 /** `--ttl`. */
-export const TTL: Parameter<number | undefined> = Object.freeze({
-  schema: duration(1, 366 * DAY_MS).optional(),
-  help: "drop the message if its turn has not started within this time (default: never)",
-  value: "duration",
-} as const);
+export const TTL: Parameter<number | undefined> = durationOption(
+  1,
+  366 * DAY_MS,
+  "drop the message if its turn has not started within this time (default: never)",
+);
 
 /** `--timeout`. `standard` is the default shown in help. */
 export function timeoutParameter(
   standard: string,
   help = "how long to wait",
 ): Parameter<number | undefined> {
-  return Object.freeze({
-    schema: duration(1, DAY_MS).optional(),
-    help: `${help} (default: ${standard})`,
-    value: "duration",
-  } as const);
+  return durationOption(1, DAY_MS, `${help} (default: ${standard})`);
 }
 
 /** `[action, ...args]` if these are several words for `kind:key` or `kind:*`, and otherwise undefined. */

@@ -9,16 +9,8 @@ import { defined } from "../../coordination/primitives/values.ts";
 import { UsageError } from "../terminal/exit.ts";
 import type { Parameter } from "./command.ts";
 import { callWords, DAY_MS, messageOf, PRIORITY, TTL, timeoutParameter } from "./message.ts";
-import {
-  anything,
-  arrivalTime,
-  choice,
-  duration,
-  flag,
-  share,
-  text,
-  wholeNumber,
-} from "./values.ts";
+import { choiceOption, countOption, durationOption } from "./parameters.ts";
+import { anything, arrivalTime, choice, flag, share, text } from "./values.ts";
 
 /** Help text that explains the positional arguments of these commands. */
 export const WORDS_HELP: string =
@@ -79,12 +71,11 @@ export const OPERATION: {
   },
   select: SELECT,
   quorum: QUORUM,
-  quorumOf: {
-    schema: choice(QUORUM_BASES).optional(),
-    help: "addressed (default), or selected: skipped agents count against the quorum",
-    value: "agents",
-    complete: QUORUM_BASES,
-  },
+  quorumOf: choiceOption(
+    "agents",
+    QUORUM_BASES,
+    "addressed (default), or selected: skipped agents count against the quorum",
+  ),
 } as const);
 
 /** Parameters for sending the operation and gathering its results. */
@@ -97,11 +88,11 @@ export const GATHER: {
   readonly ttl: Parameter<number | undefined>;
   readonly count: Parameter<number | undefined>;
 } = Object.freeze({
-  window: {
-    schema: duration(0, DAY_MS).optional(),
-    help: "how early or late READY still counts as on time (default: 500ms)",
-    value: "duration",
-  },
+  window: durationOption(
+    0,
+    DAY_MS,
+    "how early or late READY still counts as on time (default: 500ms)",
+  ),
   timeout: timeoutParameter("5s, or longer when --at needs it", "time limit for the operation"),
   hold: {
     schema: flag().optional(),
@@ -113,11 +104,11 @@ export const GATHER: {
     ...TTL,
     help: "skip work that has not started within this time (default: --timeout)",
   },
-  count: {
-    schema: wholeNumber(1, 100_000).optional(),
-    help: "run this many times in sequence, and report on all runs (default: 1)",
-    value: "N",
-  },
+  count: countOption(
+    1,
+    100_000,
+    "run this many times in sequence, and report on all runs (default: 1)",
+  ),
 } as const);
 
 /** The values of {@link OPERATION} and {@link GATHER} that make an operation. */

@@ -4,7 +4,8 @@ import { DEAD_LETTER_REASONS } from "../../../api/mesh/dead-letter-reasons.ts";
 import type { DeadLetter, DeadLetters } from "../../../api/mesh/mesh-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { briefly, type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choice, flag, text, wholeNumber } from "../../command/values.ts";
+import { choiceArgument, choiceOption, countOption } from "../../command/parameters.ts";
+import { flag, text, wholeNumber } from "../../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../../reports/silent-nodes.ts";
 import { ConsoleError, UsageError } from "../../terminal/exit.ts";
 import { formatCount, formatDuration, formatMoment, formatNumber } from "../../terminal/format.ts";
@@ -38,12 +39,7 @@ export const deadLettersCommand: MeshCommand = meshCommand({
     "Without an id, replay resends the dead letters that match --reason, --target and --node, or --all of them, " +
     "oldest first. Exit code 1 if any of them remains. List them first with the same filter.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "list (default), summary, or replay with an id or a filter",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "list (default), summary, or replay with an id or a filter"),
     id: {
       schema: wholeNumber(0, Number.MAX_SAFE_INTEGER).optional(),
       help: "the dead letter to replay",
@@ -54,12 +50,11 @@ export const deadLettersCommand: MeshCommand = meshCommand({
       help: "node that holds the dead letters to replay (default: this node for an id, else all)",
       value: "name",
     },
-    reason: {
-      schema: choice(DEAD_LETTER_REASONS).optional(),
-      help: `filter by reason: ${DEAD_LETTER_REASONS.join(", ")}`,
-      value: "reason",
-      complete: DEAD_LETTER_REASONS,
-    },
+    reason: choiceOption(
+      "reason",
+      DEAD_LETTER_REASONS,
+      `filter by reason: ${DEAD_LETTER_REASONS.join(", ")}`,
+    ),
     target: {
       schema: text("an address").optional(),
       help: "filter by target address, or by kind: lamp:*",
@@ -67,11 +62,11 @@ export const deadLettersCommand: MeshCommand = meshCommand({
       complete: "address",
     },
     all: { schema: flag().optional(), help: "replay every dead letter" },
-    limit: {
-      schema: wholeNumber(1, 1_000_000).optional(),
-      help: "maximum number of dead letters to list (default: 50) or replay (default: all)",
-      value: "N",
-    },
+    limit: countOption(
+      1,
+      1_000_000,
+      "maximum number of dead letters to list (default: 50) or replay (default: all)",
+    ),
   },
   examples: [
     "dead-letters",

@@ -1,8 +1,10 @@
 /** `find`: lists named agents by their index fields. */
+
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Match, Where } from "../../../api/named/queries.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { anything, flag, text, wholeNumber } from "../../command/values.ts";
+import { countOption } from "../../command/parameters.ts";
+import { anything, flag, text } from "../../command/values.ts";
 import { whereOfText, whereOfWords } from "../../command/where.ts";
 import type { Style } from "../../terminal/style.ts";
 import { table } from "../../terminal/table.ts";
@@ -38,11 +40,7 @@ export const findCommand: MeshCommand = meshCommand({
       value: "field",
     },
     reverse: { schema: flag().optional(), help: "sort downwards" },
-    limit: {
-      schema: wholeNumber(1, 10_000).optional(),
-      help: "maximum number of agents to list (default: 100)",
-      value: "N",
-    },
+    limit: countOption(1, 10_000, "maximum number of agents to list (default: 100)"),
   },
   examples: [
     "find order status=open",

@@ -1,7 +1,8 @@
 /** `kpis`: shows the key performance indicators against their targets. */
+
 import { splitCamelCase } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choice } from "../../command/values.ts";
+import { choiceOption } from "../../command/parameters.ts";
 import { renderSilence, type Silence, silenceOf } from "../../reports/silent-nodes.ts";
 import { formatDuration, formatMs, formatNumber, isKnown } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -50,12 +51,11 @@ export const kpisCommand: MeshCommand = meshCommand({
     "SKIPPED is the share of selected agents that a rate excludes. A dash means not yet measured. JSON output " +
     "always includes everything.",
   parameters: {
-    by: {
-      schema: choice(SPANS).optional(),
-      help: `show history per period, omitting those without measurements: ${SPANS.join(", ")}`,
-      value: "span",
-      complete: SPANS,
-    },
+    by: choiceOption(
+      "span",
+      SPANS,
+      `show history per period, omitting those without measurements: ${SPANS.join(", ")}`,
+    ),
   },
   examples: ["kpis", "kpis --by hour", "kpis --json"],
   changes: false,

@@ -1,10 +1,12 @@
 /** `logs`: the newest lines of the mesh's log. */
+
 import type { LogEntry, LogEntryLevel } from "../../../api/mesh/log-api.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import { RECENT_LINES } from "../../../platform/recent-log.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { DAY_MS } from "../../command/message.ts";
-import { choice, duration, text, wholeNumber } from "../../command/values.ts";
+import { choiceOption, countOption, durationOption } from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
 import { UsageError } from "../../terminal/exit.ts";
 import { formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -29,27 +31,18 @@ export const logsCommand: MeshCommand = meshCommand({
       place: "positional",
       complete: "address",
     },
-    level: {
-      schema: choice(LEVELS).optional(),
-      help: `only this level and above: ${LEVELS.join(", ")}`,
-      value: "level",
-      complete: LEVELS,
-    },
-    since: {
-      schema: duration(1, 366 * DAY_MS).optional(),
-      help: "only lines newer than this, such as 5m",
-      value: "duration",
-    },
+    level: choiceOption("level", LEVELS, `only this level and above: ${LEVELS.join(", ")}`),
+    since: durationOption(1, 366 * DAY_MS, "only lines newer than this, such as 5m"),
     grep: {
       schema: text("some text").optional(),
       help: "only lines that contain this text, ignoring case",
       value: "text",
     },
-    limit: {
-      schema: wholeNumber(1, RECENT_LINES).optional(),
-      help: `number of newest lines to show (default: ${DEFAULT_LIMIT})`,
-      value: "N",
-    },
+    limit: countOption(
+      1,
+      RECENT_LINES,
+      `number of newest lines to show (default: ${DEFAULT_LIMIT})`,
+    ),
   },
   examples: ["logs", "logs --level warn --since 10m", "logs sector-7/cluster-4 --grep timeout"],
   changes: false,

@@ -1,7 +1,8 @@
 /** Commands that show the whole mesh: status, tree, top. They read only shared memory. */
 
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choice, group, text, wholeNumber } from "../../command/values.ts";
+import { choiceOption, countOption } from "../../command/parameters.ts";
+import { group, text } from "../../command/values.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
 import { type PlaceReport, placeReport, renderPlace } from "../../reports/place-report.ts";
 import { renderStatus, type StatusDocument, statusDocument } from "../../reports/status.ts";
@@ -52,11 +53,7 @@ export const treeCommand: MeshCommand = meshCommand({
       place: "positional",
       complete: "address",
     },
-    depth: {
-      schema: wholeNumber(1, 3).optional(),
-      help: "levels to show below it (default: 1)",
-      value: "N",
-    },
+    depth: countOption(1, 3, "levels to show below it (default: 1)"),
   },
   examples: ["tree", "tree sector-7 --depth 2", "tree sector-7/cluster-4"],
   changes: false,
@@ -77,29 +74,23 @@ export const topCommand: MeshCommand = meshCommand({
     "work and processing. Agents that have not been measured yet come last. With --json, or if the output is not " +
     "a terminal, prints a single frame.",
   parameters: {
-    per: {
-      schema: choice(TOP_LISTS).optional(),
-      help: "one line per agent (default), cluster or sector; the last two aggregate their agents",
-      value: "what",
-      complete: TOP_LISTS,
-    },
-    sort: {
-      schema: choice(TOP_SORTS).optional(),
-      help: "column to sort by, worst first, such as queue (default: total)",
-      value: "key",
-      complete: TOP_SORTS,
-    },
+    per: choiceOption(
+      "what",
+      TOP_LISTS,
+      "one line per agent (default), cluster or sector; the last two aggregate their agents",
+    ),
+    sort: choiceOption(
+      "key",
+      TOP_SORTS,
+      "column to sort by, worst first, such as queue (default: total)",
+    ),
     within: {
       schema: text("an address such as sector-7 or sector-7/cluster-4").optional(),
       help: "only this sector, cluster or kind (lamp:*)",
       value: "address",
       complete: "address",
     },
-    limit: {
-      schema: wholeNumber(1, 1_000).optional(),
-      help: "lines to list (default: what fits on the screen)",
-      value: "N",
-    },
+    limit: countOption(1, 1_000, "lines to list (default: what fits on the screen)"),
   },
   examples: ["top", "top --sort queue --within sector-7", "top --per sector --sort handled"],
   changes: false,

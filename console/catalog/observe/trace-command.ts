@@ -3,7 +3,8 @@
 import type { Hop, OperationTrace, Trace } from "../../../api/mesh/trace-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { text, wholeNumber } from "../../command/values.ts";
+import { countOption } from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
 import { renderOperationTrace } from "../../reports/trace-page.ts";
 import { UsageError } from "../../terminal/exit.ts";
 import { formatMoment, formatMs } from "../../terminal/format.ts";
@@ -38,11 +39,11 @@ export const traceCommand: MeshCommand = meshCommand({
       place: "positional",
       complete: "address",
     },
-    limit: {
-      schema: wholeNumber(1, MAX_PATHS).optional(),
-      help: "for an operation: number of paths, slowest first (default: 20)",
-      value: "N",
-    },
+    limit: countOption(
+      1,
+      MAX_PATHS,
+      "for an operation: number of paths, slowest first (default: 20)",
+    ),
     within: {
       schema: text("the address of a sector, a cluster or an agent").optional(),
       help: "for an operation: only paths to this sector, cluster or agent",

@@ -5,8 +5,9 @@ import { Deferred } from "../../../platform/promises.ts";
 import { type Command, changesWith, type MeshCommand, meshCommand } from "../../command/command.ts";
 import { type FrontEnd, print, printJson, styleOf } from "../../command/front-end.ts";
 import type { MeshConnection } from "../../command/mesh-connection.ts";
+import { countOption, durationOption } from "../../command/parameters.ts";
 import { readLineOf } from "../../command/typed-line.ts";
-import { duration, text, wholeNumber } from "../../command/values.ts";
+import { text } from "../../command/values.ts";
 import { EXIT, UsageError } from "../../terminal/exit.ts";
 import { formatDuration } from "../../terminal/format.ts";
 import { toPlain } from "../../terminal/plain.ts";
@@ -42,16 +43,8 @@ export const watchCommand: MeshCommand = meshCommand({
       place: "rest",
       complete: "command",
     },
-    every: {
-      schema: duration(100, 86_400_000).optional(),
-      help: "interval between runs (default: 2s)",
-      value: "duration",
-    },
-    times: {
-      schema: wholeNumber(1, 1_000_000).optional(),
-      help: "stop after this many runs",
-      value: "N",
-    },
+    every: durationOption(100, 86_400_000, "interval between runs (default: 2s)"),
+    times: countOption(1, 1_000_000, "stop after this many runs"),
   },
   examples: [
     "watch status",

@@ -1,7 +1,9 @@
 /** `circuits`: lists, trips and resets circuit breakers. */
+
 import type { CircuitStatus } from "../../../api/mesh/circuit-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choice, text } from "../../command/values.ts";
+import { choiceArgument } from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
 import { UsageError } from "../../terminal/exit.ts";
 import { formatMoment, formatNumber } from "../../terminal/format.ts";
 import { type Style, styleState } from "../../terminal/style.ts";
@@ -32,12 +34,7 @@ export const circuitsCommand: MeshCommand = meshCommand({
   help: "List circuit breakers that are not closed, or show, trip or reset one.",
   details: "A target is the address of a cluster or a sector, or `orchestrator` for the mesh.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "list (default), show, trip or reset",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "list (default), show, trip or reset"),
     target: {
       schema: text("an address such as sector-7 or sector-7/cluster-4").optional(),
       help: "a cluster, a sector or the orchestrator",

@@ -3,7 +3,7 @@
 import type { ModeStatus } from "../../../api/mesh/mode-api.ts";
 import { MODES } from "../../../coordination/safeguards/operating-mode.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choice } from "../../command/values.ts";
+import { choiceArgument } from "../../command/parameters.ts";
 import { UsageError } from "../../terminal/exit.ts";
 import { formatMoment, formatNumber } from "../../terminal/format.ts";
 import { type Style, styleState } from "../../terminal/style.ts";
@@ -20,18 +20,8 @@ export const modeCommand: MeshCommand = meshCommand({
   name: "mode",
   help: "Show the operating mode and its restrictions, set a mode, or return to automatic selection.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "show (default), set or auto",
-      place: "positional",
-      complete: ACTIONS,
-    },
-    mode: {
-      schema: choice(NAMES).optional(),
-      help: `the mode to set: ${NAMES.join(", ")}`,
-      place: "positional",
-      complete: NAMES,
-    },
+    action: choiceArgument(ACTIONS, "show (default), set or auto"),
+    mode: choiceArgument(NAMES, `the mode to set: ${NAMES.join(", ")}`),
   },
   examples: ["mode", "mode set DEGRADED_SEVERE", "mode auto"],
   changes: ({ action }) => action === "set" || action === "auto",

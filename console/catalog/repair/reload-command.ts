@@ -1,8 +1,10 @@
 /** `reload`: switches agents to the current version of their module. */
+
 import { resolve } from "node:path";
 import type { ReloadResult } from "../../../api/mesh/reload-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { duration, text } from "../../command/values.ts";
+import { durationOption } from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
 import { formatCount } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
@@ -28,11 +30,11 @@ export const reloadCommand: MeshCommand = meshCommand({
       place: "positional",
       fromText: moduleOf,
     },
-    window: {
-      schema: duration(0, HOUR_MS).optional(),
-      help: "period in which a failure rolls the new version back (default: 2s)",
-      value: "duration",
-    },
+    window: durationOption(
+      0,
+      HOUR_MS,
+      "period in which a failure rolls the new version back (default: 2s)",
+    ),
   },
   examples: ["reload", "reload my-agent.js --window 10s"],
   changes: true,

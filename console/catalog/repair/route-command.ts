@@ -1,7 +1,9 @@
 /** `route`: manages the agents and classes that traffic avoids. */
+
 import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choice, text } from "../../command/values.ts";
+import { choiceArgument } from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
 import { UsageError } from "../../terminal/exit.ts";
 import { formatMoment } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -45,12 +47,7 @@ export const routeCommand: MeshCommand = meshCommand({
     "Avoided agents keep running. allow exits with code 1 if the target was not avoided, or if a conflict still " +
     "keeps it avoided.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "list (default), avoid or allow",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "list (default), avoid or allow"),
     target: {
       schema: text("an address or an impedance class").optional(),
       help: "an address or an impedance class",

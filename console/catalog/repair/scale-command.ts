@@ -1,4 +1,5 @@
 /** `scale`: adds or removes agents while the mesh runs. */
+
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type {
   GrowResult,
@@ -10,7 +11,8 @@ import type {
 } from "../../../api/mesh/scale-api.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choice, duration, flag, text, wholeNumber } from "../../command/values.ts";
+import { choiceArgument, countOption, durationOption } from "../../command/parameters.ts";
+import { flag, text, wholeNumber } from "../../command/values.ts";
 import { UsageError } from "../../terminal/exit.ts";
 import { formatCount, formatDuration, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -46,12 +48,7 @@ export const scaleCommand: MeshCommand = meshCommand({
     "disconnects. Exit code 0 if at most one in twenty new agents is held back and all agents to remove are " +
     "gone, otherwise 1.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "status (default), add, admit or remove",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "status (default), add, admit or remove"),
     count: {
       schema: wholeNumber(1, 10_000_000).optional(),
       help: "number of agents",
@@ -64,16 +61,16 @@ export const scaleCommand: MeshCommand = meshCommand({
       value: "address",
       complete: "address",
     },
-    stableBeats: {
-      schema: wholeNumber(1, 1_000).optional(),
-      help: "consecutive heartbeats with steady impedance before an agent is admitted (default: 3)",
-      value: "N",
-    },
-    timeout: {
-      schema: duration(1, DAY_MS).optional(),
-      help: "time allowed for agents to become stable (default: 10m), or to finish their work (default: 30s)",
-      value: "duration",
-    },
+    stableBeats: countOption(
+      1,
+      1_000,
+      "consecutive heartbeats with steady impedance before an agent is admitted (default: 3)",
+    ),
+    timeout: durationOption(
+      1,
+      DAY_MS,
+      "time allowed for agents to become stable (default: 10m), or to finish their work (default: 30s)",
+    ),
     dryRun: { schema: flag().optional(), help: "show the plan without running it" },
   },
   examples: [

@@ -5,7 +5,8 @@ import type { AuditStore } from "../../../api/mesh/store-api.ts";
 import type { ChainHead } from "../../../coordination/conflicts/log-chain.ts";
 import { authorizerOf } from "../../catalog/operators-command.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { chainHead, choice, flag, text, wholeNumber } from "../../command/values.ts";
+import { choiceArgument, choiceOption, countOption } from "../../command/parameters.ts";
+import { chainHead, flag, text, wholeNumber } from "../../command/values.ts";
 import type { NumberedEntry } from "../../operator/audit-entry.ts";
 import { type AuditSink, fits } from "../../operator/audit-sink.ts";
 import { ConsoleError, UsageError } from "../../terminal/exit.ts";
@@ -70,12 +71,7 @@ export const auditCommand: MeshCommand = meshCommand({
     "lists the entries of all nodes. Works without a running mesh (--shared then needs MESH_STORE). Exit code 1 " +
     "if verification fails or the entry to show does not exist.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "list (default), show or verify",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "list (default), show or verify"),
     number: {
       schema: wholeNumber(1, 1e15).optional(),
       help: "the number of the entry to show",
@@ -87,17 +83,8 @@ export const auditCommand: MeshCommand = meshCommand({
       help: "filter by command or event",
       value: "name",
     },
-    outcome: {
-      schema: choice(OUTCOMES).optional(),
-      help: `filter by outcome: ${OUTCOMES.join(", ")}`,
-      value: "outcome",
-      complete: OUTCOMES,
-    },
-    limit: {
-      schema: wholeNumber(1, 100_000).optional(),
-      help: `number of newest entries to list (default: ${LISTED})`,
-      value: "N",
-    },
+    outcome: choiceOption("outcome", OUTCOMES, `filter by outcome: ${OUTCOMES.join(", ")}`),
+    limit: countOption(1, 100_000, `number of newest entries to list (default: ${LISTED})`),
     shared: {
       schema: flag().optional(),
       help: "list entries of all nodes that share the store, from among its newest 10,000",

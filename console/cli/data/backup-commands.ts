@@ -1,4 +1,5 @@
 /** `backup` and `restore`: save and restore a mesh snapshot with its conflict log. */
+
 import { resolve } from "node:path";
 import { backupsOf } from "../../../platform/files/data-paths.ts";
 import {
@@ -8,7 +9,8 @@ import {
   meshCommand,
 } from "../../command/command.ts";
 import { dataFolder } from "../../command/front-end.ts";
-import { choice, flag, text } from "../../command/values.ts";
+import { choiceArgument } from "../../command/parameters.ts";
+import { flag, text } from "../../command/values.ts";
 import { UsageError } from "../../terminal/exit.ts";
 import {
   formatBytes,
@@ -54,12 +56,7 @@ export const backupCommand: MeshCommand = meshCommand({
     "conflict log with its quarantine. `backup list` works without a running mesh. --to is not available over " +
     "HTTP or MCP.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "now (default) or list",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "now (default) or list"),
     to: {
       schema: text("the path of a directory").optional(),
       help: "directory for backups (default: backups/ in the data directory)",

@@ -10,7 +10,8 @@ import {
   type TierRequest,
 } from "../../../platform/trust/keys/tier-certificates.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choice, flag, text, wholeNumber } from "../../command/values.ts";
+import { choiceArgument, choiceOption, countOption } from "../../command/parameters.ts";
+import { flag, text } from "../../command/values.ts";
 import { UsageError } from "../../terminal/exit.ts";
 import type { Style } from "../../terminal/style.ts";
 import { type Column, table } from "../../terminal/table.ts";
@@ -62,33 +63,23 @@ export const certsCommand: MeshCommand = meshCommand({
     "rotate ca creates a new CA: distribute ca.pem, which then contains both CAs, before you run rotate all. " +
     "list exits with code 1 if a certificate has expired.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "init, list (default), issue or rotate",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "init, list (default), issue or rotate"),
     name: {
       schema: text("a name").optional(),
       help: "issue: the machine's name; rotate: a machine's name, all, or ca",
       place: "positional",
     },
-    tier: {
-      schema: choice(TIERS).optional(),
-      help: `issue: ${TIERS.join(", ")} (default: node)`,
-      value: "tier",
-      complete: TIERS,
-    },
+    tier: choiceOption("tier", TIERS, `issue: ${TIERS.join(", ")} (default: node)`),
     hosts: {
       schema: text("names or addresses separated by commas").optional(),
       help: "host names and addresses of a server (init default: localhost,127.0.0.1,::1)",
       value: "a,b",
     },
-    days: {
-      schema: wholeNumber(1, MAX_DAYS).optional(),
-      help: `days of validity, at most ${MAX_DAYS} (default: 30; rotate: same as before)`,
-      value: "N",
-    },
+    days: countOption(
+      1,
+      MAX_DAYS,
+      `days of validity, at most ${MAX_DAYS} (default: 30; rotate: same as before)`,
+    ),
     dryRun: { schema: flag().optional(), help: "show what would be created, without creating it" },
   },
   examples: [

@@ -1,9 +1,11 @@
 /** `diff`: compares two mesh snapshots. */
+
 import { resolve } from "node:path";
 import { type CutDiff, diffCuts } from "../../../storage/freeze/cut-diff.ts";
 import { readCut } from "../../../storage/freeze/cut-file.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { text, wholeNumber } from "../../command/values.ts";
+import { countOption } from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
 import { formatMoment, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { table } from "../../terminal/table.ts";
@@ -43,11 +45,11 @@ export const diffCommand: MeshCommand = meshCommand({
       orWord: LIVE,
       fromText: pathOf,
     },
-    limit: {
-      schema: wholeNumber(0, 1_000_000).optional(),
-      help: "maximum number of agents and messages to list by name (default: 20)",
-      value: "N",
-    },
+    limit: countOption(
+      0,
+      1_000_000,
+      "maximum number of agents and messages to list by name (default: 20)",
+    ),
   },
   examples: ["diff monday.mesh tuesday.mesh", "diff monday.mesh"],
   // Comparing with the running mesh pauses it briefly.

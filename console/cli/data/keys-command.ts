@@ -10,7 +10,8 @@ import { hasKeys, keyPaths } from "../../../platform/trust/keys/key-files.ts";
 import { type KeyProgress, KeyStore } from "../../../platform/trust/keys/key-store.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
 import { type Asker, type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choice, flag, text, wholeNumber } from "../../command/values.ts";
+import { choiceArgument, countOption } from "../../command/parameters.ts";
+import { flag, text } from "../../command/values.ts";
 import { UsageError } from "../../terminal/exit.ts";
 import { formatCount, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -100,33 +101,16 @@ export const keysCommand: MeshCommand = meshCommand({
     "Keys created before the first start leave no capacity to add agents (`scale`), so prefer to create them " +
     "while the mesh runs.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "init, list (default), rotate or revoke",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: choiceArgument(ACTIONS, "init, list (default), rotate or revoke"),
     scope: {
       schema: text("`all` or an address").optional(),
       help: "all (default, except for revoke), or a sector, cluster or agent",
       place: "positional",
       complete: "address",
     },
-    sectors: {
-      schema: wholeNumber(1, 65_536).optional(),
-      help: "init without a mesh: sectors (default: 100)",
-      value: "N",
-    },
-    clusters: {
-      schema: wholeNumber(1, 65_536).optional(),
-      help: "init without a mesh: clusters per sector (default: 10)",
-      value: "N",
-    },
-    agents: {
-      schema: wholeNumber(1, 1_000).optional(),
-      help: "init without a mesh: agents per cluster (default: 30)",
-      value: "N",
-    },
+    sectors: countOption(1, 65_536, "init without a mesh: sectors (default: 100)"),
+    clusters: countOption(1, 65_536, "init without a mesh: clusters per sector (default: 10)"),
+    agents: countOption(1, 1_000, "init without a mesh: agents per cluster (default: 30)"),
     dryRun: {
       schema: flag().optional(),
       help: "show what would be affected, without changing anything",

@@ -1,4 +1,5 @@
 /** `evidence` and `verify`: export and check proof of one message for a third party. */
+
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { MeshError } from "../../../api/actor/errors.ts";
@@ -20,7 +21,8 @@ import {
   meshCommand,
 } from "../../command/command.ts";
 import { dataFolder } from "../../command/front-end.ts";
-import { duration, text } from "../../command/values.ts";
+import { durationOption } from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
 import { EXIT, UsageError } from "../../terminal/exit.ts";
 import { formatDuration } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -51,11 +53,7 @@ export const evidenceCommand: MeshCommand = meshCommand({
       place: "positional",
       complete: "address",
     },
-    within: {
-      schema: duration(1, HOUR_MS).optional(),
-      help: `how long to wait (default: ${WITHIN_MS / 1_000}s)`,
-      value: "duration",
-    },
+    within: durationOption(1, HOUR_MS, `how long to wait (default: ${WITHIN_MS / 1_000}s)`),
   },
   examples: ["evidence sector-7/cluster-4/agent-12 --within 1m"],
   changes: false,

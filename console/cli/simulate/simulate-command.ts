@@ -7,7 +7,8 @@ import { MAX_SIMULATED_AGENTS } from "../../../testing/simulator/shape.ts";
 import { kpiTable, missedTargets } from "../../catalog/observe/kpis-command.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
-import { choice, duration, seedRange, text, wholeNumber } from "../../command/values.ts";
+import { choiceOption, countOption, durationOption } from "../../command/parameters.ts";
+import { seedRange, text } from "../../command/values.ts";
 import { EXIT, UsageError } from "../../terminal/exit.ts";
 import { formatDuration, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -76,54 +77,40 @@ export const simulateCommand: FrontEndCommand = frontEndCommand({
       help: "module whose default export, async (mesh, { random }), uses the mesh and throws if a result is wrong",
       value: "scenario.js",
     },
-    agents: {
-      schema: wholeNumber(2, MAX_SIMULATED_AGENTS).optional(),
-      help: `number of agents (default: ${formatNumber(AGENTS)})`,
-      value: "N",
-    },
-    scale: {
-      schema: wholeNumber(2, MAX_SIMULATED_AGENTS).optional(),
-      help:
-        `like --agents, up to ${formatNumber(MAX_SIMULATED_AGENTS)}, but the run lasts ${SCALE_MS / 1000} s by ` +
+    agents: countOption(
+      2,
+      MAX_SIMULATED_AGENTS,
+      `number of agents (default: ${formatNumber(AGENTS)})`,
+    ),
+    scale: countOption(
+      2,
+      MAX_SIMULATED_AGENTS,
+      `like --agents, up to ${formatNumber(MAX_SIMULATED_AGENTS)}, but the run lasts ${SCALE_MS / 1000} s by ` +
         "default",
-      value: "N",
-    },
-    hours: {
-      schema: wholeNumber(1, 24 * 31).optional(),
-      help: "hours of virtual time (default: 1)",
-      value: "N",
-    },
-    for: {
-      schema: duration(1, 31 * 24 * HOUR_MS).optional(),
-      help: "duration in virtual time, instead of --hours; for a scenario, its limit (default: 31 days)",
-      value: "duration",
-    },
-    faults: {
-      schema: choice(PROFILE_NAMES).optional(),
-      help: `fault profile: ${PROFILE_NAMES.join(", ")} (default: default)`,
-      value: "name",
-      complete: PROFILE_NAMES,
-    },
-    workers: {
-      schema: wholeNumber(1, 254).optional(),
-      help: "number of simulated worker threads (default: 4; 3 in a small mesh, 2 for a scenario)",
-      value: "N",
-    },
-    seed: {
-      schema: wholeNumber(0, Number.MAX_SAFE_INTEGER).optional(),
-      help: "random seed (default: 1)",
-      value: "N",
-    },
+    ),
+    hours: countOption(1, 24 * 31, "hours of virtual time (default: 1)"),
+    for: durationOption(
+      1,
+      31 * 24 * HOUR_MS,
+      "duration in virtual time, instead of --hours; for a scenario, its limit (default: 31 days)",
+    ),
+    faults: choiceOption(
+      "name",
+      PROFILE_NAMES,
+      `fault profile: ${PROFILE_NAMES.join(", ")} (default: default)`,
+    ),
+    workers: countOption(
+      1,
+      254,
+      "number of simulated worker threads (default: 4; 3 in a small mesh, 2 for a scenario)",
+    ),
+    seed: countOption(0, Number.MAX_SAFE_INTEGER, "random seed (default: 1)"),
     seeds: {
       schema: seedRange().optional(),
       help: "run each of these seeds, such as 1..1000",
       value: "A..B",
     },
-    jobs: {
-      schema: wholeNumber(1, 256).optional(),
-      help: "number of processes that share the seeds (default: one per core)",
-      value: "N",
-    },
+    jobs: countOption(1, 256, "number of processes that share the seeds (default: one per core)"),
   },
   examples: [
     "simulate",

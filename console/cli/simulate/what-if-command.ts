@@ -1,4 +1,5 @@
 /** `what-if`: predicts a command's result by running it on a simulated copy of this mesh. */
+
 import { setImmediate as turn } from "node:timers/promises";
 import { FAULT_PROFILES } from "../../../testing/simulator/faults.ts";
 import { takePicture } from "../../../testing/simulator/live-picture.ts";
@@ -6,8 +7,9 @@ import type { Violation } from "../../../testing/simulator/oracle.ts";
 import type { Loss } from "../../../testing/simulator/what-if.ts";
 import { kpiTable, missedTargets } from "../../catalog/observe/kpis-command.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../../command/command.ts";
+import { choiceOption, countOption, durationOption } from "../../command/parameters.ts";
 import { readLineOf } from "../../command/typed-line.ts";
-import { choice, duration, text, wholeNumber } from "../../command/values.ts";
+import { text } from "../../command/values.ts";
 import { renderOperation } from "../../reports/operation-page.ts";
 import type { OperationDocument } from "../../reports/operation-report.ts";
 import { UsageError } from "../../terminal/exit.ts";
@@ -75,27 +77,18 @@ export const whatIfCommand: MeshCommand = meshCommand({
       value: "worker-N|sector-N",
       complete: "worker",
     },
-    hours: {
-      schema: wholeNumber(1, 24).optional(),
-      help: "repeat the command for this many hours of virtual time (default: run once)",
-      value: "N",
-    },
-    every: {
-      schema: duration(1000, 24 * HOUR_MS).optional(),
-      help: "interval between runs, with --hours (default: 1m)",
-      value: "duration",
-    },
-    faults: {
-      schema: choice(PROFILE_NAMES).optional(),
-      help: `fault profile for additional faults: ${PROFILE_NAMES.join(", ")} (default: none)`,
-      value: "name",
-      complete: PROFILE_NAMES,
-    },
-    seed: {
-      schema: wholeNumber(0, Number.MAX_SAFE_INTEGER).optional(),
-      help: "random seed (default: 1)",
-      value: "N",
-    },
+    hours: countOption(
+      1,
+      24,
+      "repeat the command for this many hours of virtual time (default: run once)",
+    ),
+    every: durationOption(1000, 24 * HOUR_MS, "interval between runs, with --hours (default: 1m)"),
+    faults: choiceOption(
+      "name",
+      PROFILE_NAMES,
+      `fault profile for additional faults: ${PROFILE_NAMES.join(", ")} (default: none)`,
+    ),
+    seed: countOption(0, Number.MAX_SAFE_INTEGER, "random seed (default: 1)"),
   },
   examples: [
     `what-if "cascade sync --count 50"`,

@@ -4,7 +4,8 @@ import { readStore } from "../../../supervisors/conflicts/store/store-plan.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
 import { dataFolder } from "../../command/front-end.ts";
-import { text, wholeNumber } from "../../command/values.ts";
+import { countOption } from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
 import { type CheckLine, renderLines } from "../../terminal/check-line.ts";
 import { EXIT } from "../../terminal/exit.ts";
 import { formatBytes, formatCount, formatNumber } from "../../terminal/format.ts";
@@ -47,11 +48,7 @@ export const doctorCommand: FrontEndCommand = frontEndCommand({
     "warning, since this data directory's mesh may hold it. With a store or a NATS server, it also checks " +
     "that they keep what they acknowledge. Exit code 1 if a check fails.",
   parameters: {
-    port: {
-      schema: wholeNumber(1, 65_535).optional(),
-      help: `port that should be free (default: ${DEFAULT_PORT})`,
-      value: "N",
-    },
+    port: countOption(1, 65_535, `port that should be free (default: ${DEFAULT_PORT})`),
     data: {
       schema: text("the path of a directory").optional(),
       help: "data directory (default: MESH_DATA, or .mesh-30k here)",

@@ -8,8 +8,9 @@ import { fileURLToPath } from "node:url";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { writeCut } from "../../../storage/freeze/cut-file.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { countOption } from "../../command/parameters.ts";
 import { type Settings, variableOf } from "../../command/settings.ts";
-import { text, wholeNumber } from "../../command/values.ts";
+import { text } from "../../command/values.ts";
 import { ControlClient } from "../../control/control-client.ts";
 import { programScript } from "../../process/program.ts";
 import { pidPath, socketPath } from "../../process/socket-path.ts";
@@ -79,11 +80,7 @@ export const forkCommand: MeshCommand = meshCommand({
       value: "module.js",
       fromText: (written) => resolve(written),
     },
-    workers: {
-      schema: wholeNumber(1, 254).optional(),
-      help: "number of worker threads",
-      value: "N",
-    },
+    workers: countOption(1, 254, "number of worker threads"),
     config: {
       schema: text("the path of a YAML file").optional(),
       help: "YAML file of settings that override the original's",
