@@ -12,7 +12,7 @@ export interface UndoEntry extends Step {
 }
 
 /** Changes remembered for each mesh. */
-const MOST = 100;
+const MAX_CHANGES = 100;
 const undoEntriesOfMesh = new WeakMap<Mesh, readonly UndoEntry[]>();
 /** Changes that were started in this process and have not finished. */
 const inFlight = new WeakMap<Mesh, Set<Step>>();
@@ -94,7 +94,7 @@ function runningStepsOf(mesh: Mesh): Set<Step> {
 /** Appends changes to the history. */
 export async function remember(mesh: Mesh, more: readonly UndoEntry[]): Promise<void> {
   // If the other nodes are unreachable, the change still stands but cannot be undone.
-  await rewrite(mesh, (entries) => [...entries, ...more].slice(-MOST)).catch(() => {});
+  await rewrite(mesh, (entries) => [...entries, ...more].slice(-MAX_CHANGES)).catch(() => {});
 }
 
 /**

@@ -13,7 +13,7 @@ const NONE = "-";
 /** Meanings that require a free-text argument. */
 const SPEAKING = /^(?:tell|ask|broadcast|delegate|pipeline|inbox comment)$/;
 /** Minimum occurrences for a value to be learned. */
-const LEAST = 3;
+const MIN_OCCURRENCES = 3;
 
 /** The serialized slot models. */
 export interface WrittenSlots {
@@ -295,7 +295,7 @@ function valuesIn(trainingExamples: readonly TrainingExample[]): Repertoire {
   for (const { value } of each) told.set(value, (told.get(value) ?? 0) + 1);
   const values = new Repertoire();
   for (const { meaning, value } of each)
-    if ((told.get(value) ?? 0) >= LEAST && !/(?:sector|worker)-|\/|\[\d/.test(value))
+    if ((told.get(value) ?? 0) >= MIN_OCCURRENCES && !/(?:sector|worker)-|\/|\[\d/.test(value))
       values.add(meaning, value);
   return values;
 }

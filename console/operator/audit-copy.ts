@@ -2,7 +2,7 @@ import type { AuditStore, StoredAudit } from "../../api/mesh/store-api.ts";
 import type { AuditEntry } from "./audit-entry.ts";
 
 /** Maximum missing entries copied to the store in a catch-up. */
-const MOST = 5_000;
+const MAX_COPIED = 5_000;
 /** Minimum interval between catch-up attempts, ms. */
 const TRY_MS = 10_000;
 
@@ -61,7 +61,7 @@ export class AuditCopy {
     const held: CopiedEntry[] = [];
     this.#held = held;
     const last = numberIn(newest, this.#source.log);
-    const missing = await this.#source.since(last, MOST);
+    const missing = await this.#source.since(last, MAX_COPIED);
     const read = missing.at(-1)?.number ?? last;
     for (const entry of missing) this.#store.add(entry);
     for (const entry of held) if (entry.number > read) this.#store.add(entry);

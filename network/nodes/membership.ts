@@ -151,11 +151,11 @@ export class Membership {
         this.#changed();
       },
       onForeign: (key, revision) => this.#onForeign(key, revision),
-      onBucket: (madeMs) => {
+      onServerDataLoss: (madeMs) => {
         this.#buckets++;
-        this.#leases.onBucket(madeMs, clock.nowMs());
-        this.#config.onBucket();
-        if (this.#hasBegun) this.#states.onBucket();
+        this.#leases.onServerDataLoss(madeMs, clock.nowMs());
+        this.#config.onServerDataLoss();
+        if (this.#hasBegun) this.#states.onServerDataLoss();
       },
       onConnection: (connected) => {
         // If it wrote before starting, the node would mistake its own record for another node's with the same name.

@@ -21,7 +21,7 @@ export interface Report {
 }
 
 /** An interpreted response. */
-export type Understood =
+export type ResponseOutcome =
   | {
       readonly kind: "result";
       readonly result: Result;
@@ -31,7 +31,7 @@ export type Understood =
   /** Accepted but not finished; poll with the same key. */
   | { readonly kind: "transit" }
   /** A transient server failure. */
-  | { readonly kind: "again" }
+  | { readonly kind: "retry" }
   | { readonly kind: "refused"; readonly why: string };
 
 const ACCEPTED = 202;
@@ -52,29 +52,32 @@ const MAX_WHY = 200;
  * - 408, 425, 429 and every 5xx except 501 and 505 are retried.
  * - Any other status is a refusal.
  */
-export function understand({ status, body }: HttpReply, isRepeated = false): Understood {
-  if (isRetryableStatus(status)) return { kind: "again" };
+export function classifyResponse(
+  { status, body: text }: HttpReply,
+  isRepeated = false,
+): ResponseOutcome {
+  if (isRetryableStatus(status)) return { kind: "retry" };
   if (status === ACCEPTED) return { kind: "transit" };
   if (!carriesResult(status))
-    return { kind: "refused", why: refusalOf(status, body.slice(0, MAX_WHY)) };
-  let said: unknown;
+    return { kind: "refused", why: refusalOf(status, text.slice(0, MAX_WHY)) };
+  let body: unknown;
   try {
-    said = body === "" ? undefined : JSON.parse(body);
+    body = text === "" ? undefined : JSON.parse(text);
   } catch {
     if (!CONFLICTS.has(status))
       return { kind: "refused", why: `${status} with a body that is not JSON` };
-    said = body.slice(0, MAX_WHY);
+    body = text.slice(0, MAX_WHY);
   }
-  const { state, value, conflict: detail } = Object(said) as Record<string, unknown>;
-  if (status === OUTSTANDING && isRepeated && state !== -1 && !isDetail(detail ?? said))
-    return { kind: "again" };
-  const stamps = stampsOf(said);
+  const { state, value, conflict: detail } = Object(body) as Record<string, unknown>;
+  if (status === OUTSTANDING && isRepeated && state !== -1 && !isDetail(detail ?? body))
+    return { kind: "retry" };
+  const stamps = stampsOf(body);
   // A plain value may have members of the same names.
-  const report = reportOf(state === 1 || state === -1 || stamps !== undefined ? said : undefined);
+  const report = reportOf(state === 1 || state === -1 || stamps !== undefined ? body : undefined);
   if (CONFLICTS.has(status) || state === -1)
-    return { kind: "result", result: conflict(detailOf(detail ?? said)), stamps, report };
+    return { kind: "result", result: conflict(detailOf(detail ?? body)), stamps, report };
   if (state === 0) return { kind: "transit" };
-  return { kind: "result", result: ready(state === 1 ? value : said), stamps, report };
+  return { kind: "result", result: ready(state === 1 ? value : body), stamps, report };
 }
 
 /** Whether the body of a response with this status is a result, as opposed to an error page. */
@@ -83,24 +86,24 @@ export function carriesResult(status: number): boolean {
 }
 
 /** The human-readable text of a refusal. */
-export function refusalOf(status: number, said: string): string {
-  const isElsewhere = status >= 300 && status < 400;
-  const why = isElsewhere ? "redirects are not followed: configure the final URL" : said;
+export function refusalOf(status: number, body: string): string {
+  const isRedirect = status >= 300 && status < 400;
+  const why = isRedirect ? "redirects are not followed: configure the final URL" : body;
   return `${status} ${why}`.trim();
 }
 
 /** Reads a response body as a conflict. A body of any other shape becomes a DATA_CONTRADICTION. */
-export function detailOf(said: unknown): ConflictDetail {
-  return isDetail(said) ? said : { type: "DATA_CONTRADICTION", received: said };
+export function detailOf(body: unknown): ConflictDetail {
+  return isDetail(body) ? body : { type: "DATA_CONTRADICTION", received: body };
 }
 
-function isDetail(said: unknown): said is ConflictDetail {
-  const { type } = Object(said) as Record<string, unknown>;
+function isDetail(body: unknown): body is ConflictDetail {
+  const { type } = Object(body) as Record<string, unknown>;
   return CONFLICT_TYPES.some((known) => known === type);
 }
 
-function reportOf(said: unknown): Report {
-  const { queueDepth, actedMs, reportsAct } = Object(said) as Record<string, unknown>;
+function reportOf(body: unknown): Report {
+  const { queueDepth, actedMs, reportsAct } = Object(body) as Record<string, unknown>;
   return {
     queueDepth: typeof queueDepth === "number" ? queueDepth : undefined,
     actedMs: typeof actedMs === "number" ? actedMs : undefined,
@@ -108,8 +111,8 @@ function reportOf(said: unknown): Report {
   };
 }
 
-function stampsOf(said: unknown): Stamps | undefined {
-  const { receivedMs, answeredMs } = Object(said) as Record<string, unknown>;
+function stampsOf(body: unknown): Stamps | undefined {
+  const { receivedMs, answeredMs } = Object(body) as Record<string, unknown>;
   if (typeof receivedMs !== "number" || !Number.isFinite(receivedMs)) return undefined;
   const isLater = typeof answeredMs === "number" && answeredMs >= receivedMs;
   return { receivedMs, answeredMs: isLater ? answeredMs : receivedMs };

@@ -57,10 +57,16 @@ describe("a recorder", () => {
   });
 
   test("waits for the log to be open", async () => {
-    const { recorder } = recorderOf(new FailingLog().log);
+    const { log, memory } = new FailingLog();
+    const { recorder } = recorderOf(log);
     const recorded = recorder.record(conflict(1));
+    // An open log is written in the next turn of the event loop.
+    await new Promise((resolve) => setTimeout(resolve, 20));
+    assert.equal(memory.head().count, 0);
+    assert.equal(recorder.counts.waiting, 1);
     recorder.begin(0);
     await recorded;
+    assert.equal(memory.head().count, 1);
   });
 
   for (const failure of ["before", "after"] as const) {

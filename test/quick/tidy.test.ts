@@ -287,6 +287,32 @@ describe("ports", () => {
   });
 });
 
+describe("names", () => {
+  test("limits are called MAX_ and MIN_", () => {
+    assertNone(
+      code.flatMap(({ path, text }) =>
+        [...text.matchAll(/\b(MOST|LEAST|FEWEST)_\w+/g)].map(
+          ({ 0: name, index }) => `${path}:${lineAt(text, index)}: ${name}; use MAX_ or MIN_`,
+        ),
+      ),
+    );
+  });
+
+  test("no two classes share a name", () => {
+    const files = new Map();
+    for (const { path, text } of product)
+      for (const [, name] of text.matchAll(/^ *(?:export )?(?:default |abstract )?class (\w+)/gm))
+        files.set(name, [...(files.get(name) ?? []), path]);
+    assertNone(
+      [...files]
+        .filter(([, paths]) => paths.length > 1)
+        .map(
+          ([name, paths]) => `${paths.join(", ")} declare ${name}; say in each name what differs`,
+        ),
+    );
+  });
+});
+
 describe("files", () => {
   test("product code is at most two subfolders deep", () => {
     assertNone(

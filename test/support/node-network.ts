@@ -148,7 +148,7 @@ export class NodeLine implements NodeBus {
     });
     this.#in(() => {
       const hasLost = isSameBucket && this.#seen.compare(before, versions);
-      if (hasLost) this.#listener?.onBucket(this.#madeMs);
+      if (hasLost) this.#listener?.onServerDataLoss(this.#madeMs);
     });
     // Changes made while disconnected are delivered first.
     for (const [key, stored] of this.#server.records) this.tell(key, stored);
@@ -162,7 +162,7 @@ export class NodeLine implements NodeBus {
     this.#in(() => {
       this.#madeMs = madeMs;
       this.#seen.clear();
-      this.#listener?.onBucket(madeMs);
+      this.#listener?.onServerDataLoss(madeMs);
     });
   }
 

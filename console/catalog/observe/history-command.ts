@@ -6,7 +6,7 @@ import { formatDuration, formatMoment, formatNumber } from "../../terminal/forma
 import { type Column, table } from "../../terminal/table.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
-const MOST = 10_000;
+const MAX_OPERATIONS = 10_000;
 const DEFAULT = 50;
 const COLUMNS: readonly Column[] = [
   { heading: "ENDED" },
@@ -37,7 +37,7 @@ export const historyCommand: MeshCommand = meshCommand({
     "that this mesh still has in memory.",
   parameters: {
     limit: {
-      schema: wholeNumber(1, MOST).optional(),
+      schema: wholeNumber(1, MAX_OPERATIONS).optional(),
       help: "maximum number of operations to list (default: 50)",
       value: "N",
     },

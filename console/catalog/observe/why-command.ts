@@ -9,7 +9,7 @@ import { type Style, styleState } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
 /** Maximum agents per command. */
-const MOST = 20;
+const MAX_AGENTS = 20;
 
 /** `why` as JSON prints it. */
 export interface WhyReport {
@@ -29,7 +29,7 @@ export const whyCommand: MeshCommand = meshCommand({
     "root cause; reassign moves such tasks to other agents.",
   parameters: {
     agents: {
-      schema: addresses(MOST),
+      schema: addresses(MAX_AGENTS),
       help: "addresses such as sector-7/cluster-4/agent-12 or lamp:porch, separated by commas",
       place: "positional",
       complete: "address",

@@ -6,7 +6,7 @@ import { formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 
 /** Maximum agents per command, and (below) tasks shown in the text report. */
-const MOST = 20;
+const MAX_AGENTS = 20;
 const SHOWN = 10;
 const DAY_MS = 86_400_000;
 
@@ -20,7 +20,7 @@ export const reassignCommand: MeshCommand = meshCommand({
     "stays where it is. Exit code 1 if a task did not finish.",
   parameters: {
     agents: {
-      schema: words("addresses of agents, separated by commas", MOST),
+      schema: words("addresses of agents, separated by commas", MAX_AGENTS),
       help: "addresses such as sector-7/cluster-4/agent-12, separated by commas",
       place: "positional",
       complete: "address",

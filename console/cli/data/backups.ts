@@ -41,7 +41,7 @@ const VERSION = 1;
 /** Maximum size of a manifest, bytes. */
 const MAX_MANIFEST_BYTES = 1024 * 1024;
 /** Maximum backups listed, newest first. */
-const MOST = 1_000;
+const MAX_LISTED = 1_000;
 
 /** One file of a backup. */
 export interface BackupFile {
@@ -136,7 +136,7 @@ export async function listBackups(folder: string): Promise<readonly Backup[]> {
   const names = await readdir(folder).catch(() => []);
   const found: Backup[] = [];
   for (const name of names.sort().reverse()) {
-    if (found.length === MOST) break;
+    if (found.length === MAX_LISTED) break;
     const path = join(folder, name);
     const manifest = await readManifest(path).catch(() => undefined);
     if (manifest !== undefined && !name.endsWith(".part")) found.push({ ...manifest, path });

@@ -75,7 +75,7 @@ async function exchange(
         return conflict(heard.conflict);
       case "refused":
         throw new MeshError("MESH_REMOTE_REFUSED", heard.why);
-      case "again":
+      case "retry":
         failed++;
         break;
       case "crowded":

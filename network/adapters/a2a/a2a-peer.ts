@@ -34,7 +34,7 @@ export type A2aHeard =
   | { readonly kind: "working"; readonly taskId: string; readonly why: string }
   /** A transient failure, or rate limiting (`crowded`). `waitMs` is the delay that the server requested. */
   | {
-      readonly kind: "again" | "crowded";
+      readonly kind: "retry" | "crowded";
       readonly why: string;
       readonly waitMs?: number | undefined;
     }
@@ -147,7 +147,7 @@ export class A2aPeers {
       if (error instanceof MeshError && error.code === "MESH_NO_A2A") throw error;
       if (trouble.why !== undefined)
         return {
-          kind: trouble.isCrowd ? "crowded" : "again",
+          kind: trouble.isCrowd ? "crowded" : "retry",
           why: `${originOf(url)}: ${trouble.why}`,
           waitMs: trouble.waitMs,
         };
@@ -155,7 +155,7 @@ export class A2aPeers {
       const why = `${originOf(url)}: ${String(message).slice(0, MAX_WHY)}`;
       if (taskId !== undefined && /^TaskNotFound/.test(String((error as Error).name)))
         return { kind: "forgotten", why };
-      return { kind: envelopeCode === INTERNAL ? "again" : "refused", why };
+      return { kind: envelopeCode === INTERNAL ? "retry" : "refused", why };
     }
   }
 
@@ -281,7 +281,7 @@ function heardOf(sent: Sent): A2aHeard {
   const why = textIn(status?.message?.parts).slice(0, MAX_WHY);
   const outcome = outcomeIn(sent);
   if (outcome?.state === -1) return { kind: "conflict", conflict: detailOf(outcome.conflict) };
-  if (outcome?.state === 0) return { kind: "again", why };
+  if (outcome?.state === 0) return { kind: "retry", why };
   switch (status?.state) {
     case TASK_STATE.completed: {
       const parts = artifacts.flatMap((artifact) => artifact.parts);

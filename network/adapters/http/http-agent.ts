@@ -6,7 +6,7 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import type { Result } from "../../../api/actor/result.ts";
 import type { AgentHost, HttpAgentOptions } from "../../../api/mesh/agent-api.ts";
 import { type BackOff, backOffMs, retryAfterMs } from "../../../platform/back-off.ts";
-import { understand } from "../../../platform/http/http-answer.ts";
+import { classifyResponse } from "../../../platform/http/http-answer.ts";
 import { HttpPool, type HttpReply, originOf } from "../../../platform/http/http-pool.ts";
 import { isRetryableError } from "../../../platform/http/http-retry.ts";
 import { KindOptions } from "../../../platform/kind-options.ts";
@@ -42,7 +42,7 @@ type Heard =
   | ({ readonly kind: "result" } & Answered)
   | { readonly kind: "refused"; readonly why: string }
   | {
-      readonly kind: "again" | "transit";
+      readonly kind: "retry" | "transit";
       readonly why: string;
       readonly waitMs: number | undefined;
     };
@@ -96,7 +96,7 @@ class HttpEndpoint {
       if (heard.kind === "result") return heard;
       if (heard.kind === "refused")
         throw new MeshError("MESH_REMOTE_REFUSED", `${originOf(url)}: ${heard.why}`);
-      if (heard.kind === "again") failed++;
+      if (heard.kind === "retry") failed++;
       if (!isBound && (failed >= attempts || attempt >= MAX_POLLS)) {
         const text = `${originOf(url)} failed after ${attempt} attempts: ${heard.why}`;
         throw new MeshError("MESH_REMOTE_UNAVAILABLE", text);
@@ -125,16 +125,16 @@ class HttpEndpoint {
       if (!isRetryableError(error)) throw error;
       this.#agents.missed(ctx);
       const { message, code } = error as NodeJS.ErrnoException;
-      return { kind: "again", why: message || String(code), waitMs: undefined };
+      return { kind: "retry", why: message || String(code), waitMs: undefined };
     }
     const heardMs = ctx.clock.nowMs();
     this.#agents.reached(ctx);
-    const understood = understand(reply, isRepeated);
-    if (understood.kind === "result") return { ...understood, sentMs, heardMs, isRepeated };
-    if (understood.kind === "refused") return understood;
+    const outcome = classifyResponse(reply, isRepeated);
+    if (outcome.kind === "result") return { ...outcome, sentMs, heardMs, isRepeated };
+    if (outcome.kind === "refused") return outcome;
     const waitMs = retryAfterMs(reply.retryAfter, ctx.clock.nowMs());
     // Under load most requests get 429, repeatedly. They are waiting, so this does not count as a failure.
-    const kind = reply.status === TOO_MANY ? "transit" : understood.kind;
+    const kind = reply.status === TOO_MANY ? "transit" : outcome.kind;
     return { kind, why: `status ${reply.status}`, waitMs };
   }
 

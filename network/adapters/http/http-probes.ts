@@ -1,7 +1,7 @@
 import type { Probe } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
-import { understand } from "../../../platform/http/http-answer.ts";
+import { classifyResponse } from "../../../platform/http/http-answer.ts";
 import type { HttpReply } from "../../../platform/http/http-pool.ts";
 import type { Exchange, RemoteAgents } from "../shared/remote-agents.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
@@ -44,9 +44,9 @@ export class HttpProbes {
   #attempt({ address, clock }: ActorContext, isShared: boolean): Attempt {
     const sentMs = clock.nowMs();
     const outcome = this.#get(addressed(this.#url, address)).then((reply) => {
-      const understood = understand(reply);
-      if (understood.kind !== "result") return reply.status;
-      const exchange = { ...understood, sentMs, heardMs: clock.nowMs() };
+      const outcome = classifyResponse(reply);
+      if (outcome.kind !== "result") return reply.status;
+      const exchange = { ...outcome, sentMs, heardMs: clock.nowMs() };
       if (isShared) this.#agents.recordShared(exchange);
       return exchange;
     });

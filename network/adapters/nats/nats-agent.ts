@@ -7,7 +7,7 @@ import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
 import type { Result } from "../../../api/actor/result.ts";
 import type { AgentHost, NatsAgentOptions } from "../../../api/mesh/agent-api.ts";
 import { type BackOff, backOffMs } from "../../../platform/back-off.ts";
-import { understand } from "../../../platform/http/http-answer.ts";
+import { classifyResponse } from "../../../platform/http/http-answer.ts";
 import { KindOptions } from "../../../platform/kind-options.ts";
 import { withoutLogin } from "../../../platform/nats-login.ts";
 import { refuseWebSocket, requireNatsClient } from "../../../platform/nats-transport.ts";
@@ -46,7 +46,7 @@ const PREFIX = /^[\w-]+(?:\.[\w-]+)*$/;
 /** The outcome of one attempt. */
 type Heard =
   | ({ readonly kind: "result" } & Answered)
-  | { readonly kind: "refused" | "again" | "transit" | "away"; readonly why: string };
+  | { readonly kind: "refused" | "retry" | "transit" | "away"; readonly why: string };
 
 interface NatsSettings {
   readonly prefix: string;
@@ -110,7 +110,7 @@ class NatsEndpoint {
       if (heard.kind === "result")
         return { ...heard, isRepeated: failed + polls > 0 || ctx.envelope.redelivered };
       if (heard.kind === "refused") throw new MeshError("MESH_REMOTE_REFUSED", heard.why);
-      if (heard.kind === "again") failed++;
+      if (heard.kind === "retry") failed++;
       if (heard.kind === "transit") polls++;
       if (!isBound && (failed >= attempts || polls >= MAX_POLLS)) {
         const text = `failed after ${failed + polls} attempts: ${heard.why}`;
@@ -132,16 +132,16 @@ class NatsEndpoint {
     const sentMs = ctx.clock.nowMs();
     const reply = await this.#line.request({ subject, body, timeoutMs, signal: ctx.signal });
     if (this.#presence === undefined) this.#notePresence(reply, ctx);
-    if (reply.kind === "silent") return { kind: "again", why: reply.why };
+    if (reply.kind === "silent") return { kind: "retry", why: reply.why };
     if (reply.kind !== "reply") return reply;
-    const understood = understand({ ...reply, retryAfter: undefined });
-    switch (understood.kind) {
+    const outcome = classifyResponse({ ...reply, retryAfter: undefined });
+    switch (outcome.kind) {
       case "result":
-        return { ...understood, sentMs, heardMs: ctx.clock.nowMs() };
+        return { ...outcome, sentMs, heardMs: ctx.clock.nowMs() };
       case "refused":
-        return { kind: "refused", why: `${subject}: ${understood.why}` };
+        return { kind: "refused", why: `${subject}: ${outcome.why}` };
       default:
-        return { kind: understood.kind, why: `${subject}: status ${reply.status}` };
+        return { kind: outcome.kind, why: `${subject}: status ${reply.status}` };
     }
   }
 

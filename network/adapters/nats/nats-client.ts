@@ -90,7 +90,7 @@ export class NatsClient {
     }
     try {
       const asked = connection.request(subject, bytes, { timeout: timeoutMs });
-      return this.#understood(await untilAborted(asked, [signal, up]));
+      return this.#replyOf(await untilAborted(asked, [signal, up]));
     } catch (error) {
       signal.throwIfAborted();
       if (up.aborted) return { kind: "away", why: this.#disconnectReason };
@@ -117,7 +117,7 @@ export class NatsClient {
       let replies = 0;
       for await (const reply of (await this.#connection?.requestMany(subject, "", options)) ?? []) {
         if (++replies > 1) return false;
-        answer(this.#understood(reply));
+        answer(this.#replyOf(reply));
       }
       return true;
     };
@@ -127,7 +127,7 @@ export class NatsClient {
     return { first, isAlone };
   }
 
-  #understood(message: Awaited<ReturnType<NatsConnection["request"]>>): NatsReply {
+  #replyOf(message: Awaited<ReturnType<NatsConnection["request"]>>): NatsReply {
     const { data, headers } = message;
     const code = headers?.get(ERROR_CODE) ?? "";
     const description = headers?.get(ERROR) ?? "";

@@ -1,7 +1,7 @@
 import type { Probe } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
-import { understand } from "../../../platform/http/http-answer.ts";
+import { classifyResponse } from "../../../platform/http/http-answer.ts";
 import type { Exchange, RemoteAgents } from "../shared/remote-agents.ts";
 import type { NatsClient, NatsReply } from "./nats-client.ts";
 
@@ -102,6 +102,6 @@ export class NatsProbes {
 
 function exchangeOf(reply: NatsReply, sentMs: number, heardMs: number): Exchange | undefined {
   if (reply.kind !== "reply") return undefined;
-  const understood = understand({ ...reply, retryAfter: undefined });
-  return understood.kind === "result" ? { ...understood, sentMs, heardMs } : undefined;
+  const outcome = classifyResponse({ ...reply, retryAfter: undefined });
+  return outcome.kind === "result" ? { ...outcome, sentMs, heardMs } : undefined;
 }

@@ -148,7 +148,7 @@ class JetStreamStore implements SharedRecords {
     this.#opened = undefined;
     if (!isAnother) return;
     this.#seen.clear();
-    this.#listener?.onBucket(madeMs);
+    this.#listener?.onServerDataLoss(madeMs);
   }
 
   async #makeLogs(manager: Kvm): Promise<void> {
@@ -234,7 +234,7 @@ class JetStreamStore implements SharedRecords {
 
   async watch(listener: RecordListener): Promise<void> {
     this.#listener = listener;
-    listener.onBucket(this.#madeMs);
+    listener.onServerDataLoss(this.#madeMs);
     this.#watching++;
     await this.#watch();
   }
@@ -257,7 +257,7 @@ class JetStreamStore implements SharedRecords {
         {},
         "the NATS server has lost its last writes: this node rewrites its records",
       );
-      this.#listener?.onBucket(this.#madeMs);
+      this.#listener?.onServerDataLoss(this.#madeMs);
     }
     for (const entry of entries) if (entry.operation === "PUT") this.#notify(entry);
     const changes = await bucket.watch();

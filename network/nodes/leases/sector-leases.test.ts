@@ -85,7 +85,7 @@ class Node {
     if (bucket !== this.#bucket) {
       this.#bucket = bucket;
       this.#seen.clear();
-      this.leases.onBucket(bucket.madeMs, nowMs);
+      this.leases.onServerDataLoss(bucket.madeMs, nowMs);
     }
     for (const [key, { value, revision }] of bucket.records) {
       if (this.#seen.get(key) === revision) continue;

@@ -255,7 +255,7 @@ export class SectorLeases {
   }
 
   /** The bucket was replaced. Holders keep their leases and rewrite their records. */
-  onBucket(madeMs: number, nowMs: number): void {
+  onServerDataLoss(madeMs: number, nowMs: number): void {
     this.#bucketMs = madeMs;
     for (const seen of this.#nodes.values()) {
       seen.revision = 0;

@@ -130,7 +130,7 @@ export class PostgresRecords implements SharedRecords {
         this.#log.error({}, "the database has lost commits: this node rewrites its records");
       this.#createdMs = createdMs;
       this.#revision = 0;
-      listener.onBucket(createdMs);
+      listener.onServerDataLoss(createdMs);
       return this.#readChanges();
     }
     this.#revision = latest;

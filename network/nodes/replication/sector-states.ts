@@ -127,7 +127,7 @@ export class SectorStates {
   }
 
   /** The server has lost all its data, or its last writes. */
-  onBucket(): void {
+  onServerDataLoss(): void {
     this.#orphans.forgetAll();
     this.#copy?.recheck();
     this.#republishHandoffs();

@@ -41,7 +41,7 @@ class Bucket {
   reset(): void {
     this.#config = undefined;
     this.#revision = 0;
-    for (const book of this.books) book.onBucket();
+    for (const book of this.books) book.onServerDataLoss();
   }
 }
 

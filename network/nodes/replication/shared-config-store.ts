@@ -64,7 +64,7 @@ export class SharedConfigStore {
   }
 
   /** The bucket was replaced. */
-  onBucket(): void {
+  onServerDataLoss(): void {
     this.#buckets++;
     this.#revision = 0;
     this.#isLost = this.#config.number > 0;

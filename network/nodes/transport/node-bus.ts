@@ -63,11 +63,11 @@ export interface RecordListener {
   /** The record was deleted, or holds something that no node of this mesh wrote. */
   onForeign(key: string, revision: number): void;
   /**
-   * Identifies the bucket that the following records come from. Called first, and again whenever the server has lost
-   * the bucket. `madeMs` is its creation time by the server's clock. Also called when the same bucket has lost its last
-   * writes: known revisions are then void too, and a record older than a known one is reported as foreign.
+   * The server has lost its bucket or its last writes, so known revisions are void, and a record older than a known one
+   * is reported as foreign. Also called once before the first record. `madeMs` is the creation time of the bucket that
+   * the following records come from, by the server's clock.
    */
-  onBucket(madeMs: number): void;
+  onServerDataLoss(madeMs: number): void;
   /** Called with true once the records are available and have all been reported again, or false on disconnect. */
   onConnection(connected: boolean): void;
 }

@@ -121,7 +121,7 @@ class Node {
     await this.bus.watch({
       onEntry: (key, value, revision) => this.records.push([key, value, revision]),
       onForeign: (key) => this.foreign.push(key),
-      onBucket: () => {},
+      onServerDataLoss: () => {},
       onConnection: () => {},
     });
     return this;

@@ -142,10 +142,10 @@ export class SignedBus implements NodeBus {
         this.#revisions.set(key, revision);
         listener.onForeign(key, revision);
       },
-      onBucket: (madeMs) => {
+      onServerDataLoss: (madeMs) => {
         this.#revisions.clear();
         this.#signedHere.clear();
-        listener.onBucket(madeMs);
+        listener.onServerDataLoss(madeMs);
       },
       onConnection: (connected) => listener.onConnection(connected),
     });

@@ -1,7 +1,7 @@
 import type { TrustMemory } from "../lanes/trust-plan.ts";
 
 /** This many verification failures within `WITHIN_MS` are not accidental. */
-const MOST = 3;
+const SUSPICIOUS_FAILURES = 3;
 const WITHIN_MS = 60_000;
 
 /** A thread with too many verification failures. */
@@ -31,7 +31,7 @@ export class ForgeryDetector {
     for (const [thread, window] of this.#windows.entries()) {
       const now = this.#memory.accusations(thread);
       const count = (now - window.from) >>> 0;
-      if (count >= MOST && nowMs - window.reportedMs >= WITHIN_MS) {
+      if (count >= SUSPICIOUS_FAILURES && nowMs - window.reportedMs >= WITHIN_MS) {
         found.push({ thread, count });
         window.reportedMs = nowMs;
       } else if (nowMs - window.sinceMs < WITHIN_MS) continue;

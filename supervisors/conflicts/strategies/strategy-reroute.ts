@@ -11,34 +11,36 @@ const TASK_MS = 60_000;
  * until it restarts, and the message goes to a capable agent. Only a `tell` is forwarded: an ask or operation has
  * already reported the conflict to its caller, which may have retried elsewhere.
  */
-export async function strategyReroute(at: Case): Promise<Finding> {
-  const { record, steps, ports } = at;
+export async function strategyReroute(conflict: Case): Promise<Finding> {
+  const { record, steps, ports } = conflict;
   const [repair, give] = record.strategy.steps;
-  const named = namesOf(record.expected).filter((name) => ports.capabilities.bitOf(name) >= 0);
+  const capabilityNames = namesOf(record.expected).filter(
+    (name) => ports.capabilities.bitOf(name) >= 0,
+  );
   if (isAboutToken(record.expected)) {
     steps.push({ step: "Reject the sender's request", found: "it had no token for the request" });
     return { state: "resolved", outcome: "refused, and not rerouted", steps };
   }
-  if (named.length === 0) {
+  if (capabilityNames.length === 0) {
     const outcome = "the conflict does not name a capability of this mesh as what was expected";
     return { state: "review", outcome, steps };
   }
   steps.push({
     step: repair ?? "Remove the capability from the agent that lacks it",
-    found: await takeOff(at, named),
+    found: await removeCapabilities(conflict, capabilityNames),
   });
   const step = give ?? "Give the task to an agent that has it";
   if (record.via !== "tell") {
     steps.push({ step, found: `the sender of the ${record.via} was notified of the conflict` });
     return { state: "resolved", outcome: `${record.agent} no longer has it`, steps };
   }
-  const held = await at.held();
+  const held = await conflict.held();
   if (held === undefined) {
     steps.push({ step, found: "the message is no longer quarantined" });
     return { state: "review", outcome: "the task itself is gone", steps };
   }
   const { agent, answer } = await ports.delegate(held.value, {
-    requiresCapabilities: named,
+    requiresCapabilities: capabilityNames,
     timeoutMs: TASK_MS,
   });
   steps.push({
@@ -50,7 +52,10 @@ export async function strategyReroute(at: Case): Promise<Finding> {
   return { state: "resolved", outcome: `done by ${agent} instead`, value: answer.value, steps };
 }
 
-async function takeOff({ record, ports, agent }: Case, names: readonly string[]): Promise<string> {
+async function removeCapabilities(
+  { record, ports, agent }: Case,
+  names: readonly string[],
+): Promise<string> {
   const { view, capabilities } = ports;
   const wrong = names
     .map((name) => ({ name, bit: capabilities.bitOf(name) }))
