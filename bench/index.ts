@@ -4,13 +4,14 @@ import { type Bench, type Figure, parameter, parametersOf, runBench } from "./ha
 import { jsonLine, machine, markdown, table } from "./harness/report.ts";
 
 const USAGE = `Usage: npm run bench -- [NAME…] [--smoke] [--runs N] [--json | --markdown]
-                              [--traces DIR] [--tuning] [--help]
+                              [--traces DIR] [--tuning] [--against DIR] [--help]
 
   NAME        a bench, or the first part of several (workload); all without one
   --smoke     small sizes and one run, to check that the benchmarks work
   --runs N    runs per contestant (default 5)
   --traces D  measured delays for the bench arrival, see bench/README.md
   --tuning    the bench arrival on the half of the traces that constants are chosen on
+  --against D the bench named.start also measures the built clone in D
   --json      one line of JSON a metric on stdout
   --markdown  the table as Markdown
 
@@ -73,6 +74,8 @@ function parse(args: readonly string[]): Options | string {
         // Read by arrival.ts.
         traces: { type: "string" },
         tuning: { type: "boolean", default: false },
+        // Read by named/index.ts.
+        against: { type: "string" },
         runs: { type: "string" },
         help: { type: "boolean", default: false },
       },

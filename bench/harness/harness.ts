@@ -56,6 +56,12 @@ export function parameter(
   return value;
 }
 
+/** The value of a command-line option, such as `--traces`. */
+export function argument(name: string): string | undefined {
+  const at = process.argv.indexOf(name);
+  return at < 0 ? undefined : process.argv[at + 1];
+}
+
 /** The sizes of one bench by name; their names begin with the bench's. */
 export function parametersOf(bench: string): ReadonlyMap<string, number> {
   const own = [...sizes].filter(([name]) => name.startsWith(`${bench} `));

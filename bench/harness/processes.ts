@@ -6,19 +6,23 @@ import { moduleUrl } from "./threads.ts";
 const LIMIT_MS = 240_000;
 
 /**
- * Runs a module below `bench/` in a fresh process and returns its answer, so that earlier benchmarks do not affect its
+ * Runs a module below `bench/`, or at a URL, in a fresh process and returns its answer, so that earlier benchmarks do not affect its
  * memory or time. Throws if the process fails, or takes longer than `limitMs`.
  */
 export async function askProcess<Answer>(
-  name: string,
+  name: string | URL,
   question: object,
   limitMs: number = LIMIT_MS,
 ): Promise<Answer> {
-  const child = fork(fileURLToPath(moduleUrl(name)), [JSON.stringify(question)], {
-    execArgv: [...loaderFlags(), "--expose-gc"],
-    stdio: ["ignore", "ignore", "inherit", "ipc"],
-    serialization: "advanced",
-  });
+  const child = fork(
+    fileURLToPath(name instanceof URL ? name : moduleUrl(name)),
+    [JSON.stringify(question)],
+    {
+      execArgv: [...loaderFlags(), "--expose-gc"],
+      stdio: ["ignore", "ignore", "inherit", "ipc"],
+      serialization: "advanced",
+    },
+  );
   const limit = setTimeout(() => child.kill("SIGKILL"), limitMs);
   let answer: { readonly value: Answer } | undefined;
   child.once("message", (value) => {

@@ -1,5 +1,13 @@
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { withDirectory } from "../capacity/directory.ts";
-import { type Bench, type Contestant, type Measured, parameter } from "../harness/harness.ts";
+import {
+  argument,
+  type Bench,
+  type Contestant,
+  type Measured,
+  parameter,
+} from "../harness/harness.ts";
 import { askProcess } from "../harness/processes.ts";
 import type { BacklogAnswer } from "./backlog-process.ts";
 import type { EveryAnswer, EveryQuestion } from "./every-process.ts";
@@ -55,8 +63,21 @@ function stored(agents: number): Contestant {
   };
 }
 
-async function start(measured: Measured, question: StartQuestion): Promise<void> {
-  const started = await askProcess<StartAnswer>("named/start-process", question);
+/** The root of another built clone, whose own `start-process.js` then takes turns with this one. */
+const AGAINST = argument("--against");
+
+function startMesh(build?: string): Contestant {
+  const program = build && pathToFileURL(join(build, "dist/bench/named/start-process.js"));
+  return (measured) =>
+    withDirectory((dataDir) => start(measured, { dataDir, laterMs: LATER_MS }, program));
+}
+
+async function start(
+  measured: Measured,
+  question: StartQuestion,
+  program?: string | URL,
+): Promise<void> {
+  const started = await askProcess<StartAnswer>(program || "named/start-process", question);
   measured("firstAnswer", started.answeredMs);
   measured("cpu", started.coreMs);
   measured("rss", started.rssBytes / 2 ** 20);
@@ -93,8 +114,11 @@ export const NAMED: readonly Bench[] = [
       rss: { unit: "MiB", better: "less", goal: 120 },
       rssLater: { unit: "MiB", better: "less", goal: 120 },
     },
-    ours: (measured) => withDirectory((dataDir) => start(measured, { dataDir, laterMs: LATER_MS })),
-    peers: { "Node alone": (measured) => start(measured, { laterMs: 0 }) },
+    ours: startMesh(),
+    peers: {
+      ...(AGAINST !== undefined && { "the other build": startMesh(AGAINST) }),
+      "Node alone": (measured) => start(measured, { laterMs: 0 }),
+    },
   },
   {
     name: "named.stored",

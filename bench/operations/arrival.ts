@@ -6,6 +6,7 @@ import { createPredictor, PREDICTOR_KINDS, type PredictorKind } from "../../coor
 import { packageUrl } from "../../platform/package-files.ts";
 import { shippedDirectory } from "../../testing/demo/traces.ts";
 import {
+  argument,
   type Bench,
   type Contestant,
   type Measured,
@@ -281,9 +282,4 @@ function named(prefix: string, metrics: Readonly<Record<string, Metric>>): Recor
 
 function metric(unit: Metric["unit"], better: Metric["better"], goal?: number): Metric {
   return goal === undefined ? { unit, better } : { unit, better, goal };
-}
-
-function argument(name: string): string | undefined {
-  const at = process.argv.indexOf(name);
-  return at < 0 ? undefined : process.argv[at + 1];
 }
