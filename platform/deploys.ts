@@ -1,5 +1,4 @@
 /** Cooperation with pm2 and systemd. */
-import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** `pm2 reload` starts the new process before it stops the old one. */
@@ -14,6 +13,7 @@ export async function notifyReady(): Promise<void> {
   if (process.env.pm_id !== undefined) process.send?.("ready");
   if (process.env.NOTIFY_SOCKET === undefined) return;
   // Node has no Unix datagram sockets.
+  const { execFile } = await import("node:child_process");
   await new Promise<void>((resolve, reject) => {
     execFile("systemd-notify", ["--ready"], (error) => (error ? reject(error) : resolve()));
   });

@@ -1,4 +1,5 @@
-import { nextTick } from "node:process";
+// Not imported from node:process, which would open the standard streams on every thread.
+const { nextTick } = process;
 
 /** Schedules `act` and returns a function that cancels it. A port, so that the simulator can control time. */
 export type Scheduler = (delayMs: number, act: () => void) => () => void;

@@ -4,8 +4,6 @@ import { join } from "node:path";
 import { MeshError } from "../api/actor/errors.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import { restoreDump } from "../named/stores/dump.ts";
-import { MemoryStore } from "../named/stores/memory-store.ts";
-import { PostgresStore } from "../named/stores/postgres-store.ts";
 import { SqliteStore } from "../named/stores/sqlite-store.ts";
 import type { AgentStore } from "../named/stores/store.ts";
 import { replaceFile } from "../platform/files/atomic-write.ts";
@@ -33,7 +31,10 @@ export async function openStore(
   { nodes, from }: MeshOptions,
   isCopied: () => boolean,
 ): Promise<AgentStore> {
-  if (dataDir === undefined) return withAgentsOf(from, new MemoryStore());
+  if (dataDir === undefined) {
+    const { MemoryStore } = await import("../named/stores/memory-store.ts");
+    return withAgentsOf(from, new MemoryStore());
+  }
   const folder = join(dataDir, JOURNAL_DIRECTORY);
   const [sqlite, shared] = [join(folder, SQLITE_FILE), join(folder, SHARED_FILE)];
   if (nodes === undefined) {
@@ -46,6 +47,7 @@ export async function openStore(
   if (existsSync(sqlite)) throw otherStore(dataDir, "a single node, in SQLite");
   if (!existsSync(shared)) replaceFile(shared, new Uint8Array(0));
   const { mesh = "mesh" } = nodes;
+  const { PostgresStore } = await import("../named/stores/postgres-store.ts");
   return PostgresStore.open({ plan: plan as StorePlan, mesh, sectors: topology.sectors, isCopied });
 }
 

@@ -1,23 +1,14 @@
-import type { Behavior } from "../api/actor/behavior.ts";
 import type { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
-import { createCapabilityTable } from "../coordination/registry/capability.ts";
-import { systemClock } from "../platform/clock.ts";
 import { whenFree } from "../platform/deploys.ts";
-import { renewEndedKeys } from "../platform/trust/keys/expired-keys.ts";
-import { topologyFrom } from "../storage/freeze/cut-topology.ts";
-import { assertUnlocked, openJournal } from "../storage/journal/journal.ts";
-import { sizeOfJournal } from "../storage/journal/journal-size.ts";
+import type { Assembled } from "./assemble-mesh.ts";
 import { isReadyMade } from "./config/agent-modules.ts";
 import { withNamedRows } from "./config/named-topology.ts";
-import { readOptions, type Settings, withRowsFor } from "./config/options.ts";
-import { hasKinds, readRemoteKinds } from "./config/remote-kinds.ts";
+import { readOptions, type Settings } from "./config/options.ts";
+import { hasKinds } from "./config/remote-kinds.ts";
 import { unknownOptions } from "./config/unknown-options.ts";
 import { warmUpForecasts } from "./forecast-warmup.ts";
-import type { ThreadedMesh } from "./mesh.ts";
-import { surveyModules } from "./modules/module-survey.ts";
-import type { NamedParts } from "./named-agents.ts";
-import { endUnusedThreads, startThreads, type ThreadPool } from "./workers/thread-pool.ts";
+import { endUnusedThreads, startThreads } from "./workers/thread-pool.ts";
 
 /** See `createMesh`. */
 export async function bootMesh(options: MeshOptions): Promise<Mesh> {
@@ -28,7 +19,7 @@ export async function bootMesh(options: MeshOptions): Promise<Mesh> {
     return await boot(options);
   } catch (error) {
     const earlier =
-      (error as MeshError)?.code === "MESH_JOURNAL_MISMATCH" && withStoredRows(options);
+      (error as MeshError)?.code === "MESH_JOURNAL_MISMATCH" && (await withStoredRows(options));
     if (!earlier) throw error;
     const mesh = await boot(earlier).catch(() => Promise.reject(error));
     const text =
@@ -40,7 +31,8 @@ export async function bootMesh(options: MeshOptions): Promise<Mesh> {
 }
 
 /** The options with the named rows of the mesh that wrote the journal, whose entries refer to them. */
-function withStoredRows(options: MeshOptions): MeshOptions | undefined {
+async function withStoredRows(options: MeshOptions): Promise<MeshOptions | undefined> {
+  const { sizeOfJournal } = await import("../storage/journal/journal-size.ts");
   const { agent, dataDir, topology } = options;
   const stored = hasKinds(options) ? sizeOfJournal(dataDir as string) : undefined;
   if (stored?.named === undefined || (agent === undefined) !== (stored.clustersPerSector === 0))
@@ -54,9 +46,10 @@ function withStoredRows(options: MeshOptions): MeshOptions | undefined {
 async function boot(given: MeshOptions): Promise<Mesh> {
   const settings = readOptions(given);
   const { dataDir, dataWaitMs } = settings;
-  const attempt = (): Promise<Mesh> => {
+  const attempt = async (): Promise<Mesh> => {
     // First, so that waiting starts no threads.
-    if (dataDir !== undefined && dataWaitMs > 0) assertUnlocked(dataDir);
+    if (dataDir !== undefined && dataWaitMs > 0)
+      (await import("../storage/journal/journal.ts")).assertUnlocked(dataDir);
     return start(given, settings);
   };
   return whenFree(attempt, "MESH_DATA_IN_USE", dataWaitMs, given.signal);
@@ -67,6 +60,7 @@ async function start(given: MeshOptions, settings: Settings): Promise<Mesh> {
   const threads = startThreads(settings.workers, settings.modules.filter(isReadyMade));
   let assembled: Assembled;
   try {
+    const { assemble } = await import("./assemble-mesh.ts");
     assembled = await assemble(settings, options, threads);
   } catch (error) {
     await endUnusedThreads(threads);
@@ -83,61 +77,4 @@ async function start(given: MeshOptions, settings: Settings): Promise<Mesh> {
   // A forecast would pass its empty payload to `weigh`.
   if (behaviors.every(({ weigh }) => weigh === undefined)) warmUpForecasts(mesh);
   return mesh;
-}
-
-interface Assembled {
-  readonly mesh: ThreadedMesh;
-  readonly behaviors: readonly Behavior[];
-}
-
-/** Reads the modules, opens the journal and the store, and creates the mesh. Closes what it opened if it rejects. */
-async function assemble(
-  settings: Settings,
-  options: MeshOptions,
-  threads: ThreadPool,
-): Promise<Assembled> {
-  const { spawnCapacity } = settings.topology;
-  const shape = { ...topologyFrom(options), spawnCapacity };
-  const surveying = surveyModules(settings, shape, options.signal);
-  const modules = await (options.agent === undefined ? surveying : whileLoadingMesh(surveying));
-  const behaviors = modules.map(({ behavior }) => behavior);
-  const capabilities = createCapabilityTable(
-    [...behaviors, ...readRemoteKinds(options)].flatMap((each) => each.capabilities ?? []),
-  );
-  // On demand, so that a single-node mesh does not load the multi-node code.
-  const multiNode =
-    options.nodes === undefined ? undefined : await import("../network/nodes/node-layer.ts");
-  const journal = openJournal(settings, options, behaviors);
-  const from = journal?.cut ?? options.from;
-  const all = from === undefined ? options : { ...options, from };
-  let named: NamedParts | undefined;
-  try {
-    // After opening the journal, whose lock guarantees that no other mesh is using the keys.
-    if (settings.trust !== "off" && settings.dataDir !== undefined)
-      await renewEndedKeys(settings.dataDir, process.env, systemClock.nowMs());
-    if (hasKinds(options)) {
-      const { openNamed } = await import("./named-agents.ts");
-      named = await whileLoadingMesh(openNamed(settings, options, modules));
-    }
-    const { ThreadedMesh } = await import("./mesh.ts");
-    const mesh = new ThreadedMesh(withRowsFor(journal?.cut, settings, options), all, {
-      threads,
-      modules: named?.modules ?? modules,
-      named,
-      capabilities: capabilities.names,
-      journal,
-      multiNode,
-    });
-    return { mesh, behaviors };
-  } catch (error) {
-    await named?.store.close();
-    await journal?.stop();
-    throw error;
-  }
-}
-
-/** Loads main's services while another thread works on `task`. A failure to load shows when they are needed. */
-function whileLoadingMesh<Result>(task: Promise<Result>): Promise<Result> {
-  import("./mesh.ts").catch(() => {});
-  return task;
 }

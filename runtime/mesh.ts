@@ -3,7 +3,7 @@ import { countFreeNamedRows } from "../actors/inspection/agent-counts.ts";
 import { withOpenCircuits } from "../actors/inspection/open-circuits.ts";
 import { resolve } from "../actors/resolve.ts";
 import type { MeshPlan } from "../actors/thread/memory.ts";
-import { MeshStoppedError } from "../api/actor/errors.ts";
+import { MeshError, MeshStoppedError } from "../api/actor/errors.ts";
 import type { LogEntry } from "../api/mesh/log-api.ts";
 import type { Mesh, MeshOptions, MeshStatus } from "../api/mesh/mesh-api.ts";
 import type { MeshServices } from "../api/mesh/mesh-services.ts";
@@ -24,7 +24,9 @@ import { RecentLog, recentLogMemory } from "../platform/recent-log.ts";
 import { systemLater } from "../platform/scheduler.ts";
 import { openTelemetry } from "../platform/telemetry.ts";
 import { startTicker } from "../platform/ticker.ts";
-import { delegateToken, TrustService } from "../platform/trust/authority/trust-service.ts";
+import type { MeshTrustOptions } from "../platform/trust/authority/mesh-trust.ts";
+import type { PassOnRequest } from "../platform/trust/authority/token-issuer.ts";
+import type { TrustService } from "../platform/trust/authority/trust-service.ts";
 import { systemDebugger } from "../platform/worker-stack.ts";
 import type { MeshJournal } from "../storage/journal/journal.ts";
 import { checkRestored, unrestoredStatus } from "../storage/restore-check.ts";
@@ -40,6 +42,7 @@ import type { MainModule } from "./modules/behavior-modules.ts";
 import { ModuleVersions } from "./modules/module-versions.ts";
 import { Reloads } from "./modules/reloads.ts";
 import type { NamedParts } from "./named-agents.ts";
+import type { DeviceParts } from "./named-devices.ts";
 import { checkStarted } from "./start-check.ts";
 import { AdapterServices } from "./workers/adapter-services.ts";
 import { untilBooted } from "./workers/boot.ts";
@@ -52,6 +55,11 @@ const TICK_MS = 1000;
 /** Time that shards get to stop their agents after the drain, ms. */
 const STOP_GRACE_MS = 2000;
 
+/** The code that a mesh loads only if it signs, and only if it has stored keys. */
+export interface Signing extends Pick<MeshTrustOptions, "openKeys"> {
+  readonly TrustService: typeof TrustService;
+}
+
 /** What `ThreadedMesh` needs in addition to its options. */
 export interface MeshParts {
   /** The mesh ends them when it stops. */
@@ -63,6 +71,8 @@ export interface MeshParts {
   readonly named: NamedParts | undefined;
   /** The multi-node code; loaded only if `options.nodes` is set. */
   readonly multiNode: typeof MultiNode | undefined;
+  /** Undefined if `options.trust` is off. */
+  readonly signing: Signing | undefined;
 }
 
 /** The `Mesh` implementation on worker threads, created by `createMesh`. */
@@ -77,8 +87,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   readonly devices: Devices | undefined;
   readonly #aborts: AbortReports | undefined;
   readonly #localDevices: LocalDevices | undefined;
-  readonly #connectBrokers: (() => Promise<void>) | undefined;
-  readonly #listenForDevices: () => Promise<(() => Promise<void>) | undefined>;
+  readonly #deviceParts: DeviceParts | undefined;
   #stopListening: (() => Promise<void>) | undefined;
   readonly #plan: MeshPlan;
   readonly #recentLog = recentLogMemory();
@@ -105,7 +114,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   constructor(
     settings: Settings,
     options: MeshOptions,
-    { threads, modules, capabilities, journal, multiNode, named }: MeshParts,
+    { threads, modules, capabilities, journal, multiNode, signing, named }: MeshParts,
   ) {
     super();
     this.journal = journal;
@@ -116,7 +125,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#signal = options.signal;
     this.#watch = settings.watch;
     this.#snapshotAgents = options.from?.snapshots.map(({ agent }) => agent) ?? [];
-    const trust = this.#trustService(settings, options.nodes);
+    const trust = signing && this.#trustService(signing, settings, options.nodes);
     this.#trust = trust;
     const memory = modules.map(({ shared }) => shared);
     this.#plan = {
@@ -156,7 +165,11 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     trust?.nodes.revoked.lead(this.#mainServices.dispatcher.view.routes);
     const { workerSupervisor, conflicts, nodes: endpoint } = this.#mainServices;
     this.audits = conflicts.audits;
-    const { client, devices, aborts } = named?.connect(this.#mainServices, capabilityTable) ?? {};
+    const client = named?.connect(this.#mainServices);
+    const parts = named?.devices;
+    const { devices, aborts } =
+      (client && parts?.connect(this.#mainServices, client, capabilityTable)) ?? {};
+    this.#deviceParts = parts;
     this.named = client;
     this.#localDevices = devices;
     this.#aborts = aborts;
@@ -176,7 +189,11 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       this.#adapterServices.opened,
       versions,
       trust?.openSession,
-      async (thread, request) => delegateToken(trust, thread, request),
+      async (thread, request) => {
+        if (trust === undefined)
+          throw new MeshError("MESH_TOKEN", "tokens need a trust level other than off");
+        return trust.delegateToken(thread, request as PassOnRequest);
+      },
     );
     this.#reloads = new Reloads(
       {
@@ -199,7 +216,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
         local,
         named: client,
         store: settings.store,
-        openRelay: named?.openRelay,
+        openRelay: parts?.openRelay,
         peers: seam.peers,
         endpoint,
         journal,
@@ -212,9 +229,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       });
     this.#services = this.nodes?.services ?? local;
     const hub = this.nodes?.devices ?? devices;
-    this.devices = hub && named?.openDevices(hub, log);
-    this.#connectBrokers = named?.connectBrokers;
-    this.#listenForDevices = async () => this.devices && named?.listen(this.devices, log);
+    this.devices = hub && parts?.open(hub, log);
     this.connect(this.#mainServices, this.#services);
     this.#watchdog = this.#newWatchdog(settings.watchdogMs);
   }
@@ -230,11 +245,15 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     );
   }
 
-  #trustService(settings: Settings, nodes: MeshOptions["nodes"]): TrustService | undefined {
+  #trustService(
+    signing: Signing,
+    settings: Settings,
+    nodes: MeshOptions["nodes"],
+  ): TrustService | undefined {
     const { trust, topology, workers, dataDir } = settings;
     if (trust === "off") return undefined;
     const options = { level: trust, topology, threads: workers + 1, dataDir, env: process.env };
-    return new TrustService(options, nodes, {
+    return new signing.TrustService({ ...options, openKeys: signing.openKeys }, nodes, {
       clock: systemClock,
       hand: (thread, session) => {
         if (thread === 0) this.#mainServices.dispatcher.thread.trust?.renew(session);
@@ -282,9 +301,9 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       (agent) => this.#mainServices.incidents.of(addressOf(this.topology, agent)),
     );
     await checkStarted(dispatcher, () => incidents.list(), this.#signal);
-    this.#stopListening = await this.#listenForDevices();
+    const { log } = dispatcher.ports;
+    this.#stopListening = await this.#deviceParts?.listen(log);
     onProgress?.({ ready: total, total });
-    const { log } = this.#mainServices.dispatcher.ports;
     this.#stopTicker = startTicker(
       () => TICK_MS,
       () => {
@@ -301,7 +320,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#mainServices.setState("running");
     this.#mainServices.resumePending();
     await this.nodes?.matchFrozenState();
-    await this.#connectBrokers?.();
+    await this.#deviceParts?.connectBrokers();
   }
 
   status(of: "mesh" | "node" = "mesh"): MeshStatus {

@@ -57,31 +57,43 @@ const REAL_TIMERS = Object.fromEntries(
   ].map((name) => [name, [`${root}platform/real-timers.ts`, name]]),
 );
 
-/** Matches the modules that a file imports statically. Loading a chunk costs a thread a millisecond, however small. */
-function importedBy(file) {
-  const statements = readFileSync(root + file, "utf8").matchAll(
-    /^(?:import|export) (?!type )[^;]*? from "(\.[^"]+)";/gm,
-  );
-  const paths = new Set(Array.from(statements, ([, path]) => resolve(root, file, "..", path)));
+/** Matches the files and all modules that they load at once, without `import()`. */
+function loadedBy(...files) {
+  const paths = new Set(files.map((file) => root + file));
+  for (const path of paths) {
+    const text = readFileSync(path, "utf8");
+    for (const [, next] of text.matchAll(/^(?:import|export) (?!type )[^;]*? from "(\.[^"]+)";/gm))
+      paths.add(resolve(path, "..", next));
+  }
   return (id) => paths.has(id);
 }
 
-/** Each group includes its dependencies; a module in no group goes into the chunk that imports it. */
+const boot = loadedBy("runtime/boot-mesh.ts");
+const assembly = loadedBy("runtime/assemble-mesh.ts");
+const main = loadedBy("runtime/mesh.ts");
+const worker = loadedBy("runtime/workers/shard.ts");
+const namedMain = loadedBy("runtime/named-agents.ts");
+const namedWorker = loadedBy("named/named-agent.ts");
+
+/**
+ * The chunks of a start, in the order of loading. A module goes into the first that matches, with its dependencies, or
+ * else into the chunk that imports it. They are few, because loading one costs a thread a millisecond, however small.
+ */
 const GROUPS = [
-  // Loaded by the import of the package, so the clock and the timers are taken before a test can fake them.
-  {
-    name: "words",
-    test: /\/(api\/actor|coordination)\/|\/platform\/(clock|real-timers|package-files|back-off|pending-requests)\.ts/,
-  },
-  { name: "api", test: importedBy("index.ts") },
-  { name: "thread", test: importedBy("runtime/workers/shard.ts") },
-  // What named agents need of the adapters, so that a mesh without adapters does not load them all.
-  {
-    name: "llm",
-    test: /\/(adapters\/shared\/message-body|platform\/(llm\/(mesh-model|model-settings)|until-aborted))\.ts/,
-  },
-  { name: "named", test: importedBy("named/named-agent.ts") },
-  { name: "adapters", test: /\/(adapters|platform\/(llm|http))\//, minShareCount: 2 },
+  // With the clock and the timers, so that the import of the package takes them before a test can fake them.
+  { name: "api", test: loadedBy("index.ts", "platform/clock.ts", "platform/real-timers.ts") },
+  // All that main loads before it starts the workers.
+  { name: "words", test: (id) => boot(id) && (worker(id) || namedWorker(id)) },
+  { name: "boot", test: boot },
+  { name: "thread", test: (id) => worker(id) || (namedWorker(id) && (assembly(id) || main(id))) },
+  { name: "assembly", test: (id) => assembly(id) || (main(id) && namedMain(id)) },
+  { name: "named", test: (id) => namedWorker(id) && namedMain(id) },
+  { name: "named-worker", test: namedWorker },
+  { name: "named-agents", test: namedMain },
+  { name: "main-services", test: main },
+  { name: "signing", test: loadedBy("platform/trust/authority/trust-service.ts") },
+  { name: "llm", test: loadedBy("platform/llm/mesh-model.ts") },
+  { name: "adapters", test: /\/adapters\//, minShareCount: 2 },
 ];
 
 export async function bundle() {

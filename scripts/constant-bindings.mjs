@@ -4,7 +4,16 @@
 // So each chunk copies its imports into constants, and exports copies. That requires chunks without import cycles, and
 // no `export let`.
 
-const CHUNKS = ["words", "api", "thread", "named", "named-agents", "main-services"];
+const CHUNKS = [
+  "words",
+  "api",
+  "thread",
+  "assembly",
+  "named",
+  "named-worker",
+  "named-agents",
+  "main-services",
+];
 
 /** The replacement of a statement; undefined to keep it. */
 function rewritten({ type, source, specifiers = [] }) {

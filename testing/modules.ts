@@ -1,8 +1,9 @@
 import { MeshError } from "../api/actor/errors.ts";
 import type { Clock, Log } from "../api/actor/ports.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
-import { attendWithModel } from "../named/llm/thread-model.ts";
-import { type NamedModuleOptions, namedBehavior, sharedBytes } from "../named/named-agent.ts";
+import * as model from "../named/llm/thread-model.ts";
+import { type NamedModuleOptions, namedBytes } from "../named/module-options.ts";
+import { namedBehavior } from "../named/named-agent.ts";
 import { withClassWarnings } from "../named/state/stored-classes.ts";
 import type { AgentStore } from "../named/stores/store.ts";
 import { serveStore } from "../named/stores/store-rpc.ts";
@@ -48,9 +49,10 @@ function namedModule(
     Array.isArray(request) ? serveStore(store, request) : serve(request);
   const check = sharedObjectCheck();
   return {
-    sharedBytes,
+    sharedBytes: (options, topology, threads) =>
+      namedBytes(options as NamedModuleOptions, topology, threads, model),
     createAgent: (options, host) =>
-      namedBehavior(kinds, host, options as NamedModuleOptions, check),
-    attend: attendWithModel(withClassWarnings(call)),
+      namedBehavior(kinds, host, options as NamedModuleOptions, model, check),
+    attend: model.attendWithModel(withClassWarnings(call)),
   };
 }

@@ -4,7 +4,7 @@ import type { EnrolmentSource } from "../named/groups/kind-selections.ts";
 import { DeviceDirectory } from "../network/devices/device-directory.ts";
 import type { JoinEndpoint } from "../network/devices/endpoint.ts";
 import { LocalDevices } from "../network/devices/hub/hub.ts";
-import { watchAborts } from "../runtime/named-agents.ts";
+import { watchAborts } from "../runtime/named-devices.ts";
 import type { Machine } from "./virtual-process.ts";
 
 /** Assembles the hub and the join endpoint of each process, as `createMesh` does. */

@@ -33,11 +33,10 @@ import {
 } from "../../coordination/topology/placement.ts";
 import {
   createTopology,
-  isOccupiedAtStart,
   type Topology,
   type TopologyOptions,
 } from "../../coordination/topology/topology.ts";
-import { Custody, custodyBytes, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
+import { Custody, custodyBytes } from "../../mailbox/custody.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import {
   controlDoublesOf,
@@ -150,9 +149,6 @@ export interface MeshMemory {
   readonly traces: readonly SharedArrayBuffer[];
 }
 
-/** Upper limit of the `maxPayloadBytes` option: a frame must fit in the largest slot. */
-export const MAX_PAYLOAD_BYTES: number = MAX_CUSTODY_FRAME_BYTES - FRAME_BYTES - 1024;
-
 /** Allocates the memory of a mesh; pages are touched only when used. */
 export function createMemory(
   topology: Topology,
@@ -171,8 +167,9 @@ export function createMemory(
   waitsOn.fill(-1, 0, topology.spawnBase);
   unused[0] = topology.spawnCapacity;
   // Mark the growth reserve and the named rows as vacant before any worker starts its agents.
-  for (let agent = 0; topology.growth + topology.named > 0 && agent < topology.agents; agent++)
-    if (!isOccupiedAtStart(topology, agent)) state[agent] = VACANT_SLOT;
+  const { agents, agentsPerSector, startingClusters, agentsPerCluster } = topology;
+  for (let from = 0; from < agents; from += agentsPerSector)
+    state.fill(VACANT_SLOT, from + startingClusters * agentsPerCluster, from + agentsPerSector);
   const roleTable = new SharedArrayBuffer(roleTableBytes(topology));
   new RoleTable(roleTable, topology).begin((sector) => threadOf[topology.coordinatorBase + sector]);
   return {

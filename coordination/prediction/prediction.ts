@@ -129,12 +129,17 @@ function readClasses(classes: PredictorOptions["classes"], agents: number): Uint
   return classOf;
 }
 
+const MAX_CLUSTER = 0x1fff_ffff;
+
 function readClusters(clusterOf: PredictorOptions["clusterOf"], agents: number): Uint32Array {
   const clusters = new Uint32Array(agents);
   if (clusterOf === undefined) return clusters;
   for (let agent = 0; agent < agents; agent++) {
     const cluster = typeof clusterOf === "function" ? clusterOf(agent) : clusterOf[agent];
-    clusters[agent] = wholeNumber(`clusterOf of agent ${agent}`, cluster, 0, 0x1fff_ffff);
+    clusters[agent] = cluster;
+    // Checked in this way so that the field's name is built only for an error.
+    if (clusters[agent] !== cluster || cluster > MAX_CLUSTER)
+      wholeNumber(`clusterOf of agent ${agent}`, cluster, 0, MAX_CLUSTER);
   }
   return clusters;
 }

@@ -73,9 +73,22 @@ type PackagedSqlite = new (path: string, options: { readonly: boolean }) => Sqli
 /** The first Node version whose SQLite needs no flag. */
 const OWN_FROM: readonly [number, number] = [22, 13];
 
-function ownSqlite(): OwnSqlite | undefined {
+/** Whether Node has SQLite or `libsql` is installed. Loads neither. */
+export function hasSqlite(): boolean {
+  try {
+    return nodeHasSqlite() || Boolean(createRequire(import.meta.url).resolve("libsql"));
+  } catch {
+    return false;
+  }
+}
+
+function nodeHasSqlite(): boolean {
   const [major, minor] = process.versions.node.split(".").map(Number);
-  if (major < OWN_FROM[0] || (major === OWN_FROM[0] && minor < OWN_FROM[1])) return undefined;
+  return major > OWN_FROM[0] || (major === OWN_FROM[0] && minor >= OWN_FROM[1]);
+}
+
+function ownSqlite(): OwnSqlite | undefined {
+  if (!nodeHasSqlite()) return undefined;
   // Loading it warns that it is experimental, in plain text on the stream of the JSON log.
   const { emitWarning } = process;
   process.emitWarning = () => {};

@@ -1,9 +1,15 @@
 /** Paths in a data directory that are needed without the code that writes them. */
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 /** Paths of the conflict log's files in a data directory. */
 export function logFiles(dataDir: string): { readonly log: string; readonly anchor: string } {
   return { log: join(dataDir, "conflicts.sqlite"), anchor: join(dataDir, "conflicts.head") };
+}
+
+/** Whether a data directory has no conflict log, and no signer that could show that it once had one. */
+export function neverLogged(dataDir: string): boolean {
+  return ![...Object.values(logFiles(dataDir)), join(dataDir, "audit")].some(existsSync);
 }
 
 /** The backup directory of a data directory. */

@@ -186,7 +186,7 @@ function kindUrl(kind: string): string {
 }
 
 /** The URL of the module that runs the rows of named agents. */
-function namedUrl(): string {
+export function namedUrl(): string {
   return codeUrl("named/named-agent.ts").href;
 }
 

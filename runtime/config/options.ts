@@ -1,6 +1,5 @@
 import { availableParallelism } from "node:os";
 import { resolve as resolvePath } from "node:path";
-import { MAX_PAYLOAD_BYTES } from "../../actors/thread/memory.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
@@ -33,7 +32,7 @@ import { completeSupervision } from "../../supervisors/restart.ts";
 import { type AgentModules, readModules } from "./agent-modules.ts";
 import { MAX_CUSTODY_BYTES } from "./custody-size.ts";
 import { withNamedRows } from "./named-topology.ts";
-import { defaultPayloadBytes } from "./payload-size.ts";
+import { defaultPayloadBytes, MAX_PAYLOAD_BYTES } from "./payload-size.ts";
 
 /** Options with every default filled in. */
 export interface Settings extends AgentModules {

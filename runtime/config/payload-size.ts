@@ -1,7 +1,10 @@
-import { MAX_PAYLOAD_BYTES } from "../../actors/thread/memory.ts";
+import { MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
+import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import { codeUrl } from "../../platform/package-files.ts";
 import type { AgentModules } from "./agent-modules.ts";
 
+/** Upper limit of the `maxPayloadBytes` option: a frame must fit in the largest slot. */
+export const MAX_PAYLOAD_BYTES: number = MAX_CUSTODY_FRAME_BYTES - FRAME_BYTES - 1024;
 const USUAL_BYTES = 64 * 1024;
 /** Twice the average of ordinary text. */
 const BYTES_PER_TOKEN = 8;

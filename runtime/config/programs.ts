@@ -18,12 +18,14 @@ export function markPrograms(
   if (given.classes !== undefined || given.classOf !== undefined) return;
   const placeOf = (row: number): number => moduleOf?.[row] ?? 0;
   const ofMachines = new Set<string>();
-  for (let row = 0; row < topology.agents; row++)
-    if (topology.classOf[row] !== PEOPLE) ofMachines.add(modules[placeOf(row)]);
   const byClass = choosesByClass(agent);
+  for (let row = 0; byClass && row < topology.agents; row++)
+    if (topology.classOf[row] !== PEOPLE) ofMachines.add(modules[placeOf(row)]);
   const isProgram = modules.map((url) => !canBePeople(url) && (!byClass || ofMachines.has(url)));
-  for (let row = 0; row < topology.agents; row++)
-    if (isProgram[placeOf(row)]) registry.isProgram[row] = 1;
+  if (isProgram.every(Boolean)) registry.isProgram.fill(1, 0, topology.agents);
+  else
+    for (let row = 0; row < topology.agents; row++)
+      if (isProgram[placeOf(row)]) registry.isProgram[row] = 1;
   // A spawned child inherits its parent's label.
   registry.isProgram.fill(1, topology.spawnBase);
 }

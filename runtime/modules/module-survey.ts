@@ -7,8 +7,9 @@ import { realpathSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { TopologyOptions } from "../../coordination/topology/topology.ts";
-import { isReadyMade } from "../config/agent-modules.ts";
+import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
+import { MAIN_BEHAVIOR, type NamedModuleOptions, namedBytes } from "../../named/module-options.ts";
+import { isReadyMade, namedUrl } from "../config/agent-modules.ts";
 import type { Settings } from "../config/options.ts";
 import { type MainModule, readBehavior } from "./behavior-modules.ts";
 import { type ModuleOutline, tryModules } from "./reload-preflight.ts";
@@ -33,6 +34,7 @@ export async function surveyModules(
   return Promise.all(
     all.map((module) => {
       const { url, options } = module;
+      if (url === namedUrl()) return namedModule(options as NamedModuleOptions, topology, threads);
       const outline = outlineOf.get(module);
       if (outline === undefined) return readBehavior(url, options, topology, threads);
       const hook = outline.attends ? "attend" : outline.hooks.find((name) => name === "weigh");
@@ -44,6 +46,16 @@ export async function surveyModules(
       return isProgram ? unlessAwaiting(read, url, hook) : read;
     }),
   );
+}
+
+async function namedModule(
+  options: NamedModuleOptions,
+  topology: Topology,
+  threads: number,
+): Promise<MainModule> {
+  const model = options.llm && (await import("../../named/llm/thread-model.ts"));
+  const shared = new SharedArrayBuffer(namedBytes(options, topology, threads, model));
+  return { module: {}, behavior: MAIN_BEHAVIOR, shared };
 }
 
 /** A stub with the outline's settings. Its hooks are present but throw, because they run on workers only. */

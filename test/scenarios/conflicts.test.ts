@@ -383,6 +383,8 @@ describe("with a data directory", () => {
   test("an unsigned log is adopted, with a warning to the operator", async () => {
     const dataDir = join(root, "before");
     await start({ dataDir });
+    // Creates the log.
+    await mesh.conflicts.verify();
     await mesh.stop();
     const { log, anchor } = logFiles(dataDir);
     const db = openSqlite(log);

@@ -72,8 +72,8 @@ export class Forecasts {
   readonly #deviceConnections: (() => DeviceConnections | undefined) | undefined;
   readonly #plan: MeshPlan;
   readonly #view: ThreadView;
-  /** By thread; undefined for main, which stands for other nodes. */
-  readonly #leadTimes: readonly (LeadTimes | undefined)[];
+  /** By worker, each opened at its first use. */
+  readonly #leadTimes: LeadTimes[] = [];
   /** The action of the question that is being answered. */
   #action: TimedAction | undefined;
   #weighed = { payload: undefined as unknown, weights: new Map<object, number>() };
@@ -92,9 +92,6 @@ export class Forecasts {
     this.#plan = plan;
     this.#view = view;
     this.#behaviorOf = (agent) => behaviors[plan.moduleOf?.[agent] ?? 0];
-    this.#leadTimes = Array.from({ length: plan.threads }, (_, thread) =>
-      thread === 0 ? undefined : new LeadTimes(plan, view, thread),
-    );
   }
 
   /**
@@ -250,7 +247,11 @@ export class Forecasts {
   }
 
   #leadsOf(agent: number): LeadTimes | undefined {
-    return this.#leadTimes[this.#view.placement[agent]];
+    const thread = this.#view.placement[agent];
+    // Main stands for other nodes.
+    if (thread === 0) return undefined;
+    this.#leadTimes[thread] ??= new LeadTimes(this.#plan, this.#view, thread);
+    return this.#leadTimes[thread];
   }
 
   #actionAt(agent: number): TimedAction | undefined {

@@ -1,7 +1,10 @@
 /** Offline access to a stopped mesh's conflict log. */
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { type ConflictLog, promised } from "../../../api/mesh/conflict-log.ts";
-import { logFiles } from "../../../platform/files/data-paths.ts";
+import { logFiles, neverLogged } from "../../../platform/files/data-paths.ts";
+import { JOURNAL_DIRECTORY } from "../../../storage/journal/journal-files.ts";
+import { MemoryLog } from "../../../supervisors/conflicts/store/memory-log.ts";
 import { PostgresLog } from "../../../supervisors/conflicts/store/postgres-log.ts";
 import { SqliteLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
 import { readStore, type StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
@@ -25,6 +28,9 @@ export async function readLog<T>(
     }
   }
   const { log } = logFiles(dataDir);
+  // A mesh creates its log at the first entry.
+  if (neverLogged(dataDir) && existsSync(join(dataDir, JOURNAL_DIRECTORY)))
+    return read(promised(new MemoryLog()));
   if (!existsSync(log)) {
     const message = `no mesh is running in ${dataDir}, and there is no conflict log there`;
     throw new ConsoleError("CONSOLE_NO_LOG", message, EXIT.unavailable);

@@ -19,7 +19,15 @@ test("a session is found while it is valid, however often keys are revoked and r
     const store = await KeyStore.init(dataDir, shape, {});
     const topology = createTopology(shape);
     const nowMs = Math.ceil(systemClock.nowMs());
-    const trust = new MeshTrust({ level: "all", topology, threads: 2, dataDir, env: {}, nowMs });
+    const trust = new MeshTrust({
+      level: "all",
+      topology,
+      threads: 2,
+      dataDir,
+      openKeys: KeyStore.open,
+      env: {},
+      nowMs,
+    });
     const memory = new TrustMemory(trust.plan.memory, 2, topology.rows);
     const first = trust.open(1, 1, nowMs);
     let last = first;

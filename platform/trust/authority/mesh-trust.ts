@@ -12,8 +12,8 @@ import { fingerprintOf, issueSession } from "../crypto/identity.ts";
 import { hasKeyOrders } from "../crypto/key-orders.ts";
 import { lastLinkOf, type TrustedToken } from "../crypto/token-chain.ts";
 import { certificateOf } from "../keys/identity-file.ts";
-import { hasKeys, type KeyEnvironment, keyPaths, keysVersion } from "../keys/key-files.ts";
-import { KeyStore } from "../keys/key-store.ts";
+import { type KeyEnvironment, keyPaths, keysVersion } from "../keys/key-files.ts";
+import type { KeyStore } from "../keys/key-store.ts";
 import { SealKeys } from "../keys/seal-keys.ts";
 import { type EvidenceRecord, EvidenceTap } from "../lanes/evidence-tap.ts";
 import { TokenChecks } from "../lanes/token-checks.ts";
@@ -60,6 +60,8 @@ export interface MeshTrustOptions {
   readonly threads: number;
   readonly dataDir: string | undefined;
   readonly env: KeyEnvironment;
+  /** `KeyStore.open`, if `dataDir` has keys. Passed in, so that a mesh without keys does not load it. */
+  readonly openKeys?: typeof KeyStore.open | undefined;
   /** Supplies the root when there is no key store. Default: an ephemeral root that lasts as long as the process. */
   readonly root?: (() => PassingRoot) | undefined;
   readonly nowMs: number;
@@ -123,7 +125,7 @@ export class MeshTrust {
     const memory = new SharedArrayBuffer(TrustMemory.bytes(threads, rows));
     this.#memory = new TrustMemory(memory, threads, rows);
     this.#accused = new ForgeryDetector(this.#memory, threads, options.nowMs);
-    this.#kept = dataDir !== undefined && hasKeys(dataDir);
+    this.#kept = options.openKeys !== undefined;
     if (this.#kept) this.#reportedVersion = keysVersion(dataDir as string);
     const store = this.#kept ? this.#store() : undefined;
     const { nowMs, root = passingRoot } = options;
@@ -408,7 +410,11 @@ export class MeshTrust {
 
   #store(): KeyStore {
     const { dataDir, env, topology } = this.#options;
-    const store = KeyStore.open(dataDir as string, env, this.#sealKeys);
+    const store = (this.#options.openKeys as typeof KeyStore.open)(
+      dataDir as string,
+      env,
+      this.#sealKeys,
+    );
     const { sectors, clustersPerSector, agentsPerCluster } = store.identities.shape;
     const [has, wants] = [
       [sectors, clustersPerSector, agentsPerCluster],

@@ -34,6 +34,7 @@ class Node {
       topology,
       threads: 2,
       dataDir: this.#dataDir,
+      openKeys: KeyStore.open,
       env: {},
     } as const;
     return new MeshTrust({ ...options, nowMs: systemClock.nowMs() });

@@ -30,8 +30,9 @@ export class RevokedRows {
   /** Also marks revoked rows in the mesh's routes from now on. */
   lead(routes: RouteMarks): void {
     this.#routes = routes;
-    for (const [row, fromMs] of this.#trustedFromMs.entries())
-      if (fromMs !== 0) routes.setRevoked(row, fromMs === REVOKED);
+    const fromMs = this.#trustedFromMs;
+    for (let row = 0; row < fromMs.length; row++)
+      if (fromMs[row] !== 0) routes.setRevoked(row, fromMs[row] === REVOKED);
   }
 
   /** All key commands known to this node. */

@@ -1,5 +1,3 @@
-/** Connects trust to a running mesh: distributes sessions to threads, and serves agents and operators. */
-import { MeshError } from "../../../api/actor/errors.ts";
 import type { Clock, Log } from "../../../api/actor/ports.ts";
 import type { ActorRef } from "../../../api/actor/ref.ts";
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
@@ -27,17 +25,6 @@ export interface TrustServicePorts {
   ref(address: string): ActorRef;
   /** Called when a thread's batches repeatedly fail verification. */
   onForged(accused: Accused): void;
-}
-
-/** Handles an agent's request to delegate a token. Throws MESH_TOKEN if trust is off. */
-export function delegateToken(
-  service: TrustService | undefined,
-  thread: number,
-  request: unknown,
-): Uint8Array {
-  if (service === undefined)
-    throw new MeshError("MESH_TOKEN", "tokens need a trust level other than off");
-  return service.delegateToken(thread, request as PassOnRequest);
 }
 
 /** The trust service of a mesh whose trust level is not `off`. */

@@ -1,5 +1,5 @@
 import { MeshError } from "../../../api/actor/errors.ts";
-import { hasKeys, type KeyEnvironment } from "./key-files.ts";
+import type { KeyEnvironment } from "./key-files.ts";
 import { KeyStore } from "./key-store.ts";
 
 /**
@@ -11,7 +11,6 @@ export async function renewEndedKeys(
   env: KeyEnvironment,
   nowMs: number,
 ): Promise<void> {
-  if (!hasKeys(dataDir)) return;
   const store = KeyStore.open(dataDir, env);
   if (nowMs < store.endMs) return;
   try {

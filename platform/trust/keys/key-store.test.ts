@@ -302,6 +302,7 @@ describe("a key store", () => {
       topology,
       threads: 2,
       dataDir,
+      openKeys: KeyStore.open,
       env: {},
       nowMs: startMs,
     });
@@ -350,7 +351,15 @@ describe("a key store", () => {
     const dataDir = folder();
     const store = await KeyStore.init(dataDir, SHAPE, {});
     const topology = createTopology({ ...SHAPE, spawnCapacity: 0 });
-    const options = { level: "all", topology, threads: 2, dataDir, env: {}, nowMs: now() } as const;
+    const options = {
+      level: "all",
+      topology,
+      threads: 2,
+      dataDir,
+      openKeys: KeyStore.open,
+      env: {},
+      nowMs: now(),
+    } as const;
     const trust = new MeshTrust(options);
     rmSync(keyPaths(dataDir).root);
     const dueMs = store.states.nextRotationMs;

@@ -23,7 +23,15 @@ beforeAll(async () => {
   dataDir = mkdtempSync(join(tmpdir(), "mesh-tokens-"));
   store = await KeyStore.init(dataDir, SHAPE, {});
   nowMs = Math.ceil(systemClock.nowMs());
-  trust = new MeshTrust({ level: "all", topology, threads: 2, dataDir, env: {}, nowMs });
+  trust = new MeshTrust({
+    level: "all",
+    topology,
+    threads: 2,
+    dataDir,
+    openKeys: KeyStore.open,
+    env: {},
+    nowMs,
+  });
   const memory = new TrustMemory(trust.plan.memory, 2, topology.rows);
   checks = new TokenChecks(trust.plan, memory);
 });
@@ -74,6 +82,7 @@ test("a node that has renewed its own copy of the keys delegates valid tokens, b
       topology,
       threads: 2,
       dataDir: copy,
+      openKeys: KeyStore.open,
       env: {},
       nowMs,
     });
@@ -134,7 +143,14 @@ test("tokens held by a revoked agent or granted by a revoked sector stay invalid
     expect(checks.check(later, 0, laterMs)).toMatchObject({ holderRow: 0 });
     expect(checks.check(token, 0, laterMs)).toBe(fault);
     // The state as seen after a restart.
-    const options = { level: "all", topology, threads: 2, dataDir, env: {} } as const;
+    const options = {
+      level: "all",
+      topology,
+      threads: 2,
+      dataDir,
+      openKeys: KeyStore.open,
+      env: {},
+    } as const;
     expect(new MeshTrust({ ...options, nowMs: laterMs }).read(token, laterMs)).toMatchObject({
       fault,
     });

@@ -1,7 +1,15 @@
 import { MeshError } from "../../../api/actor/errors.ts";
-import { type ConflictLog, LOG_VERBS } from "../../../api/mesh/conflict-log.ts";
+import {
+  type Append,
+  type ConflictLog,
+  LOG_VERBS,
+  promised,
+} from "../../../api/mesh/conflict-log.ts";
 import { DatabaseThread } from "../../../platform/databases/database-thread.ts";
+import { hasSqlite } from "../../../platform/databases/sqlite.ts";
+import { neverLogged } from "../../../platform/files/data-paths.ts";
 import { makeLogSigner } from "../../../platform/trust/keys/log-signer.ts";
+import { MemoryLog } from "./memory-log.ts";
 import type { StorePlan } from "./store-plan.ts";
 
 /** Input of the log thread: a data directory, or a shared store plus the directory for this node's local files. */
@@ -32,33 +40,67 @@ const EXIT_MS = 2_000;
  * Opens the conflict log of a data directory or store on a dedicated thread, so that no disk or server blocks the mesh.
  * Rejects like `SqliteLog` and `PostgresLog.open`. If the thread dies, pending calls reject with MESH_CONFLICT_LOG, and
  * the next call starts a new thread.
+ *
+ * A directory without a log gets its files and its thread only at the first entry after the genesis entry, or at the
+ * first verification. The caller must hold the directory's lock.
  */
 export async function openLog(task: LogTask, listener: LogListener): Promise<ConflictLog> {
-  // Create the signer before the thread starts, because this process's audit log uses the same one.
-  if (task.dataDir !== undefined) makeLogSigner(task.dataDir, process.env);
-  let thread: DatabaseThread;
+  let draft = hasNothingToCheck(task) ? promised(new MemoryLog()) : undefined;
+  let genesis: readonly Append[] = [];
+  let thread: DatabaseThread | undefined;
+  let starting: Promise<void> | undefined;
   const start = async (): Promise<void> => {
-    thread = new DatabaseThread("supervisors/conflicts/store/log-thread.ts", {
-      workerData: task,
-      unrefWhenIdle: true,
-      toError: (cause) =>
-        new MeshError("MESH_CONFLICT_LOG", `the conflict log cannot be reached: ${cause.message}`, {
-          cause,
-        }),
-      onNotification: (trouble) => listener.onLink(trouble as string | undefined),
-    });
-    listener.onOpen(await thread.call("open"));
+    if (thread === undefined || thread.hasExited) {
+      // Create the signer before the thread starts, because this process's audit log uses the same one.
+      if (thread === undefined && task.dataDir !== undefined)
+        makeLogSigner(task.dataDir, process.env);
+      thread = startThread(task, listener);
+      listener.onOpen(await thread.call("open"));
+    }
+    if (draft !== undefined && genesis.length > 0) await thread.call("append", [genesis, 0]);
+    draft = undefined;
   };
-  await start();
-  const log: Record<string, unknown> = {};
-  for (const verb of LOG_VERBS) {
-    log[verb] = async (...args: unknown[]): Promise<unknown> => {
-      if (verb === "close") return close(thread);
-      if (thread.hasExited) await start();
-      return thread.call(verb, args);
-    };
-  }
-  return log as unknown as ConflictLog;
+  const call = async (verb: keyof ConflictLog, ...args: unknown[]): Promise<unknown> => {
+    if (verb === "close") {
+      await starting?.catch(() => {});
+      return thread && close(thread);
+    }
+    const isGenesis = verb === "append" && (args[0] as Append[])[0]?.entry.kind === "genesis";
+    if (draft !== undefined && (isGenesis || (verb !== "append" && verb !== "verify"))) {
+      if (isGenesis) genesis = args[0] as Append[];
+      return Reflect.apply(draft[verb], draft, args);
+    }
+    if (draft !== undefined || thread?.hasExited) {
+      starting ??= start().finally(() => {
+        starting = undefined;
+      });
+      await starting;
+    }
+    return thread?.call(verb, args);
+  };
+  if (draft === undefined) await start();
+  const verbs = LOG_VERBS.map((verb) => [verb, call.bind(undefined, verb)]);
+  return Object.fromEntries(verbs) as ConflictLog;
+}
+
+/** Whether opening the log could neither fail for a wrong setting nor find entries. */
+function hasNothingToCheck({ dataDir, store }: LogTask): boolean {
+  const { MESH_KEYS_PASSPHRASE: passphrase, MESH_KEYS_FILE: file } = process.env;
+  return (
+    store === undefined && !passphrase && !file && hasSqlite() && neverLogged(dataDir as string)
+  );
+}
+
+function startThread(task: LogTask, listener: LogListener): DatabaseThread {
+  return new DatabaseThread("supervisors/conflicts/store/log-thread.ts", {
+    workerData: task,
+    unrefWhenIdle: true,
+    toError: (cause) =>
+      new MeshError("MESH_CONFLICT_LOG", `the conflict log cannot be reached: ${cause.message}`, {
+        cause,
+      }),
+    onNotification: (trouble) => listener.onLink(trouble as string | undefined),
+  });
 }
 
 async function close(thread: DatabaseThread): Promise<void> {

@@ -1,0 +1,84 @@
+/** The second step of a start, loaded while the workers load their own code. */
+import type { Behavior } from "../api/actor/behavior.ts";
+import type { MeshOptions } from "../api/mesh/mesh-api.ts";
+import { createCapabilityTable } from "../coordination/registry/capability.ts";
+import { systemClock } from "../platform/clock.ts";
+import { hasKeys } from "../platform/trust/keys/key-files.ts";
+import { topologyFrom } from "../storage/freeze/cut-topology.ts";
+import { openJournal } from "../storage/journal/journal.ts";
+import { type Settings, withRowsFor } from "./config/options.ts";
+import { hasKinds, readRemoteKinds } from "./config/remote-kinds.ts";
+import type { Signing, ThreadedMesh } from "./mesh.ts";
+import { surveyModules } from "./modules/module-survey.ts";
+import type { NamedParts } from "./named-agents.ts";
+import type { ThreadPool } from "./workers/thread-pool.ts";
+
+/** A mesh that has not started, and the behaviors of its modules. */
+export interface Assembled {
+  readonly mesh: ThreadedMesh;
+  readonly behaviors: readonly Behavior[];
+}
+
+/** Reads the modules, opens the journal and the store, and creates the mesh. Closes what it opened if it rejects. */
+export async function assemble(
+  settings: Settings,
+  options: MeshOptions,
+  threads: ThreadPool,
+): Promise<Assembled> {
+  const { spawnCapacity } = settings.topology;
+  const shape = { ...topologyFrom(options), spawnCapacity };
+  const surveying = surveyModules(settings, shape, options.signal);
+  const modules = await (options.agent === undefined ? surveying : whileLoadingMesh(surveying));
+  const behaviors = modules.map(({ behavior }) => behavior);
+  const capabilities = createCapabilityTable(
+    [...behaviors, ...readRemoteKinds(options)].flatMap((each) => each.capabilities ?? []),
+  );
+  // On demand, so that a single-node mesh does not load the multi-node code.
+  const multiNode =
+    options.nodes === undefined ? undefined : await import("../network/nodes/node-layer.ts");
+  const signing =
+    settings.trust === "off"
+      ? undefined
+      : await import("../platform/trust/authority/trust-service.ts");
+  const journal = openJournal(settings, options, behaviors);
+  const from = journal?.cut ?? options.from;
+  const all = from === undefined ? options : { ...options, from };
+  let named: NamedParts | undefined;
+  try {
+    // After opening the journal, whose lock guarantees that no other mesh is using the keys.
+    const openKeys = signing && (await loadKeys(settings.dataDir));
+    if (hasKinds(options)) {
+      const { openNamed } = await import("./named-agents.ts");
+      named = await whileLoadingMesh(openNamed(settings, options, modules));
+    }
+    const { ThreadedMesh } = await import("./mesh.ts");
+    const mesh = new ThreadedMesh(withRowsFor(journal?.cut, settings, options), all, {
+      threads,
+      modules: named?.modules ?? modules,
+      named,
+      capabilities: capabilities.names,
+      journal,
+      multiNode,
+      signing: signing && { ...signing, openKeys },
+    });
+    return { mesh, behaviors };
+  } catch (error) {
+    await named?.store.close();
+    await journal?.stop();
+    throw error;
+  }
+}
+
+/** If the directory has keys, renews those that have expired, and returns what opens them. */
+async function loadKeys(dataDir: string | undefined): Promise<Signing["openKeys"]> {
+  if (dataDir === undefined || !hasKeys(dataDir)) return undefined;
+  const { renewEndedKeys } = await import("../platform/trust/keys/expired-keys.ts");
+  await renewEndedKeys(dataDir, process.env, systemClock.nowMs());
+  return (await import("../platform/trust/keys/key-store.ts")).KeyStore.open;
+}
+
+/** Loads main's services while another thread works on `task`. A failure to load shows when they are needed. */
+function whileLoadingMesh<Result>(task: Promise<Result>): Promise<Result> {
+  import("./mesh.ts").catch(() => {});
+  return task;
+}

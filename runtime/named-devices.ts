@@ -1,0 +1,101 @@
+/** Main's side of devices. Loaded only by a mesh with `remoteKinds`. */
+
+import type { Log } from "../api/actor/ports.ts";
+import type { MeshEvents, MeshOptions } from "../api/mesh/mesh-api.ts";
+import type { Devices } from "../api/named/device-access.ts";
+import type { DeviceHub } from "../api/named/devices.ts";
+import type { GrowingCapabilityTable } from "../coordination/registry/capability.ts";
+import type { NamedClient } from "../named/client.ts";
+import type { AgentStore } from "../named/stores/store.ts";
+import { DeviceDirectory } from "../network/devices/device-directory.ts";
+import { AbortReports } from "../network/devices/hub/abort-reports.ts";
+import { LocalDevices } from "../network/devices/hub/hub.ts";
+import type { NodeLayerPorts } from "../network/nodes/node-layer.ts";
+import { systemClock } from "../platform/clock.ts";
+import { type Scheduler, systemLater } from "../platform/scheduler.ts";
+import { readRemoteKinds } from "./config/remote-kinds.ts";
+import { withJoinTokens } from "./join-tokens.ts";
+import type { MainServices } from "./main-services.ts";
+
+/** The parts that serve a mesh's devices. Call the methods in this order. */
+export interface DeviceParts {
+  readonly directory: DeviceDirectory;
+  /** Creates this node's hub. `capabilities` is the table that `main` was given. */
+  connect(
+    main: MainServices,
+    client: NamedClient,
+    capabilities: GrowingCapabilityTable,
+  ): { readonly devices: LocalDevices; readonly aborts: AbortReports };
+  readonly openRelay: NodeLayerPorts["openRelay"];
+  /** Adds keys and the join endpoint to the mesh's hub. */
+  open(hub: DeviceHub, log: Log): Devices;
+  /** Checks the remote kinds, and on several nodes lets devices join through NATS. Returns what ends that. */
+  listen(log: Log): Promise<(() => Promise<void>) | undefined>;
+  /** Lets MQTT devices join. Call it once the mesh runs. Rejects with MESH_MQTT. */
+  connectBrokers(): Promise<void>;
+  /** Answers a worker's request about devices. */
+  readonly serve: (...request: Parameters<LocalDevices["serve"]>) => unknown;
+  /** The connections of the join endpoint; undefined until it is open. */
+  connections(): ReturnType<Devices["endpoint"]["status"]> | undefined;
+}
+
+/** Prepares for the devices of `options.remoteKinds`. `shared` is the memory of the named rows' module. */
+export async function prepareDevices(
+  options: MeshOptions,
+  dataDir: string | undefined,
+  store: AgentStore,
+  shared: SharedArrayBuffer,
+): Promise<DeviceParts> {
+  const plans = readRemoteKinds(options);
+  const kinds = withJoinTokens(plans, dataDir);
+  const relay = options.nodes && (await import("../network/devices/relay/distributed-devices.ts"));
+  const time = { clock: systemClock, later: systemLater };
+  const directory = new DeviceDirectory({ store, isShared: options.nodes !== undefined, ...time });
+  let local: LocalDevices;
+  let opened: Devices;
+  return {
+    directory,
+    connect(main, named, capabilities) {
+      local = new LocalDevices({
+        ...{ thread: main.thread, kinds, shared, named },
+        capabilities: [capabilities, main.dispatcher.capabilities],
+        ...{ later: systemLater, soon: setImmediate },
+      });
+      return { devices: local, aborts: watchAborts(main, named, systemLater) };
+    },
+    openRelay: (nodes, endpoint) =>
+      relay && new relay.DistributedDevices({ local, nodes, endpoint, ...time }),
+    open(hub, log) {
+      opened = directory.openDevices(hub, log);
+      return opened;
+    },
+    async listen(log) {
+      local.twins.check(kinds.values());
+      for (const { name, joinToken, mqtt } of plans) {
+        if (joinToken !== undefined || mqtt || dataDir !== undefined) continue;
+        const text = `the generated join token is lost at a restart, which locks its devices out; set remoteKinds.${name}.joinToken or a dataDir`;
+        log.warn({ kind: name }, text);
+      }
+      if (options.nodes === undefined) return undefined;
+      const { listenOnNats } = await import("../network/devices/open-nats.ts");
+      const listener = await listenOnNats(options.nodes, opened.endpoint, log);
+      return () => listener.close();
+    },
+    connectBrokers: () => directory.openBridges(local),
+    serve: (request) => local.serve(request),
+    connections: () => opened?.endpoint.status(),
+  };
+}
+
+/** Makes main emit `aborted`. */
+export function watchAborts(
+  main: MainServices,
+  { selections }: NamedClient,
+  later: Scheduler,
+): AbortReports {
+  const { clock, log } = main.thread.ports;
+  const emit = (report: MeshEvents["aborted"]): void => main.listeners.emit("aborted", report);
+  const aborts = new AbortReports({ clock, log, later, selections, emit });
+  main.gathers.watch(aborts);
+  return aborts;
+}
