@@ -23,7 +23,7 @@ type DurableNames = Map<string, readonly [origin: number, sequence: number]>;
 /**
  * Converts the starting cut into entries for the mesh's own journal, which does not have them yet: agent states,
  * durable messages, and the send records of those messages' turns. Call it before any worker starts. With several
- * nodes, each journals all states now, and messages when their sector starts there (`nodes/durable-arrivals.ts`).
+ * nodes, each journals all states now, and messages when their sector starts there.
  */
 export function inheritedEntries(plan: MeshPlan): Uint8Array[] {
   const topology = createTopology(plan.topology);

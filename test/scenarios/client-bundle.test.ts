@@ -51,7 +51,7 @@ test("it contains nothing of the runtime", async () => {
   const input = join(ROOT, "client/node.ts");
   const { moduleIds } = await bundle(input, { platform: "node", external: /^[@\w]/ });
   const paths = moduleIds.map((id) => relative(ROOT, id));
-  expect(paths.filter((path) => !/^(client|protocol)\//.test(path)).sort()).toEqual([
+  expect(paths.filter((path) => !/^(client|api\/protocol)\//.test(path)).sort()).toEqual([
     "api/actor/errors.ts",
     "api/actor/unsupported-value.ts",
     "api/named/client-port.ts",
@@ -59,8 +59,9 @@ test("it contains nothing of the runtime", async () => {
     "coordination/clocks/remote-clocks.ts",
     "coordination/primitives/bounded-map.ts",
     "coordination/primitives/check.ts",
-    "platform/files/atomic-write.ts",
+    "coordination/primitives/token-bucket.ts",
     "platform/back-off.ts",
+    "platform/files/atomic-write.ts",
     "platform/pending-requests.ts",
     "platform/websocket.ts",
   ]);

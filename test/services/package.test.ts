@@ -104,9 +104,10 @@ const seen = new Set(waiting);
 for (const path of waiting) {
   const response = await fetch(server.origin + path);
   if (response.status !== 200) throw new Error(path + ": " + response.status);
-  for (const [, name] of (await response.text()).matchAll(/from "[.]([/][^"]+[.]js)"/g)) {
-    if (!seen.has("/dashboard" + name)) waiting.push("/dashboard" + name);
-    seen.add("/dashboard" + name);
+  for (const [, name] of (await response.text()).matchAll(/from "([.][^"]+[.]js)"/g)) {
+    const { pathname } = new URL(name, response.url);
+    if (!seen.has(pathname)) waiting.push(pathname);
+    seen.add(pathname);
   }
 }
 const headers = { authorization: "Bearer " + server.token };
