@@ -172,6 +172,7 @@ export type {
   NamedAgents,
 } from "./api/named/named-agents.ts";
 export type * from "./api/named/queries.ts";
+export type * from "./api/named/runs.ts";
 export type { StandardSchema } from "./api/named/standard-schema.ts";
 export type * from "./api/named/steps.ts";
 export * from "./api/named/tables.ts";

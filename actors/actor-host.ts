@@ -24,7 +24,7 @@ const NO_KEYS = "tokens are passed on by the keys of the mesh, which this thread
 /** The collaborators of {@link ActorHost}. */
 export interface ActorHostParts {
   readonly thread: ThreadContext;
-  readonly hooks: Pick<Hooks, "operations">;
+  readonly hooks: Pick<Hooks, "journal" | "operations">;
   readonly cells: CellTable;
   readonly outbox: Outbox;
   readonly replyRouter: ReplyRouter;
@@ -38,7 +38,7 @@ export interface ActorHostParts {
 /** Carries out what behaviors ask of their context, by calling the thread's parts. */
 export class ActorHost implements CellHost {
   readonly thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "operations">;
+  readonly #hooks: Pick<Hooks, "journal" | "operations">;
   readonly #cells: CellTable;
   readonly #outbox: Outbox;
   readonly #replyRouter: ReplyRouter;
@@ -81,8 +81,8 @@ export class ActorHost implements CellHost {
     return operations.has(slot) && operations.isActing(slot, self);
   }
 
-  envelopeOf({ slot, self }: AgentCell): Envelope {
-    return new SlotEnvelope(this.thread, this.#hooks, this.#capabilityGuard, slot, self);
+  envelopeOf(cell: AgentCell): Envelope {
+    return new SlotEnvelope(this.thread, this.#hooks, this.#capabilityGuard, cell);
   }
 
   tell(

@@ -32,13 +32,19 @@ class Sleep implements TimerTarget {
     this.#resolve = resolve;
   }
 
-  begin(delayMs: number, late: boolean, { wheel, ports }: ThreadContext): void {
-    this.#id = wheel.schedule(ports.clock.nowMs() + delayMs, this, late ? LATE : 0);
+  /** `restMs` is what its message's deadline cuts off. */
+  begin(delayMs: number, restMs: number, { wheel, ports }: ThreadContext): void {
+    this.#id = wheel.schedule(ports.clock.nowMs() + delayMs, this, restMs);
   }
 
-  onTimer(data: number): void {
+  onTimer(restMs: number): void {
+    const { cell } = this.#timers;
+    if (restMs > 0 && cell.isDetached) {
+      this.begin(restMs, 0, cell.host.thread);
+      return;
+    }
     this.#timers.awake(this);
-    this.#resolve(data === LATE ? Promise.reject(deadlineError()) : undefined);
+    this.#resolve(restMs > 0 ? Promise.reject(deadlineError()) : undefined);
   }
 
   /** Rejects the sleep early. */
@@ -48,42 +54,40 @@ class Sleep implements TimerTarget {
   }
 }
 
-/** Timer data of a sleep that ends at its message's deadline. */
-const LATE = 1;
-
 /** The timers of one incarnation; all end with it. */
 export class CellTimers implements Timers<unknown>, TimerTarget {
-  readonly #cell: AgentCell;
+  readonly cell: AgentCell;
   /** Created with the first timer: most agents that wait only sleep. */
   #entries: Map<number, Entry> | undefined = undefined;
   #firstSleep: Sleep | undefined = undefined;
   #key = 0;
 
   constructor(cell: AgentCell) {
-    this.#cell = cell;
+    this.cell = cell;
   }
 
   once(delayMs: number, message: unknown): Timer {
-    return this.#start(duration("delayMs", delayMs, 0), 0, this.#copyOf(message));
+    return this.#start(checkDuration("delayMs", delayMs, 0), 0, this.#copyOf(message));
   }
 
   every(periodMs: number, message: unknown): Timer {
-    const period = duration("periodMs", periodMs, 1);
+    const period = checkDuration("periodMs", periodMs, 1);
     return this.#start(period, period, this.#copyOf(message));
   }
 
   sleep(delayMs: number): Promise<void> {
-    const delay = duration("delayMs", delayMs, 0);
-    const leftMs = this.#cell.deadlineMs - this.#cell.clock.nowMs();
+    const delay = checkDuration("delayMs", delayMs, 0);
+    const leftMs = this.cell.deadlineMs - this.cell.clock.nowMs();
     // A sleep that would outlast the message's deadline rejects at the deadline.
-    const late = leftMs < delay;
+    const sleptMs = Math.min(delay, Math.max(0, leftMs));
+    const restMs = leftMs < delay ? Math.max(Number.MIN_VALUE, delay - sleptMs) : 0;
     return new Promise<undefined>((resolve) => {
       const sleep = new Sleep(this, resolve);
-      sleep.begin(late ? Math.max(0, leftMs) : delay, late, this.#cell.host.thread);
+      sleep.begin(sleptMs, restMs, this.cell.host.thread);
       sleep.next = this.#firstSleep;
       if (sleep.next !== undefined) sleep.next.previous = sleep;
       this.#firstSleep = sleep;
-      this.#cell.host.thread.nudge();
+      this.cell.host.thread.nudge();
     });
   }
 
@@ -92,7 +96,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
     if (sleep.previous === undefined) this.#firstSleep = sleep.next;
     else sleep.previous.next = sleep.next;
     if (sleep.next !== undefined) sleep.next.previous = sleep.previous;
-    const { host, self } = this.#cell;
+    const { host, self } = this.cell;
     host.thread.view.control[CONTROL_RESUMED] = self + 1;
   }
 
@@ -103,7 +107,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
 
   /** Pending timers in start order, except those of the open turn, which will be repeated. */
   waiting(): readonly { message: unknown; periodMs: number; dueMs: number }[] {
-    return [...(this.#entries?.values() ?? [])].filter(({ turn }) => turn !== this.#cell.turn);
+    return [...(this.#entries?.values() ?? [])].filter(({ turn }) => turn !== this.cell.turn);
   }
 
   /** Restores a saved timer; its message is already known to be encodable. */
@@ -113,7 +117,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
 
   /** Copies and validates the message now: when the timer fires, no caller is left to get the error. */
   #copyOf(message: unknown): unknown {
-    return this.#cell.host.copyOf(message);
+    return this.cell.host.copyOf(message);
   }
 
   /** The number of the latest timer; 0 before the first. */
@@ -134,7 +138,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
 
   /** Cancels all timers, but no sleep. */
   cancelAll(): void {
-    const { thread } = this.#cell.host;
+    const { thread } = this.cell.host;
     for (const entry of this.#entries?.values() ?? []) thread.wheel.cancel(entry.id);
     this.#entries = undefined;
   }
@@ -144,7 +148,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
   }
 
   rejectSleeps(error: Error): void {
-    const { thread } = this.#cell.host;
+    const { thread } = this.cell.host;
     let sleep = this.#firstSleep;
     this.#firstSleep = undefined;
     for (; sleep !== undefined; sleep = sleep.next) sleep.end(error, thread);
@@ -153,7 +157,7 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
   onTimer(key: number): void {
     const entry = this.#entries?.get(key);
     if (entry === undefined) return;
-    const { thread } = this.#cell.host;
+    const { thread } = this.cell.host;
     if (entry.periodMs === 0) {
       this.#entries?.delete(key);
     } else {
@@ -161,12 +165,12 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
       entry.dueMs = Math.max(entry.dueMs + entry.periodMs, thread.nowMs);
       entry.id = thread.wheel.schedule(entry.dueMs, this, key);
     }
-    this.#cell.host.tellSelf(this.#cell, entry.message);
+    this.cell.host.tellSelf(this.cell, entry.message);
   }
 
   #start(delayMs: number, periodMs: number, message: unknown): Timer {
-    const { wheel, ports } = this.#cell.host.thread;
-    this.#cell.recordEffects();
+    const { wheel, ports } = this.cell.host.thread;
+    this.cell.recordEffects();
     const key = ++this.#key;
     const dueMs = ports.clock.nowMs() + delayMs;
     this.#entries ??= new Map();
@@ -175,9 +179,9 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
       message,
       periodMs,
       dueMs,
-      turn: this.#cell.turn,
+      turn: this.cell.turn,
     });
-    this.#cell.host.thread.nudge();
+    this.cell.host.thread.nudge();
     return {
       cancel: () => this.#cancel(key),
     };
@@ -186,12 +190,13 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
   #cancel(key: number): void {
     const entry = this.#entries?.get(key);
     if (entry === undefined) return;
-    this.#cell.host.thread.wheel.cancel(entry.id);
+    this.cell.host.thread.wheel.cancel(entry.id);
     this.#entries?.delete(key);
   }
 }
 
-function duration(field: string, value: number, least: number): number {
+/** Returns a duration, ms. Throws InvalidOptionError. */
+export function checkDuration(field: string, value: number, least: number): number {
   if (typeof value === "number" && value >= least && value <= 2 ** 40) return value;
   throw new InvalidOptionError(field, value, `ms from ${least} to ${2 ** 40}`);
 }

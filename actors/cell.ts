@@ -56,6 +56,10 @@ export class CellExtras {
   /** The version that the agent switches to when the current turn is over. */
   nextBehavior: Behavior | undefined = undefined;
   effects: TurnEffects | undefined = undefined;
+  /** Set once the open turn outlives its caller: see {@link AgentCell.detach}. */
+  onAbort: (() => void) | undefined = undefined;
+  /** The action that has the open turn's envelope, if that is not `receive`. */
+  code: object | undefined = undefined;
 }
 
 /** What a rollback of the open turn has to undo besides the state. */
@@ -110,6 +114,8 @@ export function forgetTurn(extras: CellExtras): void {
   extras.deadlineTimer = 0;
   extras.controller = undefined;
   extras.effects = undefined;
+  extras.onAbort = undefined;
+  extras.code = undefined;
   extras.envelope = undefined;
   extras.measured = undefined;
   extras.actedMs = undefined;
@@ -250,8 +256,26 @@ export class AgentCell implements ActorContext {
 
   /** The current message's deadline, ms of the mesh clock; Infinity if it has none. */
   get deadlineMs(): number {
-    if (this.slot === 0) return Number.POSITIVE_INFINITY;
+    if (this.slot === 0 || this.isDetached) return Number.POSITIVE_INFINITY;
     return deadlineOf(this.host.thread.view, this.slot);
+  }
+
+  /** Makes the open turn outlive its message's deadline. If its caller aborts, `onAbort` is called instead of `signal`. */
+  detach(onAbort: () => void): void {
+    const { more } = this;
+    more.onAbort = onAbort;
+    if (more.deadlineTimer) this.host.thread.wheel.cancel(more.deadlineTimer);
+    more.deadlineTimer = 0;
+  }
+
+  get isDetached(): boolean {
+    return this.extras?.onAbort !== undefined;
+  }
+
+  /** Whether the current message's deadline is still ahead. */
+  get isAwaited(): boolean {
+    const { view, ports } = this.host.thread;
+    return deadlineOf(view, this.slot) > ports.clock.nowMs();
   }
 
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {

@@ -12,6 +12,15 @@ export interface PendingSend {
   readonly isTuple: boolean;
 }
 
+/** What a turn returns to put its message back at the front of the mailbox, behind a new tell of the agent to itself. */
+export class Postponed {
+  readonly first: unknown;
+
+  constructor(first: unknown) {
+    this.first = first;
+  }
+}
+
 /** Learns in which cycle a commit's snapshot became the agent's newest. */
 export interface SnapshotListener {
   /** `state` is the agent's. */

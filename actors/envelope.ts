@@ -4,10 +4,19 @@ import { FrameFlag, FrameKind, frameFlags, frameKind, framePriority } from "../m
 import * as Frame from "../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import { firstNameAt } from "../mailbox/origin-id.ts";
+import type { AgentCell } from "./cell.ts";
 import type { Hooks } from "./hooks.ts";
 import type { CapabilityGuard } from "./messaging/capability-guard.ts";
+import type { OriginWaits } from "./origin-waits.ts";
 import type { ThreadContext } from "./thread/context.ts";
+import type { ThreadView } from "./thread/memory.ts";
 import { causationIdOf, messageIdOf } from "./thread/message-id.ts";
+
+/** The `originId` of the tell or ask in `slot`. */
+export function originIdAt({ custody, topology }: ThreadView, slot: number): string {
+  const [source, sequence, createdMs] = firstNameAt(custody, slot + SLOT_FRAME);
+  return `${messageIdOf(topology, source, sequence)} ${createdMs}`;
+}
 
 /**
  * The envelope of the message in `slot`. Rarely used fields are getters on the class, because defining accessors on
@@ -26,15 +35,16 @@ export class SlotEnvelope implements Envelope {
   readonly #thread: ThreadContext;
   readonly #capabilityGuard: CapabilityGuard;
   readonly #slot: number;
-  readonly #self: number;
+  readonly #cell: AgentCell;
+  readonly #origins: OriginWaits | undefined;
 
   constructor(
     thread: ThreadContext,
-    hooks: Pick<Hooks, "operations">,
+    hooks: Pick<Hooks, "journal" | "operations">,
     capabilityGuard: CapabilityGuard,
-    slot: number,
-    self: number,
+    cell: AgentCell,
   ) {
+    const { slot, self } = cell;
     const { custody, topology, registry } = thread.view;
     const word = slot + SLOT_FRAME;
     const type = Frame.type(custody.words, word);
@@ -55,7 +65,8 @@ export class SlotEnvelope implements Envelope {
     this.#thread = thread;
     this.#capabilityGuard = capabilityGuard;
     this.#slot = slot;
-    this.#self = self;
+    this.#cell = cell;
+    this.#origins = hooks.journal?.origins;
   }
 
   get causationId(): string | undefined {
@@ -65,13 +76,11 @@ export class SlotEnvelope implements Envelope {
   }
 
   get originId(): string {
-    const { custody, topology } = this.#thread.view;
-    if (this.operation !== undefined) return this.operation.id;
-    const [source, sequence, createdMs] = firstNameAt(custody, this.#slot + SLOT_FRAME);
-    return `${messageIdOf(topology, source, sequence)} ${createdMs}`;
+    this.#origins?.noteRead(this.#cell.extras?.code ?? this.#cell.behavior.receive);
+    return this.operation?.id ?? originIdAt(this.#thread.view, this.#slot);
   }
 
   get granted(): readonly string[] {
-    return this.#capabilityGuard.granted(this.#self, this.#slot);
+    return this.#capabilityGuard.granted(this.#cell.self, this.#slot);
   }
 }

@@ -17,6 +17,7 @@ import type { AgentCell, CellHost } from "./cell.ts";
 import type { Gateway } from "./messaging/gateway.ts";
 import type { NamedRouter } from "./messaging/named-router.ts";
 import type { WriteAhead } from "./messaging/write-ahead.ts";
+import type { OriginWaits } from "./origin-waits.ts";
 
 /**
  * A thread's hooks. Each is bound once, after all parts are built, so a part must not read them in its constructor. A
@@ -92,6 +93,8 @@ export interface DeadLetterSink {
 export interface LocalDelivery {
   /** Counts and delivers a message that an agent of this thread has just put into custody. */
   acceptLocal(slot: number): void;
+  /** Puts a tell of an agent to itself at the front of its mailbox, if custody has space. */
+  acceptFirst(agent: number, message: unknown): void;
   /** Puts a message in custody into its agent's mailbox, or dead-letters or forwards it. */
   deliver(slot: number): void;
   /**
@@ -284,6 +287,9 @@ export interface JournalHooks {
   hasRoomFor(lengths: readonly number[]): boolean;
   /** True when `dead` would write a message with a payload of `length` bytes at once. */
   hasRoomForDead(length: number): boolean;
+  readonly origins: OriginWaits;
+  /** Makes `onDisk` in the open cycle wait for the other threads too. False if there is no space. */
+  includeOtherThreads(): boolean;
   /** Requeues an agent once the ring has space. */
   hold(agent: number): void;
   /** Calls `then` once the ring has space for the end of a turn. */

@@ -4,7 +4,7 @@ import { isRefusal, type RefusalError, reasonOf, refuse } from "../api/actor/ref
 import { asResult, type Result, ready } from "../api/actor/result.ts";
 import { UnsupportedValueError } from "../api/actor/unsupported-value.ts";
 import { observeOutcome } from "../coordination/registry/profile.ts";
-import { FrameFlag, FrameKind, frameFlags, frameKind, framePriority } from "../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameFlags, frameKind } from "../mailbox/frame.ts";
 import * as Frame from "../mailbox/frame-fields.ts";
 import { CONTROL_CURRENT, CONTROL_CURRENT_SLOT, Count, SLOT_FRAME } from "../mailbox/layout.ts";
 import { declareTuple } from "../mailbox/small-writer.ts";
@@ -12,7 +12,7 @@ import type { BehaviorSwap } from "./behavior-swap.ts";
 import { type AgentCell, forgetTurn } from "./cell.ts";
 import type { Checkpoints } from "./checkpoints.ts";
 import { SnapshotError } from "./checkpoints.ts";
-import { Commit, type PendingSend } from "./commit.ts";
+import { Commit, type PendingSend, Postponed } from "./commit.ts";
 import type { Hooks } from "./hooks.ts";
 import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
 import type { DeadLetterRouter } from "./messaging/dead-letter-router.ts";
@@ -32,7 +32,7 @@ export const UNMEASURED = { rttMs: 0, processingMs: 0 };
 
 type TurnOutcomesHooks = Pick<
   Hooks,
-  "conflicts" | "cycle" | "operations" | "supervisor" | "timings"
+  "conflicts" | "cycle" | "inbox" | "operations" | "supervisor" | "timings"
 >;
 
 /** The collaborators of {@link TurnOutcomes}. */
@@ -128,6 +128,13 @@ export class TurnOutcomes {
     if (extras?.stash?.[extras.stash.length - 1] === slot) {
       this.#endTurn(cell);
       if (extras.stopping === true) supervisor.ended(cell);
+      return;
+    }
+    if (value instanceof Postponed) {
+      this.requeue(cell.self, slot);
+      this.#hooks.inbox.acceptFirst(cell.self, value.first);
+      this.#endTurn(cell);
+      this.#thread.runQueue.push(cell.self);
       return;
     }
     if (isRevoked(this.#marks, cell, type)) {
@@ -307,7 +314,7 @@ export class TurnOutcomes {
    * agent's next host, and an operation stays open. At shutdown, only durable or journaled turns are cut off.
    */
   cutOff(cell: AgentCell, isMeshEnd: boolean): void {
-    const { view, mailboxes } = this.#thread;
+    const { view } = this.#thread;
     const { operations } = this.#hooks;
     const { slot } = cell;
     if (slot === 0) return;
@@ -329,7 +336,16 @@ export class TurnOutcomes {
       return;
     }
     Frame.addFlags(words, at, FrameFlag.REDELIVERED);
-    mailboxes.pushFront(cell.self, framePriority(type), slot, Frame.length(words, at));
+    this.requeue(cell.self, slot);
+  }
+
+  /** Puts a message back at the front of its agent's mailbox. */
+  requeue(agent: number, slot: number): void {
+    const { words } = this.#thread.view.custody;
+    const at = slot + SLOT_FRAME;
+    // An operation counts no bytes against the mailbox.
+    const bytes = Frame.kind(words, at) === FrameKind.OPERATION ? 0 : Frame.length(words, at);
+    this.#thread.mailboxes.pushFront(agent, Frame.priority(words, at), slot, bytes);
   }
 
   #endTurn(cell: AgentCell): void {

@@ -4,9 +4,10 @@ import { isOver } from "../coordination/registry/agent-state.ts";
 import { observeOutcome } from "../coordination/registry/profile.ts";
 import type { Registry } from "../coordination/registry/registry.ts";
 import { RouteMark, type RouteMarks } from "../coordination/routing/routes.ts";
+import { isNamedRow } from "../coordination/topology/topology.ts";
 import { AuthorizedMessage } from "../mailbox/authorized-message.ts";
 import type { Custody } from "../mailbox/custody.ts";
-import { FrameFlag, FrameKind, frameKind, framePriority, frameType } from "../mailbox/frame.ts";
+import { FrameFlag, FrameKind, frameKind, frameType } from "../mailbox/frame.ts";
 import * as Frame from "../mailbox/frame-fields.ts";
 import {
   CONTROL_CURRENT,
@@ -259,19 +260,19 @@ export class TurnRunner implements TurnHooks {
     return this.#thread.mailboxes.depth[agent] > 0 && this.#pacing.delays(agent);
   }
 
-  /** Puts a message back if the journal has no space for its turn. */
+  /** Puts a message back if the journal has no space for its turn, or its handler needs an id that is not on disk yet. */
   #isHeld(cell: AgentCell, slot: number): boolean {
     const { journal } = this.#hooks;
-    const { mailboxes, view } = this.#thread;
-    if (journal === undefined || !this.#outcomes.needsJournal(cell, slot) || journal.hasRoom)
-      return false;
-    const { words } = view.custody;
-    const at = slot + SLOT_FRAME;
-    const type = Frame.type(words, at);
-    // An operation counts no bytes against the mailbox.
-    const bytes = frameKind(type) === FrameKind.OPERATION ? 0 : Frame.length(words, at);
-    mailboxes.pushFront(cell.self, framePriority(type), slot, bytes);
-    journal.hold(cell.self);
+    if (journal === undefined || !this.#outcomes.needsJournal(cell, slot)) return false;
+    const { origins } = journal;
+    const { receive } = cell.behavior;
+    // Named agents decide that for each action.
+    const isFixed = !isNamedRow(this.#thread.view.topology, cell.self);
+    if (!journal.hasRoom) journal.hold(cell.self);
+    else if (isFixed && origins.mayRead(receive) && origins.isUnsafe(slot))
+      origins.wait(receive, () => this.wake(cell.self));
+    else return false;
+    this.#outcomes.requeue(cell.self, slot);
     return true;
   }
 

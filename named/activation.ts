@@ -5,9 +5,10 @@ import type { RunningStep } from "../api/named/steps.ts";
 import type { KindEntry } from "./catalog.ts";
 import type { Subscribers } from "./events/subscribers.ts";
 import type { TicketBook } from "./idempotency/ticket-book.ts";
+import type { KeptRuns } from "./runs/kept-runs.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "./schedules/schedule-table.ts";
 import { copyFlat } from "./state/flat-states.ts";
-import { readHead, scheduleIn, stateAt } from "./state/record.ts";
+import { hasSchedule, readHead, scheduleIn, stateAt } from "./state/record.ts";
 import type { StateCodec } from "./state/state-codec.ts";
 import type { PendingRows } from "./tables/pending-rows.ts";
 
@@ -21,7 +22,7 @@ export const NOT_LOADED = "(not loaded)";
 interface Awaiting {
   readonly isOver: boolean;
   readonly cell: { readonly alive: boolean };
-  readonly steps: { readonly running: ReadonlySet<RunningStep> } | undefined;
+  readonly run: { readonly running: ReadonlySet<RunningStep> } | undefined;
 }
 
 /** A named agent in memory: the runtime's state of its row, from its first call until it is unloaded or restarted. */
@@ -45,9 +46,10 @@ export class Activation {
   rows: PendingRows | undefined = undefined;
   /** The JSON of its committed index fields, if it is known. */
   fields: string | undefined = undefined;
-  /** What two of the runtime's tables hold, once it has been needed. */
+  /** What three of the runtime's tables hold, once it has been needed. */
   subscribers: Subscribers | undefined = undefined;
   tickets: TicketBook | undefined = undefined;
+  runs: KeptRuns | undefined = undefined;
   /** When its earliest scheduled call is due, ms since the epoch. */
   dueMs: number = Number.POSITIVE_INFINITY;
   /** `record` was migrated, or has a first state that could not be made again: the next action commits it. */
@@ -72,10 +74,10 @@ export class Activation {
   timer: TimerId = 0;
   /** When it was last sent a wake call that it has not handled yet, ms; 0 for never. */
   wokenMs = 0;
-  /** The transaction of its latest scheduled call. */
+  /** The transaction of its latest scheduled call or run. */
   scheduledRun: { readonly isOver: boolean } | undefined = undefined;
   awaiting: Awaiting | undefined = undefined;
-  /** False if its table of steps is known to be empty. */
+  /** False if it is known to have no step rows of release 0.2.0. */
   mayHaveSteps = true;
   #local: Record<string, unknown> | undefined = undefined;
   #state: unknown = UNDECODED;
@@ -167,6 +169,11 @@ export class Activation {
     return this.#schedule;
   }
 
+  /** Cheaper than a look at {@link schedule}. Needs a `record`. */
+  get hasSchedule(): boolean {
+    return hasSchedule(this.record as Buffer);
+  }
+
   /** The encoding of {@link schedule}. */
   get scheduleBytes(): Uint8Array {
     return scheduleIn(this.record as Buffer);
@@ -183,6 +190,7 @@ export class Activation {
     this.#schedule = undefined;
     if (record !== undefined) return;
     this.tickets = undefined;
+    this.runs = undefined;
     this.rollBack();
   }
 

@@ -35,10 +35,14 @@ export interface KindEntry {
   readonly deadlineMs: number;
   /** Every action as a plain call, in which a generator throws and `{ prepare, act }` runs both. */
   readonly actions: ReadonlyMap<string, ActionFunction>;
+  /** Every action as the kind has it. */
+  readonly sources: ReadonlyMap<string, object>;
   readonly counters: Map<string, ActionCounters>;
   readonly streams: ReadonlyMap<string, ActionFunction>;
   /** Undefined if it has no `read` action. They take a `ReadContext`. */
   readonly reads: ReadonlyMap<string, ActionFunction> | undefined;
+  /** The actions that cancel an open run; undefined if there is none. */
+  readonly interrupts: ReadonlySet<string> | undefined;
   /** It has `onLoad` or `onUnload`. */
   readonly hasLoadHooks: boolean;
   readonly phases: ReadonlyMap<string, Phases>;
@@ -101,6 +105,7 @@ function entryOf(
   const given = definition.actions as Record<string, ActionFunction | ActionObject>;
   const actions = new Map<string, ActionFunction>();
   const streams = new Map<string, ActionFunction>();
+  const interrupts = new Set<string>();
   const reads = new Map<string, ActionFunction>();
   const phases = new Map<string, Phases>();
   const events = Object.keys(definition.events ?? {});
@@ -132,6 +137,7 @@ function entryOf(
       ...(act && { prepares: true }),
       ...(parts.read && { reads: true }),
     };
+    if (parts.interrupts === true) interrupts.add(action);
     if (parts.read !== undefined) reads.set(action, run);
     if (stream) {
       streams.set(action, run);
@@ -150,10 +156,12 @@ function entryOf(
     idleMs,
     deadlineMs,
     actions,
+    sources: new Map(Object.entries(given)),
     counters: new Map(Array.from(actions.keys(), (action) => [action, new ActionCounters()])),
     streams,
     phases,
     reads: reads.size > 0 ? reads : undefined,
+    interrupts: interrupts.size > 0 ? interrupts : undefined,
     hasLoadHooks: (definition.onLoad ?? definition.onUnload) !== undefined,
     outline: timeoutMs === undefined ? outline : { ...outline, timeoutMs },
     usualState,
@@ -172,6 +180,7 @@ function remoteEntryOf(remote: RemoteKindSettings, index: number, codec: StateCo
 /** An action that is not a plain function, as `defineKind` has checked it. */
 interface ActionObject {
   readonly input?: StandardSchema;
+  readonly interrupts?: boolean;
   readonly read?: ActionFunction;
   readonly run?: ActionFunction;
   readonly prepare?: ActionFunction;

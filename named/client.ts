@@ -14,10 +14,12 @@ import type {
   StoredQuery,
 } from "../api/named/named-agents.ts";
 import type { FindOptions } from "../api/named/queries.ts";
+import type { Runs } from "../api/named/runs.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
 import { threadTelemetry } from "../platform/telemetry.ts";
+import { RunAdmin } from "./admin/run-admin.ts";
 import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";
@@ -33,6 +35,7 @@ import { type EnrolmentSource, KindSelections } from "./groups/kind-selections.t
 import { everyHandle } from "./groups/ticker.ts";
 import { ActivityReader } from "./kind-activity.ts";
 import type { NamedMain } from "./main.ts";
+import { RUNS_FIELD } from "./queries/fields.ts";
 import { Finder } from "./queries/finder.ts";
 import { type AgentStore, RESERVED_PREFIX } from "./stores/store.ts";
 
@@ -73,6 +76,7 @@ export class NamedClient implements NamedAgents {
     listen: (...args) => this.events.listen(...args),
   };
   readonly events: MainEvents;
+  readonly runs: Runs;
   readonly #confirm: NonNullable<NamedClientOptions["confirm"]>;
   readonly #main: NamedMain;
   readonly #finder: Finder;
@@ -125,6 +129,11 @@ export class NamedClient implements NamedAgents {
       oneWay: (target, call, options) =>
         confirm(oneWay.send(target, call, options), CALL_TIMEOUT_MS),
     };
+    this.runs = new RunAdmin({
+      ...{ main, store, caller: this.#caller, kinds: () => this.kinds },
+      outlineOf: (kind) => this.#outlineOf(kind),
+      sync: () => this.#finder.sync({ name: RUNS_FIELD, index: [] }, {}),
+    });
     this.#confirm = confirm;
     this.events = openEvents(main, this.#caller, (kind) => this.#outlineOf(kind));
   }

@@ -62,8 +62,8 @@ export interface DirectoryParts {
   readonly table: NameTable;
   readonly codec: StateCodec;
   readonly profiles: Profiles;
-  /** Offers a call of a kind with `read` actions; true if it needs no turn. */
-  readonly takeRead: (slot: number, activation: Activation) => boolean;
+  /** Offers a call that may not have to wait for its busy agent; true if it needs no turn. */
+  readonly offer: (slot: number, activation: Activation) => boolean;
   /** Called when an activation has lost its row, or is replaced. */
   readonly onEnd: (activation: Activation) => void;
   /** Called when an agent has got a row, and when a call has to wait for one. */
@@ -347,7 +347,9 @@ export class Directory {
     const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
     view.traces.noteCall(words[at + FRAME_SOURCE], sequence, hash);
     const asker = this.#retarget(slot, row);
-    if (activation.kind?.reads !== undefined && this.#parts.takeRead(slot, activation)) return;
+    const { kind, awaiting } = activation;
+    const mayPass = kind?.reads ?? kind?.interrupts ?? kind?.outline.events ?? awaiting;
+    if (mayPass !== undefined && this.#parts.offer(slot, activation)) return;
     if (asker >= 0 && view.waits.findCycle(asker, row) !== undefined)
       this.#refuseCycle(slot, { asker, target: row, edge: words[at + FRAME_HASH] - 1 });
     inbox.deliver(slot);

@@ -8,6 +8,7 @@ import type {
 import { NameTable } from "../actors/thread/name-table.ts";
 import { hashOf, sectorOfHash } from "../actors/thread/names.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
+import { thrownMessage } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { kindOfName } from "../api/named/name.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
@@ -21,6 +22,7 @@ import { Catalog } from "./catalog.ts";
 import { Directory } from "./directory.ts";
 import { EventHost } from "./events/event-host.ts";
 import type { EventRequest } from "./events/notices.ts";
+import { SubscriptionActions } from "./events/subscription-actions.ts";
 import type { GroupRequest } from "./groups/group-rpc.ts";
 import { KindLeases } from "./groups/listing.ts";
 import type { WorkerReport } from "./kind-activity.ts";
@@ -29,16 +31,20 @@ import { LoadHooks } from "./loading/load-hooks.ts";
 import { Loader } from "./loading/loader.ts";
 import { Profiles } from "./loading/profiles.ts";
 import { Unloader } from "./loading/unloader.ts";
+import { RUNS_FIELD } from "./queries/fields.ts";
 import { IndexBuilder } from "./queries/index-builder.ts";
 import { ConcurrentReads } from "./reads/concurrent-reads.ts";
 import { DeviceHost } from "./remote/device-host.ts";
 import type { DeviceRequest, RemoteKindSettings } from "./remote/protocol.ts";
+import { Interrupts } from "./runs/interrupts.ts";
+import type { Run } from "./runs/run.ts";
+import { StoredErrors } from "./runs/stored-errors.ts";
 import { Wakeups } from "./schedules/wakeups.ts";
 import { StateCodec } from "./state/state-codec.ts";
 import type { ClassWarning } from "./state/stored-classes.ts";
 import { StoredContents } from "./stored-contents.ts";
 import type { StoreAccess } from "./stores/store.ts";
-import { type NamedThread, namedThread, type ThreadParts } from "./thread.ts";
+import { type NamedThread, namedThread, pause, type ThreadParts } from "./thread.ts";
 import type { StateInspector } from "./turns/action-outcomes.ts";
 import { ActionRunner } from "./turns/action-runner.ts";
 import { Committer } from "./turns/committer.ts";
@@ -127,8 +133,7 @@ export class NamedHost implements NamedRouter {
     const onSaved = (saved: readonly Activation[]): void => this.#unloader.onSaved(saved);
     const loadHooks = new LoadHooks({ thread, codec, store });
     const onEnd = (activation: Activation): void => loadHooks.unload(activation);
-    const takeRead = (slot: number, activation: Activation): boolean =>
-      reads.take(slot, activation);
+    const offer = (slot: number, activation: Activation): boolean => reads.take(slot, activation);
     const directory = new Directory({
       thread,
       catalog,
@@ -137,7 +142,7 @@ export class NamedHost implements NamedRouter {
       profiles,
       onDemand,
       onEnd,
-      takeRead,
+      offer,
     });
     const loader = new Loader(store, codec, profiles);
     const onUnknownKind = (name: string): void => {
@@ -155,7 +160,25 @@ export class NamedHost implements NamedRouter {
         );
     const events = new EventHost({ thread, codec, store, callMain });
     const committer = new Committer({ thread, codec, store, writeBehind, wakeups, events });
-    const reads = new ConcurrentReads({ thread, codec, store, committer });
+    const interrupts = new Interrupts({ thread, codec, store });
+    const subscriptions = new SubscriptionActions(
+      { thread, codec, store, callMain, committer },
+      events,
+    );
+    const reads = new ConcurrentReads({
+      thread,
+      codec,
+      store,
+      committer,
+      interrupts,
+      subscriptions,
+    });
+    const errors = new StoredErrors(codec, this.#options.kinds, (className) =>
+      thread.ports.log.warn(
+        { className },
+        `a run has caught a ${className}, which after a crash keeps its fields but not its class; export the class from the kinds' module`,
+      ),
+    );
     const stubs = new Stubs(outline, topology, table);
     const shared = {
       thread,
@@ -167,6 +190,8 @@ export class NamedHost implements NamedRouter {
       committer,
       callMain,
       model,
+      errors,
+      onRun: (run: Run) => interrupts.onRun(run),
       newId: callIds(thread.ports),
     };
     const streams = new StreamHost(shared);
@@ -189,7 +214,7 @@ export class NamedHost implements NamedRouter {
     const devices = this.#openDevices(table, callMain);
     this.#devices = devices;
     const runnerParts = { ...shared, loader, loadHooks, reads, wakeups, streams, table, devices };
-    this.#runner = new ActionRunner({ ...runnerParts, inspectState });
+    this.#runner = new ActionRunner({ ...runnerParts, subscriptions, inspectState });
     parts.hooks.bind({ named: this });
     const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
     for (let sector = from; sector < to; sector++)
@@ -254,9 +279,27 @@ export class NamedHost implements NamedRouter {
   }
 
   syncIndex(request: SyncIndexRequest): Promise<IndexProgress> {
+    if (request.kind === RUNS_FIELD) return this.#syncRuns(request);
     const index = this.#indexes.get(request.kind);
     if (index === undefined) throw new Error(`${request.kind} has no index on this node`);
     return index.sync(request);
+  }
+
+  /** Stores the agents that may have runs, or have had some, with the histories of the open ones so far. */
+  async #syncRuns({ sector, waitMs }: SyncIndexRequest): Promise<IndexProgress> {
+    // What an agent has had before it came to this worker is not known.
+    const agents = [...this.#directory.activations].filter(
+      ({ runs, rows, isLoaded, boundMs }) => runs ?? (!isLoaded || (rows && boundMs === 0)),
+    );
+    const isOpen = this.#directory.isOpen(sector);
+    if (!isOpen) await pause(this.#thread, waitMs);
+    try {
+      await Promise.all(agents.map(({ awaiting }) => (awaiting?.run as Run)?.flushSoon()));
+      await this.#writeBehind.flush(agents);
+      return { isComplete: isOpen, checked: agents.length };
+    } catch (error) {
+      return { isComplete: false, checked: 0, error: thrownMessage(error, 500) };
+    }
   }
 
   async details(name: string): Promise<object> {

@@ -2,8 +2,9 @@ import { thrownMessage } from "../api/actor/error-details.ts";
 import type { Log } from "../api/actor/ports.ts";
 import type { KindEntry } from "./catalog.ts";
 import { currentState } from "./loading/loader.ts";
-import { encodeFields, type KindIndex } from "./queries/fields.ts";
-import { readHead, rowsIn, withBody, withRows } from "./state/record.ts";
+import { encodeFields, type KindIndex, RUNS_FIELD } from "./queries/fields.ts";
+import type { ScheduleTable } from "./schedules/schedule-table.ts";
+import { hasSchedule, readHead, rowsIn, scheduleIn, withBody, withRows } from "./state/record.ts";
 import type { StateCodec } from "./state/state-codec.ts";
 import { KEEP_ROWS } from "./stores/row-writes.ts";
 import type { StoreAccess, StoredAgent } from "./stores/store.ts";
@@ -34,12 +35,11 @@ export class StoredContents {
     const whole = body === undefined ? Buffer.from(bytes) : withBody(bytes, body);
     const rows = rowsIn(whole);
     const record = rows && !isBodyInStore ? withRows(whole, KEEP_ROWS) : bytes;
-    return {
-      ...agent,
-      record,
-      rows,
-      fields: kind?.fields && this.#fieldsOf(name, whole, kind, kind.fields),
-    };
+    let fields = kind?.fields && this.#fieldsOf(name, whole, kind, kind.fields);
+    const schedule = rows && hasSchedule(whole) && this.#codec.decode(scheduleIn(whole));
+    if (schedule && (schedule as ScheduleTable).hasRuns)
+      fields = JSON.stringify({ ...JSON.parse(fields ?? "{}"), [RUNS_FIELD]: true });
+    return { ...agent, record, rows, fields };
   }
 
   #fieldsOf(actor: string, record: Buffer, kind: KindEntry, index: KindIndex): string {

@@ -1,5 +1,6 @@
 import type { AgentCell } from "../actors/cell.ts";
 import type { PendingSend } from "../actors/commit.ts";
+import { originIdAt } from "../actors/envelope.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { Call } from "../api/named/call.ts";
 import type { RunningStep } from "../api/named/steps.ts";
@@ -7,13 +8,19 @@ import type { Activation } from "./activation.ts";
 import type { CallHeader } from "./calls/call-header.ts";
 import type { KindEntry } from "./catalog.ts";
 import type { EventChanges } from "./events/subscribers.ts";
-import { onClock, type ScheduleEntry, type ScheduleTable } from "./schedules/schedule-table.ts";
+import {
+  onClock,
+  originIdOf,
+  type ScheduleEntry,
+  type ScheduleTable,
+} from "./schedules/schedule-table.ts";
 import { stateAt } from "./state/record.ts";
 import type { StateCodec } from "./state/state-codec.ts";
 import type { ByteString } from "./stores/ordered-keys.ts";
 import { sizeOfWrite } from "./stores/row-writes.ts";
 import type { RowWrites } from "./tables/pending-rows.ts";
 import { scheduleClock } from "./thread.ts";
+import type { TurnAnswer } from "./turns/turn-result.ts";
 
 /** Limits on the one-way calls and tells of one action, which must fit into the journal's ring together. */
 const MAX_SENDS = 10_000;
@@ -22,24 +29,21 @@ const MAX_SEND_BYTES = 4 * 1024 * 1024;
 /** Limit on the rows that one action writes, bytes. */
 const MAX_ROW_BYTES = 16 * 1024 * 1024;
 
-/** Ways to end the turn of a call. Each returns the turn's outcome, or a promise of it. */
-export interface Steps {
-  /** Runs the call's action, and commits or rolls back. */
-  runAction(transaction: Transaction, call: Call): unknown;
-  /** Runs `step` in place of the action. */
-  runStep(transaction: Transaction, call: Call, step: () => unknown): unknown;
-  /** Gives the caller an error. */
-  reject(transaction: Transaction, call: Call, error: unknown): unknown;
-}
-
-/** What the runner needs of an action's durable steps. */
-export interface StepEnding {
+/** What the end of a turn and its deadline need of a `Run`. */
+export interface RunHandle {
   readonly running: ReadonlySet<RunningStep>;
-  /** Deletes their results in the call's last transaction. */
-  end(last: Transaction, outcome: "committed" | "failed" | "retried"): void;
+  readonly hasEffects: boolean;
+  /** Its caller has sent the call again, after it had failed. */
+  readonly isRepeat: boolean;
+  readonly stored: { readonly call: { readonly originId: string } } | undefined;
 }
 
-/** What one run of an action has changed and sent so far. */
+/** Commits rows while an action awaits: see `Committer.commitDuring`. */
+export interface SideCommitter {
+  commitDuring(during: Transaction, change: (side: Transaction) => void): Promise<void>;
+}
+
+/** What one attempt of an action has changed and sent so far. */
 export class Transaction {
   readonly activation: Activation;
   readonly kind: KindEntry;
@@ -53,16 +57,23 @@ export class Transaction {
   sends: PendingSend[] | undefined = undefined;
   rowWrites: RowWrites | undefined = undefined;
   rowWriteCount = 0;
-  steps: StepEnding | undefined = undefined;
+  /** Undefined until the action awaits something through `ctx`. */
+  run: RunHandle | undefined = undefined;
   /** The JSON of the index fields that it commits. */
   fields: string | undefined = undefined;
-  /** The key that the caller gave the call, which identifies it when it is repeated. */
-  idempotencyKey: string | undefined = undefined;
+  /** In an operation: its call. */
+  operation: Call | undefined = undefined;
+  /** Its caller is a run, and has to learn that it changed nothing. */
+  isUnchangedCall = false;
+  /** Its kind's deadline has passed. */
+  isPastDeadline = false;
+  /** The commits that have been begun while its action awaits, which are made one at a time. */
+  sideCommits: Promise<unknown> | undefined = undefined;
   events: EventChanges | undefined = undefined;
   /** Runs in a new transaction if this one fails. */
   fallback: Call | undefined = undefined;
   /** What the turn answers if the transaction commits. */
-  answer: unknown = undefined;
+  answer: TurnAnswer = undefined;
   /** The action has returned or thrown. */
   isOver = false;
   /** For a stream: aborts when it is cancelled, in whichever step. */
@@ -104,9 +115,35 @@ export class Transaction {
     this.newSchedule = table;
   }
 
+  /** The same for every delivery of its message, and every attempt of its scheduled call or run. */
+  get originId(): string {
+    const { run, scheduled, activation, cell } = this;
+    if (run?.stored !== undefined) return run.stored.call.originId;
+    if (scheduled !== undefined) return originIdOf(activation.name, scheduled.call);
+    return cell.envelope.operation?.id ?? originIdAt(cell.host.thread.view, cell.slot);
+  }
+
+  /** Whether its signal has aborted for another reason than its caller's timeout. */
+  get isAborted(): boolean {
+    const signal = this.signal ?? this.cell.extras?.controller?.signal;
+    if (signal?.aborted !== true) return false;
+    return (
+      this.signal !== undefined || this.isPastDeadline || signal.reason?.code !== "MESH_DEADLINE"
+    );
+  }
+
+  /** Adds to {@link onCommit}. */
+  whenCommitted(then: () => void): void {
+    const earlier = this.onCommit;
+    this.onCommit = () => {
+      earlier?.();
+      then();
+    };
+  }
+
   /** Aborts when the action ends; for a stream, after its last step. Throws MESH_ACTION_ENDED if it has ended. */
   get ended(): AbortSignal {
-    if (this.#ending === null) throw this.#endedError();
+    if (this.#ending === null) throw this.endedError();
     this.#ending ??= new AbortController();
     return this.#ending.signal;
   }
@@ -136,7 +173,7 @@ export class Transaction {
   end(): void {
     const ending = this.#ending;
     this.#ending = null;
-    ending?.abort(this.#endedError());
+    ending?.abort(this.endedError());
   }
 
   /** Begins the next step of a stream. `hasState` stays, because the generator may have kept a reference. */
@@ -161,6 +198,11 @@ export class Transaction {
   isUnchanged(codec: StateCodec): boolean {
     const change = this.newSchedule ?? this.sends ?? this.rowWrites ?? this.events;
     return !this.isDestroying && change === undefined && !this.hasChangedState(codec);
+  }
+
+  /** Whether it {@link isUnchanged}, and has awaited nothing that may have changed anything else. */
+  hasOnlyRead(codec: StateCodec): boolean {
+    return this.openWaits === 0 && this.run?.hasEffects !== true && this.isUnchanged(codec);
   }
 
   /** Whether the live state differs from the committed one. */
@@ -203,10 +245,11 @@ export class Transaction {
 
   /** Throws MESH_ACTION_ENDED once the action has ended: a later change would belong to no transaction. */
   checkOpen(): void {
-    if (this.isOver || !this.cell.alive) throw this.#endedError();
+    if (this.isOver || !this.cell.alive) throw this.endedError();
   }
 
-  #endedError(): MeshError {
+  /** MESH_ACTION_ENDED */
+  endedError(): MeshError {
     const text = `the action of ${this.activation.name} has ended; await its work, or use ctx.schedule`;
     return new MeshError("MESH_ACTION_ENDED", text);
   }

@@ -79,10 +79,9 @@ export class WriteBehind {
     if (this.#thread.checkpoints.words > this.#maxSnapshotWords) this.saveSnapshots();
   }
 
-  /** Resolves when the store has all agents as they are now. Rejects with the store's error. */
-  flush(): Promise<void> {
-    for (const activation of this.#parts.directory.activations)
-      if (this.isBehind(activation)) this.save(activation);
+  /** Resolves when the store has these agents, by default all, as they are now. Rejects with the store's error. */
+  flush(agents: Iterable<Activation> = this.#parts.directory.activations): Promise<void> {
+    for (const activation of agents) if (this.isBehind(activation)) this.save(activation);
     return this.#saved();
   }
 

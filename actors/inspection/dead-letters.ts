@@ -148,6 +148,7 @@ export class DeadLetterStore implements DeadLetters {
       priority,
       message: hasHeader ? message.toSpliced(1, 2) : message,
       ...(isStored && { durable: true }),
+      ...(hasHeader && typeof message[2]?.run === "string" && { run: message[2].run }),
     };
     if (hasHeader && !isStored) this.#wholeCalls.set(letter, message);
     return letter;

@@ -79,8 +79,9 @@ export class Aborts {
     const { mailboxes } = this.#thread;
     const cell = this.#cells.cellOf(agent);
     if (cell !== undefined && cell.slot !== 0 && isIt(cell.slot)) {
+      if (cell.extras?.onAbort !== undefined) cell.extras.onAbort();
       // Reading `signal` creates it, for a turn that reads it only later.
-      if (!cell.signal.aborted) cell.more.controller?.abort(abortError());
+      else if (!cell.signal.aborted) cell.more.controller?.abort(abortError());
       return true;
     }
     const stash = cell?.extras?.stash ?? [];

@@ -2,8 +2,9 @@ import { NOT_STARTED, QUARANTINED, STOPPED } from "../../coordination/registry/a
 import { observeHop } from "../../coordination/registry/profile.ts";
 import { FLAG_LATENCY_MEASURED } from "../../coordination/registry/registry.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
-import { FrameKind, frameKind, framePriority } from "../../mailbox/frame.ts";
+import { FRAME_BYTES, FrameKind, frameKind, framePriority } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
+import { writeHeader } from "../../mailbox/header.ts";
 import type { InLane } from "../../mailbox/lanes.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
@@ -171,6 +172,26 @@ export class Inbox implements LocalDelivery {
     counters.counts[Count.IN_FLIGHT]++;
     this.#thread.touch();
     this.deliver(slot);
+  }
+
+  acceptFirst(agent: number, message: unknown): void {
+    const { view, codec, counters, mailboxes, nowMs } = this.#thread;
+    const { custody } = view;
+    const payload = codec.encode(message, "message");
+    const bytes = FRAME_BYTES + payload;
+    const slot = this.overflow.allocate(bytes, true);
+    if (slot === FULL) return;
+    writeHeader(custody.words, custody.doubles, slot + SLOT_FRAME, bytes, {
+      ...{ kind: FrameKind.TELL, priority: 3, flags: 0, target: agent, source: agent, payload },
+      ...{ operation: 0, sequence: ++this.#thread.sequence, createdMs: nowMs },
+      ...{ deadlineMs: 0, release: 0, hash: 0 },
+    });
+    codec.copyTo(custody, Frame.data(slot + SLOT_FRAME), payload);
+    custody.describe(slot, agent, -1, 0);
+    custody.stamp(slot, SlotState.QUEUED, counters.cycle);
+    for (const count of [Count.SENT, Count.ACCEPTED, Count.IN_FLIGHT]) counters.counts[count]++;
+    this.#thread.touch();
+    mailboxes.pushFront(agent, 3, slot, bytes);
   }
 
   /** Puts a message in custody into its agent's mailbox, or dead-letters or forwards it as state and limits demand. */

@@ -220,6 +220,8 @@ export interface DeadLetter {
   readonly message: unknown;
   /** Present when the message was durable: the letter is stored, and is listed again after a restart, with a new id. */
   readonly durable?: true;
+  /** The id of the failed run that a replay continues. */
+  readonly run?: string;
 }
 
 export interface DeadLetters {

@@ -15,6 +15,26 @@ export function isCall(message: unknown): message is Call {
   return Array.isArray(message) && typeof message[0] === "string";
 }
 
+/** The agent that a call is for: `kind:key`, or only its kind. */
+export function agentOf(call: Call): string {
+  return call[0];
+}
+
+/** A call's action or verb; undefined for a wake. */
+export function actionOf(call: Call): Call[1] {
+  return call[1];
+}
+
+/** The arguments of a call without a header. */
+export function argumentsOf(call: Call): unknown[] {
+  return call.slice(2);
+}
+
+/** Whether a call only wakes its agent, to run a scheduled call. */
+export function isWake(call: Call): boolean {
+  return call.length === 1;
+}
+
 /** The result in the answer to a call. Throws the action's error, or MESH_TIMEOUT. */
 export function resultOf(answer: Answer, [name, action]: Call): unknown {
   if (answer.state === 1) {

@@ -12,7 +12,7 @@ export interface CallOptions {
    * least 600,000 in a mesh with `llm`. For a stream it applies to each value.
    */
   readonly timeoutMs?: number;
-  /** Rejects the call with the signal's reason. A waiting call is dropped; a running action's `ctx.signal` aborts. */
+  /** Rejects the call with the signal's reason. A waiting call is dropped; a running action's `ctx.signal` aborts, and a run is cancelled. */
   readonly signal?: AbortSignal;
   /** Default 1. */
   readonly priority?: Priority;
@@ -20,7 +20,7 @@ export interface CallOptions {
   readonly streamIdleMs?: number;
   /**
    * Text of up to 512 bytes. For at least 24 hours, a call of the same agent and action with the same key returns the
-   * first result, and runs nothing. A call that threw is not remembered. Other arguments give MESH_KEY_REUSED.
+   * first result, and runs nothing. A call that threw runs again, and skips what is final in its history. Other arguments give MESH_KEY_REUSED.
    */
   readonly idempotencyKey?: string;
   /** With false, a call of an agent that does not exist rejects with MESH_NOT_FOUND. Default true. */

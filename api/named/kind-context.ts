@@ -148,8 +148,9 @@ export interface KindContext<
   // biome-ignore lint/suspicious/noExplicitAny: it holds whatever `onLoad` puts there
   local: Record<string, any>;
   /**
-   * Runs `run`, and stores its result before it resolves to a copy. When the call runs again after a crash, a finished
-   * step returns that result without running. Rejects with the last error, MESH_STEP_ORDER, MESH_STEP_NAME or MESH_STEP_LIMIT.
+   * Runs `run`, and stores its result before it resolves to a copy. The call is then a run: it outlives its caller, and
+   * after a crash or an error a finished step returns that result without running. Rejects with the last error,
+   * MESH_CANCELLED or MESH_STEP_LIMIT.
    */
   step<Result>(
     name: string,
@@ -195,7 +196,7 @@ export interface KindContext<
   ): Promise<DelegationResult<Value>>;
   /** Sends to an agent of the fixed topology when the action returns; durably by default if there is a `dataDir`. */
   tell<M>(target: Target<M>, message: M, options?: TellOptions): void;
-  /** Resolves after `delayMs`; rejects at the call's deadline. Other calls to this agent wait meanwhile. */
+  /** Resolves after `delayMs`; rejects at the call's deadline, or if its run is cancelled. Other calls to this agent wait meanwhile. */
   sleep(delayMs: number): Promise<void>;
   /** Deletes the state, the tables and the schedule when the action returns. The next call creates the agent again. */
   destroy(): void;

@@ -102,8 +102,16 @@ export type ActionsOf<State, Schemas, Name, Actions, Declared extends Declaratio
   [Each in keyof Schemas]:
     | CheckedFunction<State, Name, Actions, Declared>
     | {
-        readonly input: Schemas[Each];
-        run: CheckedFunction<State, Name, Actions, Declared, [input: SchemaOutput<Schemas[Each]>]>;
+        readonly input?: Schemas[Each];
+        /** Its call first cancels the agent's open or retrying run, if there is one. It then runs in its turn. */
+        readonly interrupts?: boolean;
+        run: CheckedFunction<
+          State,
+          Name,
+          Actions,
+          Declared,
+          unknown extends Schemas[Each] ? never[] : [input: SchemaOutput<Schemas[Each]>]
+        >;
       }
     | {
         readonly input?: Schemas[Each];
@@ -212,7 +220,13 @@ function checkAction(name: string, action: unknown): void {
   if (RESERVED_ACTIONS.includes(name))
     throw invalid("actions", name, `a name other than ${RESERVED_ACTIONS.join(", ")}`);
   if (typeof action === "function") return;
-  const { input, run, prepare, act, read } = Object(action);
+  const { input, run, prepare, act, read, interrupts } = Object(action);
+  if (interrupts !== undefined && (typeof interrupts !== "boolean" || !run || isGenerator(run)))
+    throw invalid(
+      `actions.${name}.interrupts`,
+      interrupts,
+      "true or false, next to a run that is no generator",
+    );
   if (read !== undefined) {
     if (typeof read !== "function" || isGenerator(read) || (run ?? prepare ?? act) !== undefined)
       throw invalid(
@@ -228,6 +242,7 @@ function checkAction(name: string, action: unknown): void {
     if (input === undefined) return;
   } else if (typeof run !== "function" || (prepare ?? act) !== undefined)
     throw invalid(`actions.${name}`, action, "a function, { input, run } or { prepare, act }");
+  if (input === undefined && interrupts !== undefined) return;
   if (typeof input?.["~standard"]?.validate !== "function")
     throw invalid(`actions.${name}.input`, input, "a Standard Schema, such as z.string()");
 }

@@ -2,6 +2,7 @@ import type { ImpedanceClass } from "../../coordination/topology/impedance-class
 import type { ClientPort } from "./client-port.ts";
 import type { CallOptions, NamedAccess, OneWayOptions } from "./handle.ts";
 import type { Match } from "./queries.ts";
+import type { Runs } from "./runs.ts";
 import type { RunningStep } from "./steps.ts";
 
 /** What a thread that does not load the kinds' module knows of an action. */
@@ -122,6 +123,8 @@ export interface NamedAgents extends NamedAccess {
   readonly kinds: readonly KindOutline[];
   /** For servers that call on behalf of clients, such as `attachMesh`. */
   readonly port: ClientPort;
+  /** For operators: the workflows that have not ended, or have failed. */
+  readonly runs: Runs;
   /** Calls an action as a handle does. Also rejects with MESH_UNKNOWN_KIND and MESH_UNKNOWN_ACTION. */
   call(
     name: string,

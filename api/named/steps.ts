@@ -2,7 +2,7 @@
 export interface StepContext {
   /** The same on every attempt, and when the call runs again. Pass it to the other system as an idempotency key. */
   readonly id: string;
-  /** Aborts at `timeoutMs`, with `ctx.signal`, and when the attempt is over. */
+  /** Aborts at `timeoutMs`, when its run is cancelled, and when the attempt is over. */
   readonly signal: AbortSignal;
   /** From 1. It begins again after a crash. */
   readonly attempt: number;

@@ -1,18 +1,29 @@
 // An order reserves stock and charges a card. A large one then waits for a person, and is refunded after two days.
-import { defineKind, table } from "mesh-30k";
+// The customer can cancel until it is shipped. The numbers are those of the rules in docs/workflows.md.
+import { defineKind, refuse, table } from "mesh-30k";
 import { payments } from "./payments.js";
 
 const APPROVAL_FROM_CENTS = 50_000;
 const APPROVAL_MS = 2 * 86_400_000;
 
+/** Exported, so that it is still one after a crash (5). */
+export class Declined extends Error {}
+
 export const stock = defineKind({
-  state: () => ({ count: 0 }),
+  state: () => ({ count: 0, orders: [] }),
   actions: {
     add: (ctx, count) => (ctx.state.count += count),
-    reserve(ctx) {
+    reserve(ctx, order) {
       if (ctx.state.count === 0) return false;
       ctx.state.count--;
+      ctx.state.orders.push(order);
       return true;
+    },
+    /** Ends a reservation, if there is one. */
+    release(ctx, order, isShipped) {
+      if (!ctx.state.orders.includes(order)) return;
+      ctx.state.orders = ctx.state.orders.filter((each) => each !== order);
+      if (!isShipped) ctx.state.count++;
     },
     count: { read: (ctx) => ctx.state.count },
   },
@@ -23,62 +34,71 @@ export const order = defineKind({
   tables: { history: table() },
   index: ({ status, cents }) => ({ status, cents }),
   actions: {
-    place(ctx, item, cents) {
-      if (ctx.state.status !== "new") return;
+    /** Call it with an `idempotencyKey`. It goes on if its caller times out or the process dies (1). */
+    async place(ctx, item, cents) {
+      if (ctx.state.status !== "new") return ctx.state.status;
       Object.assign(ctx.state, { item, cents });
-      setStatus(ctx, "placed");
-      // A scheduled call runs again after a crash, whether or not the customer is still there.
-      ctx.schedule.after(0, "process");
-    },
-    async process(ctx) {
-      const { item, cents } = ctx.state;
-      if (!(await ctx.get(stock, item).reserve())) return setStatus(ctx, "sold out");
       try {
-        await transfer(ctx, "charge", cents);
-      } catch {
-        return cancel(ctx, "declined");
+        // The history has this answer, so a replay reserves nothing more (2).
+        if (!(await ctx.get(stock, item).reserve(ctx.key))) return setStatus(ctx, "sold out");
+        await ctx.step("charge", (step) => charge(step, ctx.key, cents), PERSISTENT);
+      } catch (error) {
+        if (error instanceof Declined) return end(ctx, "declined");
+        // Cancelled, perhaps just after the provider had charged (7). Once the refund begins, no retry charges (3).
+        return refund(ctx, "cancelled");
       }
-      if (cents < APPROVAL_FROM_CENTS) return setStatus(ctx, "shipped");
+      if (cents < APPROVAL_FROM_CENTS) return end(ctx, "shipped");
       ctx.schedule.after(APPROVAL_MS, "expire");
-      setStatus(ctx, "awaiting approval");
+      return setStatus(ctx, "awaiting approval");
     },
     approve(ctx) {
       if (ctx.state.status !== "awaiting approval")
-        throw new Error(`the order is ${ctx.state.status}`);
-      ctx.schedule.cancel("expire");
-      setStatus(ctx, "shipped");
+        return refuse("NOT_WAITING", `the order is ${ctx.state.status}`);
+      return end(ctx, "shipped");
     },
-    expire(ctx) {
-      // Committed before the refund begins, so that an approval cannot follow a refund that a crash has interrupted.
-      setStatus(ctx, "expired");
-      ctx.schedule.after(0, "refund");
-    },
-    async refund(ctx) {
-      await transfer(ctx, "refund", -ctx.state.cents);
-      cancel(ctx, "refunded");
+    /** An approval that comes during the refund waits for it, also through a crash (1). */
+    expire: (ctx) => refund(ctx, "refunded"),
+    /** Interrupts a `place` that is still charging, which then refunds. */
+    cancel: {
+      interrupts: true,
+      run(ctx) {
+        if (ctx.state.status === "new") return setStatus(ctx, "cancelled");
+        if (ctx.state.status === "awaiting approval") return refund(ctx, "cancelled");
+        return ctx.state.status;
+      },
     },
     history: { read: async (ctx) => (await ctx.tables.history.list()).map(([, status]) => status) },
   },
 });
 
-function transfer(ctx, name, cents) {
-  return ctx.step(
-    name,
-    ({ id, signal }) => payments.transfer({ idempotencyKey: id, cents, signal }),
-    {
-      attempts: Number.POSITIVE_INFINITY,
-      timeoutMs: 10_000,
-      retryIf: (error) => error.code !== "DECLINED",
-    },
-  );
+/** Waits out an outage of the provider. */
+const PERSISTENT = {
+  attempts: Number.POSITIVE_INFINITY,
+  timeoutMs: 10_000,
+  retryIf: (error) => !(error instanceof Declined),
+};
+
+/** A step's id is the same in every attempt (4). */
+async function charge({ id, signal }, order, cents) {
+  const { isDeclined } = await payments.charge({ idempotencyKey: id, order, cents, signal });
+  if (isDeclined) throw new Declined("the card was declined");
 }
 
-function cancel(ctx, status) {
-  ctx.get(stock, ctx.state.item, { oneWay: true }).add(1);
-  setStatus(ctx, status);
+async function refund(ctx, status) {
+  const send = ({ id, signal }) => payments.refund({ idempotencyKey: id, order: ctx.key, signal });
+  // A cancellation has nothing left to undo here, so the refund begins again.
+  await ctx.step("refund", send, PERSISTENT).catch(() => ctx.step("refund", send, PERSISTENT));
+  return end(ctx, status);
+}
+
+function end(ctx, status) {
+  ctx.schedule.cancel("expire");
+  ctx.get(stock, ctx.state.item, { oneWay: true }).release(ctx.key, status === "shipped");
+  return setStatus(ctx, status);
 }
 
 function setStatus(ctx, status) {
   ctx.state.status = status;
   ctx.tables.history.set(++ctx.state.changes, status);
+  return status;
 }

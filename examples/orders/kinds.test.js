@@ -1,4 +1,4 @@
-// Run with `node --test`. Kills the process at each request to the payment provider, and between all stages.
+// Run with `node --test`. Kills the process at each request to the payment provider.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { testMesh } from "mesh-30k/testing";
@@ -6,40 +6,48 @@ import * as kinds from "./kinds.js";
 import { payments } from "./payments.js";
 
 const DAY_MS = 86_400_000;
-const { transfer } = payments;
 
-for (const isApproved of [true, false]) {
-  test(`an order that is ${isApproved ? "approved" : "never approved"} takes effect once`, async (t) => {
+const ENDINGS = {
+  approved: ["awaiting approval", "shipped"],
+  "never approved": ["awaiting approval", "refunded"],
+  "cancelled while it is charged": ["cancelled"],
+};
+
+for (const [ending, history] of Object.entries(ENDINGS)) {
+  test(`an order that is ${ending} is paid once or refunded`, async (t) => {
     const mesh = await testMesh({ kinds, log: "silent", realWaitMs: 1 });
-    payments.ledger.clear();
-    let requests = 0;
-    // Of three requests, the first never arrives, and the answer to the second is lost.
-    t.mock.method(payments, "transfer", (request) => {
-      const answer = ++requests % 3 === 1 ? undefined : transfer.call(payments, request);
-      return requests % 3 === 0 ? answer : new Promise(() => {});
-    });
-    const crashThrice = async () => {
-      for (let i = 0; i < 3; i++) {
+    payments.charges.clear();
+    payments.refunded.clear();
+    for (const method of ["charge", "refund"]) {
+      const send = payments[method].bind(payments);
+      let requests = 0;
+      // Of three requests, the first never arrives, and the answer to the second is lost.
+      t.mock.method(payments, method, (request) => {
+        const answer = ++requests % 3 === 1 ? undefined : send(request);
+        return requests % 3 === 0 ? answer : new Promise(() => {});
+      });
+    }
+    const crash = async (times) => {
+      for (let i = 0; i < times; i++) {
         await mesh.advance(100);
         await mesh.crash();
       }
     };
     const order = mesh.get("order", "o-1");
     await mesh.get("stock", "desk").add(5);
-    await order.place("desk", 80_000);
-    await crashThrice();
-    assert.equal(
-      (await mesh.find("order", { status: "awaiting approval" }).next()).value.key,
-      "o-1",
-    );
-    if (isApproved) await order.approve();
+    const checkout = mesh.get("order", "o-1", { idempotencyKey: "checkout", timeoutMs: 50 });
+    await assert.rejects(checkout.place("desk", 80_000), { code: "MESH_TIMEOUT" });
+    await crash(1);
+    await mesh.advance(100);
+    if (history[0] === "cancelled") await mesh.get("order", "o-1", { oneWay: true }).cancel();
+    await crash(2);
+    if (ending === "approved") await order.approve();
     await mesh.advance(2 * DAY_MS);
-    await crashThrice();
+    await crash(3);
 
-    const ending = isApproved ? ["shipped"] : ["expired", "refunded"];
-    assert.deepEqual(await order.history(), ["placed", "awaiting approval", ...ending]);
-    assert.deepEqual([...payments.ledger.values()], isApproved ? [80_000] : [80_000, -80_000]);
-    assert.equal(requests, 3 * payments.ledger.size);
-    assert.equal(await mesh.get("stock", "desk").count(), isApproved ? 4 : 5);
+    assert.deepEqual(await order.history(), history);
+    assert.deepEqual([...payments.charges.values()], [{ order: "o-1", cents: 80_000 }]);
+    assert.equal(payments.refunded.has("o-1"), ending !== "approved");
+    assert.equal(await mesh.get("stock", "desk").count(), ending === "approved" ? 4 : 5);
   });
 }

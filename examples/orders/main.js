@@ -1,13 +1,15 @@
-// Places three orders, and approves those that wait for a person. Add `dataDir` to make them survive a kill.
-import { setTimeout as sleep } from "node:timers/promises";
+// Places four orders, cancels one, and approves the other that waits for a person. With DATA_DIR they survive a kill.
 import { createMesh } from "mesh-30k";
 
-const mesh = await createMesh({ kinds: new URL("./kinds.js", import.meta.url), log: "error" });
-await mesh.get("stock", "desk").add(5);
-for (const [key, cents] of Object.entries({ small: 9_900, large: 80_000, huge: 2_000_000 }))
-  await mesh.get("order", key).place("desk", cents);
-while (!(await mesh.find("order", { status: "placed" }).next()).done) await sleep(10);
+const { DATA_DIR } = process.env;
+const kinds = new URL("./kinds.js", import.meta.url);
+const mesh = await createMesh({ kinds, log: "error", ...(DATA_DIR && { dataDir: DATA_DIR }) });
+await mesh.get("stock", "desk", { idempotencyKey: "first delivery" }).add(5);
+const prices = { small: 9_900, unwanted: 60_000, large: 80_000, huge: 2_000_000 };
+for (const [key, cents] of Object.entries(prices))
+  await mesh.get("order", key, { idempotencyKey: "checkout" }).place("desk", cents);
 
+await mesh.get("order", "unwanted").cancel();
 await mesh.all("order", { where: { status: "awaiting approval" } }).approve();
 for await (const { key } of mesh.find("order", {}, { orderBy: "cents" }))
   console.log(`${key}: ${(await mesh.get("order", key).history()).join(", ")}`);

@@ -31,7 +31,7 @@ export async function detailsOf(
       dueMs,
       args: printed(parts.codec.decode(args), TEXT),
     }));
-  const steps = [...(awaiting?.steps?.running ?? [])].slice(0, ITEMS);
+  const steps = [...(awaiting?.run?.running ?? [])].slice(0, ITEMS);
   const tables = await Promise.all(
     names.slice(0, ITEMS).map(async (name) => {
       const last = await new AgentTable(parts, { activation: agent }, name).list({

@@ -15,6 +15,11 @@ export interface HeaderFields extends CallOrigin {
   readonly idempotencyKey?: string | undefined;
   /** The call must not create its agent. */
   readonly mustExist?: boolean;
+  /** A run made the key. Its arguments may differ in a repeat, and a call that changes nothing is not remembered. */
+  readonly isRunCall?: boolean;
+  /** The call continues the stored run with this id, if that has had this many `failures`. */
+  readonly run?: string;
+  readonly failures?: number;
 }
 
 /** Between agents it is just the caller's address, which keeps the call a small value. */
@@ -63,6 +68,11 @@ export function callOf(
   if (args.length === 1) return [name, Verb.HEADER, header, action, args[0]];
   if (args.length === 2) return [name, Verb.HEADER, header, action, args[0], args[1]];
   return [name, Verb.HEADER, header, action, ...args];
+}
+
+/** The header of a message, if it has one. */
+export function headerOf(call: Call): CallHeader | undefined {
+  return call[1] === Verb.HEADER ? (call[2] as CallHeader) : undefined;
 }
 
 /** A message as the plain `[name, action, ...args]`. */

@@ -6,6 +6,8 @@ import * as Frame from "../../mailbox/frame-fields.ts";
 
 /** Default timeout of a call, ms. */
 export const CALL_TIMEOUT_MS = 30_000;
+/** A subscription has a user of up to 8 KiB. */
+const MAX_BUILT_IN_BYTES = 10_240;
 /** Largest description of an error in a reply, bytes. */
 const MAX_ERROR_BYTES = 8192;
 
@@ -32,6 +34,15 @@ export function peekVerb(words: Int32Array, bytes: Uint8Array, word: number): nu
   else if (marker === 0xda) next = at + 4 + bytes[at + 2] * 256 + bytes[at + 3];
   else return -1;
   return bytes[next] < 0x20 ? bytes[next] : -1;
+}
+
+/** Whether the frame at `word` may be a subscription or a cancellation: it is small, and has text that begins like theirs. */
+export function mayBeBuiltIn(words: Int32Array, bytes: Uint8Array, word: number): boolean {
+  const from = Frame.dataByte(word);
+  const length = Frame.payload(words, word);
+  for (let i = from; length <= MAX_BUILT_IN_BYTES && i < from + length - 1; i++)
+    if ((bytes[i] & 0xe0) === 0xa0 && bytes[i + 1] === 0) return true;
+  return false;
 }
 
 /** A hash of that name for {@link isNameAt} to confirm, without making a string; −1 unless it is short and ASCII. */

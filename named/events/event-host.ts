@@ -9,7 +9,7 @@ import { AgentTable, type TableParts } from "../tables/agent-table.ts";
 import { committed, type NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 import { NoticeQueue } from "./notice-queue.ts";
-import { type EventRequest, type Notice, SWEEP, sizeOf } from "./notices.ts";
+import { type EventNotice, type EventRequest, type Notice, SWEEP, sizeOf } from "./notices.ts";
 import { RecentEvents } from "./recent-events.ts";
 import { type EventChanges, type Subscriber, Subscribers } from "./subscribers.ts";
 
@@ -97,25 +97,35 @@ export class EventHost {
     const changes = this.changesOf(transaction);
     const { byId } = subscribersOf(transaction);
     const groups = recipientsOf(options.to, byId, changes);
-    if (byId.size === 0 && changes.joining === undefined) return;
+    const isHeard = byId.size > 0 || changes.joining !== undefined;
     for (const to of groups) {
-      const event = {
-        type: "event",
-        position: changes.position + 1,
-        name,
-        value,
-        atMs,
-        to,
-      } as const;
+      const event = { type: "event", position: 0, name, value, atMs, to } as const;
       changes.eventBytes += sizeOf(activation.name, event);
-      if (changes.eventBytes > MAX_ACTION_BYTES) {
+      const fits = changes.eventBytes <= MAX_ACTION_BYTES;
+      if (!isHeard) {
+        changes.unheard ??= [];
+        if (fits) changes.unheard.push(event);
+      } else if (fits) this.#add(transaction, changes, event);
+      else {
         const text = `an action of ${activation.name} may emit ${MAX_ACTION_BYTES} bytes of events; continue in a scheduled call`;
         throw new MeshError("MESH_SEND_LIMIT", text);
       }
-      new AgentTable(this.#parts, transaction, TABLE).set(POSITION, event.position);
-      changes.position++;
-      changes.events.push(event);
     }
+  }
+
+  #add(transaction: Transaction, changes: EventChanges, event: EventNotice): void {
+    const position = changes.position + 1;
+    new AgentTable(this.#parts, transaction, TABLE).set(POSITION, position);
+    changes.position = position;
+    changes.events.push({ ...event, position });
+  }
+
+  /** Gives an agent's first subscriber what its running action has emitted so far. */
+  emitUnheard(transaction: Transaction): void {
+    const changes = transaction.events;
+    if (changes === undefined) return;
+    changes.position = subscribersOf(transaction).position;
+    for (const event of changes.unheard?.splice(0) ?? []) this.#add(transaction, changes, event);
   }
 
   /** Applies the changes of a transaction that commits. */

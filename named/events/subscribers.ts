@@ -45,4 +45,6 @@ export interface EventChanges {
   readonly notices: [hub: string, notice: Notice][];
   readonly events: EventNotice[];
   eventBytes: number;
+  /** Events for all, while there is no subscriber. One may come before the action ends. */
+  unheard?: EventNotice[];
 }

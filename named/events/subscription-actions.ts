@@ -2,10 +2,10 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { coordinatorOf, sectorOf } from "../../coordination/topology/topology.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import { fieldsOf } from "../calls/call-header.ts";
+import { type CallHeader, fieldsOf } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { withCall } from "../schedules/schedule-table.ts";
-import type { Transaction } from "../transaction.ts";
+import type { SideCommitter, Transaction } from "../transaction.ts";
 import { type EventHost, type EventParts, subscribersOf } from "./event-host.ts";
 import { type JoinRequest, SUBSCRIBE, SWEEP, SWEEP_MS, UNSUBSCRIBE } from "./notices.ts";
 
@@ -17,12 +17,14 @@ const SWEPT_AT_ONCE = 1000;
 /** The id of the scheduled sweep. Those of the user's calls begin at 1. */
 const SWEEP_ID = -1;
 
+type Parts = EventParts & { readonly committer: SideCommitter };
+
 /** The built-in actions that begin and end subscriptions. Each runs the kind's hook in its own transaction. */
 export class SubscriptionActions {
-  readonly #parts: EventParts;
+  readonly #parts: Parts;
   readonly #events: EventHost;
 
-  constructor(parts: EventParts, events: EventHost) {
+  constructor(parts: Parts, events: EventHost) {
     this.#parts = parts;
     this.#events = events;
   }
@@ -35,12 +37,47 @@ export class SubscriptionActions {
     return action === SWEEP ? (ctx) => this.#sweep(ctx, transaction) : undefined;
   }
 
+  /** Whether a subscription can begin while the action of `during` awaits: no hook has to take its turn. */
+  mayJoin({ activation, kind, action }: Transaction, { id }: JoinRequest): boolean {
+    const hasHook =
+      kind.definition.onSubscribe !== undefined && !activation.subscribers?.byId.has(id);
+    return !hasHook && kind.actions.has(action);
+  }
+
+  /** Begins such a subscription, which gets the action's events. Rejects with MESH_ACTION_ENDED if the action ends first. */
+  async joinDuring(
+    during: Transaction,
+    header: CallHeader | undefined,
+    request: JoinRequest,
+  ): Promise<number> {
+    let position = 0;
+    await this.#parts.committer.commitDuring(during, (side) => {
+      const isFirst = subscribersOf(side).byId.size === 0;
+      side.header = header;
+      position = this.#join(side, request);
+      if (!isFirst) return;
+      side.whenCommitted(() => {
+        if (during.newSchedule !== undefined) this.#scheduleSweep(during, SWEEP_MS);
+        this.#events.emitUnheard(during);
+      });
+    });
+    return position;
+  }
+
   async #subscribe(
     ctx: KindContext,
     transaction: Transaction,
     request: JoinRequest,
   ): Promise<number> {
-    const { activation, kind, header } = transaction;
+    const isNew = !subscribersOf(transaction).byId.has(request.id);
+    const position = this.#join(transaction, request);
+    if (isNew) await transaction.kind.definition.onSubscribe?.(ctx as never);
+    return position;
+  }
+
+  /** Returns the position after which the subscriber gets events. */
+  #join(transaction: Transaction, request: JoinRequest): number {
+    const { activation, cell, header } = transaction;
     const { id, hub, after, isRepair } = request;
     const { byId, position } = subscribersOf(transaction);
     const known = byId.get(id);
@@ -66,11 +103,10 @@ export class SubscriptionActions {
     }
     // From the clock, so that positions also grow across a destruction, or a restart without a data directory.
     const since =
-      byId.size > 0 ? position : Math.max(position, Math.floor(wallNowMs(ctx.clock) * 1000));
+      byId.size > 0 ? position : Math.max(position, Math.floor(wallNowMs(cell.clock) * 1000));
     if (byId.size === 0) this.#scheduleSweep(transaction, SWEEP_MS);
     this.#events.join(transaction, { id, hub, since, user: this.#parts.codec.decode(user) }, since);
     notices.push([hub, { type: "joined", id, position: since, hasGap: after !== undefined }]);
-    await kind.definition.onSubscribe?.(ctx as never);
     return since;
   }
 

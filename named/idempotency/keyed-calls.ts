@@ -3,15 +3,21 @@ import { createHash } from "node:crypto";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { wallNowMs } from "../../platform/clock.ts";
+import type { Activation } from "../activation.ts";
+import type { HeaderFields } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
+import type { StateCodec } from "../state/state-codec.ts";
 import { ActionScope } from "../tables/action-scope.ts";
 import { AgentTable, type TableParts } from "../tables/agent-table.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 
+const TABLE = "#results";
 const DAY_MS = 86_400_000;
 /** Expired results that each new one deletes. */
 const PURGED = 8;
+
+type Parts = TableParts & { readonly thread: NamedThread };
 
 interface StoredResult {
   /** A hash of the arguments. */
@@ -19,42 +25,105 @@ interface StoredResult {
   readonly result: unknown;
 }
 
-/** An action that returns the stored result of `key`, or else runs and stores its own. Rejects with MESH_KEY_REUSED. */
-export function onceByKey(
-  parts: TableParts & { readonly thread: NamedThread },
-  transaction: Transaction,
+/** The stored result of an action's key, the end of its row's key, and the rows that have expired. */
+async function lookUp(
+  table: AgentTable<string, StoredResult>,
+  nowMs: number,
+  action: string,
   key: string,
+): Promise<{ first: StoredResult | undefined; row: string; expired: string[] }> {
+  // A row's key begins with its day, so the expired ones come first.
+  const id = digestOf(JSON.stringify([action, key]));
+  // Tomorrow's too: the clock may have stepped back, or be that of another node.
+  const [expired, ...found] = await Promise.all([
+    table.list({ to: dayOf(nowMs, -1), limit: PURGED }),
+    ...[-1, 0, 1].map((offset) => table.get(dayOf(nowMs, offset) + id)),
+  ]);
+  const first = found.find((each) => each !== undefined);
+  return { first, row: id, expired: expired.map(([old]) => old) };
+}
+
+/** Whether a call with this key has finished. Rejects with MESH_STORE. */
+export async function hasResult(
+  parts: Parts,
+  activation: Activation,
+  action: string,
+  key: string,
+): Promise<boolean> {
+  const table = new AgentTable<string, StoredResult>(parts, { activation }, TABLE);
+  const { first } = await lookUp(table, wallNowMs(parts.thread.ports.clock), action, key);
+  return first !== undefined;
+}
+
+/** An action that returns the stored result of its key, or else runs and stores its own. Rejects with MESH_KEY_REUSED. */
+export function onceByKey(
+  parts: Parts,
+  transaction: Transaction,
+  { idempotencyKey, isRunCall }: HeaderFields,
   action: ActionFunction,
 ): ActionFunction {
-  const table = new AgentTable<string, StoredResult>(
-    parts,
-    new ActionScope(parts.thread, transaction),
-    "#results",
-  );
+  const { thread, codec } = parts;
+  const scope = new ActionScope(thread, transaction);
+  const table = new AgentTable<string, StoredResult>(parts, scope, TABLE);
   return async (ctx, ...args) => {
-    // A row's key begins with its day, so the expired ones come first.
-    const today = Math.floor(wallNowMs(ctx.clock) / DAY_MS);
-    const dayOf = (offset: number): string => String(today + offset).padStart(7, "0");
-    const id = digestOf(JSON.stringify([transaction.action, key]));
-    const digest = digestOf(parts.codec.copyOf(args, "arguments"));
-    // Tomorrow's too: the clock may have stepped back, or be that of another node.
-    const [expired, ...found] = await Promise.all([
-      table.list({ to: dayOf(-1), limit: PURGED }),
-      ...[-1, 0, 1].map((offset) => table.get(dayOf(offset) + id)),
-    ]);
-    const first = found.find((each) => each !== undefined);
-    if (first?.digest === digest) return first.result;
+    const digest = isRunCall ? "" : argumentsDigest(codec, args);
+    const nowMs = wallNowMs(ctx.clock);
+    const { first, row, expired } = await lookUp(
+      table,
+      nowMs,
+      transaction.action,
+      idempotencyKey as string,
+    );
     if (first !== undefined) {
-      const text = `idempotencyKey: ${transaction.action} of ${ctx.address} has had this key with other arguments; use a new key for each request`;
-      throw new MeshError("MESH_KEY_REUSED", text);
+      // Release 0.2.0 hashed the fields in their order.
+      const isSame =
+        isRunCall ||
+        first.digest === digest ||
+        first.digest === digestOf(codec.copyOf(args, "arguments"));
+      if (isSame) return first.result;
+      throw keyReused(transaction.action, ctx.address);
     }
-    transaction.idempotencyKey = key;
     const result = await action(ctx, ...args);
     if (isRefusal(result)) return result;
-    for (const [old] of expired) table.delete(old);
-    table.set(dayOf(0) + id, { digest, result });
+    transaction.isUnchangedCall = isRunCall === true && transaction.hasOnlyRead(codec);
+    if (transaction.isUnchangedCall) return result;
+    for (const old of expired) table.delete(old);
+    // From the day on which it ends: a run may take longer than its key is kept.
+    table.set(dayOf(wallNowMs(ctx.clock)) + row, { digest, result });
     return result;
   };
+}
+
+/** The error for a key that has come with other arguments before. */
+export function keyReused(action: string, name: string): MeshError {
+  const text = `idempotencyKey: ${action} of ${name} has had this key with other arguments; use a new key for each request`;
+  return new MeshError("MESH_KEY_REUSED", text);
+}
+
+/** A hash of arguments that does not depend on the order of their objects' fields. */
+export function argumentsDigest(codec: StateCodec, args: readonly unknown[]): string {
+  return digestOf(codec.copyOf(sorted(args, new Map()), "arguments"));
+}
+
+/** `copies` has the objects so far, which may recur. */
+function sorted(value: unknown, copies: Map<object, unknown>): unknown {
+  if (typeof value !== "object" || value === null) return value;
+  if (copies.has(value)) return copies.get(value);
+  const isPlain = [Object.prototype, null].includes(Object.getPrototypeOf(value));
+  if (!isPlain && !Array.isArray(value) && !(value instanceof Map || value instanceof Set))
+    return value;
+  const copy: unknown[] = [];
+  copies.set(value, copy);
+  const items = isPlain
+    ? Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1))
+    : (value as Iterable<unknown>);
+  copy.push(isPlain ? "Object" : value.constructor.name);
+  for (const item of items) copy.push(sorted(item, copies));
+  return copy;
+}
+
+function dayOf(nowMs: number, offset = 0): string {
+  return String(Math.floor(nowMs / DAY_MS) + offset).padStart(7, "0");
 }
 
 function digestOf(data: string | Uint8Array): string {

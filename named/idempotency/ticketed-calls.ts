@@ -54,17 +54,19 @@ export function onceByTicket(
     "#tickets",
   );
 
-  const run = (book: TicketBook, ctx: KindContext, args: unknown[]): unknown => {
+  const once = (book: TicketBook, ctx: KindContext, args: unknown[]): unknown => {
     activation.tickets = book;
     const known = book.rowOf(ticket);
     if (known !== undefined)
       return table.get(known).then((row) => resultIn(parts.codec, row, ticket.number));
     // A late copy, whose row may be gone. A one-way call is settled when it is accepted, before it has run.
-    if (!isOneWay && book.isSettled(ticket))
+    const { run } = transaction;
+    if (!isOneWay && (run === undefined || run.isRepeat) && book.isSettled(ticket))
       throw new MeshError("MESH_TIMEOUT", "the client no longer waits for this call");
     const { session, number, settled } = ticket;
     const store = (result: unknown): unknown => {
-      if (isRefusal(result)) return result;
+      // A call that has only read may run again, and needs no write.
+      if (isRefusal(result) || transaction.hasOnlyRead(parts.codec)) return result;
       const atMs = wallNowMs(ctx.clock);
       const kept = isOneWay ? undefined : result;
       const packed = settled < number - 1 ? pack(parts.codec, number, kept) : "";
@@ -74,24 +76,19 @@ export function onceByTicket(
       if (!transaction.isDestroying) transaction.onCommit = confirm;
       return result;
     };
-    transaction.idempotencyKey = `${session} ${number}`;
     const result = action(ctx, ...args);
-    if (isThenable(result)) return result.then(store);
-    // A call that has only read may run again, and needs no write.
-    return transaction.openWaits === 0 && transaction.isUnchanged(parts.codec)
-      ? result
-      : store(result);
+    return isThenable(result) ? result.then(store) : store(result);
   };
 
   return (ctx, ...args) => {
     if (activation.tickets !== undefined || activation.rows === undefined)
-      return run(activation.tickets ?? new TicketBook(), ctx, args);
+      return once(activation.tickets ?? new TicketBook(), ctx, args);
     return table.list().then((rows) => {
       const book = new TicketBook();
       for (const [row, stored] of rows.sort((a, b) => a[1].atMs - b[1].atMs))
         for (const number of [...unpack(stored).keys(), stored.number])
           book.add(row, { ...stored, number }, stored.atMs);
-      return run(book, ctx, args);
+      return once(book, ctx, args);
     });
   };
 }

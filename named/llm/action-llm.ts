@@ -2,7 +2,7 @@ import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { Llm, LlmEvent, LlmRequest, LlmResult, LlmStream } from "../../api/named/llm.ts";
 import { linked } from "../linked-signal.ts";
-import type { CallSteps } from "../steps/call-steps.ts";
+import { type RunParts, runOf } from "../runs/run.ts";
 import type { Transaction } from "../transaction.ts";
 import type { ThreadModel } from "./thread-model.ts";
 import { runToolLoop } from "./tool-loop.ts";
@@ -14,9 +14,9 @@ type Run = AsyncGenerator<LlmEvent, LlmResult<unknown>, void>;
 export function actionLlm(
   ctx: KindContext,
   transaction: Transaction,
-  model: ThreadModel | undefined,
-  steps: CallSteps | undefined,
+  parts: RunParts & { readonly model: ThreadModel | undefined },
 ): Llm {
+  const { model } = parts;
   if (model === undefined) {
     const text =
       "ctx.llm: the mesh has no model; give createMesh `llm: { url, model }`, start `--llm-url` and " +
@@ -29,7 +29,11 @@ export function actionLlm(
     const request = (typeof given === "string" ? { prompt: given } : given) as Request;
     if (typeof request !== "object" || request === null)
       throw new InvalidOptionError("request", request, "a prompt, or an object with `prompt`");
-    const { signal, cancel } = linked([ctx.signal, transaction.ended, request.signal]);
+    // A stream is never repeated.
+    const steps = transaction.signal === undefined ? runOf(parts, transaction) : undefined;
+    // After an interruption the action's signal stays aborted, and a run may still compensate.
+    const outer = steps?.isRun && ctx.signal.aborted ? undefined : ctx.signal;
+    const { signal, cancel } = linked([outer, transaction.ended, request.signal]);
     const call = {
       signal,
       agent: transaction.activation.row,
@@ -39,7 +43,7 @@ export function actionLlm(
     };
     transaction.openWaits++;
     try {
-      return yield* runToolLoop({ ctx, client, call, steps, isStreamed }, request);
+      return yield* runToolLoop({ ctx, client, call, run: steps, isStreamed }, request);
     } finally {
       transaction.endWait();
       cancel();

@@ -6,7 +6,10 @@ import type { KindContext } from "../../api/named/kind-context.ts";
 import type { LlmEvent, LlmRequest, LlmResult } from "../../api/named/llm.ts";
 import type { ModelCall, ModelClient } from "../../platform/llm/model-client.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
-import type { CallSteps } from "../steps/call-steps.ts";
+import type { Wait } from "../runs/history.ts";
+import { digestOf } from "../runs/records.ts";
+import type { Run } from "../runs/run.ts";
+import { perform } from "../runs/steps.ts";
 import { ModelSchema } from "./model-schema.ts";
 import { Toolbox, type ToolCall } from "./toolbox.ts";
 
@@ -21,8 +24,8 @@ export interface LoopParts {
   readonly ctx: KindContext;
   readonly client: ModelClient;
   readonly call: ModelCall;
-  /** Only for a call that runs again after a crash. */
-  readonly steps: CallSteps | undefined;
+  /** Undefined in a stream, which has no history. */
+  readonly run: Run | undefined;
   /** Without it no text is reported, so an answer that breaks off can be retried. */
   readonly isStreamed: boolean;
 }
@@ -70,7 +73,7 @@ export async function* runToolLoop(
       for (const { id, name, input } of toolCalls) yield { type: "tool-call", id, name, input };
       call.signal.throwIfAborted();
       ctx.waitsFor(`tools: ${namesOf(toolCalls)}`);
-      const results = await untilAborted(toolbox.run(toolCalls, call.signal, parts.steps), [
+      const results = await untilAborted(toolbox.run(toolCalls, call.signal, parts.run), [
         call.signal,
       ]);
       for (const { id, content } of results)
@@ -99,15 +102,32 @@ async function* askOnce(
   parts: LoopParts,
   message: LlmMessage,
 ): AsyncGenerator<LlmEvent, Answer, void> {
-  const step = await parts.steps?.automatic<Answer>("model", [message, parts.call.output]);
-  if (step?.earlier !== undefined) {
-    if (parts.isStreamed && step.earlier.text !== "")
-      yield { type: "text", text: step.earlier.text };
-    return step.earlier;
+  const { run, call, isStreamed } = parts;
+  if (run === undefined) return yield* askModel(parts, message);
+  let started!: (wait: Wait) => void;
+  const live = new Promise<Wait>((resolve) => (started = resolve));
+  const recorded = perform(run, {
+    type: "model",
+    name: "",
+    request: () => digestOf(JSON.stringify(["model", [message, call.output]])),
+    // This generator asks the model, because it has to yield the text.
+    start: (wait) => new Promise(() => started(wait)),
+  }) as Promise<Answer>;
+  const wait = await Promise.race([live, recorded.then(() => undefined)]);
+  if (wait === undefined) {
+    const { text } = await recorded;
+    if (isStreamed && text !== "") yield { type: "text", text };
+    return recorded;
   }
-  const answer = yield* askModel(parts, message);
-  await step?.store(answer);
-  return answer;
+  let outcome: [isError: boolean, value: unknown] = [true, new Error("its reader has left")];
+  try {
+    outcome = [false, yield* askModel(parts, message)];
+  } catch (error) {
+    outcome = [true, error];
+  } finally {
+    wait.history.settle(wait, ...outcome);
+  }
+  return recorded;
 }
 
 async function* askModel(

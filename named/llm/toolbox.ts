@@ -6,7 +6,8 @@ import type { LlmEvent } from "../../api/named/llm.ts";
 import type { ActionTool, FunctionTool, ToolCallContext } from "../../api/named/llm-tools.ts";
 import { withCollections } from "../../platform/json-collections.ts";
 import { inToolSpan } from "../call-spans.ts";
-import type { CallSteps } from "../steps/call-steps.ts";
+import type { Run } from "../runs/run.ts";
+import { recordedTool } from "../runs/steps.ts";
 import { ModelSchema } from "./model-schema.ts";
 
 /** A call as the model wrote it. */
@@ -51,11 +52,11 @@ export class Toolbox {
   }
 
   /** Runs the calls of one answer at once. Their errors are results; rejects only if the action has ended. */
-  run(calls: readonly ToolCall[], signal: AbortSignal, steps?: CallSteps): Promise<ToolResult[]> {
+  run(calls: readonly ToolCall[], signal: AbortSignal, run?: Run): Promise<ToolResult[]> {
     return Promise.all(
       calls.map((call, index) => {
-        const run = (): Promise<ToolResult> => this.#resultOf(call, index, signal);
-        return steps?.tool(`tool ${call.name}`, [call.id, call.arguments], run) ?? run();
+        const work = (): Promise<ToolResult> => this.#resultOf(call, index, signal);
+        return run ? recordedTool(run, call.name, [call.id, call.arguments], work) : work();
       }),
     );
   }

@@ -12,6 +12,8 @@ const FIELD_NAME = /^(?!#|__proto__$)\P{C}{1,64}$/u;
 
 /** A field that every indexed agent has. Its value identifies the `index` function that made the others. */
 export const SIGNATURE = "#";
+/** A field that the stored agents with runs have, of any kind. */
+export const RUNS_FIELD = "#runs";
 
 /** Fields by name. */
 export type Fields = Record<string, Scalar>;
@@ -48,7 +50,7 @@ export function encodeFields(label: string, given: unknown, signature = ""): str
 
 /** The inverse of {@link encodeFields}. */
 export function decodeFields(json: string): Fields {
-  const { [SIGNATURE]: _, ...fields } = JSON.parse(json);
+  const { [SIGNATURE]: _, [RUNS_FIELD]: __, ...fields } = JSON.parse(json);
   return fields;
 }
 

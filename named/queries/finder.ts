@@ -53,7 +53,7 @@ export class Finder {
     if (orderBy !== undefined) used.push(checkedField("orderBy", orderBy));
     signal?.throwIfAborted();
     if (outline.remote !== true)
-      await untilAborted(this.#sync(outline, options), signal ? [signal] : []);
+      await untilAborted(this.sync(outline, options), signal ? [signal] : []);
     if (limit === 0) return;
     let count = 0;
     for await (const page of scanIndex(this.#store, {
@@ -70,8 +70,9 @@ export class Finder {
     if (count === 0) await this.#checkFields(outline, used);
   }
 
-  async #sync(
-    { name: kind, index }: KindOutline,
+  /** Resolves when the store has the index fields of every worker. Rejects as `find` does. */
+  async sync(
+    { name: kind, index }: Pick<KindOutline, "name" | "index">,
     { timeoutMs = CALL_TIMEOUT_MS, partial, signal }: FindOptions,
   ): Promise<void> {
     if (index === undefined)

@@ -1,34 +1,45 @@
-import { Commit } from "../../actors/commit.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
-import { type Call, isCall } from "../../api/named/call.ts";
+import { actionOf, argumentsOf, type Call, isCall } from "../../api/named/call.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
-import * as Frame from "../../mailbox/frame-fields.ts";
 import { Count, SLOT_DEATHS, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import type { ActionCounters } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
-import { type CallHeader, fieldsOf, notFound, withoutHeader } from "../calls/call-header.ts";
-import { CALL_TIMEOUT_MS, errorReply, resultReply } from "../calls/calls.ts";
+import { fieldsOf, headerOf, notFound, withoutHeader } from "../calls/call-header.ts";
+import { CALL_TIMEOUT_MS, errorReply, mayBeBuiltIn, resultReply } from "../calls/calls.ts";
 import type { ActionFunction } from "../catalog.ts";
+import { type JoinRequest, SUBSCRIBE, UNSUBSCRIBE } from "../events/notices.ts";
+import type { SubscriptionActions } from "../events/subscription-actions.ts";
+import type { Interrupts } from "../runs/interrupts.ts";
 import { thawed, within } from "../thread.ts";
+import type { Transaction } from "../transaction.ts";
 import { CommittedContext, type ReadParts, runRead } from "./read-context.ts";
 
 /** Reads of one agent that are tracked at once. Further ones wait in its mailbox. */
 const MAX_READS = 1024;
+/** The action ended before a subscription could begin, which then takes a turn. */
+const TOO_LATE = Symbol("too late");
 
 interface AgentReads {
   /** The slots of reads that went into the mailbox. They may hold other messages by now. */
   readonly queued: Set<number>;
   running: number;
+  /** Subscriptions whose end waits in the mailbox. A call that resumes one must not pass that. */
+  readonly leaving: Set<unknown>;
 }
 
 type Parts = ReadParts & {
-  readonly committer: { read(activation: Activation, answer: unknown): unknown };
+  readonly committer: { isOnDisk(activation: Activation): boolean };
+  readonly interrupts: Interrupts;
+  readonly subscriptions: SubscriptionActions;
 };
 
-/** Answers `read` calls without a turn while an action of their agent awaits something. Otherwise they take turns. */
+/**
+ * Answers `read` calls and subscriptions without a turn while an action of their agent awaits something. Otherwise they
+ * take turns.
+ */
 export class ConcurrentReads {
   readonly #parts: Parts;
   readonly #agents = new WeakMap<Activation, AgentReads>();
@@ -41,10 +52,24 @@ export class ConcurrentReads {
   take(slot: number, activation: Activation): boolean {
     const { mailboxes, turnRunner } = this.#parts.thread;
     if (mailboxes.depth[activation.row] === 0 && !turnRunner.isBusy(activation.row)) return false;
-    if (this.#readIn(slot, activation) === undefined) return false;
-    const reads = this.#agents.get(activation) ?? { queued: new Set(), running: 0 };
+    const message = this.#callIn(slot, activation);
+    if (message === undefined) return false;
+    this.#parts.interrupts.onArrival(slot, activation, message);
+    const call = withoutHeader(message);
+    const isLeaving = actionOf(call) === UNSUBSCRIBE;
+    if (!isLeaving && !this.#mayPass(slot, activation, message)) return false;
+    const reads = this.#agents.get(activation) ?? {
+      queued: new Set(),
+      running: 0,
+      leaving: new Set(),
+    };
     this.#agents.set(activation, reads);
-    if (this.#mayRun(activation, reads)) {
+    if (isLeaving) {
+      if (mailboxes.depth[activation.row] === 0) reads.leaving.clear();
+      reads.leaving.add(argumentsOf(call)[0]);
+      return false;
+    }
+    if (this.#mayRun(activation, reads) && this.#passesNow(activation, message)) {
       void this.#answer(slot, activation, reads);
       return true;
     }
@@ -58,8 +83,11 @@ export class ConcurrentReads {
   release(activation: Activation): void {
     const reads = this.#agents.get(activation);
     if (reads === undefined) return;
-    const isRead = (slot: number): boolean =>
-      reads.queued.delete(slot) && this.#readIn(slot, activation) !== undefined;
+    const isRead = (slot: number): boolean => {
+      const message = reads.queued.delete(slot) ? this.#callIn(slot, activation) : undefined;
+      if (message === undefined) return false;
+      return this.#mayPass(slot, activation, message) && this.#passesNow(activation, message);
+    };
     while (reads.queued.size > 0 && this.#mayRun(activation, reads)) {
       const slot = this.#parts.thread.mailboxes.remove(activation.row, isRead);
       if (slot === EMPTY) reads.queued.clear();
@@ -71,20 +99,37 @@ export class ConcurrentReads {
     return awaiting?.isOver === false && awaiting.cell.alive && running < MAX_READS;
   }
 
-  #readIn(slot: number, { kind }: Activation): Call | undefined {
+  /** Undefined for a call that is sure to wait for its turn, and to interrupt nothing. */
+  #callIn(slot: number, { kind }: Activation): Call | undefined {
     const { view, payloadReader } = this.#parts.thread;
-    const { words } = view.custody;
-    if (Frame.kind(words, slot + SLOT_FRAME) !== FrameKind.ASK || words[slot + SLOT_DEATHS] > 0)
-      return undefined;
+    const { words, bytes } = view.custody;
+    const isWanted =
+      kind?.interrupts !== undefined ||
+      (kind?.reads !== undefined && view.custody.kindOf(slot) === FrameKind.ASK) ||
+      mayBeBuiltIn(words, bytes, slot + SLOT_FRAME);
     try {
-      const message = payloadReader.decodeSlot(slot);
-      return isCall(message) && kind?.reads?.has(withoutHeader(message)[1] as string)
-        ? message
-        : undefined;
+      const message = isWanted ? payloadReader.decodeSlot(slot) : undefined;
+      return isCall(message) ? message : undefined;
     } catch {
       // Its turn reports that.
       return undefined;
     }
+  }
+
+  #mayPass(slot: number, { kind }: Activation, message: Call): boolean {
+    const { custody } = this.#parts.thread.view;
+    if (custody.kindOf(slot) !== FrameKind.ASK || custody.words[slot + SLOT_DEATHS] > 0)
+      return false;
+    const action = actionOf(withoutHeader(message)) as string;
+    return action === SUBSCRIBE || kind?.reads?.has(action) === true;
+  }
+
+  #passesNow(activation: Activation, message: Call): boolean {
+    const call = withoutHeader(message);
+    if (actionOf(call) !== SUBSCRIBE) return true;
+    const [request] = argumentsOf(call) as [JoinRequest];
+    if (this.#agents.get(activation)?.leaving.has(request.id)) return false;
+    return this.#parts.subscriptions.mayJoin(activation.awaiting as Transaction, request);
   }
 
   async #answer(slot: number, activation: Activation, reads: AgentReads): Promise<void> {
@@ -100,9 +145,13 @@ export class ConcurrentReads {
       (error) => errorReply(error, plan.maxPayloadBytes),
     );
     await thawed(thread);
-    replyRouter.answer(slot, ready(reply), committer.read(activation, undefined) instanceof Commit);
-    counters.counts[Count.HANDLED]++;
-    cycle.finish(slot, true);
+    if (reply === TOO_LATE) {
+      thread.inbox.deliver(slot);
+    } else {
+      replyRouter.answer(slot, ready(reply), !committer.isOnDisk(activation));
+      counters.counts[Count.HANDLED]++;
+      cycle.finish(slot, true);
+    }
     reads.running--;
     this.release(activation);
     thread.context.touch();
@@ -111,20 +160,27 @@ export class ConcurrentReads {
 
   async #run(slot: number, activation: Activation): Promise<unknown> {
     const { thread } = this.#parts;
+    const during = activation.awaiting as Transaction;
     // Not within the cycle that is routing the call.
     await thawed(thread);
-    const message = this.#readIn(slot, activation) as Call;
+    const message = this.#callIn(slot, activation) as Call;
     const call = withoutHeader(message);
-    const header = call === message ? undefined : (message[2] as CallHeader);
+    const header = headerOf(message);
     if (fieldsOf(header).mustExist && !activation.exists) throw notFound(activation.name);
-    const read = activation.kind?.reads?.get(call[1] as string) as ActionFunction;
-    const counters = activation.kind?.counters.get(call[1] as string) as ActionCounters;
+    if (actionOf(call) === SUBSCRIBE) {
+      const [request] = argumentsOf(call);
+      return this.#parts.subscriptions
+        .joinDuring(during, header, request as JoinRequest)
+        .catch((error) => (error?.code === "MESH_ACTION_ENDED" ? TOO_LATE : Promise.reject(error)));
+    }
+    const read = activation.kind?.reads?.get(actionOf(call) as string) as ActionFunction;
+    const counters = activation.kind?.counters.get(actionOf(call) as string) as ActionCounters;
     const endSample = counters.begin(thread.context);
     try {
       const result = await runRead(
         read,
         new CommittedContext(this.#parts, activation, header),
-        call.slice(2),
+        argumentsOf(call),
       );
       if (isRefusal(result)) throw result;
       return thread.replyRouter.copyOf(resultReply(result));

@@ -2,16 +2,16 @@
 
 import { createHash } from "node:crypto";
 import { deadlineOf } from "../../actors/current-message.ts";
+import { originIdAt } from "../../actors/envelope.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
-import { isOutside, messageIdOf } from "../../actors/thread/message-id.ts";
+import { isOutside } from "../../actors/thread/message-id.ts";
 import { type Call, isCall } from "../../api/named/call.ts";
 import type { Delivery } from "../../api/named/devices.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
-import { firstNameAt } from "../../mailbox/origin-id.ts";
 import type { Activation } from "../activation.ts";
 import { Verb } from "../calls/protocol.ts";
 
@@ -41,12 +41,11 @@ export function slotDelivery(
 ): Delivery {
   const { custody, topology } = view;
   const at = slot + SLOT_FRAME;
-  const [origin, sequence, createdMs] = firstNameAt(custody, at);
   const sender = Frame.source(custody.words, at);
   const deadlineMs = deadlineOf(view, slot);
   const content = contentOf(message, isCalled);
   return {
-    id: deliveryIdOf(`${messageIdOf(topology, origin, sequence)} ${createdMs}`),
+    id: deliveryIdOf(originIdAt(view, slot)),
     ...content,
     from: isOutside(topology, sender) ? undefined : addressIn(view, sender),
     urgent: Frame.priority(custody.words, at) === 3 || undefined,

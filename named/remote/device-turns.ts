@@ -108,6 +108,7 @@ export class DeviceTurns implements TimerTarget {
       part === undefined
         ? slotDelivery(view, slot, payload, isCalled)
         : operations.deliveryOf(part, payload, isCalled);
+    if (part === undefined) this.#parts.messages.noteSource(slot);
     const type = view.custody.typeOf(slot);
     const message = this.#open(activation, delivery, part, type);
     message.hasTurn = true;

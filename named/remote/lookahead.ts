@@ -96,6 +96,7 @@ export class Lookahead {
       const payload = this.#thread.payloadReader.decodeSlot(entry);
       if (!isCallOf(payload, activation)) return undefined;
       const delivery = slotDelivery(this.#thread.view, entry, payload, true);
+      this.#messages.noteSource(entry);
       const isAlone = delivery.urgent || this.#messages.isAtMostOnce(activation.row, delivery);
       return isAlone ? undefined : delivery;
     } catch {

@@ -97,6 +97,7 @@ export class OpenMessages {
   readonly #cancels = new Map<string, Map<string, number>>();
   #outgoing: Outgoing = [];
   #isSending = false;
+  #isUnsafe = false;
 
   /** `send` must not reject. */
   constructor(
@@ -277,6 +278,11 @@ export class OpenMessages {
       if (cancels?.has(message.delivery.id) !== true) this.#deliver(row, message);
   }
 
+  /** Makes the next deliveries wait if a crash could still give the message in `slot` another id. */
+  noteSource(slot: number): void {
+    this.#isUnsafe ||= this.#thread.journal?.origins.isUnsafe(slot) === true;
+  }
+
   #queue(row: number, message: Delivery | string, prepareAtMs = 0): void {
     const connection = this.#rows.connectionOf(row);
     if (connection === 0) return;
@@ -291,6 +297,9 @@ export class OpenMessages {
     while (this.#outgoing.length > 0) {
       const messages = this.#outgoing;
       this.#outgoing = [];
+      const origins = this.#isUnsafe ? this.#thread.journal?.origins : undefined;
+      this.#isUnsafe = false;
+      if (origins) await new Promise<void>((resolve) => origins.wait(undefined, resolve));
       await this.#send(messages);
     }
     this.#isSending = false;

@@ -40,6 +40,8 @@ export interface ScheduleTable {
   readonly calls: readonly ScheduleEntry[];
   /** The clock by which its delays were converted to dates. */
   readonly clock?: ScheduleClock;
+  /** The agent has stored runs. It is noted here because the record has the schedule, but not the rows. */
+  readonly hasRuns?: boolean;
 }
 
 /** The table of an agent that has never scheduled a call. */
@@ -59,7 +61,7 @@ export function hasOutdatedDelays({ calls, clock }: ScheduleTable, now: Schedule
 
 /** The table with its delays converted by the clock `now`. Of a delay from another run, only the date is known. */
 export function onClock(table: ScheduleTable, now: ScheduleClock): ScheduleTable {
-  const { lastId, clock } = table;
+  const { clock } = table;
   let { calls } = table;
   if (clock?.run !== now.run) {
     calls = calls.map((call) => (call.isDelay ? { ...call, isDelay: false } : call));
@@ -69,7 +71,7 @@ export function onClock(table: ScheduleTable, now: ScheduleClock): ScheduleTable
       .map((call) => (call.isDelay ? { ...call, dueMs: call.dueMs + stepMs } : call))
       .sort((a, b) => a.dueMs - b.dueMs);
   }
-  return { lastId, calls, clock: now };
+  return { ...table, calls, clock: now };
 }
 
 /** The table with one more call, behind those that are due no later. */
@@ -77,6 +79,11 @@ export function withCall(table: ScheduleTable, call: ScheduleEntry): ScheduleTab
   const { lastId, calls } = table;
   const at = calls.findLastIndex(({ dueMs }) => dueMs <= call.dueMs) + 1;
   return { ...table, lastId: Math.max(lastId, call.id), calls: calls.toSpliced(at, 0, call) };
+}
+
+/** The table with `call` as its first, for {@link afterRun} and {@link withRetry}. */
+export function withFirst(table: ScheduleTable, call: ScheduleEntry): ScheduleTable {
+  return { ...table, calls: [call, ...table.calls.filter(({ id }) => id !== call.id)] };
 }
 
 /** Whether a call runs more than once. */

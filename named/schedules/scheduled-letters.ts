@@ -13,8 +13,8 @@ export function fitsDeadLetter({ codec, plan }: NamedThread, call: Call): boolea
   }
 }
 
-/** Lists a call that the agent in `row` had scheduled as a dead letter, as if it had been a one-way call that failed. */
-export function deadLetterScheduled(thread: NamedThread, row: number, call: Call): void {
+/** Lists a scheduled call or a run of the agent in `row` as a dead letter, as if it had been a one-way call that failed. */
+export function deadLetterCall(thread: NamedThread, row: number, call: Call): void {
   const { codec, context, journal, view, deadLetterRouter } = thread;
   const length = codec.encodeKeyed(call, "arguments");
   const header = {

@@ -163,6 +163,11 @@ export function scheduleIn(record: Buffer): Buffer {
   return record.subarray(scheduleAt(record), stateAt(record));
 }
 
+/** Whether a whole record has a schedule. */
+export function hasSchedule(record: Buffer): boolean {
+  return scheduleAt(record) < stateAt(record);
+}
+
 function scheduleAt(record: Buffer): number {
   const at = bodyAt(record);
   return hasRows(record) ? at + ROWS_LENGTH_BYTES + record.readUInt32LE(at) : at;

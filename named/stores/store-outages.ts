@@ -9,7 +9,12 @@ export function isOneWay({ view }: NamedThread, { slot }: AgentCell): boolean {
   return frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]) === FrameKind.TELL;
 }
 
-/** Uses the store during a turn. A caller gets its error. A one-way call has none, and waits until the store is back. */
+/** Whether the agent's present turn waits while the store or the disk fails: it has no caller, or is a run. */
+export function waitsOutOutages(thread: NamedThread, cell: AgentCell): boolean {
+  return cell.isDetached || isOneWay(thread, cell);
+}
+
+/** Uses the store during a turn, which gets its error unless it {@link waitsOutOutages}. */
 export async function fromStore<T>(
   thread: NamedThread,
   cell: AgentCell,
@@ -20,7 +25,7 @@ export async function fromStore<T>(
       return await work();
     } catch (error) {
       const isOutage = error instanceof MeshError && error.code === "MESH_STORE";
-      if (!isOutage || !cell.alive || !isOneWay(thread, cell)) throw error;
+      if (!isOutage || !cell.alive || !waitsOutOutages(thread, cell)) throw error;
       cell.waitsFor(error.message);
       await pause(thread, retryDelayMs(failures));
     }

@@ -1,11 +1,14 @@
 import { extendedDeadline } from "../../actors/thread/debugger-pauses.ts";
 import type { TimerId, TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { MeshError } from "../../api/actor/errors.ts";
+import type { Run } from "../runs/run.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 
 /** Time that an action gets to end after its signal has aborted, ms. */
 export const GRACE_MS = 2000;
+/** Time that a run gets instead, while it awaits steps or calls, ms. */
+const COMPENSATION_MS = 300_000;
 
 /**
  * The deadline of an action that awaits something. When it passes, the action's signal aborts and an incident names
@@ -19,6 +22,7 @@ export class ActionDeadline implements TimerTarget {
   #timer: TimerId = 0;
   #isReported = false;
   #isEnded = false;
+  #abortedMs = 0;
   #error: MeshError | undefined;
 
   /** `leastMs` is the time until which a caller waits: the deadline is never earlier. Infinity for none at all. */
@@ -51,11 +55,20 @@ export class ActionDeadline implements TimerTarget {
     if (resumedMs > nowMs) {
       this.#wakeAt(resumedMs, dueMs);
     } else if (this.#error !== undefined) {
-      transaction.isAbandoned = true;
-      this.#abandon(this.#error);
+      transaction.isAbandoned = !this.#isCompensating(nowMs);
+      if (transaction.isAbandoned) this.#abandon(this.#error);
+      else this.#wakeAt(nowMs + GRACE_MS);
     } else if (!this.#isPostponed(nowMs)) {
       this.#abort(nowMs);
     }
+  }
+
+  /** A run may go on with steps and calls that undo its work. */
+  #isCompensating(nowMs: number): boolean {
+    const run = this.#transaction.run as Run | undefined;
+    return (
+      run?.isRun === true && run.history.isWaiting && nowMs < this.#abortedMs + COMPENSATION_MS
+    );
   }
 
   /** A sleep or a call has a limit that the program chose, and the default deadline does not overrule it. */
@@ -78,9 +91,15 @@ export class ActionDeadline implements TimerTarget {
     const error = new MeshError("MESH_DEADLINE", text);
     this.#error = error;
     this.#report(text, "abort");
-    // Reading `signal` creates it, for an action that reads it only later.
-    if (!cell.signal.aborted) cell.more.controller?.abort(error);
-    cell.extras?.timers?.rejectSleeps(error);
+    this.#abortedMs = nowMs;
+    this.#transaction.isPastDeadline = true;
+    const run = this.#transaction.run as Run | undefined;
+    if (run?.isRun) run.history.interrupt(error, false);
+    else {
+      // Reading `signal` creates it, for an action that reads it only later.
+      if (!cell.signal.aborted) cell.more.controller?.abort(error);
+      cell.extras?.timers?.rejectSleeps(error);
+    }
     this.#wakeAt(nowMs + GRACE_MS);
   }
 

@@ -6,29 +6,39 @@ import { describeError, summaryOf } from "../../api/actor/error-details.ts";
 import { PayloadTooLargeError } from "../../api/actor/errors.ts";
 import { isRefusal, refuse } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
-import type { Call } from "../../api/named/call.ts";
+import { type Call, isWake } from "../../api/named/call.ts";
 import { FRAME_TYPE, FrameKind, frameKind } from "../../mailbox/frame.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
 import type { ConcurrentReads } from "../reads/concurrent-reads.ts";
-import { afterRun, hasRetries, isPeriodic, withRetry } from "../schedules/schedule-table.ts";
-import { deadLetterScheduled, fitsDeadLetter } from "../schedules/scheduled-letters.ts";
-import { fromStore } from "../stores/store-outages.ts";
+import type { Run } from "../runs/run.ts";
+import { type Fate, failRun, fateOf, finishRun, isCancellation } from "../runs/run-ending.ts";
+import {
+  afterRun,
+  hasRetries,
+  isPeriodic,
+  withFirst,
+  withRetry,
+} from "../schedules/schedule-table.ts";
+import { deadLetterCall, fitsDeadLetter } from "../schedules/scheduled-letters.ts";
+import { fromStore, waitsOutOutages } from "../stores/store-outages.ts";
 import type { NamedThread } from "../thread.ts";
-import { type Steps, Transaction } from "../transaction.ts";
+import { Transaction } from "../transaction.ts";
 import { ActionDeadline } from "./action-deadline.ts";
 import { CommitQueue } from "./commit-queue.ts";
 import { type Committer, PendingCommit } from "./committer.ts";
 import type { ContextParts } from "./context.ts";
 import type { StreamHost } from "./stream-host.ts";
+import type { TurnAnswer, TurnResult, TurnSteps } from "./turn-result.ts";
 
 /** Looks at the live state after an action, and returns the text of an incident if something is wrong with it. */
 export type StateInspector = (name: string, kind: string, state: unknown) => string | undefined;
 
 /** The dependencies of {@link ActionOutcomes}. */
-export interface OutcomeParts extends Pick<ContextParts, "thread" | "codec"> {
+export interface OutcomeParts
+  extends Pick<ContextParts, "thread" | "codec" | "store" | "callMain"> {
   readonly reads: ConcurrentReads;
   readonly committer: Committer;
   readonly streams: StreamHost;
@@ -41,10 +51,10 @@ export interface OutcomeParts extends Pick<ContextParts, "thread" | "codec"> {
 export class ActionOutcomes {
   readonly #parts: OutcomeParts;
   readonly #thread: NamedThread;
-  readonly #steps: Pick<Steps, "runAction">;
+  readonly #steps: Pick<TurnSteps, "runAction">;
   readonly #commits: CommitQueue;
 
-  constructor(parts: OutcomeParts, steps: Pick<Steps, "runAction">) {
+  constructor(parts: OutcomeParts, steps: Pick<TurnSteps, "runAction">) {
     this.#parts = parts;
     this.#thread = parts.thread;
     this.#steps = steps;
@@ -52,10 +62,13 @@ export class ActionOutcomes {
   }
 
   /** Commits what an action has returned, after awaiting it if it is a promise. */
-  finish(transaction: Transaction, message: Call, result: unknown): unknown {
-    return isThenable(result)
-      ? this.#await(transaction, message, result)
-      : this.commit(transaction, message, result);
+  finish(transaction: Transaction, message: Call, result: unknown): TurnResult {
+    const run = transaction.run as Run | undefined;
+    if (run?.stored !== undefined) return this.#await(transaction, message, run.replay(result));
+    if (!isThenable(result)) return this.commit(transaction, message, result);
+    // In this cycle, as if they had left at once.
+    run?.startOperations();
+    return this.#await(transaction, message, result);
   }
 
   #await(transaction: Transaction, message: Call, result: PromiseLike<unknown>): TurnEnd {
@@ -72,25 +85,37 @@ export class ActionOutcomes {
     const deadline = new ActionDeadline(this.#thread, transaction, leastMs, onError);
     Promise.resolve(result).then(onValue, onError);
     transaction.activation.awaiting = transaction;
-    if (transaction.kind.reads !== undefined) this.#parts.reads.release(transaction.activation);
+    this.#parts.reads.release(transaction.activation);
     return end;
   }
 
   /** Commits, or rolls back if `result` is a refusal or cannot be sent. */
-  commit(transaction: Transaction, message: Call, result: unknown): unknown {
+  commit(transaction: Transaction, message: Call, result: unknown): TurnResult {
+    if (isRefusal(result)) return this.fail(transaction, message, result);
+    if (transaction.run !== undefined || transaction.activation.runs !== undefined) {
+      try {
+        (transaction.run as Run | undefined)?.close(false);
+        finishRun(this.#parts, transaction, result);
+      } catch (error) {
+        return this.fail(transaction, message, error);
+      }
+    }
+    return this.apply(transaction, message, result);
+  }
+
+  /** {@link commit} for a transaction that has dealt with its agent's runs. */
+  apply(transaction: Transaction, message: Call, result: unknown): TurnResult {
     const { activation } = transaction;
     transaction.close();
     activation.usedMs = this.#thread.context.nowMs;
     try {
-      if (isRefusal(result)) throw result;
-      transaction.answer = this.#resultOutcome(transaction, result);
-      transaction.steps?.end(transaction, "committed");
+      transaction.answer = this.resultOutcome(transaction, result);
       const commit = this.#parts.committer.commit(transaction);
       const pending = commit instanceof PendingCommit ? commit : undefined;
       if (activation.record === undefined) this.setListed(activation, false);
       else if (transaction.hasState && !transaction.isDestroying)
         this.#detachState(transaction, pending?.record);
-      return pending === undefined ? commit : this.#commitLater(pending, message);
+      return commit instanceof PendingCommit ? this.#commitLater(commit, message) : commit;
     } catch (error) {
       return this.fail(transaction, message, error);
     }
@@ -119,7 +144,7 @@ export class ActionOutcomes {
       const fault = this.#thread.journal?.fault;
       if (!(next instanceof PendingCommit)) end.settleWith(() => next);
       else if (next !== saved) save(next);
-      else if (fault !== undefined && this.frameKind(cell) !== FrameKind.TELL) fail(fault);
+      else if (fault !== undefined && !waitsOutOutages(this.#thread, cell)) fail(fault);
       else return false;
       return true;
     };
@@ -133,87 +158,95 @@ export class ActionOutcomes {
   }
 
   /** Rolls back, and gives the error to the caller, the dead letters or the schedule. */
-  fail(transaction: Transaction, message: Call, error: unknown): unknown {
-    const { activation, cell, hasState } = transaction;
+  fail(transaction: Transaction, message: Call, error: unknown): TurnResult {
+    const { activation, cell, hasState, fallback, kind } = transaction;
+    const run = transaction.run as Run | undefined;
+    run?.close(true);
     transaction.close();
     activation.usedMs = this.#thread.context.nowMs;
     this.observeError(activation, transaction.action, cell, error);
     if (hasState) this.#parts.streams.rollBack(transaction);
-    const { fallback, kind } = transaction;
     if (fallback !== undefined) {
       this.log(activation, message, error, "a hook failed, and was rolled back");
-      return this.#steps.runAction(new Transaction(activation, kind, cell), fallback);
+      const next = new Transaction(activation, kind, cell);
+      // Its commit deletes the hook's history.
+      next.run = run;
+      return this.#steps.runAction(next, fallback);
     }
-    if (message.length > 1) {
-      if (this.frameKind(cell) === FrameKind.TELL)
-        this.log(activation, message, error, "a one-way call failed, and is a dead letter");
-      const answer = this.errorOutcome(cell, error);
-      return this.#endSteps(transaction, message, answer) ?? this.read(activation, cell, answer);
-    }
-    return this.#failScheduled(transaction, error);
+    if (isWake(message)) return this.#failScheduled(transaction, error);
+    if (run?.log !== undefined) return this.#failRun(run, message, error);
+    if (this.frameKind(cell) === FrameKind.TELL)
+      this.log(activation, message, error, "a one-way call failed, and is a dead letter");
+    return this.read(activation, cell, this.errorOutcome(cell, error));
   }
 
-  /** Commits the deletion of a failed call's steps with its answer. Undefined if there is nothing to commit. */
-  #endSteps(
-    { activation, kind, cell, steps }: Transaction,
-    message: Call,
-    answer: unknown,
-  ): unknown {
-    if (steps === undefined) return undefined;
+  /** Commits what is kept of a failed run with its answer. Its dead letter is not its message, but refers to the run. */
+  #failRun(run: Run, message: Call, error: unknown): TurnResult {
+    const { activation, kind, cell } = run.transaction;
+    const isOneWay = this.frameKind(cell) === FrameKind.TELL;
+    const fate = fateOf(run, error, !isOneWay && cell.isAwaited);
+    if (fate === "dead letter")
+      this.log(activation, message, error, "a run failed, and is a dead letter");
     const next = new Transaction(activation, kind, cell);
-    next.answer = answer;
+    next.answer = isOneWay ? undefined : this.errorOutcome(cell, error);
     try {
-      steps.end(next, "failed");
-      const commit = next.rowWrites && this.#parts.committer.commit(next);
+      failRun(this.#parts, next, run, error, fate);
+      const commit = this.#parts.committer.commit(next);
       return commit instanceof PendingCommit ? this.#commitLater(commit, message) : commit;
-    } catch {
-      // The caller needs the action's error. The steps expire.
-      return undefined;
+    } catch (cause) {
+      this.log(activation, message, cause, "the failure of a run was not stored, so it continues");
+      return next.answer;
     }
   }
 
   /** Commits what becomes of a scheduled call that has failed: its next period, a retry, or a dead letter. */
-  #failScheduled(
-    { activation, kind, cell, scheduled, steps }: Transaction,
-    error: unknown,
-  ): unknown {
+  #failScheduled(transaction: Transaction, error: unknown): TurnResult {
+    const { activation, kind, cell, scheduled } = transaction;
+    const run = transaction.run as Run | undefined;
     const { call } = scheduled as NonNullable<typeof scheduled>;
     const next = new Transaction(activation, kind, cell);
-    const { calls, ...table } = next.schedule;
     // A step of the wall clock during the action may have changed the order.
-    const schedule = { ...table, calls: [call, ...calls.filter(({ id }) => id !== call.id)] };
+    const schedule = withFirst(next.schedule, call);
     const nowMs = wallNowMs(this.#thread.ports.clock);
     const args = this.#parts.codec.decode(call.args) as unknown[];
     const letter: Call = [activation.name, call.action, ...args];
-    const isRetried =
-      !isPeriodic(call) && (hasRetries(call) || !fitsDeadLetter(this.#thread, letter));
-    const isDead = !isPeriodic(call) && !isRetried;
-    const fate = isDead ? "is a dead letter" : "will run again";
-    this.log(activation, letter, error, `a scheduled call failed, and ${fate}`);
-    next.schedule = isRetried ? withRetry(schedule, nowMs) : afterRun(schedule, nowMs);
-    if (isDead) next.onCommit = () => deadLetterScheduled(this.#thread, activation.row, letter);
-    steps?.end(next, isRetried ? "retried" : "failed");
+    const isStored = run?.log !== undefined;
+    let fate: Fate = "dead letter";
+    if (run?.departure === undefined) {
+      if (isPeriodic(call) || isCancellation(run, error)) fate = "none";
+      else if (hasRetries(call) || !(isStored || fitsDeadLetter(this.#thread, letter)))
+        fate = "retry";
+    }
+    const text = fate === "dead letter" ? "is a dead letter" : "will run again";
+    if (!isCancellation(run, error))
+      this.log(activation, letter, error, `a scheduled call failed, and ${text}`);
+    next.schedule = fate === "retry" ? withRetry(schedule, nowMs) : afterRun(schedule, nowMs);
+    if (isStored) failRun(this.#parts, next, run, error, fate);
+    else if (fate === "dead letter")
+      next.onCommit = () => deadLetterCall(this.#thread, activation.row, letter);
     // Not as a wake: if this commit fails too, the call stays due.
-    return this.commit(next, letter, undefined);
+    return this.apply(next, letter, undefined);
   }
 
   /** Throws if the caller could not be sent the result, which must be known before the commit. */
-  #resultOutcome({ cell, events }: Transaction, result: unknown): unknown {
+  resultOutcome({ cell, events, isUnchangedCall }: Transaction, result: unknown): TurnAnswer {
     const kind = this.frameKind(cell);
     const position = kind === FrameKind.ASK ? events?.events.at(-1)?.position : undefined;
-    if (position === undefined) {
+    const isMarked = isUnchangedCall && kind === FrameKind.ASK;
+    if (position === undefined && !isMarked) {
       if (result === undefined || kind === FrameKind.TELL) return undefined;
       if (typeof result === "number" || typeof result === "boolean") return ready(result);
     }
     const { codec, plan } = this.#thread;
-    const reply = kind === FrameKind.ASK ? resultReply(result, position) : result;
+    let reply = kind === FrameKind.ASK ? resultReply(result, position) : result;
+    if (isMarked) reply = { result, isUnchanged: true };
     const bytes = codec.encode(reply, "answer");
     if (bytes > plan.maxPayloadBytes) throw new PayloadTooLargeError(bytes, plan.maxPayloadBytes);
     return ready(reply);
   }
 
   /** An error as the answer of an ask, or as the refusal of any other message. */
-  errorOutcome(cell: AgentCell, error: unknown): unknown {
+  errorOutcome(cell: AgentCell, error: unknown): TurnAnswer {
     if (this.frameKind(cell) === FrameKind.ASK)
       return ready(errorReply(error, this.#thread.plan.maxPayloadBytes));
     const { code, name, message } = describeError(error);
@@ -221,11 +254,11 @@ export class ActionOutcomes {
   }
 
   /** Continues the turn when `promise` settles. */
-  after(
+  after<T>(
     cell: AgentCell,
-    promise: PromiseLike<unknown>,
-    onValue: (value: unknown) => unknown,
-    onError: (error: unknown) => unknown,
+    promise: PromiseLike<T>,
+    onValue: (value: T) => TurnResult,
+    onError: (error: unknown) => TurnResult,
   ): TurnEnd {
     const end = new TurnEnd();
     Promise.resolve(promise).then(
@@ -236,7 +269,7 @@ export class ActionOutcomes {
   }
 
   /** Runs the next step of a turn that has waited, unless the incarnation has ended. */
-  #resume(cell: AgentCell, end: TurnEnd, step: () => unknown): void {
+  #resume(cell: AgentCell, end: TurnEnd, step: () => TurnResult): void {
     this.#thread.freezeBarrier.whenRunning(() =>
       end.settleWith(cell.alive ? step : () => undefined),
     );
@@ -255,7 +288,7 @@ export class ActionOutcomes {
   }
 
   /** Ends a turn that has changed nothing. */
-  read(activation: Activation, cell: AgentCell, answer: unknown): unknown {
+  read(activation: Activation, cell: AgentCell, answer: TurnAnswer): TurnResult {
     const isAsked = this.frameKind(cell) === FrameKind.ASK;
     return isAsked ? this.#parts.committer.read(activation, answer) : answer;
   }

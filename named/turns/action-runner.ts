@@ -3,41 +3,39 @@ import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
 import type { TurnEnd } from "../../actors/turn-end.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
-import { type Call, isCall } from "../../api/named/call.ts";
+import { actionOf, agentOf, argumentsOf, type Call, isCall, isWake } from "../../api/named/call.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { SLOT_DEATHS } from "../../mailbox/layout.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
 import { nameTurn } from "../call-spans.ts";
-import {
-  type CallHeader,
-  type HeaderFields,
-  notFound,
-  withoutHeader,
-} from "../calls/call-header.ts";
+import { type HeaderFields, headerOf, notFound, withoutHeader } from "../calls/call-header.ts";
 import { actionFeature, NewerStateError } from "../calls/code-features.ts";
 import { DESTROYED, Verb } from "../calls/protocol.ts";
 import { unknownAction } from "../calls/stubs.ts";
 import type { ActionFunction, KindEntry } from "../catalog.ts";
 import { UNSUBSCRIBE } from "../events/notices.ts";
-import { SubscriptionActions } from "../events/subscription-actions.ts";
+import type { SubscriptionActions } from "../events/subscription-actions.ts";
 import { onceByKey } from "../idempotency/keyed-calls.ts";
 import { onceByTicket } from "../idempotency/ticketed-calls.ts";
 import type { LoadHooks } from "../loading/load-hooks.ts";
 import type { Loader } from "../loading/loader.ts";
 import { CommittedContext, runRead } from "../reads/read-context.ts";
 import type { DeviceHost } from "../remote/device-host.ts";
+import { RESUME } from "../runs/records.ts";
+import type { Run } from "../runs/run.ts";
 import { afterRun, dueOf, hasOutdatedDelays, NO_SCHEDULE } from "../schedules/schedule-table.ts";
 import type { Wakeups } from "../schedules/wakeups.ts";
-import { stepsOf } from "../steps/call-steps.ts";
 import { fromStore } from "../stores/store-outages.ts";
 import type { NamedThread } from "../thread.ts";
-import { type Steps, Transaction } from "../transaction.ts";
+import { Transaction } from "../transaction.ts";
 import { ActionOutcomes, type OutcomeParts } from "./action-outcomes.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import { OperationTurns } from "./operation-turns.ts";
+import { hasUnloadedRuns, loadRuns, NO_RUN, RunTurns } from "./run-turns.ts";
 import { StateResets } from "./state-resets.ts";
+import type { TurnResult, TurnSteps } from "./turn-result.ts";
 import { UpgradeWaits } from "./upgrade-waits.ts";
 
 /** Failed loads that a thread logs. A wrong `migrate` fails for every agent. */
@@ -48,6 +46,7 @@ export interface RunnerParts extends Omit<ContextParts, "committer">, OutcomePar
   readonly loader: Loader;
   readonly loadHooks: LoadHooks;
   readonly wakeups: Wakeups;
+  readonly subscriptions: SubscriptionActions;
   /** Only in a mesh with remote kinds. */
   readonly devices: DeviceHost | undefined;
 }
@@ -58,28 +57,28 @@ export interface RunnerParts extends Omit<ContextParts, "committer">, OutcomePar
  *
  * Each step returns the turn's answer or commit, or a {@link TurnEnd} if it has to wait.
  */
-export class ActionRunner implements Steps {
+export class ActionRunner implements TurnSteps {
   readonly #parts: RunnerParts;
   readonly #thread: NamedThread;
   readonly #resets: StateResets;
-  readonly #subscriptions: SubscriptionActions;
   readonly #operations: OperationTurns;
   readonly #upgrades: UpgradeWaits;
   readonly #outcomes: ActionOutcomes;
+  readonly #runs: RunTurns;
   #failedLoads = 0;
 
   constructor(parts: RunnerParts) {
     this.#parts = parts;
     this.#thread = parts.thread;
     this.#resets = new StateResets(parts.codec);
-    this.#subscriptions = new SubscriptionActions(parts, parts.events);
     this.#operations = new OperationTurns(parts);
     this.#upgrades = new UpgradeWaits(parts.thread, parts.callMain);
     this.#outcomes = new ActionOutcomes(parts, this);
+    this.#runs = new RunTurns(parts, this.#outcomes, this);
   }
 
   /** The `act` of named rows. */
-  act(activation: Activation, message: unknown, cell: AgentCell): unknown {
+  act(activation: Activation, message: unknown, cell: AgentCell): TurnResult {
     return (
       this.#operations.actAtOnce(this, activation, message as Call, cell) ??
       this.receive(activation, message, cell)
@@ -87,13 +86,13 @@ export class ActionRunner implements Steps {
   }
 
   /** The `receive` of named rows. */
-  receive(activation: Activation, message: unknown, cell: AgentCell): unknown {
+  receive(activation: Activation, message: unknown, cell: AgentCell): TurnResult {
     const { kind, name } = activation;
     if (kind?.outline.remote === true && !this.#isForOther(name, message, cell))
-      return this.#parts.devices?.receive(activation, message, cell);
+      return this.#parts.devices?.receive(activation, message, cell) as TurnResult;
     if (!isCall(message))
       return refuse("MESH_NOT_A_CALL", `${name} takes only calls: use mesh.get`);
-    if (kind === undefined || (message[0] !== kind.name && message[0] !== name))
+    if (kind === undefined || (agentOf(message) !== kind.name && agentOf(message) !== name))
       return this.#misdirected(activation, message, cell);
     activation.usedMs = this.#thread.context.nowMs;
     activation.isLeaving = false;
@@ -108,11 +107,12 @@ export class ActionRunner implements Steps {
   #loadAndRun(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnEnd {
     return this.#outcomes.after(
       cell,
-      fromStore(this.#thread, cell, () =>
-        activation.isLoaded
-          ? this.#parts.events.load(activation)
-          : this.#parts.loader.load(activation, kind),
-      ),
+      fromStore(this.#thread, cell, () => {
+        if (!activation.isLoaded) return this.#parts.loader.load(activation, kind);
+        return hasUnloadedRuns(activation)
+          ? loadRuns(this.#parts, activation)
+          : this.#parts.events.load(activation);
+      }),
       () => {
         // The store's time is not the agent's, and must not be learned as its processing time.
         this.#thread.view.registry.currentSinceMs[activation.row] =
@@ -134,7 +134,7 @@ export class ActionRunner implements Steps {
   }
 
   /** A call that was sent to a row, such as a replayed dead letter, may find another agent there. */
-  #misdirected({ name, kind }: Activation, call: Call, cell: AgentCell): unknown {
+  #misdirected({ name, kind }: Activation, call: Call, cell: AgentCell): TurnResult {
     const [wanted] = call;
     if (kind === undefined && wanted === name)
       return this.#afterUpgrade(cell, kindOfName(name), () =>
@@ -152,7 +152,7 @@ export class ActionRunner implements Steps {
     return undefined;
   }
 
-  #unloadable(activation: Activation, call: Call, cell: AgentCell, error: unknown): unknown {
+  #unloadable(activation: Activation, call: Call, cell: AgentCell, error: unknown): TurnResult {
     // The store has not said whether it exists, and a later call to all of its kind must not create it.
     if (activation.snapshot === undefined) this.#outcomes.setListed(activation, false);
     if (++this.#failedLoads <= LOGGED_LOADS)
@@ -162,8 +162,8 @@ export class ActionRunner implements Steps {
         error,
         "a named agent could not be loaded",
       );
-    this.#outcomes.observeError(activation, withoutHeader(call)[1], cell, error);
-    const fail = (): unknown => this.#outcomes.errorOutcome(cell, error);
+    this.#outcomes.observeError(activation, actionOf(withoutHeader(call)), cell, error);
+    const fail = (): TurnResult => this.#outcomes.errorOutcome(cell, error);
     const { cause } = error as Error;
     return cause instanceof NewerStateError
       ? this.#afterUpgrade(cell, cause.feature, fail)
@@ -171,7 +171,7 @@ export class ActionRunner implements Steps {
   }
 
   /** Continues with `fail`, unless another node can run the call. A call without a caller then waits to move there. */
-  #afterUpgrade(cell: AgentCell, feature: string, fail: () => unknown): TurnEnd {
+  #afterUpgrade(cell: AgentCell, feature: string, fail: () => TurnResult): TurnEnd {
     const mayWait = this.#outcomes.frameKind(cell) === FrameKind.TELL;
     return this.#outcomes.after(cell, this.#upgrades.wait(cell, feature, mayWait), fail, fail);
   }
@@ -183,12 +183,14 @@ export class ActionRunner implements Steps {
     );
   }
 
-  #run(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): unknown {
-    if (activation.rows !== undefined && this.#parts.events.needsLoad(activation))
-      return this.#loadAndRun(activation, kind, message, cell);
+  #run(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnResult {
+    const needsLoad =
+      activation.rows !== undefined &&
+      (this.#parts.events.needsLoad(activation) || hasUnloadedRuns(activation));
+    if (needsLoad) return this.#loadAndRun(activation, kind, message, cell);
     const transaction = new Transaction(activation, kind, cell);
     const call = withoutHeader(message);
-    if (call !== message) transaction.header = message[2] as CallHeader;
+    if (call !== message) transaction.header = headerOf(message);
     if (
       typeof transaction.header === "object" &&
       transaction.header.mustExist &&
@@ -200,27 +202,57 @@ export class ActionRunner implements Steps {
     }
     if (kind.hasLoadHooks && !this.#parts.loadHooks.has(activation))
       return this.#runOnLoad(activation, kind, message, cell);
-    if (this.#outcomes.frameKind(cell) === FrameKind.OPERATION && call.length > 1)
+    const { header } = transaction;
+    if (activation.runs?.byId.size || (typeof header === "object" && header.run !== undefined)) {
+      const result = this.#runs.take(transaction, call);
+      if (result !== NO_RUN) return result;
+    }
+    if (this.#outcomes.frameKind(cell) === FrameKind.OPERATION && !isWake(call))
       return this.#operations.run(this, transaction, call);
-    if (call.length === 1) return this.#runScheduled(transaction);
-    if (typeof call[1] === "number") {
+    if (isWake(call)) return this.#runScheduled(transaction);
+    if (typeof actionOf(call) === "number") {
       const exists = activation.record !== undefined;
       if (!exists) this.#outcomes.setListed(activation, false);
-      if (call[1] === Verb.LOAD) return this.#outcomes.read(activation, cell, ready(exists));
+      if (actionOf(call) === Verb.LOAD) return this.#outcomes.read(activation, cell, ready(exists));
       return this.#parts.streams.run(this, transaction, call);
     }
-    if (activation.record === undefined && call[1] === UNSUBSCRIBE) {
+    if (activation.record === undefined && actionOf(call) === UNSUBSCRIBE) {
       this.#outcomes.setListed(activation, false);
       return ready(0);
     }
     // Only a call by name creates an agent.
-    if (activation.isDestroyed && call[0] === kind.name)
+    if (activation.isDestroyed && agentOf(call) === kind.name)
       return this.#outcomes.read(
         activation,
         cell,
         refuse(DESTROYED, `${activation.name} does not exist`),
       );
-    return this.#runAction(transaction, call, call);
+    const onDisk = this.#waitForOrigin(transaction, actionOf(call) as string);
+    return onDisk === undefined
+      ? this.#runAction(transaction, call, call)
+      : this.#runAfter(onDisk, transaction, call);
+  }
+
+  /** Apart from {@link #run}, where its closure would cost every turn an allocation. */
+  #runAfter(onDisk: Promise<void>, transaction: Transaction, call: Call): TurnEnd {
+    const run = (): TurnResult => this.#runAction(transaction, call, call);
+    return this.#outcomes.after(transaction.cell, onDisk, run, run);
+  }
+
+  /** Undefined unless the action reads its `originId`, and a crash could still change that. */
+  #waitForOrigin(
+    { activation, kind, cell, scheduled }: Transaction,
+    action: string,
+  ): Promise<void> | undefined {
+    const origins = this.#thread.journal?.origins;
+    if (origins === undefined) return undefined;
+    const isUnsafe =
+      scheduled === undefined
+        ? origins.isUnsafe(cell.slot)
+        : !this.#parts.committer.isOnDisk(activation);
+    const code = isUnsafe ? kind.sources.get(action) : undefined;
+    if (code === undefined || !origins.mayRead(code)) return undefined;
+    return new Promise((resolve) => origins.wait(code, resolve));
   }
 
   #runOnLoad(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnEnd {
@@ -232,13 +264,26 @@ export class ActionRunner implements Steps {
     );
   }
 
-  runAction(transaction: Transaction, call: Call): unknown {
+  runAction(transaction: Transaction, call: Call): TurnResult {
     return this.#runAction(transaction, call, call);
   }
 
-  runStep(transaction: Transaction, call: Call, step: () => unknown): unknown {
+  runAgain(transaction: Transaction, call: Call, message: Call): TurnResult {
+    const { view, plan } = this.#thread;
+    const { cell } = transaction;
+    // Otherwise a call that kills its worker would stay due, and do so without end.
+    if (view.custody.words[cell.slot + SLOT_DEATHS] >= Math.max(1, plan.maxDeliveries - 1))
+      return this.#outcomes.fail(transaction, message, new Error("its worker died while it ran"));
+    if (!isWake(message)) return this.#runAction(transaction, call, message);
+    return this.#thread.spans.rootTurn(cell, () =>
+      this.#runAction(transaction, call, message),
+    ) as TurnResult;
+  }
+
+  runStep(transaction: Transaction, call: Call, step: () => unknown): TurnResult {
     const { activation, kind, cell } = transaction;
-    if (typeof call[1] === "string") transaction.action = call[1];
+    const action = actionOf(call);
+    if (typeof action === "string") transaction.action = action;
     const isOperation = this.#outcomes.frameKind(cell) === FrameKind.OPERATION;
     if (isOperation)
       activation.isPrepared = !this.#thread.sectorCoordinator.isActing(cell.slot, activation.row);
@@ -254,14 +299,14 @@ export class ActionRunner implements Steps {
     return this.#outcomes.finish(transaction, call, result);
   }
 
-  reject(transaction: Transaction, call: Call, error: unknown): unknown {
+  reject(transaction: Transaction, call: Call, error: unknown): TurnResult {
     return this.#outcomes.fail(transaction, call, error);
   }
 
   /** Runs the earliest scheduled call if it is due. It leaves the schedule in the same commit as its effects. */
-  #runScheduled(transaction: Transaction): unknown {
-    const { activation, cell } = transaction;
-    const { view, ports, plan } = this.#thread;
+  #runScheduled(transaction: Transaction): TurnResult {
+    const { activation } = transaction;
+    const { ports } = this.#thread;
     const { wakeups } = this.#parts;
     const wake: Call = [activation.name];
     activation.wokenMs = 0;
@@ -285,34 +330,33 @@ export class ActionRunner implements Steps {
     const mayRepeat = failures > 0 || Math.max(dueMs, createdMs) < wakeups.takenOverMs;
     activation.scheduledRun = transaction;
     transaction.scheduled = { call, mayRepeat };
-    // Otherwise a call that kills its worker would stay due, and do so without end.
-    if (view.custody.words[cell.slot + SLOT_DEATHS] >= Math.max(1, plan.maxDeliveries - 1))
-      return this.#outcomes.fail(transaction, wake, new Error("its worker died while it ran"));
     transaction.schedule = afterRun(schedule, nowMs);
     const decoded = this.#parts.codec.decode(args) as unknown[];
-    return this.#thread.spans.rootTurn(cell, () =>
-      this.#runAction(transaction, [activation.name, action, ...decoded], wake),
-    );
+    const run = (): TurnResult =>
+      this.runAgain(transaction, [activation.name, action, ...decoded], wake);
+    const onDisk = this.#waitForOrigin(transaction, action);
+    return onDisk === undefined ? run() : this.#outcomes.after(transaction.cell, onDisk, run, run);
   }
 
   /** `message` is what the turn received: `call`, or the wake that made it run. */
-  #runAction(transaction: Transaction, call: Call, message: Call): unknown {
+  #runAction(transaction: Transaction, call: Call, message: Call): TurnResult {
     const { activation, kind } = transaction;
     let result: unknown;
     try {
-      let action = kind.actions.get(call[1] as string) ?? this.#builtIn(transaction, call[1]);
-      if (action === undefined) return this.#unknownAction(transaction, call[1], message);
-      if (kind.reads?.has(call[1] as string)) action = this.#readOnly(transaction, action);
+      let action =
+        kind.actions.get(actionOf(call) as string) ?? this.#builtIn(transaction, actionOf(call));
+      if (action === undefined) return this.#unknownAction(transaction, actionOf(call), message);
+      if (kind.reads?.has(actionOf(call) as string)) action = this.#readOnly(transaction, action);
       else if (typeof transaction.header === "object")
         action = this.#once(transaction, transaction.header, action);
-      transaction.action = call[1] as string;
+      transaction.action = actionOf(call) as string;
       this.#observe(transaction);
       if (activation.record === undefined) this.#create(activation, kind);
       const ctx = new ActionContext(this.#parts, transaction);
       if (call.length === 2) result = action(ctx);
       else if (call.length === 3) result = action(ctx, call[2]);
       else if (call.length === 4) result = action(ctx, call[2], call[3]);
-      else result = action(ctx, ...call.slice(2));
+      else result = action(ctx, ...argumentsOf(call));
     } catch (error) {
       return this.#outcomes.fail(transaction, message, error);
     }
@@ -327,7 +371,11 @@ export class ActionRunner implements Steps {
   }
 
   #builtIn(transaction: Transaction, name: unknown): ActionFunction | undefined {
-    return this.#resets.find(name, transaction) ?? this.#subscriptions.find(name, transaction);
+    // Without an open run, as after the undo of a reset, it only leaves the schedule.
+    if (name === RESUME) return () => {};
+    return (
+      this.#resets.find(name, transaction) ?? this.#parts.subscriptions.find(name, transaction)
+    );
   }
 
   #readOnly({ activation, header }: Transaction, read: ActionFunction): ActionFunction {
@@ -336,19 +384,12 @@ export class ActionRunner implements Steps {
   }
 
   /** Makes an action take effect once, if its call may be repeated. */
-  #once(
-    transaction: Transaction,
-    { idempotencyKey, ticket }: HeaderFields,
-    action: ActionFunction,
-  ): ActionFunction {
-    if (idempotencyKey !== undefined)
-      return onceByKey(this.#parts, transaction, idempotencyKey, async (ctx, ...args) => {
-        // The keys of its calls to other agents depend on how often it has failed.
-        if (transaction.activation.mayHaveSteps)
-          await stepsOf(this.#parts, transaction, ctx).log.load();
-        return action(ctx, ...args);
-      });
-    const isOneWay = this.#outcomes.frameKind(transaction.cell) === FrameKind.TELL;
+  #once(transaction: Transaction, header: HeaderFields, action: ActionFunction): ActionFunction {
+    const { idempotencyKey, ticket } = header;
+    if (idempotencyKey !== undefined) return onceByKey(this.#parts, transaction, header, action);
+    const isOneWay =
+      (transaction.run as Run | undefined)?.stored?.record.isOneWay ??
+      this.#outcomes.frameKind(transaction.cell) === FrameKind.TELL;
     return ticket === undefined
       ? action
       : onceByTicket(this.#parts, transaction, ticket, isOneWay, action);

@@ -4,7 +4,7 @@ import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Activation } from "../activation.ts";
 import type { EventHost } from "../events/event-host.ts";
-import { dueOf } from "../schedules/schedule-table.ts";
+import { dueOf, NO_SCHEDULE } from "../schedules/schedule-table.ts";
 import type { Wakeups } from "../schedules/wakeups.ts";
 import {
   bodyAt,
@@ -17,15 +17,15 @@ import {
   setRevision,
   stateAt,
   withoutBody,
-  withRows,
 } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { StoreAccess } from "../stores/store.ts";
-import { fromStore, isOneWay } from "../stores/store-outages.ts";
+import { fromStore, waitsOutOutages } from "../stores/store-outages.ts";
 import { adoptWrites, nextRows } from "../tables/row-commits.ts";
 import { type NamedThread, pause } from "../thread.ts";
-import type { Transaction } from "../transaction.ts";
+import { Transaction } from "../transaction.ts";
 import type { WriteBehind } from "../write-behind.ts";
+import type { TurnAnswer } from "./turn-result.ts";
 
 /** MessagePack's header of the binary that a record is in a snapshot, bytes. */
 const BINARY_HEADER_BYTES = 5;
@@ -46,6 +46,9 @@ export class PendingCommit {
     this.snapshot = snapshot;
   }
 }
+
+/** What a turn returns for its transaction, or a commit that has to wait. */
+export type CommitResult = TurnAnswer | Commit | PendingCommit;
 
 /** The dependencies of {@link Committer}. */
 export interface CommitterParts {
@@ -83,9 +86,14 @@ export class Committer implements SnapshotListener {
   }
 
   /** What a turn that changes nothing returns. Its answer waits for a change that it may have seen to reach the disk. */
-  read(activation: Activation, answer: unknown): unknown {
-    if (activation.writtenIn <= this.#syncedCycle) return answer;
+  read(activation: Activation, answer: TurnAnswer): TurnAnswer | Commit {
+    if (this.isOnDisk(activation)) return answer;
     return new Commit(answer, undefined, undefined, true, undefined);
+  }
+
+  /** Whether no crash can undo the agent's commits so far. */
+  isOnDisk(activation: Activation): boolean {
+    return activation.writtenIn <= this.#syncedCycle;
   }
 
   onSnapshot(state: unknown): void {
@@ -111,7 +119,7 @@ export class Committer implements SnapshotListener {
    * Gives what the turn must return without yielding, or a {@link PendingCommit} if it has to wait. Throws, with nothing
    * committed, if the state cannot be encoded or is too large, or with MESH_OVERFLOW_FULL.
    */
-  commit(transaction: Transaction): unknown {
+  commit(transaction: Transaction): CommitResult {
     const { activation, hasState, newSchedule, isDestroying } = transaction;
     if (transaction.sends !== undefined) this.#checkOverflow(activation, transaction.sends);
     if (transaction.kind.fields !== undefined) this.#index(transaction);
@@ -139,7 +147,7 @@ export class Committer implements SnapshotListener {
   }
 
   /** Commits the state in the codec's scratch buffer into the record's own memory. The caller has checked that it fits. */
-  #overwriteState(transaction: Transaction, length: number): unknown {
+  #overwriteState(transaction: Transaction, length: number): CommitResult {
     const { activation } = transaction;
     const before = activation.record as Buffer;
     const at = stateAt(before);
@@ -170,18 +178,24 @@ export class Committer implements SnapshotListener {
     throw new MeshError("MESH_OVERFLOW_FULL", text);
   }
 
-  #rewrite(transaction: Transaction): unknown {
-    const { activation, newSchedule, isDestroying } = transaction;
+  #rewrite(transaction: Transaction): CommitResult {
+    const { activation, isDestroying } = transaction;
     if (isDestroying) return this.#change(transaction, NOTHING, undefined);
-    const schedule =
-      newSchedule === undefined
-        ? activation.scheduleBytes
-        : this.#codec.copyOf(newSchedule, "schedule");
+    const schedule = this.#scheduleOf(transaction);
     return this.#change(transaction, schedule, this.#codec.encode(activation.state, "state"));
   }
 
+  #scheduleOf({ activation, newSchedule }: Transaction): Uint8Array {
+    if (newSchedule === undefined) return activation.scheduleBytes;
+    return newSchedule === NO_SCHEDULE ? NOTHING : this.#codec.copyOf(newSchedule, "schedule");
+  }
+
   /** The state's `length` bytes are in the codec's scratch buffer; undefined destroys the agent. */
-  #change(transaction: Transaction, schedule: Uint8Array, length: number | undefined): unknown {
+  #change(
+    transaction: Transaction,
+    schedule: Uint8Array,
+    length: number | undefined,
+  ): CommitResult {
     const { activation, kind, newSchedule } = transaction;
     const { name } = activation;
     checkSize(name, "state", length ?? 0);
@@ -215,16 +229,32 @@ export class Committer implements SnapshotListener {
   }
 
   /**
-   * Commits the row writes of `rows` in the middle of a turn, without the changes of its action. Call it between cycles.
-   * Rejects with MESH_ACTION_ENDED, and unless the call is one-way with the error of the store or the disk.
+   * Commits rows, subscriptions and the schedule in the middle of a turn, without the changes of its action. `change`
+   * makes them when the commits before it are done. Rejects with what it throws, with MESH_ACTION_ENDED, and unless
+   * the turn waits those out with the error of the store or the disk.
    */
-  async commitRows(rows: Transaction, during: Transaction): Promise<void> {
+  commitDuring(during: Transaction, change: (side: Transaction) => void): Promise<void> {
+    const commit = (): Promise<void> => this.#commitSide(during, change);
+    const done = (during.sideCommits ?? Promise.resolve()).then(commit, commit);
+    during.sideCommits = done;
+    return done;
+  }
+
+  async #commitSide(during: Transaction, change: (side: Transaction) => void): Promise<void> {
     const thread = this.#thread;
-    const { activation, cell } = rows;
+    const { activation, kind, cell } = during;
     during.checkOpen();
+    const rows = new Transaction(activation, kind, cell);
+    change(rows);
+    if (rows.rowWrites === undefined) return;
     rows.fields = activation.fields;
-    const record = withRows(activation.record as Buffer, nextRows(rows) as Uint8Array);
-    setRevision(record, activation.revision + 1);
+    const before = activation.record as Buffer;
+    const head = {
+      ...{ name: activation.name, version: kind.version, revision: activation.revision + 1 },
+      dueMs: dueAfter(activation, rows.newSchedule),
+    };
+    const state = before.subarray(stateAt(before));
+    const record = createRecord(head, this.#scheduleOf(rows), state, nextRows(rows));
     let pending = new PendingCommit(rows, record, record);
     for (
       let next = this.retry(pending);
@@ -237,7 +267,7 @@ export class Committer implements SnapshotListener {
           during.checkOpen();
           return this.saveBody(pending);
         });
-      } else if (thread.journal?.fault !== undefined && !isOneWay(thread, cell))
+      } else if (thread.journal?.fault !== undefined && !waitsOutOutages(thread, cell))
         throw thread.journal.fault;
       else await pause(thread, 1);
       during.checkOpen();
@@ -248,7 +278,7 @@ export class Committer implements SnapshotListener {
       checkpoints.prepareBinary(activation.row, pending.snapshot as Buffer),
       true,
     );
-    this.watchDisk(activation);
+    this.onSnapshot(activation);
   }
 
   /** Writes the body of a record that is not its own snapshot to the store. Nothing refers to it until the commit. Rejects with MESH_STORE. */
@@ -269,7 +299,7 @@ export class Committer implements SnapshotListener {
   }
 
   /** Like {@link commit}, for what had to wait and has its body saved. Returns `pending` itself while the disk is busy. */
-  retry(pending: PendingCommit): unknown {
+  retry(pending: PendingCommit): CommitResult {
     const { transaction, record, snapshot } = pending;
     if (record !== undefined && snapshot === record && !this.#fitsCustody(record.length))
       return new PendingCommit(transaction, record, withoutBody(record));
@@ -300,7 +330,7 @@ export class Committer implements SnapshotListener {
     transaction: Transaction,
     record: Buffer | undefined,
     snapshot: Buffer | undefined,
-  ): unknown {
+  ): CommitResult {
     const { activation, sends, answer } = transaction;
     if (record !== undefined) this.#adopt(transaction, record, snapshot);
     if (activation.snapshot === undefined) activation.isUnsaved = true;

@@ -6,14 +6,14 @@ import { InvalidOptionError, PayloadTooLargeError } from "../../api/actor/errors
 import type { Clock, Log, Random } from "../../api/actor/ports.ts";
 import type { Target } from "../../api/actor/ref.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import type { Call } from "../../api/named/call.ts";
+import { actionOf, type Call } from "../../api/named/call.ts";
 import type { OneWayOptions } from "../../api/named/handle.ts";
 import { isKind } from "../../api/named/kind.ts";
 import type { EmitOptions, KindContext, Schedule } from "../../api/named/kind-context.ts";
 import type { Llm } from "../../api/named/llm.ts";
 import type { StepContext, StepOptions } from "../../api/named/steps.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { fieldsOf } from "../calls/call-header.ts";
+import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
 import type { FeatureRequest } from "../calls/code-features.ts";
 import { type Caller, type GetOptions, type Stubs, unknownKind } from "../calls/stubs.ts";
 import type { Catalog, KindEntry } from "../catalog.ts";
@@ -23,11 +23,14 @@ import { type GroupCall, groupHandle, type TaskCall } from "../groups/group-call
 import { callMain, type GroupRequest } from "../groups/group-rpc.ts";
 import { actionLlm } from "../llm/action-llm.ts";
 import type { ThreadModel } from "../llm/thread-model.ts";
-import { originIdOf } from "../schedules/schedule-table.ts";
+import { calling, requesting } from "../runs/calls.ts";
+import { keyOf } from "../runs/kept-runs.ts";
+import { digestOf } from "../runs/records.ts";
+import { type RunParts, runOf } from "../runs/run.ts";
+import { sleepFor, sleeping } from "../runs/sleeps.ts";
+import { perform, step } from "../runs/steps.ts";
 import { Scheduler } from "../schedules/scheduler.ts";
 import type { StateCodec } from "../state/state-codec.ts";
-import { isRepeatable, stepsOf } from "../steps/call-steps.ts";
-import type { StepParts } from "../steps/step-log.ts";
 import type { StoreAccess } from "../stores/store.ts";
 import { ActionScope } from "../tables/action-scope.ts";
 import { openTables } from "../tables/agent-table.ts";
@@ -35,7 +38,7 @@ import { agentLog, type NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 
 /** What all contexts of a thread share. */
-export interface ContextParts extends StepParts {
+export interface ContextParts extends RunParts {
   readonly thread: NamedThread;
   readonly catalog: Catalog;
   readonly stubs: Stubs;
@@ -48,7 +51,7 @@ export interface ContextParts extends StepParts {
   readonly model: ThreadModel | undefined;
 }
 
-/** The `ctx` of one run of an action. */
+/** The `ctx` of one attempt of an action. */
 export class ActionContext implements KindContext {
   readonly #parts: ContextParts;
   readonly #transaction: Transaction;
@@ -102,16 +105,14 @@ export class ActionContext implements KindContext {
   }
 
   step(name: string, run: (step: StepContext) => unknown, options?: StepOptions): never {
-    const result = stepsOf(this.#parts, this.#transaction, this).run(name, run, options);
+    const result = step(runOf(this.#parts, this.#transaction), this, name, run, options);
     // A step that the action has not awaited is cancelled at its end, which must not be an unhandled rejection.
     result.catch(() => {});
     return result as never;
   }
 
   get llm(): Llm {
-    const [parts, transaction] = [this.#parts, this.#transaction];
-    const steps = isRepeatable(parts, transaction) ? stepsOf(parts, transaction, this) : undefined;
-    return actionLlm(this, transaction, parts.model, steps);
+    return actionLlm(this, this.#transaction, this.#parts);
   }
 
   get caller(): KindContext["caller"] {
@@ -131,18 +132,32 @@ export class ActionContext implements KindContext {
 
   get envelope(): Envelope {
     this.#transaction.checkOpen();
-    const { cell, scheduled, header } = this.#transaction;
+    const { cell, scheduled, header, run, action } = this.#transaction;
     const { envelope } = cell;
+    const code = this.#transaction.kind.sources.get(action);
+    cell.more.code = code;
     const { address } = fieldsOf(header);
-    if (address !== undefined) return Object.assign(envelope, { senderName: address });
-    if (scheduled === undefined) return envelope;
-    // The turn's message is only a wake, of which one call may get many.
+    const key = keyOf(header);
+    const sender = address !== undefined && { senderName: address };
+    if (scheduled === undefined && run?.stored === undefined && key === undefined)
+      return Object.assign(envelope, sender);
+    // The turn's message is one of many that this call may come in, or only a wake.
+    const isOwn = scheduled === undefined && run?.stored === undefined;
+    const origins = this.#parts.thread.journal?.origins;
+    const originId =
+      key === undefined
+        ? this.#transaction.originId
+        : digestOf(JSON.stringify([this.address, action, key]));
     return {
       ...envelope,
-      originId: originIdOf(this.address, scheduled.call),
-      redelivered: envelope.redelivered || scheduled.mayRepeat,
-      causationId: undefined,
-      granted: [],
+      ...sender,
+      get originId(): string {
+        if (code !== undefined) origins?.noteRead(code);
+        return originId;
+      },
+      redelivered: envelope.redelivered || (scheduled?.mayRepeat ?? !isOwn),
+      causationId: isOwn ? envelope.causationId : undefined,
+      granted: isOwn ? envelope.granted : [],
     };
   }
 
@@ -165,7 +180,7 @@ export class ActionContext implements KindContext {
   }
 
   get(kind: unknown, key: string, options?: GetOptions): never {
-    const caller = new ActionCaller(this, this.#parts, this.#transaction);
+    const caller = new ActionCaller(this.#parts, this.#transaction);
     return this.#parts.stubs.get(
       caller,
       this.#entryOf(kind).name,
@@ -191,18 +206,21 @@ export class ActionContext implements KindContext {
   }
 
   async #callMain(call: GroupCall | TaskCall, what: string): Promise<unknown> {
-    this.#transaction.checkOpen();
+    const { callMain: send, newId, codec } = this.#parts;
+    const run = runOf(this.#parts, this.#transaction);
+    const { signal: given, ...options } = call.options;
+    // It leaves later, when the action may have changed its arguments.
+    const copy = {
+      ...call,
+      ...(codec.clone("args" in call ? { args: call.args } : { task: call.task }) as object),
+    };
     this.waitsFor(what);
-    return this.#waitFor(callMain(this.#parts.callMain, this.#parts.newId(), call));
-  }
-
-  async #waitFor<T>(call: Promise<T>): Promise<T> {
-    this.#transaction.openWaits++;
-    try {
-      return await call;
-    } finally {
-      this.#transaction.endWait();
-    }
+    return perform(
+      run,
+      requesting(run, what, given, (signal) =>
+        callMain(send, newId(), { ...copy, options: { ...options, ...(signal && { signal }) } }),
+      ),
+    );
   }
 
   #entryOf(kind: unknown): KindEntry {
@@ -217,11 +235,16 @@ export class ActionContext implements KindContext {
 
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>> {
     try {
-      this.#transaction.checkOpen();
+      const { cell } = this.#transaction;
+      const run = runOf(this.#parts, this.#transaction);
+      const copy = this.#parts.thread.replyRouter.copyOf(message, "message") as M;
+      const send = (signal: AbortSignal | undefined): Promise<unknown> =>
+        cell.ask(target, copy, signal === undefined ? options : { ...options, signal });
+      // A ref may change with a restart.
+      return perform(run, requesting(run, "ask", options?.signal, send)) as Promise<Answer<A>>;
     } catch (error) {
       return Promise.reject(error);
     }
-    return this.#waitFor(this.#transaction.cell.ask(target, message, options));
   }
 
   tell<M>(target: Target<M>, message: M, given?: TellOptions): void {
@@ -239,18 +262,11 @@ export class ActionContext implements KindContext {
   }
 
   sleep(delayMs: number): Promise<void> {
-    this.#transaction.checkOpen();
-    const { cell, signal, isCleaningUp, waitsUntilMs } = this.#transaction;
-    const sleep = cell.timers.sleep(delayMs);
-    this.#transaction.waitsUntilMs = Math.max(waitsUntilMs, cell.host.thread.nowMs + delayMs);
-    if (signal === undefined || isCleaningUp) return sleep;
-    // A cancelled stream must not keep its agent waiting.
-    return new Promise((resolve, reject) => {
-      const abort = (): void => reject(signal.reason);
-      if (signal.aborted) abort();
-      else signal.addEventListener("abort", abort, { once: true });
-      sleep.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
-    });
+    const transaction = this.#transaction;
+    transaction.checkOpen();
+    if (transaction.signal !== undefined) return sleepFor(transaction, delayMs);
+    const run = runOf(this.#parts, transaction);
+    return perform(run, sleeping(run, delayMs)) as Promise<void>;
   }
 
   destroy(): void {
@@ -277,13 +293,11 @@ export class ActionContext implements KindContext {
 /** Sends the calls of the handles that an action gets. */
 class ActionCaller implements Caller {
   readonly signal: AbortSignal | undefined;
-  readonly #context: ActionContext;
   readonly #parts: ContextParts;
   readonly #transaction: Transaction;
 
-  constructor(context: ActionContext, parts: ContextParts, transaction: Transaction) {
+  constructor(parts: ContextParts, transaction: Transaction) {
     this.signal = transaction.signal;
-    this.#context = context;
     this.#parts = parts;
     this.#transaction = transaction;
   }
@@ -292,14 +306,28 @@ class ActionCaller implements Caller {
     return this.#parts.newId();
   }
 
-  ask(target: number, call: Call, options: AskOptions): Promise<Answer> {
+  async ask(target: number, call: Call, options: AskOptions): Promise<Answer> {
     const parts = this.#parts;
-    const isStep = parts.thread.journal !== undefined && isRepeatable(parts, this.#transaction);
-    return this.#context.ask(
-      target,
-      isStep ? stepsOf(parts, this.#transaction, this.#context).keyed(call) : call,
-      options,
-    );
+    const transaction = this.#transaction;
+    const run = runOf(parts, transaction);
+    if (typeof actionOf(withoutHeader(call)) === "number") return this.#pull(target, call, options);
+    // It leaves later, when the action may have changed its arguments.
+    const copy = call.every(isPrimitive) ? call : parts.thread.replyRouter.copyOf(call, "message");
+    return {
+      state: 1,
+      value: await perform(run, calling(parts, run, target, copy as Call, options)),
+    };
+  }
+
+  /** A stream cannot be continued after a crash, so its values are no part of a history. */
+  async #pull(target: number, call: Call, options: AskOptions): Promise<Answer> {
+    const transaction = this.#transaction;
+    transaction.openWaits++;
+    try {
+      return await transaction.cell.ask(target, call, options);
+    } finally {
+      transaction.endWait();
+    }
   }
 
   oneWay(target: number, call: Call, given: Omit<OneWayOptions, "oneWay">): void {

@@ -3,15 +3,17 @@ import type { AgentCell } from "../../actors/cell.ts";
 import type { SectorOperation } from "../../actors/operations/sector/sector-operation.ts";
 import { DeferredEnd } from "../../actors/turn-end.ts";
 import { refuse } from "../../api/actor/refusal.ts";
-import type { Call } from "../../api/named/call.ts";
+import { actionOf, agentOf, type Call } from "../../api/named/call.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Activation } from "../activation.ts";
 import type { CallHeader } from "../calls/call-header.ts";
 import { DESTROYED, UNLOADED, Verb } from "../calls/protocol.ts";
 import type { KindEntry } from "../catalog.ts";
-import { type Steps, Transaction } from "../transaction.ts";
+import { Transaction } from "../transaction.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import { RowPrefetch } from "./row-prefetch.ts";
+import { hasUnloadedRuns } from "./run-turns.ts";
+import type { TurnResult, TurnSteps } from "./turn-result.ts";
 
 /** A record up to this size is decoded without a turn of its agent, bytes. */
 const SMALL_RECORD_BYTES = 1024;
@@ -68,7 +70,7 @@ export class OperationTurns {
   #admit(part: SectorOperation, activation: Activation, shared: SharedCall): boolean {
     const { kind } = activation;
     if (!activation.isLoaded || activation.record === undefined) return false;
-    if (kind === undefined || shared.call[0] !== kind.name || kind.phases.has(shared.action))
+    if (kind === undefined || agentOf(shared.call) !== kind.name || kind.phases.has(shared.action))
       return false;
     if (part.has(STANDS_IN) || isNewerThanList(activation, shared, part)) return false;
     activation.usedMs = this.#parts.thread.context.nowMs;
@@ -80,7 +82,7 @@ export class OperationTurns {
    * The fast path of {@link run}, for a plain action in a batch; undefined if it does not apply. It shares its checks
    * with the step before T, so that V8 has compiled them by the first T.
    */
-  actAtOnce(steps: Steps, activation: Activation, payload: Call, cell: AgentCell): unknown {
+  actAtOnce(steps: TurnSteps, activation: Activation, payload: Call, cell: AgentCell): TurnResult {
     const { part } = this.#parts.thread.sectorCoordinator.batch;
     if (part === undefined) return undefined;
     const shared = this.#shared(payload);
@@ -88,9 +90,13 @@ export class OperationTurns {
     const kind = activation.kind as KindEntry;
     const action = kind.actions.get(shared.action);
     if (action === undefined || kind.hasLoadHooks || activation.isPrepared) return undefined;
-    if (activation.rows !== undefined && this.#parts.events.needsLoad(activation)) return undefined;
+    const mayWait =
+      activation.rows !== undefined &&
+      (this.#parts.events.needsLoad(activation) || hasUnloadedRuns(activation));
+    if (mayWait || activation.runs?.byId.size) return undefined;
     const transaction = new Transaction(activation, kind, cell);
     transaction.header = shared.header;
+    transaction.operation = shared.call;
     return this.#act(steps, transaction, shared.call, action, shared.args);
   }
 
@@ -100,12 +106,13 @@ export class OperationTurns {
   }
 
   /** `message` is the operation's payload: a call, or one behind {@link Verb.LISTED}. */
-  run(steps: Steps, transaction: Transaction, message: Call): unknown {
+  run(steps: TurnSteps, transaction: Transaction, message: Call): TurnResult {
     const { activation, kind, cell } = transaction;
     const { sectorCoordinator } = this.#parts.thread;
     const part = sectorCoordinator.partIn(cell.slot) as SectorOperation;
     const shared = this.#shared(message);
     transaction.header = shared.header;
+    transaction.operation = shared.call;
     if (isNewerThanList(activation, shared, part))
       return refuse(UNLOADED, "the agent was unloaded after it was selected");
     if (activation.isDestroyed) return refuse(DESTROYED, `${activation.name} does not exist`);
@@ -119,7 +126,7 @@ export class OperationTurns {
     if (!part.holds) return steps.runAction(transaction, shared.call);
     const plain = kind.phases.has(shared.action) ? undefined : kind.actions.get(shared.action);
     if (plain === undefined) return this.#runPhase(steps, transaction, shared, part, isActing);
-    if (!isActing) return decodeState(activation);
+    if (!isActing) return void decodeState(activation);
     // A step would release the state that another operation's `prepare` still refers to.
     if (activation.isPrepared) return steps.runAction(transaction, shared.call);
     return this.#act(steps, transaction, shared.call, plain, shared.args);
@@ -127,12 +134,12 @@ export class OperationTurns {
 
   /** A turn of an action with a `prepare`, or of one that the kind does not have. */
   #runPhase(
-    steps: Steps,
+    steps: TurnSteps,
     transaction: Transaction,
     { call, action, args }: SharedCall,
     part: SectorOperation,
     isActing: boolean,
-  ): unknown {
+  ): TurnResult {
     const { activation, kind } = transaction;
     const phases = kind.phases.get(action);
     if (!isActing) {
@@ -155,18 +162,18 @@ export class OperationTurns {
 
   /** Runs an action at T. In a batch, its commit or rollback waits for the batch's last action. */
   #act(
-    steps: Steps,
+    steps: TurnSteps,
     transaction: Transaction,
     call: Call,
     action: Action,
     args: readonly unknown[],
-  ): unknown {
+  ): TurnResult {
     const { batch } = this.#parts.thread.sectorCoordinator;
     const ctx = new ActionContext(this.#parts, transaction);
     if (batch.part === undefined || transaction.activation.record === undefined)
       return steps.runStep(transaction, call, stepOf(action, ctx, args));
     const end = new DeferredCommit(steps, transaction, call);
-    transaction.action = call[1] as string;
+    transaction.action = actionOf(call) as string;
     transaction.count();
     try {
       end.result = args.length === 0 ? action(ctx) : action(ctx, ...args);
@@ -191,11 +198,11 @@ function stepOf(action: Action, ctx: ActionContext, args: readonly unknown[]): (
 class DeferredCommit extends DeferredEnd {
   result: unknown = undefined;
   hasThrown = false;
-  readonly #steps: Steps;
+  readonly #steps: TurnSteps;
   readonly #transaction: Transaction;
   readonly #call: Call;
 
-  constructor(steps: Steps, transaction: Transaction, call: Call) {
+  constructor(steps: TurnSteps, transaction: Transaction, call: Call) {
     super();
     this.#steps = steps;
     this.#transaction = transaction;
@@ -206,7 +213,7 @@ class DeferredCommit extends DeferredEnd {
     return this.#transaction.cell;
   }
 
-  finish(): unknown {
+  finish(): TurnResult {
     return this.#steps.runStep(this.#transaction, this.#call, () => {
       if (this.hasThrown) throw this.result;
       return this.result;

@@ -11,9 +11,10 @@ import type { Activation } from "../activation.ts";
 import { peekVerb } from "../calls/calls.ts";
 import { Step, type StreamReply, Verb } from "../calls/protocol.ts";
 import type { NamedThread } from "../thread.ts";
-import type { Steps, Transaction } from "../transaction.ts";
+import type { Transaction } from "../transaction.ts";
 import { GRACE_MS } from "./action-deadline.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
+import type { TurnResult, TurnSteps } from "./turn-result.ts";
 
 /** Open streams of one agent. */
 const MAX_STREAMS = 1000;
@@ -69,7 +70,7 @@ export class StreamHost {
   }
 
   /** Runs the turn of a call with one of the streams' verbs. */
-  run(steps: Steps, transaction: Transaction, call: Call): unknown {
+  run(steps: TurnSteps, transaction: Transaction, call: Call): TurnResult {
     const { activation } = transaction;
     const [, verb, id] = call;
     if (verb === Verb.OPEN) return this.#start(steps, transaction, call);
@@ -98,7 +99,7 @@ export class StreamHost {
     for (const stream of streams?.values() ?? []) stream.isStale ||= stream.transaction.hasState;
   }
 
-  #start(steps: Steps, transaction: Transaction, call: Call): unknown {
+  #start(steps: TurnSteps, transaction: Transaction, call: Call): TurnResult {
     const { activation, kind } = transaction;
     const [, , id, idleMs, action, ...args] = call as [string, number, string, number, string];
     const start = kind.streams.get(action);
@@ -127,7 +128,12 @@ export class StreamHost {
     });
   }
 
-  #resume(steps: Steps, stream: Stream, call: Call, work: () => Promise<StreamReply>): unknown {
+  #resume(
+    steps: TurnSteps,
+    stream: Stream,
+    call: Call,
+    work: () => Promise<StreamReply>,
+  ): TurnResult {
     this.#stopTimer(stream);
     stream.isExpired = false;
     stream.transaction.reopen();

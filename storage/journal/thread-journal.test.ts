@@ -188,6 +188,10 @@ describe("a durable tell", () => {
         if (add === 5) receipts.push(ctx.tell(2, 3, { durable: true }));
       },
     });
+    // A handler's first message from an agent waits for the disk.
+    main.outbox.tell(0, 1, 0, { durable: true }, undefined);
+    write();
+    write();
     main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     settle();
     const { cycle } = main;
@@ -307,6 +311,10 @@ test("a turn waits until the journal has capacity for its completion", async () 
     ...COUNTER,
     snapshot: () => "x".repeat(20_000),
   });
+  // A handler's first message from an agent waits for the disk.
+  shard.outbox.tell(0, 1, 0, { durable: true }, undefined);
+  write();
+  write();
   const receipts = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10].flatMap(() => {
     settle();
     return [...Array(8).keys()].map((agent) =>
@@ -315,10 +323,10 @@ test("a turn waits until the journal has capacity for its completion", async () 
   });
   settle();
   const handled = shard.thread.counters.counts[Count.HANDLED];
-  expect(handled).toBeGreaterThan(0);
-  expect(handled).toBeLessThan(80);
+  expect(handled).toBeGreaterThan(1);
+  expect(handled).toBeLessThan(81);
   for (let i = 0; i < 100; i++) write();
-  expect(shard.thread.counters.counts[Count.HANDLED]).toBe(80);
+  expect(shard.thread.counters.counts[Count.HANDLED]).toBe(81);
   expect(receipts.every(({ status }) => status === "accepted")).toBe(true);
 });
 

@@ -2,6 +2,7 @@ import type { Checkpoints } from "../../actors/checkpoints.ts";
 import type { Hooks, JournalHooks } from "../../actors/hooks.ts";
 import type { SendDeduplicator } from "../../actors/messaging/send-deduplicator.ts";
 import { WriteAhead } from "../../actors/messaging/write-ahead.ts";
+import { OriginWaits } from "../../actors/origin-waits.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { diskError } from "../../actors/thread/journal-error.ts";
 import { journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
@@ -80,6 +81,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   readonly origin: number;
   /** Only main has one. */
   readonly writeAhead: WriteAhead | undefined;
+  readonly origins: OriginWaits;
   readonly #thread: ThreadContext;
   readonly #hooks: ThreadJournalHooks;
   readonly #deduplicator: SendDeduplicator;
@@ -147,6 +149,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
       journalRing(plan, other),
     ).toSpliced(view.thread, 1);
     this.#control = journalControl(plan);
+    this.origins = new OriginWaits(thread, this);
     this.origin = originOf(plan.run, view.thread);
     this.writeAhead = view.thread === 0 ? new WriteAhead(thread, this) : undefined;
     this.#checkpointMs = plan.checkpointMs;

@@ -24,20 +24,23 @@ test.each([0, 1, 2])(
       call().catch((error) =>
         error.code === "MESH_STOPPED" ? persist(call) : Promise.reject(error),
       );
-    payments.ledger.clear();
+    payments.charges.clear();
+    payments.refunded.clear();
     await persist(() => mesh.get("stock", "desk", { idempotencyKey: "fill" }).add(100));
     for (let i = 0; i < 60; i++) {
-      await persist(() => mesh.get("order", `o${i}`).place("desk", [100, 80_000, 2e6][i % 3]));
+      const order = mesh.get("order", `o${i}`, { idempotencyKey: "checkout", oneWay: true });
+      await persist(() => order.place("desk", [100, 80_000, 2e6][i % 3]));
       await mesh.advance(i % 7);
     }
     await mesh.endFaults();
     await mesh.advance(3 * 86_400_000);
-    const lengths = { shipped: 2, declined: 2, refunded: 4 };
+    const lengths = { shipped: 1, declined: 1, refunded: 2 };
     for (const [status, length] of Object.entries(lengths)) {
       const { values } = await mesh.all("order", { where: { status } }).history();
       expect([...values.values()].map((history) => history.length)).toEqual(Array(20).fill(length));
     }
-    expect([await mesh.get("stock", "desk").count(), payments.ledger.size]).toEqual([80, 60]);
+    const left = await mesh.get("stock", "desk").count();
+    expect([left, payments.charges.size, payments.refunded.size]).toEqual([80, 40, 20]);
     await mesh.stop();
   },
 );
@@ -68,3 +71,14 @@ test.each(["data", "frozen.mesh"])(
     });
   },
 );
+
+test("an open and a failed run of format 1 continue", async () => {
+  const fixture = (path) => fileURLToPath(new URL(`../fixtures/runs/${path}`, import.meta.url));
+  const dataDir = temporaryDirectory();
+  cpSync(fixture("data"), dataDir, { recursive: true });
+  await using mesh = await startNamed({ kinds: fixture("kinds.mjs"), dataDir, workers: 1 });
+  expect(await mesh.deadLetters.replayAll()).toMatchObject({ replayed: 1 });
+  for (const key of ["open", "failed"])
+    expect(await mesh.get("job", key).seen()).toEqual([key, 1, { isFirst: true }, [true, "true"]]);
+  expect(await mesh.named.runs.list()).toEqual([]);
+});

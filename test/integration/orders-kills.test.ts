@@ -1,123 +1,96 @@
-// examples/orders in real processes, which get SIGKILL at every step.
+// examples/orders in real processes with a data directory, through timeouts, outages of the provider and SIGKILL.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { join } from "node:path";
+import { json } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
+import { payments } from "../../examples/orders/payments.js";
+import { randomOf } from "../support/mesh.ts";
 import { projectWith, ROOT } from "../support/project.ts";
 
+const ORDERS = 40;
+const KILLS = 8;
+
 const FILES = {
-  "kill.js": `
-    import { appendFileSync, readFileSync } from "node:fs";
-    export function killOnce(point) {
-      if (readFileSync("kills", "utf8").split("\\n").includes(point)) return;
-      appendFileSync("kills", point + "\\n");
-      process.kill(process.pid, "SIGKILL");
-    }`,
-  // A provider whose records outlast the process.
   "payments.js": `
-    import { appendFileSync } from "node:fs";
-    import { killOnce } from "./kill.js";
-    export const payments = {
-      async transfer({ idempotencyKey, cents }) {
-        const name = cents > 0 ? "charge" : "refund";
-        killOnce(name + " sent");
-        if (cents > 1_000_000) throw Object.assign(new Error("declined"), { code: "DECLINED" });
-        appendFileSync("transfers", JSON.stringify([idempotencyKey, cents]) + "\\n");
-        killOnce(name + " booked");
-      },
-    };`,
-  // Gives the example a `defineKind` that kills between the end of each action and its commit.
-  "killing-mesh.js": `
-    import { defineKind as define } from "mesh-30k";
-    import { killOnce } from "./kill.js";
-    export { table } from "mesh-30k";
-    const killed = ([name, action]) => [name, action.read ? action : async (ctx, ...args) => {
-      const result = await action(ctx, ...args);
-      killOnce(name === "add" ? "add " + args[0] : name);
-      return result;
-    }];
-    export const defineKind = (kind) =>
-      define({ ...kind, actions: Object.fromEntries(Object.entries(kind.actions).map(killed)) });`,
+    const send = (method) => async ({ signal, ...request }) => {
+      const response = await fetch(process.env.PROVIDER + method, { method: "POST", body: JSON.stringify(request), signal });
+      if (!response.ok) throw new Error("the provider is down");
+      return response.json();
+    };
+    export const payments = { charge: send("charge"), refund: send("refund") };`,
   "main.js": `
     import { setTimeout as sleep } from "node:timers/promises";
     import { createMesh } from "mesh-30k";
-    import { killOnce } from "./kill.js";
-    const { cents, history, left } = JSON.parse(process.argv[2]);
     const kinds = new URL("./kinds.js", import.meta.url);
-    const mesh = await createMesh({ kinds, dataDir: "data", maxActive: 64, workers: 1, log: "silent" });
-    const [order, stock] = [mesh.get("order", "o"), mesh.get("stock", "desk")];
-    await mesh.get("stock", "desk", { idempotencyKey: "delivery" }).add(5);
-    await order.place("desk", cents);
-    const isIn = async (status) => !(await mesh.find("order", { status }).next()).done;
-    while (!(await isIn(history.at(-1)))) {
-      if (history.includes("shipped") && (await isIn("awaiting approval"))) await order.approve();
-      await sleep(10);
-    }
-    // Stock is returned by a one-way call.
-    while ((await stock.count()) < left) await sleep(10);
-    killOnce("finished");
-    console.log(JSON.stringify({ history: await order.history(), left: await stock.count() }));
+    const mesh = await createMesh({ kinds, dataDir: "data", workers: 2, watchdogMs: 60_000, log: "silent" });
+    const persist = (call) => call().catch((error) => (error.code === "MESH_TIMEOUT" ? persist(call) : error.code));
+    const stock = mesh.get("stock", "desk");
+    await mesh.get("stock", "desk", { idempotencyKey: "delivery" }).add(100);
+    const histories = await Promise.all(Array.from({ length: ${ORDERS} }, async (_, i) => {
+      const get = (idempotencyKey) => mesh.get("order", "o" + i, { idempotencyKey, timeoutMs: 40 });
+      const placed = persist(() => get("checkout").place("desk", [100, 80_000, 80_000, 2e6][i % 4]));
+      if (i % 5 === 0) await sleep(30).then(() => persist(() => get("cancel").cancel()));
+      await placed;
+      if (i % 4 === 1) await persist(() => get("approve").approve());
+      for (const order = mesh.get("order", "o" + i); ; await sleep(20)) {
+        const history = await order.history();
+        if (history.at(-1) !== "awaiting approval") return history;
+      }
+    }));
+    const shipped = histories.filter((history) => history.at(-1) === "shipped").length;
+    // Stock is returned by one-way calls.
+    while ((await stock.count()) < 100 - shipped) await sleep(20);
+    console.log(JSON.stringify({ histories, left: await stock.count(), runs: await mesh.named.runs.list() }));
     await mesh.stop();`,
-  kills: "",
-  transfers: "",
 };
 
-const COMMON_KILLS = ["add 5", "place", "reserve", "charge sent", "process", "finished"];
-
-test.each([
-  {
-    name: "approved",
-    cents: 80_000,
-    history: ["placed", "awaiting approval", "shipped"],
-    left: 4,
-    booked: [80_000],
-    kills: ["charge booked", "approve"],
-  },
-  {
-    name: "never approved",
-    cents: 80_000,
-    history: ["placed", "awaiting approval", "expired", "refunded"],
-    left: 5,
-    booked: [80_000, -80_000],
-    kills: ["charge booked", "expire", "refund sent", "refund booked", "refund", "add 1"],
-  },
-  {
-    name: "declined",
-    cents: 2_000_000,
-    history: ["placed", "declined"],
-    left: 5,
-    booked: [],
-    kills: ["add 1"],
-  },
-])("an order that is $name takes effect once", { timeout: 180_000 }, async (scenario) => {
-  const { history, left, booked, kills } = scenario;
-  const source = readFileSync(join(ROOT, "examples/orders/kinds.js"), "utf8").replace(
-    "mesh-30k",
-    "./killing-mesh.js",
-  );
-  const kinds = history.includes("expired")
-    ? source.replace(/APPROVAL_MS = .*/, "APPROVAL_MS = 50;")
-    : source;
+test("each order is paid once or refunded", { timeout: 240_000 }, async () => {
+  const random = randomOf(Number(process.env.SEED ?? 1));
+  const source = readFileSync(join(ROOT, "examples/orders/kinds.js"), "utf8");
+  const kinds = source.replace(/APPROVAL_MS = .*/, "APPROVAL_MS = 1500;");
   const { directory: cwd } = projectWith({ ...FILES, "kinds.js": kinds });
-  const linesOf = (name) => readFileSync(join(cwd, name), "utf8").split("\n").slice(0, -1);
+  let child: ReturnType<typeof spawn>;
+  let [requests, kills] = [0, 0];
+  const provider = createServer(async (request, response) => {
+    const body = await json(request).catch(() => {});
+    const fate = random();
+    // It is down, or it books and then fails, or its answer is slow.
+    const answer = body && fate > 0.2 ? await payments[request.url.slice(1)](body) : undefined;
+    if (++requests % 9 === 0 && kills < KILLS && !child.killed)
+      kills += Number(child.kill("SIGKILL"));
+    response.statusCode = fate > 0.35 ? 200 : 503;
+    setTimeout(() => response.end(JSON.stringify(answer ?? {})), random() * 150);
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => void provider.close().closeAllConnections());
+  await once(provider, "listening");
+  const env = { ...process.env, PROVIDER: `http://127.0.0.1:${provider.address().port}/` };
 
   let output = "";
-  for (let isKilled = true; isKilled; ) {
-    const child = spawn(process.execPath, ["--no-warnings", "main.js", JSON.stringify(scenario)], {
-      cwd,
-      stdio: ["ignore", "pipe", "inherit"],
-    });
-    onTestFinished(() => void child.kill("SIGKILL"));
+  onTestFinished(() => void child.kill("SIGKILL"));
+  do {
+    output = "";
+    const stdio = ["ignore", "pipe", "inherit"];
+    child = spawn(process.execPath, ["--no-warnings", "main.js"], { cwd, env, stdio });
     child.stdout.on("data", (text) => (output += text));
-    const [, signal] = await once(child, "close");
-    isKilled = signal === "SIGKILL" && !child.killed;
-  }
+    await once(child, "close");
+  } while (child.killed);
 
-  expect(JSON.parse(output)).toEqual({ history, left });
-  expect(linesOf("kills").sort()).toEqual([...COMMON_KILLS, ...kills].sort());
-  // Each transfer is repeated once, under the same key, for its lost answer; never after its step was stored.
-  const transfers = linesOf("transfers").map((line) => JSON.parse(line));
-  expect([...new Map(transfers).values()]).toEqual(booked);
-  expect(transfers).toHaveLength(2 * booked.length);
+  const { histories, left, runs } = JSON.parse(output);
+  expect(kills).toBeGreaterThan(2);
+  expect(runs.filter(({ status }) => status !== "cancelled")).toEqual([]);
+  for (const [i, history] of histories.entries()) {
+    const charges = [...payments.charges.values()].filter(({ order }) => order === `o${i}`);
+    const paid = payments.refunded.has(`o${i}`) ? 0 : charges.length;
+    expect(charges.length, `o${i}`).toBeLessThanOrEqual(1);
+    expect([history.length <= 2, paid], `o${i}`).toEqual([
+      true,
+      Number(history.at(-1) === "shipped"),
+    ]);
+  }
+  const endings = histories.map((history) => history.at(-1));
+  expect(new Set(endings)).toEqual(new Set(["shipped", "refunded", "cancelled", "declined"]));
+  expect(left).toBe(100 - endings.filter((ending) => ending === "shipped").length);
 });

@@ -89,47 +89,23 @@ describe("steps", () => {
     await expect(job.work({ retries: 1 })).rejects.toThrow("one of attempts");
   });
 
-  test("a retry after an error calls other agents again; a scheduled one keeps its finished steps", async () => {
-    let charges = 0;
-    const { mesh, job } = await start(async (ctx) => {
-      await ctx.step("charge", () => ++charges);
-      const n = await ctx.get(counter, "c").add();
-      if (n % 3 > 0) throw new Error("not yet");
-      return n;
-    });
-    await job.later();
-    await mesh.advance(10_000);
-    expect([await job.result(), charges]).toEqual([3, 1]);
-    const keyed = mesh.get("job", "a", { idempotencyKey: "k" });
-    for (const _ of [4, 5]) await expect(keyed.work()).rejects.toThrow("not yet");
-    await keyed.work();
-    expect(await job.result()).toBe(6);
-  });
-
-  test("in a changed order fail, unless they were concurrent", async () => {
-    let names = ["a", "b"];
-    const { mesh, job } = await start(async (ctx, isConcurrent) => {
-      const step = (name) => ctx.step(name, () => name + names.join(""));
+  test("that are concurrent are matched in their first order, whatever the new code would do", async () => {
+    let suffix = "first";
+    const { mesh, job, oneWay } = await start(async (ctx) => {
       const chain = async (name, ms) => {
-        await ctx.step(`wait ${name}`, () => ctx.sleep(ms));
-        return step(name);
+        await ctx.step("wait", () => ctx.sleep(ms));
+        return ctx.step("name", () => name + suffix);
       };
-      const results = isConcurrent
-        ? await Promise.all([chain("a", 20), chain("b", 10)])
-        : await step(names[0]).catch(({ code }) => code);
+      const results = await Promise.all([chain("a", 20), chain("b", 10)]);
       await ctx.sleep(1000);
       return results;
     });
-    await mesh.get("job", "a", { oneWay: true }).work(false);
-    await mesh.get("job", "b", { oneWay: true }).work(true);
+    await oneWay.work();
     await mesh.advance(500);
-    names = ["b", "a"];
+    suffix = "second";
     await mesh.crash();
     await mesh.advance(5000);
-    expect([await job.result(), await mesh.get("job", "b").result()]).toEqual([
-      "MESH_STEP_ORDER",
-      ["aab", "bab"],
-    ]);
+    expect(await job.result()).toEqual(["afirst", "bfirst"]);
   });
 
   test("a tool loop is paid for once, and only a tool that changed the transaction runs again", async () => {

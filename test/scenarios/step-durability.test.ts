@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { defineKind } from "../../index.ts";
+import { defineAgent, defineKind } from "../../index.ts";
 import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { testMesh } from "../../testing/index.ts";
 import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
@@ -18,6 +18,7 @@ function holdJournal() {
 async function start(cause) {
   const effects = [];
   const pay = (ctx) => ctx.step("pay", ({ id }) => effects.push(id));
+  const note = (ctx) => effects.push(ctx.envelope.originId);
   const job = defineKind({
     state: () => ({}),
     actions: {
@@ -29,6 +30,9 @@ async function start(cause) {
         await pay(ctx);
         ctx.schedule.cancel("pay");
       },
+      note: (ctx) => effects.push(ctx.envelope.originId),
+      hide: (ctx) => note(ctx),
+      touch: (ctx) => void ctx.schedule.after(1e9, "touch"),
       nested: (ctx, key) => ctx.get(job, key).pay(),
       model: (ctx) => ctx.llm.complete("Pay."),
     },
@@ -60,6 +64,54 @@ test.each([
     await mesh.advance(5000);
     expect(effects.splice(0)).toHaveLength(1);
   }
+});
+
+test.each([
+  ["a schedule", (ctx) => ctx.schedule.after(0, "note")],
+  ["a one-way call", (ctx, key) => ctx.get("job", key, { oneWay: true }).note()],
+  ["a one-way call, through a helper", (ctx, key) => ctx.get("job", key, { oneWay: true }).hide()],
+])("an originId is read only when no crash can change it: %s", async (_, cause) => {
+  const { mesh, effects } = await start(cause);
+  for (const key of KEYS) {
+    await mesh.get("job", "first", { oneWay: true }).begin(key);
+    await mesh.advance(2500);
+    expect(effects.splice(0)).toHaveLength(1);
+    await mesh.get("job", "first", { oneWay: true }).begin(key);
+    const release = holdJournal();
+    await mesh.advance(2500);
+    expect(effects).toEqual([]);
+    release();
+    await mesh.get("job", key).touch();
+    await mesh.advance(100);
+    expect(effects.splice(0)).toHaveLength(1);
+  }
+});
+
+test("a fixed agent that reads an originId gets a durable message only when its sender's turn is on disk", async () => {
+  const ids = [];
+  const agent = defineAgent({
+    init: () => null,
+    async receive(_, message, ctx) {
+      if (message === "note") return void ids.push(ctx.envelope.originId);
+      await ctx.timers.sleep(1000);
+      ctx.tell(1, "note", { durable: true });
+    },
+  });
+  const mesh = await testMesh({
+    agent,
+    topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 2 },
+    log: "silent",
+  });
+  onTestFinished(() => mesh.stop());
+  await mesh.tell(0, "send", { durable: true });
+  const release = holdJournal();
+  await mesh.advance(2500);
+  expect(ids).toEqual([]);
+  const crashed = mesh.crash();
+  release();
+  await crashed;
+  await mesh.advance(5000);
+  expect(ids).toHaveLength(1);
 });
 
 test("a step waits until a one-way call from outside is on disk", async () => {

@@ -1,0 +1,177 @@
+import { printed } from "../../actors/inspection/printed.ts";
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import { kindOfName } from "../../api/named/name.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
+import type { RunDetails, RunEntry, RunQuery, RunSummary, Runs } from "../../api/named/runs.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import { callOf, fieldsOf } from "../calls/call-header.ts";
+import type { Caller } from "../calls/stubs.ts";
+import type { NamedMain } from "../main.ts";
+import { anyValueOf, rangesOf } from "../queries/conditions.ts";
+import { RUNS_FIELD } from "../queries/fields.ts";
+import { CANCEL, type Entry, RESUME, type RunRecord } from "../runs/records.ts";
+import { RunRows } from "../runs/run-rows.ts";
+import { StoredErrors } from "../runs/stored-errors.ts";
+import { StateCodec } from "../state/state-codec.ts";
+import { rangeAfter } from "../stores/ordered-keys.ts";
+import { KEEP_ROWS } from "../stores/row-writes.ts";
+import type { AgentStore } from "../stores/store.ts";
+import { PendingRows } from "../tables/pending-rows.ts";
+
+const STATUSES: readonly unknown[] = ["open", "retrying", "failed", "cancelled"];
+/** Agents in one request to the store, entries that are shown of one run, and characters of each value. */
+const PAGE = 64;
+const MAX_SHOWN = 1000;
+const TEXT = 200;
+
+/** The dependencies of {@link RunAdmin}. */
+export interface RunAdminParts {
+  readonly main: NamedMain;
+  readonly store: AgentStore;
+  readonly caller: Pick<Caller, "oneWay">;
+  kinds(): readonly KindOutline[];
+  /** Throws MESH_UNKNOWN_KIND. */
+  outlineOf(kind: string): KindOutline;
+  /** Resolves when the store has the runs of every worker. */
+  sync(): Promise<void>;
+}
+
+/** Reads runs from the store, so that looking at them needs no turn of their agents, and sends those agents commands. */
+export class RunAdmin implements Runs {
+  readonly #parts: RunAdminParts;
+  readonly #codec = new StateCodec();
+  readonly #errors = new StoredErrors(this.#codec, undefined, () => {});
+
+  constructor(parts: RunAdminParts) {
+    this.#parts = parts;
+  }
+
+  async list({ agent, status, limit = 100 }: RunQuery = {}): Promise<RunSummary[]> {
+    if (status !== undefined && !STATUSES.includes(status))
+      throw new InvalidOptionError("status", status, `one of ${STATUSES.join(", ")}`);
+    if (!(Number.isInteger(limit) && limit >= 1))
+      throw new InvalidOptionError("limit", limit, "a whole number from 1 up");
+    const found: RunSummary[] = [];
+    for await (const names of this.#agents(agent)) {
+      const records = await Promise.all(names.map((name) => this.#recordsOf(name)));
+      for (const [i, name] of names.entries())
+        for (const record of records[i])
+          if ((status ?? record.status) === record.status) found.push(summaryOf(name, record));
+      if (found.length >= limit) break;
+    }
+    return found.slice(0, limit);
+  }
+
+  /** Pages of the agents that may have runs. */
+  async *#agents(agent: string | undefined): AsyncGenerator<readonly string[]> {
+    const { store, kinds, outlineOf, sync } = this.#parts;
+    if (agent !== undefined && (typeof agent !== "string" || agent === ""))
+      throw new InvalidOptionError("agent", agent, "a kind, or kind:key");
+    const isOne = agent?.includes(":") === true && agent !== `${kindOfName(agent)}:*`;
+    const outlines =
+      agent === undefined ? kinds() : [outlineOf(agent.includes(":") ? kindOfName(agent) : agent)];
+    await sync();
+    if (isOne) return yield [agent];
+    for (const { name } of outlines) {
+      let [range] = rangesOf(name, anyValueOf(RUNS_FIELD), PAGE);
+      for (let isFull = true; isFull; ) {
+        const hits = await store.scanIndex(range);
+        yield hits.map(([, each]) => each);
+        isFull = hits.length === PAGE;
+        if (isFull) range = rangeAfter(range, hits[PAGE - 1][0]);
+      }
+    }
+  }
+
+  async #recordsOf(name: string): Promise<RunRecord[]> {
+    const nowMs = wallNowMs(this.#parts.main.thread.ports.clock);
+    return (await this.#rowsOf(name).records())
+      .filter(({ status, expiresMs = nowMs }) => status !== "finished" && expiresMs >= nowMs)
+      .sort((a, b) => a.startedMs - b.startedMs);
+  }
+
+  #rowsOf(name: string): RunRows {
+    const activation = { name, rows: new PendingRows(KEEP_ROWS, 0) };
+    return new RunRows({ store: this.#parts.store, codec: this.#codec }, { activation });
+  }
+
+  async #find(agent: string, id: string): Promise<RunRecord> {
+    if (typeof agent !== "string" || !agent.includes(":"))
+      throw new InvalidOptionError("agent", agent, "kind:key");
+    this.#parts.outlineOf(kindOfName(agent));
+    await this.#parts.sync();
+    const record = (await this.#recordsOf(agent)).find((each) => each.id === id);
+    if (record !== undefined) return record;
+    throw notFound(agent, id);
+  }
+
+  async show(agent: string, id: string): Promise<RunDetails> {
+    const { record, call, entries } = await this.#rowsOf(agent).load(await this.#find(agent, id));
+    // It has ended meanwhile.
+    if (call === undefined) throw notFound(agent, id);
+    const depthOf = ({ parent }: Entry): number => (parent < 0 ? 0 : 1 + depthOf(entries[parent]));
+    const { address } = fieldsOf(call.header);
+    return {
+      ...summaryOf(agent, record),
+      args: printed(call.args, TEXT),
+      ...(address !== undefined && { caller: address }),
+      history: entries.slice(-MAX_SHOWN).map((entry) => this.#entryOf(entry, depthOf(entry))),
+      shownMs: Math.round(wallNowMs(this.#parts.main.thread.ports.clock)),
+      omitted: Math.max(0, entries.length - MAX_SHOWN),
+    };
+  }
+
+  #entryOf(entry: Entry, depth: number): RunEntry {
+    const { type, name, id, startedMs, endedMs, attempts, order, error, bytes, value } = entry;
+    const thrown = error && this.#errors.decode(error);
+    let result = bytes === undefined ? value : this.#codec.decode(bytes);
+    // The reply of a call wraps its result.
+    if (bytes !== undefined && (type === "call" || type === "read")) result = Object(result).result;
+    const text =
+      thrown instanceof Error ? `${thrown.name}: ${thrown.message}` : printed(thrown, TEXT);
+    return {
+      ...{ type, name, depth, startedMs, attempts: Math.max(1, attempts) },
+      ...(type === "step" && id !== undefined && { id }),
+      ...(endedMs !== undefined && { endedMs }),
+      ...(error !== undefined && { error: text.slice(0, TEXT) }),
+      ...(result !== undefined && { result: printed(result, TEXT) }),
+      isKept: order !== undefined,
+    };
+  }
+
+  async cancel(agent: string, id: string): Promise<void> {
+    const record = await this.#find(agent, id);
+    // It is compensating. By its turn it may have failed, and would then be deleted.
+    if (record.status === "open" && record.isCancelled) return;
+    await this.#send(agent, record, CANCEL);
+  }
+
+  async replay(agent: string, id: string): Promise<void> {
+    const record = await this.#find(agent, id);
+    if (record.status === "open")
+      throw new InvalidOptionError("id", id, "a run that is not open; this one is still running");
+    await this.#send(agent, record, RESUME);
+  }
+
+  async #send(agent: string, { id, failures }: RunRecord, action: string): Promise<void> {
+    const { main, caller } = this.#parts;
+    const target = coordinatorOfName(main.thread.view.topology, agent);
+    await caller.oneWay(target, callOf(agent, { run: id, failures }, action, []), { priority: 2 });
+  }
+}
+
+function notFound(agent: string, id: unknown): MeshError {
+  const text = `${agent} has no run ${JSON.stringify(id)}; it may have ended, and \`runs\` lists the others`;
+  return new MeshError("MESH_RUN_NOT_FOUND", text);
+}
+
+function summaryOf(agent: string, record: RunRecord): RunSummary {
+  const { id, action, startedMs, failures, error, isCancelled, expiresMs } = record;
+  return {
+    ...{ agent, id, action, status: record.status as RunSummary["status"], startedMs, failures },
+    ...(error !== undefined && { error }),
+    ...(isCancelled && { isCancelled }),
+    ...(expiresMs !== undefined && { expiresMs }),
+  };
+}

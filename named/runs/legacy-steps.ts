@@ -1,0 +1,62 @@
+/** The step rows of release 0.2.0, from which a workflow that it left half done continues. Nothing writes them any more. */
+import { reviveError } from "../../api/actor/error-details.ts";
+import { AgentTable, type TableParts, type TableScope } from "../tables/agent-table.ts";
+
+const TABLE = "#steps";
+/** The rows of a call that was never repeated are deleted after this time, ms. */
+const KEEP_MS = 7 * 86_400_000;
+/** Rows of other calls that one run looks at. */
+const SAMPLE = 4;
+
+/** Its key is the run's id followed by the step's. */
+interface StepRow {
+  readonly atMs: number;
+  readonly value?: unknown;
+  /** The JSON of `describeError`. */
+  readonly error?: string;
+}
+
+/** The rows of one run. */
+export class LegacySteps {
+  readonly #id: string;
+  /** With some expired rows of other runs. */
+  readonly #rows: ReadonlyMap<string, StepRow>;
+
+  private constructor(id: string, rows: ReadonlyMap<string, StepRow>) {
+    this.#id = id;
+    this.#rows = rows;
+  }
+
+  /** Undefined if the agent has no such rows at all. Rejects with MESH_STORE. */
+  static async load(
+    parts: TableParts,
+    scope: TableScope,
+    id: string,
+    nowMs: number,
+  ): Promise<LegacySteps | undefined> {
+    const table = new AgentTable<string, StepRow>(parts, scope, TABLE);
+    const sample = await table.list({ limit: SAMPLE });
+    if (sample.length === 0) return undefined;
+    const own = await table.list({ from: id, to: `${id}~` });
+    const expired = sample.filter(([, { atMs }]) => nowMs - atMs > KEEP_MS);
+    return new LegacySteps(id, new Map([...own, ...expired]));
+  }
+
+  /** How often the call had failed, if its caller gave it a key. */
+  get failures(): number {
+    return Number(this.#rows.get(`${this.#id}failures`)?.value ?? 0);
+  }
+
+  /** A promise of the step's outcome; undefined if it had not finished. */
+  outcomeOf(id: string | undefined): Promise<unknown> | undefined {
+    const row = this.#rows.get(this.#id + id);
+    if (row?.error !== undefined) return Promise.reject(reviveError(JSON.parse(row.error)));
+    return row && Promise.resolve(row.value);
+  }
+
+  /** Deletes the rows. The run's own history has what it still needs. */
+  delete(parts: TableParts, scope: TableScope): void {
+    const table = new AgentTable(parts, scope, TABLE);
+    for (const key of this.#rows.keys()) table.delete(key);
+  }
+}

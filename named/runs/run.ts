@@ -1,0 +1,491 @@
+import { getEventListeners } from "node:events";
+import { MeshError } from "../../api/actor/errors.ts";
+import { argumentsOf, type Call } from "../../api/named/call.ts";
+import type { RunEntryType } from "../../api/named/runs.ts";
+import type { RunningStep } from "../../api/named/steps.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
+import { argumentsDigest } from "../idempotency/keyed-calls.ts";
+import { isOneWay } from "../stores/store-outages.ts";
+import type { Transaction } from "../transaction.ts";
+import { type Operation, type Recorder, RunHistory, rollBack, type Wait } from "./history.ts";
+import { keyOf, originOf } from "./kept-runs.ts";
+import {
+  digestOf,
+  type Entry,
+  isEffect,
+  RUN_FORMAT,
+  type RunRecord,
+  type StoredRun,
+} from "./records.ts";
+import { type LogParts, RunLog } from "./run-log.ts";
+import type { StoredErrors } from "./stored-errors.ts";
+
+/** Limits on the history of one run, which is read whole for a replay. */
+const MAX_ENTRIES = 100_000;
+const MAX_BYTES = 64 * 1024 * 1024;
+/** Limit on one outcome, which has to fit into a commit, bytes. */
+const MAX_OUTCOME_BYTES = 15 * 1024 * 1024;
+
+/** The dependencies of {@link Run}. */
+export interface RunParts extends LogParts {
+  readonly errors: StoredErrors;
+  /** Called when an action has become a run. */
+  readonly onRun: (run: Run) => void;
+}
+
+/** The {@link Run} of the running action. Throws MESH_ACTION_ENDED. */
+export function runOf(parts: RunParts, transaction: Transaction): Run {
+  transaction.checkOpen();
+  transaction.run ??= new Run(parts, transaction);
+  return transaction.run as Run;
+}
+
+/**
+ * One attempt of a call that awaits something through `ctx`. Its history stays in memory until the call is a run and
+ * begins an effect. From then on, all that the action has seen is on disk before each effect.
+ */
+export class Run implements Recorder {
+  readonly transaction: Transaction;
+  readonly history: RunHistory;
+  readonly varying: Set<string> = new Set();
+  readonly running: Set<RunningStep> = new Set();
+  /** The run as an earlier attempt left it. */
+  readonly stored: StoredRun | undefined;
+  /** False for a stream, which is never repeated, and for a `prepare`, which writes nothing. */
+  readonly isRecorded: boolean;
+  /** It belongs to its agent, and outlives its caller. */
+  isRun = false;
+  isCancelled = false;
+  /** Its caller has sent the call again, after it had failed. */
+  isRepeat = false;
+  /** It continues after a crash, ahead of its own message, which may still come. */
+  awaitsMessage = false;
+  /** Set when the code has departed from the history. */
+  departure: MeshError | undefined = undefined;
+  /** The length of its history. */
+  size = 0;
+  readonly #parts: RunParts;
+  readonly #sinceMs: number;
+  /** The entries inside steps and tools, by the position of those. */
+  readonly #inner = new Map<number, Entry[]>();
+  /** How many operations have had an id from the same text. */
+  #counts: Map<string, number> | undefined;
+  readonly #storedIds: ReadonlySet<string | undefined> | undefined;
+  readonly #storedArguments: Uint8Array | undefined;
+  /** Ends the attempt with its {@link departure}. */
+  #onDeparture: ((error: MeshError) => void) | undefined;
+  #id: string | undefined;
+  #log: RunLog | undefined;
+  #bytes = 0;
+  /** Operations that have begun, and start in this order once the disk has what they need. */
+  #starts: Wait[] = [];
+  #flushing: Wait[] = [];
+  #hasUnwrittenOutcome = false;
+
+  constructor(parts: RunParts, transaction: Transaction, stored?: StoredRun) {
+    const { activation, kind, action, signal } = transaction;
+    this.#parts = parts;
+    this.transaction = transaction;
+    this.stored = stored;
+    this.#storedArguments = stored && parts.codec.copyOf(stored.call.args, "arguments");
+    this.#storedIds = stored && new Set(stored.entries.map(({ id }) => id));
+    this.#sinceMs = parts.thread.context.nowMs;
+    this.isRecorded = signal === undefined && !(activation.isPrepared && kind.phases.has(action));
+    for (const entry of stored?.entries ?? []) {
+      this.#entriesIn(entry.parent).push(entry);
+      this.#bytes += entry.bytes?.length ?? 0;
+      // An effect is written before it starts.
+      if (entry.seen !== undefined) entry.attempts ||= 1;
+      this.size++;
+    }
+    const { cell } = transaction;
+    this.history = new RunHistory(
+      this,
+      { entries: this.#entriesIn(-1), id: () => this.id, parent: -1, depth: 0 },
+      {
+        depart: (missing, instead) => this.#depart(missing, instead),
+        isListening: () => getEventListeners(cell.signal, "abort").length > 0,
+        abortSignal: (error) => void (cell.signal.aborted || cell.more.controller?.abort(error)),
+      },
+    );
+  }
+
+  /** The same for every attempt, on any node. */
+  get id(): string {
+    this.#id ??= this.stored?.record.id;
+    if (this.#id !== undefined) return this.#id;
+    const { activation, action, header, originId } = this.transaction;
+    const call = keyOf(header) ?? [originId, !this.isRecorded && activation.isPrepared];
+    this.#id = digestOf(JSON.stringify([activation.name, action, call]));
+    return this.#id;
+  }
+
+  /** Undefined until the run has something to write. */
+  get log(): RunLog | undefined {
+    return this.#log;
+  }
+
+  /** Whether anything outside its transaction may have changed. */
+  get hasEffects(): boolean {
+    const isChange = ({ type, isUnchanged, error }: Entry): boolean =>
+      isEffect(type) && !(isUnchanged && error === undefined);
+    return this.history.entries.some(isChange);
+  }
+
+  /** Continues a stored run. */
+  resume({ record, entries }: StoredRun): void {
+    this.#openLog();
+    this.#becomeRun();
+    if (!record.isCancelled) return;
+    this.isCancelled = true;
+    const isDelivered = entries.some(({ type, seen }) => type === "cancel" && seen !== undefined);
+    if (!isDelivered) this.history.interrupt(this.#cancelled(), true);
+  }
+
+  /** The result of a resumed action, once it has followed the history to its end. No `catch` can hide a departure. */
+  replay(result: unknown): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.#onDeparture = reject;
+      Promise.resolve(result)
+        .then(async (value) => {
+          await this.history.replayed();
+          return value;
+        })
+        .then(resolve, reject);
+    });
+  }
+
+  /** Rejects what the action waits for with MESH_CANCELLED, once. */
+  cancel(): void {
+    if (this.isCancelled || this.transaction.isOver) return;
+    this.isCancelled = true;
+    const log = this.#openLog();
+    log.record = { ...log.record, isCancelled: true };
+    this.history.interrupt(this.#cancelled(), true);
+    this.flushSoon();
+  }
+
+  #cancelled(): MeshError {
+    const { action, activation } = this.transaction;
+    return new MeshError("MESH_CANCELLED", `${action} of ${activation.name} was cancelled`);
+  }
+
+  /** Records an operation in `history`, or replays it. */
+  perform(operation: Operation, history: RunHistory = this.history): Promise<unknown> {
+    if (!this.isRun && this.isRecorded && operation.type !== "sleep") {
+      const { header, cell } = this.transaction;
+      const isStep = operation.type === "step";
+      if (isStep || keyOf(header) !== undefined || isOneWay(this.#parts.thread, cell))
+        this.#becomeRun();
+    }
+    return history.perform(operation);
+  }
+
+  #becomeRun(): void {
+    const { cell, isAborted } = this.transaction;
+    this.isRun = true;
+    // The signal that its caller's timeout has aborted is no longer its own.
+    if (!isAborted && cell.extras?.controller?.signal.aborted) cell.extras.controller = undefined;
+    cell.detach(() => this.cancel());
+    this.#parts.onRun(this);
+  }
+
+  /** A new attempt of what is inside a step or tool. After one that `hasFailed`, only final outcomes are replayed. */
+  historyIn({ entry, history }: Wait, hasFailed: boolean): RunHistory {
+    const { position, id } = entry as Entry;
+    if (hasFailed) this.#rollBack(position);
+    const entries = this.#entriesIn(position);
+    const depth = history.depth + 1;
+    return new RunHistory(this, { entries, id: () => id as string, parent: position, depth });
+  }
+
+  #entriesIn(parent: number): Entry[] {
+    const entries = this.#inner.get(parent) ?? [];
+    // A stream may have steps without end.
+    if (!this.isRecorded) return entries;
+    this.#inner.set(parent, entries);
+    return entries;
+  }
+
+  /** Drops the outcomes that are not final, inside the entry at `parent`. */
+  #rollBack(parent: number): void {
+    const entries = this.#inner.get(parent) ?? [];
+    rollBack(entries);
+    for (const entry of entries) {
+      if (entry.order !== undefined) continue;
+      // It begins again, like the step that it may be the timeout of.
+      if (entry.type === "sleep") entry.endedMs ??= this.#wallMs();
+      this.touch(entry);
+      this.#rollBack(entry.position);
+    }
+  }
+
+  add(parent: number, type: RunEntryType, name: string): Entry {
+    const { nowMs } = this.#parts.thread.context;
+    const entry: Entry = {
+      position: this.size++,
+      parent,
+      type,
+      name,
+      startedMs: this.#wallMs(),
+      elapsedMs: Math.round(nowMs - this.#sinceMs),
+      attempts: 0,
+    };
+    this.touch(entry);
+    return entry;
+  }
+
+  touch(entry: Entry): void {
+    this.#log?.touch(entry);
+  }
+
+  start(wait: Wait): void {
+    if (wait.operation.type === "sleep") this.#launch(wait, wait.operation.start);
+    // Not at once: a step that begins with it makes the call a run, and gives it an id.
+    else if (this.#starts.push(wait) === 1) queueMicrotask(() => this.startOperations());
+  }
+
+  /** Starts the operations that have begun, after the write that they need. */
+  startOperations(): void {
+    const waits = this.#starts;
+    if (waits.length === 0 || this.#flushing.length > 0) return;
+    this.#starts = [];
+    let mustWrite = false;
+    for (const wait of waits) mustWrite = this.#prepare(wait) || mustWrite;
+    if (!mustWrite) {
+      for (const wait of waits) this.#launch(wait, wait.operation.start);
+      return;
+    }
+    this.#flushing = waits;
+    const then = (start: (wait: Wait) => unknown): void => {
+      for (const wait of this.#flushing.splice(0)) this.#launch(wait, start);
+      this.startOperations();
+    };
+    const fault = this.#log === undefined ? this.#parts.thread.journal?.fault : undefined;
+    // Until it has been written, a call can still fail without a trace.
+    const isRefused = fault !== undefined && !isOneWay(this.#parts.thread, this.transaction.cell);
+    (isRefused ? Promise.reject(fault) : this.#flush()).then(
+      () =>
+        then((wait) => this.#log?.legacy?.outcomeOf(wait.entry?.id) ?? wait.operation.start(wait)),
+      (error) => then(() => Promise.reject(error)),
+    );
+  }
+
+  /** Gives an operation its id, and makes final what it acts on. Returns whether that has to be written first. */
+  #prepare(wait: Wait): boolean {
+    const { entry, operation, history } = wait;
+    if (entry === undefined || wait.deliver !== undefined) return false;
+    const { type } = operation;
+    const isEffectful = isEffect(type);
+    if (isEffectful && this.isRun && (this.size > MAX_ENTRIES || this.#bytes > MAX_BYTES)) {
+      const text = `a run of ${this.transaction.activation.name} may await ${MAX_ENTRIES} steps, calls and sleeps with ${MAX_BYTES} bytes of results; continue in a scheduled call`;
+      history.settle(wait, true, new MeshError("MESH_STEP_LIMIT", text));
+      return false;
+    }
+    const isNew = entry.attempts === 0 || entry.isUnchanged === true;
+    if (this.isRun) entry.request ??= operation.request?.();
+    if (isNew && (this.isRun || type === "step" || type === "tool"))
+      entry.id ??= this.#idOf(entry, history);
+    const isNews = isEffectful && !entry.isRepeated && history.actOn(entry);
+    this.touch(entry);
+    if (!this.isRun || !(isEffectful || type === "model")) return false;
+    // The id of a step follows from those before it, but that of a call from its arguments.
+    const isKnown = type === "step" && !isNews && !this.#hasUnwrittenOutcome;
+    return !isKnown || !this.#log?.isOpen || this.#log.legacy !== undefined;
+  }
+
+  /** Release 0.2.0 gave the same ids, which the workflows that it has left half done depend on. */
+  #idOf({ type, name, request }: Entry, { id, depth }: RunHistory): string | undefined {
+    const isStep = type === "step";
+    if (!isStep && request === undefined) return undefined;
+    const scope = isStep ? `${id()} ` : `${id()}${".1".repeat(depth)}/`;
+    const text = isStep ? name : request;
+    this.#counts ??= new Map();
+    for (;;) {
+      const count = (this.#counts.get(scope + text) ?? 0) + 1;
+      this.#counts.set(scope + text, count);
+      const candidate = digestOf(`${scope}${count} ${text}`);
+      if (!this.#storedIds?.has(candidate)) return candidate;
+    }
+  }
+
+  #launch(wait: Wait, start: (wait: Wait) => unknown): void {
+    const { history, entry } = wait;
+    if (wait.deliver !== undefined) return;
+    // The operation sees its entry as the last attempt has left it.
+    new Promise((resolve) => resolve(start(wait))).then(
+      (value) => history.settle(wait, false, value),
+      (error) => history.settle(wait, true, error),
+    );
+    if (entry === undefined || entry.isRepeated) return;
+    entry.attempts++;
+    entry.endedMs = undefined;
+    entry.isUnchanged = undefined;
+  }
+
+  /** A result of `what` as a replay would get it. Throws UnsupportedValueError or MESH_STEP_LIMIT. */
+  copyOf(value: unknown, what: string): unknown {
+    if (typeof value === "number" || typeof value === "boolean" || value === undefined)
+      return value;
+    const { codec } = this.#parts;
+    const length = codec.encode(value, what);
+    if (length <= MAX_OUTCOME_BYTES) return codec.decode(codec.view(length));
+    const text = `${what} has ${length} bytes, at most ${MAX_OUTCOME_BYTES}; return a reference to the data`;
+    throw new MeshError("MESH_STEP_LIMIT", text);
+  }
+
+  record(wait: Wait, isError: boolean, value: unknown): void {
+    const entry = wait.entry as Entry;
+    const { type } = entry;
+    entry.isFinal = !isError && isEffect(type) && !entry.isUnchanged;
+    if (!this.isRecorded || this.size > 2 * MAX_ENTRIES || this.#bytes > 2 * MAX_BYTES) {
+      // It will not be replayed, and must not grow without end.
+      if (this.#log === undefined) wait.history.entries.length = 0;
+      return;
+    }
+    this.note(entry, isError, value);
+    entry.endedMs = this.#wallMs();
+    this.#hasUnwrittenOutcome = true;
+    // A called agent remembers its answer, and reads and sleeps cost nothing to repeat.
+    const isCheap = type === "call" ? entry.id !== undefined : type === "read" || type === "sleep";
+    if (isCheap || this.#log === undefined) return;
+    wait.isWriting = true;
+    const written = (): void => {
+      wait.isWriting = false;
+      wait.history.continue();
+    };
+    this.#flush().then(written, written);
+  }
+
+  /** Puts a value or an error into an entry. */
+  note(entry: Entry, isError: boolean, value: unknown): void {
+    const { codec, errors } = this.#parts;
+    const isObject = !isError && typeof value === "object" && value !== null;
+    entry.error = isError ? errors.encode(value) : undefined;
+    entry.bytes = isObject ? codec.copyOf(value, "result") : undefined;
+    entry.value = isError || isObject ? undefined : value;
+    this.#bytes += entry.bytes?.length ?? (typeof value === "string" ? value.length : 0);
+    this.touch(entry);
+  }
+
+  outcomeOf({ value, bytes, error }: Entry): unknown {
+    if (error !== undefined) throw this.#parts.errors.decode(error);
+    return bytes === undefined ? value : this.#parts.codec.decode(new Uint8Array(bytes));
+  }
+
+  later(delayMs: number, onTimer: () => void): () => void {
+    const { wheel, ports, context } = this.#parts.thread;
+    const timer = wheel.schedule(ports.clock.nowMs() + delayMs, { onTimer }, 0);
+    context.nudge();
+    return () => wheel.cancel(timer);
+  }
+
+  nudge(): void {
+    this.#parts.thread.context.touch();
+    this.#parts.thread.context.nudge();
+  }
+
+  /** Writes the history so far, if the run has been written before. Never rejects. */
+  async flushSoon(): Promise<void> {
+    if (this.#log !== undefined) await this.#flush().catch(() => {});
+  }
+
+  #flush(): Promise<void> {
+    this.#hasUnwrittenOutcome = false;
+    return this.#openLog().flush();
+  }
+
+  #openLog(): RunLog {
+    const { transaction, stored } = this;
+    if (this.#log !== undefined) return this.#log;
+    // Its scheduled RESUME is due, and must not wake it again.
+    transaction.activation.scheduledRun = transaction;
+    if (stored !== undefined) {
+      const { record } = stored;
+      const open: RunRecord = { ...record, status: "open", expiresMs: undefined };
+      this.#log = new RunLog(this.#parts, transaction, record.status === "open" ? record : open);
+      return this.#log;
+    }
+    const { action, header, originId, scheduled, cell } = transaction;
+    const args = this.arguments();
+    const { idempotencyKey, isRunCall } = fieldsOf(header);
+    const startedMs = this.#wallMs();
+    const record: RunRecord = {
+      ...{ format: RUN_FORMAT, id: this.id, action, status: "open", failures: 0, entries: 0 },
+      origin: originOf(action, keyOf(header), () => originId),
+      ...{ startedMs, updatedMs: startedMs, isOneWay: isOneWay(this.#parts.thread, cell) },
+      keySuffix: scheduled?.call.failures ?? 0,
+      scheduleId: scheduled?.call.id,
+      request:
+        idempotencyKey === undefined || isRunCall
+          ? undefined
+          : argumentsDigest(this.#parts.codec, args),
+    };
+    this.#log = new RunLog(this.#parts, transaction, record, { args, header, originId });
+    for (const entries of this.#inner.values()) for (const entry of entries) this.touch(entry);
+    return this.#log;
+  }
+
+  /** The call's arguments, decoded again because the action may have changed its own. */
+  arguments(): unknown[] {
+    const { thread, codec } = this.#parts;
+    if (this.#storedArguments) return codec.decode(this.#storedArguments) as unknown[];
+    const { scheduled, operation, cell } = this.transaction;
+    if (scheduled !== undefined) return codec.decode(scheduled.call.args) as unknown[];
+    const call = operation ?? (thread.payloadReader.decodeSlot(cell.slot) as Call);
+    return argumentsOf(withoutHeader(call));
+  }
+
+  #depart(missing: Entry, instead: Operation | undefined): void {
+    const { action, activation } = this.transaction;
+    const what = ({ type, name }: Operation | Entry): string => `${type} ${JSON.stringify(name)}`;
+    const text =
+      `${action} of ${activation.name} has had the ${what(missing)}, but now ${instead ? `awaits the ${what(instead)}` : "returns"} ` +
+      "without it; deploy code that follows the run's history and replay it, and give changed workflows a new action";
+    this.departure = new MeshError("MESH_STEP_ORDER", text);
+    this.transaction.isAbandoned = true;
+    this.#onDeparture?.(this.departure);
+  }
+
+  /** Ends the attempt. Calls that the action has not awaited still leave. With `hasFailed`, prepares the next one. */
+  close(hasFailed: boolean): void {
+    this.history.close();
+    for (const wait of [...this.#flushing.splice(0), ...this.#starts.splice(0)]) {
+      const { startLate } = wait.operation;
+      if (this.departure !== undefined) continue;
+      if (startLate === undefined) {
+        wait.promise.catch(() => {});
+        wait.history.settle(wait, true, this.transaction.endedError());
+        continue;
+      }
+      // Another attempt must know of it.
+      if (this.#prepare(wait) && hasFailed) this.#openLog();
+      this.#launch(wait, startLate);
+    }
+    if (hasFailed) this.#rollBack(-1);
+  }
+
+  /** Returns a function that tells whether the transaction is still as it is now. */
+  watchChanges(): () => boolean {
+    const before = this.#changes();
+    return () => this.#changes().every((change, i) => change === before[i]);
+  }
+
+  #changes(): unknown[] {
+    const { activation, isDestroying, newSchedule, sends, events, rowWriteCount } =
+      this.transaction;
+    const { codec } = this.#parts;
+    try {
+      const state = digestOf(codec.view(codec.encode(activation.state, "state")));
+      return [state, isDestroying, newSchedule, sends?.length, events?.eventBytes, rowWriteCount];
+    } catch {
+      // A state need only be valid at the commit. NaN equals nothing.
+      return [Number.NaN];
+    }
+  }
+
+  #wallMs(): number {
+    return Math.round(wallNowMs(this.#parts.thread.ports.clock));
+  }
+}

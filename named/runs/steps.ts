@@ -1,0 +1,192 @@
+/** Steps and tools: operations that run the program's own code, which may await more through `ctx`. */
+import { AsyncLocalStorage } from "node:async_hooks";
+import { isThenable } from "../../actors/awaiting-turns.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { KindContext } from "../../api/named/kind-context.ts";
+import type { RunningStep, StepContext, StepOptions } from "../../api/named/steps.ts";
+import { backOffMs } from "../../platform/back-off.ts";
+import { inStepSpan } from "../call-spans.ts";
+import { linked } from "../linked-signal.ts";
+import type { Operation, RunHistory, Wait } from "./history.ts";
+import { digestOf, type Entry } from "./records.ts";
+import type { Run } from "./run.ts";
+import { sleepFor } from "./sleeps.ts";
+import { checkStep } from "./step-options.ts";
+
+/** The attempt of a step or tool that the running code is inside of. */
+interface Scope {
+  readonly run: Run;
+  /** Made for its first operation. Throws the error that has ended the attempt. */
+  history(): RunHistory;
+}
+
+const current = new AsyncLocalStorage<Scope>();
+let entered = 0;
+
+/** Records an operation in the history of the step that the running code is inside of, or else in the action's. */
+export function perform(run: Run, operation: Operation): Promise<unknown> {
+  const scope = entered === 0 ? undefined : current.getStore();
+  try {
+    return run.perform(operation, scope?.run === run ? scope.history() : run.history);
+  } catch (error) {
+    return Promise.reject(error);
+  }
+}
+
+/** `ctx.step` */
+export function step(
+  run: Run,
+  ctx: KindContext,
+  name: string,
+  work: (step: StepContext) => unknown,
+  options: StepOptions = {},
+): Promise<unknown> {
+  try {
+    checkStep(name, work, options);
+    if (!run.isRun && run.transaction.isAborted) ctx.signal.throwIfAborted();
+  } catch (error) {
+    return Promise.reject(error);
+  }
+  return perform(run, {
+    type: "step",
+    name,
+    start: (wait) => attempts(run, ctx, wait, work, options),
+  });
+}
+
+async function attempts(
+  run: Run,
+  ctx: KindContext,
+  wait: Wait,
+  work: (step: StepContext) => unknown,
+  options: StepOptions,
+): Promise<unknown> {
+  const { attempts = 1, backoffMs: firstMs = 200, timeoutMs, retryIf } = options;
+  const { maxBackoffMs: mostMs = Math.max(firstMs, 30_000) } = options;
+  const { transaction } = run;
+  const entry = wait.entry as Entry;
+  const { name } = entry;
+  const shown = { action: transaction.action, name, attempt: 1 };
+  run.running.add(shown);
+  try {
+    for (; ; shown.attempt++) {
+      let result: unknown;
+      try {
+        ctx.waitsFor(`step ${JSON.stringify(name)}`);
+        result = await inStepSpan(ctx.address, shown, () =>
+          attempt(run, wait, shown, timeoutMs, work),
+        );
+      } catch (error) {
+        const isOver = wait.deliver !== undefined || transaction.isOver || !transaction.cell.alive;
+        if (shown.attempt >= attempts || isOver || retryIf?.(error) === false) throw error;
+        run.note(entry, true, error);
+        const delayMs = backOffMs({ firstMs, mostMs }, shown.attempt, ctx.random.next());
+        await sleepFor(transaction, delayMs, wait);
+        entry.attempts++;
+        continue;
+      }
+      return run.copyOf(result, `the result of step ${name}`);
+    }
+  } finally {
+    run.running.delete(shown);
+  }
+}
+
+/** One attempt of a step or tool. It ends at `timeoutMs`, or when it is interrupted, even if `work` goes on. */
+function attempt(
+  run: Run,
+  wait: Wait,
+  { name, attempt }: RunningStep,
+  timeoutMs: number | undefined,
+  work: (step: StepContext) => unknown,
+): Promise<unknown> {
+  const { transaction } = run;
+  const { cell, activation } = transaction;
+  let history: RunHistory | undefined;
+  let own: ReturnType<typeof linked> | undefined;
+  let end: { readonly isError: boolean; readonly reason: unknown } | undefined;
+  const scope: Scope = {
+    run,
+    history() {
+      if (end?.isError) throw end.reason;
+      if (end !== undefined) return wait.history;
+      history ??= run.historyIn(wait, attempt > 1);
+      return history;
+    },
+  };
+  const context: StepContext = {
+    id: wait.entry?.id as string,
+    attempt,
+    get signal(): AbortSignal {
+      if (end !== undefined && own === undefined) return AbortSignal.abort(end.reason);
+      // After an interruption the action's signal stays aborted, and later steps compensate.
+      const outer = transaction.signal ?? cell.signal;
+      own ??= linked([transaction.ended, outer.aborted ? undefined : outer]);
+      return own.signal;
+    },
+  };
+  // The default deadline counts from the latest step, and does not overrule a step's own limit.
+  transaction.waitsUntilMs = Math.max(
+    transaction.waitsUntilMs,
+    cell.host.thread.nowMs + (timeoutMs ?? 0),
+  );
+  return new Promise((resolve, reject) => {
+    let cancelTimer: (() => void) | undefined;
+    const finish = (isError: boolean, outcome: unknown): void => {
+      if (end !== undefined) return;
+      end = { isError, reason: isError ? outcome : undefined };
+      cancelTimer?.();
+      own?.cancel(end.reason);
+      history?.close(isError ? (outcome ?? null) : undefined);
+      (isError ? reject : resolve)(outcome);
+    };
+    const fail = (error: unknown): void => finish(true, error);
+    const leave = (isError: boolean, outcome: unknown): void => {
+      finish(isError, outcome);
+      // Before Node 24, it slows every promise of the thread while it is enabled.
+      if (--entered === 0) current.disable();
+    };
+    entered++;
+    wait.onAbort(fail);
+    try {
+      const result = current.run(scope, work, context);
+      if (!isThenable(result)) return leave(false, result);
+      Promise.resolve(result).then(
+        (value) => leave(false, value),
+        (error) => leave(true, error),
+      );
+    } catch (error) {
+      return leave(true, error);
+    }
+    // Nothing interrupts what is not a run, so it follows the action's signal.
+    if (!run.isRun || !run.isRecorded) {
+      const { signal } = context;
+      signal.addEventListener("abort", () => fail(signal.reason), { once: true });
+    }
+    if (timeoutMs === undefined || timeoutMs === Number.POSITIVE_INFINITY) return;
+    const text = `the step ${JSON.stringify(name)} of ${activation.name} took more than ${timeoutMs} ms (timeoutMs)`;
+    cancelTimer = run.later(timeoutMs, () => fail(new MeshError("MESH_STEP_TIMEOUT", text)));
+  });
+}
+
+/** Runs a model's tool. One that changes the transaction runs in every replay, because a crash loses those changes. */
+export function recordedTool<T>(
+  run: Run,
+  name: string,
+  request: unknown,
+  work: () => Promise<T>,
+): Promise<T> {
+  const start = async (wait: Wait): Promise<unknown> => {
+    const shown = { action: run.transaction.action, name: `tool ${name}`, attempt: 1 };
+    const isUnchanged = run.watchChanges();
+    run.running.add(shown);
+    try {
+      return await attempt(run, wait, shown, undefined, work);
+    } finally {
+      run.running.delete(shown);
+      if (!isUnchanged()) (wait.entry as Entry).isRepeated = true;
+    }
+  };
+  const digest = (): string => digestOf(JSON.stringify([`tool ${name}`, request]));
+  return perform(run, { type: "tool", name, request: digest, start }) as Promise<T>;
+}

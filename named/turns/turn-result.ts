@@ -1,0 +1,24 @@
+import type { Commit, Postponed } from "../../actors/commit.ts";
+import type { DeferredEnd, TurnEnd } from "../../actors/turn-end.ts";
+import type { RefusalError } from "../../api/actor/refusal.ts";
+import type { Result } from "../../api/actor/result.ts";
+import type { Call } from "../../api/named/call.ts";
+import type { Transaction } from "../transaction.ts";
+
+/** What a turn says to its sender: a result, a refusal, or nothing. */
+export type TurnAnswer = Result | RefusalError | undefined;
+
+/** How a turn ends: with an answer alone, with changes, with its message put back, or later. */
+export type TurnResult = TurnAnswer | Commit | Postponed | TurnEnd | DeferredEnd;
+
+/** Ways to end the turn of a call. */
+export interface TurnSteps {
+  /** Runs the call's action, and commits or rolls back. */
+  runAction(transaction: Transaction, call: Call): TurnResult;
+  /** The same for a call that may have run before, and may have killed its worker. `message` is `call`, or a wake. */
+  runAgain(transaction: Transaction, call: Call, message: Call): TurnResult;
+  /** Runs `step` in place of the action. */
+  runStep(transaction: Transaction, call: Call, step: () => unknown): TurnResult;
+  /** Gives the caller an error. */
+  reject(transaction: Transaction, call: Call, error: unknown): TurnResult;
+}
