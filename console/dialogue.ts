@@ -97,7 +97,7 @@ export class Dialogue {
    */
   saysMore({ command, invocation }: TypedLine, line: string): boolean {
     // The grammar knows no kinds or index fields either.
-    if (NAMED_ARGUMENT.test(line) || command.name === "find") return false;
+    if (NAMED_ARGUMENT.test(line) || ["find", "runs"].includes(command.name)) return false;
     const isPointing = Object.entries(invocation.args).some(
       ([name, value]) => command.parameters[name].complete === "address" && isPronoun(value),
     );

@@ -21,6 +21,7 @@ import { historyCommand } from "../catalog/observe/history-command.ts";
 import { incidentCommand } from "../catalog/observe/incident-command.ts";
 import { kpisCommand } from "../catalog/observe/kpis-command.ts";
 import { logsCommand } from "../catalog/observe/logs-command.ts";
+import { runsCommand } from "../catalog/observe/runs-command.ts";
 import { statusCommand, topCommand, treeCommand } from "../catalog/observe/status-commands.ts";
 import { traceCommand } from "../catalog/observe/trace-command.ts";
 import { watchCommand } from "../catalog/observe/watch-command.ts";
@@ -77,6 +78,7 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
     inspectCommand,
     whyCommand,
     traceCommand,
+    runsCommand,
     deadLettersCommand,
     incidentCommand,
   ],

@@ -116,6 +116,7 @@ describe("the command table", () => {
       "incident",
       "backup",
       "restore",
+      "runs",
       "dead-letters",
       "evidence",
       "verify",

@@ -21,6 +21,7 @@ import { showKpis } from "./panels/panel-kpis.ts";
 import { openLists } from "./panels/panel-lists.ts";
 import { LoadPanel } from "./panels/panel-load.ts";
 import { showOperation } from "./panels/panel-operation.ts";
+import { openRuns } from "./panels/panel-runs.ts";
 import { showStatus } from "./panels/panel-status.ts";
 import { Travel } from "./panels/travel-chart.ts";
 import { openSearch } from "./search-box.ts";
@@ -134,6 +135,7 @@ class Dashboard {
     openSearch(size, (address) => this.#find(address));
     if (size.kinds === undefined) return;
     this.#kinds = new KindsPanel();
+    openRuns(this.#session);
     openFind(size.kinds, this.#session, (address) => this.#find(address));
     byId<HTMLInputElement>("search-input").placeholder =
       `Open an agent, such as ${size.kinds[0].name}:key`;

@@ -349,8 +349,8 @@ afterAll(async () => {
 
 test("every command has a test case here", () => {
   const names = COMMANDS.map(({ name }) => name);
-  // This mesh has no kinds, so `find` has a separate test.
-  assert.sameMembers([...Object.keys(TOLD), "find"], names);
+  // This mesh has no kinds, so `find` and `runs` have a separate test.
+  assert.sameMembers([...Object.keys(TOLD), "find", "runs"], names);
 });
 
 /** Time limit in ms; simulations run at the lowest priority on the machine. */
@@ -403,13 +403,15 @@ test("an error has the same code and message in every front end", async () => {
   assert.deepEqual(data, { error });
 });
 
-test("find says in every front end that this mesh has no kinds", async () => {
-  const line = "find order status=open";
+test.each([
+  ["find", "find order status=open"],
+  ["runs", "runs list order"],
+])("%s says in every front end that this mesh has no kinds", async (command, line) => {
   const { args } = callOf(line);
   const { code, out, talk } = await begin([...line.split(" "), "--json"], "").ended;
   assert.equal(code, 1);
   assert.include(talk, "has no kinds");
   assert.equal(await repl.type(line), talk);
-  assert.deepEqual((await post("find", args)).document, JSON.parse(out));
-  assert.deepEqual((await callTool("find", args)).data, JSON.parse(out));
+  assert.deepEqual((await post(command, args)).document, JSON.parse(out));
+  assert.deepEqual((await callTool(command, args)).data, JSON.parse(out));
 });

@@ -98,6 +98,14 @@ testWith("chromium")(
         hasText: /total: 300.*Current step.*manager.*Schedule.*touch.*Table notes.*img/s,
       })
       .waitFor();
+    await page.keyboard.press("Escape");
+    await page.click("#runs-form button");
+    await page.click("#runs >> text=order:o-300");
+    await page.locator("#run", { hasText: /approve.*step manager/s }).waitFor();
+    expect(await page.locator("#run .run-bar.open").count()).toBe(1);
+    await page.click("text=Cancel run…");
+    await page.click("#dialog-confirm");
+    await expect.poll(() => mesh.named.runs.list()).toEqual([]);
     expect(await page.locator("main img").count()).toBe(0);
     await page.selectOption("#find-kind", "clerk");
     await page.click("#find button");

@@ -1,0 +1,162 @@
+/** `runs`: lists, shows, cancels and replays the runs of named agents. */
+import { MeshError } from "../../../api/actor/errors.ts";
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { RunDetails, RunEntry, RunSummary, Runs } from "../../../api/named/runs.ts";
+import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { choice, text, wholeNumber } from "../../command/values.ts";
+import { UsageError } from "../../terminal/exit.ts";
+import { formatCount, formatDuration, formatMoment } from "../../terminal/format.ts";
+import type { Style } from "../../terminal/style.ts";
+import { table } from "../../terminal/table.ts";
+import { escapeControls } from "../../terminal/text-width.ts";
+
+const ACTIONS = ["list", "show", "cancel", "replay"] as const;
+const STATUSES = ["open", "retrying", "failed", "cancelled"] as const;
+
+type Outcome =
+  | { readonly runs: readonly RunSummary[]; readonly hasMore: boolean }
+  | { readonly run: RunDetails }
+  | { readonly action: "cancel" | "replay"; readonly agent: string; readonly id: string };
+
+/** `runs [list [AGENT]|show AGENT [ID]|cancel AGENT [ID]|replay AGENT [ID]]`. */
+export const runsCommand: MeshCommand = meshCommand({
+  name: "runs",
+  help: "List the workflows that are open, retrying or failed, or show, cancel or replay one.",
+  details:
+    "The id may be left out if the agent has one run. A cancelled run gets MESH_CANCELLED, and can compensate. " +
+    "If it has failed again after that, a second cancel deletes it. A replay skips what is final in the history.",
+  parameters: {
+    action: {
+      schema: choice(ACTIONS).optional(),
+      help: "list (default), show, cancel or replay",
+      place: "positional",
+      complete: ACTIONS,
+    },
+    agent: {
+      schema: text("kind:key").optional(),
+      help: "a named agent, or for list a kind",
+      place: "positional",
+      complete: "address",
+    },
+    id: {
+      schema: text("the id of a run").optional(),
+      help: "one of its runs",
+      place: "positional",
+    },
+    status: {
+      schema: choice(STATUSES).optional(),
+      help: `filter by status: ${STATUSES.join(", ")}`,
+      value: "status",
+      complete: STATUSES,
+    },
+    limit: {
+      schema: wholeNumber(1, 10_000).optional(),
+      help: "maximum number of runs to list (default: 100)",
+      value: "N",
+    },
+  },
+  examples: [
+    "runs",
+    "runs list order --status failed",
+    "runs show order:o-1",
+    "runs cancel order:o-1",
+  ],
+  changes: ({ action }) => action === "cancel" || action === "replay",
+  touches: () => null,
+  find: (mesh, { agent = "", id }) => idOf(runsOf(mesh), agent, id),
+  check: ({ action = "list", agent, id }) => {
+    if (action === "list" && id !== undefined)
+      throw new UsageError("runs: list takes no <id>; use show", "runs", "id");
+    if (action !== "list" && agent?.includes(":") !== true)
+      throw new UsageError(`runs: ${action} needs an <agent>, such as order:o-1`, "runs", "agent");
+  },
+  run: async (
+    { mesh },
+    { action = "list", agent, id: given, status, limit = 100 },
+  ): Promise<Outcome> => {
+    const runs = runsOf(mesh);
+    if (action === "list") {
+      const found = await runs.list({ agent, status, limit: limit + 1 });
+      return { runs: found.slice(0, limit), hasMore: found.length > limit };
+    }
+    const name = agent as string;
+    const id = await idOf(runs, name, given);
+    if (action === "show") return { run: await runs.show(name, id) };
+    const letters = mesh.deadLetters.list({ target: name, limit: Number.MAX_SAFE_INTEGER });
+    await runs[action](name, id);
+    // The run has had its command, so its dead letter only leaves the list.
+    for (const letter of letters)
+      if (letter.run === id) await mesh.deadLetters.replay(letter.id, letter.node);
+    return { action, agent: name, id };
+  },
+  render: (outcome, style) => {
+    if ("runs" in outcome) return renderList(outcome.runs, outcome.hasMore, style);
+    if ("run" in outcome) return renderRun(outcome.run, style);
+    const done = outcome.action === "cancel" ? "is being cancelled" : "runs again";
+    return `run ${outcome.id} of ${escapeControls(outcome.agent)} ${done}`;
+  },
+});
+
+function runsOf({ named }: Mesh): Runs {
+  if (named !== undefined) return named.runs;
+  throw new MeshError("MESH_UNKNOWN_KIND", "this mesh has no kinds; start it with --kinds");
+}
+
+async function idOf(runs: Runs, agent: string, id: string | undefined): Promise<string> {
+  const own = await runs.list({ agent, limit: Number.MAX_SAFE_INTEGER });
+  const found = own.filter((run) => (id ?? run.id) === run.id);
+  if (found.length === 1) return found[0].id;
+  if (found.length > 1)
+    throw new UsageError(
+      `runs: ${agent} has ${found.length} runs; give the <id> of one`,
+      "runs",
+      "id",
+    );
+  const which = id === undefined ? "" : ` ${JSON.stringify(id)}`;
+  throw new MeshError("MESH_RUN_NOT_FOUND", `${agent} has no run${which}; it may have ended`);
+}
+
+function statusOf({ status, isCancelled }: RunSummary): string {
+  return isCancelled && status !== "cancelled" ? `${status}, cancelled` : status;
+}
+
+function renderList(runs: readonly RunSummary[], hasMore: boolean, style: Style): string {
+  const columns = ["AGENT", "ID", "ACTION", "STATUS", "STARTED", "FAILURES", "LAST ERROR"];
+  const rows = runs.map((run) => [
+    ...[run.agent, run.id, run.action, statusOf(run), formatMoment(run.startedMs)],
+    ...[String(run.failures), run.error ?? "–"],
+  ]);
+  const more = hasMore ? "\nthere are more runs; name a kind or raise --limit" : "";
+  return tableOf(columns, rows, "no runs", style) + more;
+}
+
+function renderRun(run: RunDetails, style: Style): string {
+  const caller = run.caller === undefined ? "" : `, called by ${run.caller}`;
+  const lines = [
+    `${run.agent} ${run.action} ${run.args}`,
+    `run ${run.id}: ${statusOf(run)}, started ${formatMoment(run.startedMs)}${caller}`,
+    ...(run.error ? [`${formatCount(run.failures, "failure")}; the last: ${run.error}`] : []),
+    ...(run.omitted > 0 ? [`${run.omitted} earlier entries are not shown`] : []),
+  ];
+  const cellsOf = (entry: RunEntry): string[] => [
+    `+${formatDuration(Math.max(0, entry.startedMs - run.startedMs))}`,
+    entry.endedMs === undefined ? "–" : formatDuration(entry.endedMs - entry.startedMs),
+    `${"  ".repeat(entry.depth)}${entry.type} ${entry.name}`,
+    String(entry.attempts),
+    entry.isKept ? "yes" : "no",
+    entry.error ?? entry.result ?? "–",
+  ];
+  const columns = ["AT", "TOOK", "AWAITED", "ATTEMPTS", "KEPT", "OUTCOME"];
+  const history = tableOf(columns, run.history.map(cellsOf), "no history yet", style);
+  return `${lines.map(escapeControls).join("\n")}\n\n${history}`;
+}
+
+function tableOf(headings: string[], rows: string[][], empty: string, style: Style): string {
+  const columns = headings.map((heading) => ({ heading }));
+  return table(
+    columns,
+    rows.map((row) => row.map(escapeControls)),
+    empty,
+    style,
+  );
+}

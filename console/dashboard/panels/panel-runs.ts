@@ -1,0 +1,141 @@
+/** The list of runs, and the history of one as a timeline. */
+import { ask } from "../ask-dialog.ts";
+import { byId, type Content, element, fill } from "../dom.ts";
+import type { DashboardSession } from "../session.ts";
+import { table } from "../tables.ts";
+import { clockTime, milliseconds } from "../words.ts";
+
+const LISTED = 50;
+
+/** The results of the `runs` command. */
+interface Run {
+  readonly agent: string;
+  readonly id: string;
+  readonly action: string;
+  readonly status: string;
+  readonly startedMs: number;
+  readonly failures: number;
+  readonly error?: string;
+}
+
+interface Entry {
+  readonly type: string;
+  readonly name: string;
+  readonly depth: number;
+  readonly startedMs: number;
+  readonly endedMs?: number;
+  readonly attempts: number;
+  readonly result?: string;
+  readonly error?: string;
+}
+
+type Details = Run & {
+  readonly args: string;
+  readonly shownMs: number;
+  readonly history: readonly Entry[];
+};
+
+/** Sets the form up. It asks only on request, because a list has every worker store its runs. */
+export function openRuns(session: DashboardSession): void {
+  const select = byId<HTMLSelectElement>("runs-status");
+  // Numbers the requests, so that a late answer to an older one is dropped.
+  let latest = 0;
+  const load = async (id: string, content: () => Promise<Content[]>): Promise<void> => {
+    const mine = ++latest;
+    const shown = await content().catch((error: Error) => [
+      element("p", { class: "bad", role: "alert" }, error.message),
+    ]);
+    if (mine === latest) byId(id).replaceChildren(element("div", {}, ...shown));
+  };
+  const show = ({ agent, id }: Run): Promise<void> =>
+    load("run", async () => {
+      const { run } = (await session.run("runs", { action: "show", agent, id })) as {
+        run: Details;
+      };
+      const title = element("h3", {}, `${run.agent} ${run.action} ${run.args}`);
+      return [title, timeline(run), session.may("runs", "operate") ? buttons(run) : undefined];
+    });
+  const list = (): Promise<void> =>
+    load("runs", async () => {
+      fill(byId("run"));
+      const args = { limit: LISTED, ...(select.value !== "" && { status: select.value }) };
+      const found = (await session.run("runs", args)) as { runs: Run[]; hasMore: boolean };
+      if (found.runs.length === 0) return [element("p", { class: "empty" }, "No runs.")];
+      const more = element("p", { class: "caption" }, `Only the first ${LISTED} are listed.`);
+      const headings = ["agent", "action", "status", "started", "failures", "last error"];
+      return [found.hasMore ? more : undefined, table(headings, found.runs.map(row))];
+    });
+  const row = (run: Run): Content[] => [
+    button(run.agent, () => show(run)),
+    ...[run.action, run.status, clockTime(run.startedMs), String(run.failures), run.error ?? "–"],
+  ];
+  const steer = ({ agent, id }: Run, action: string, label: string, effect: string): HTMLElement =>
+    button(`${label}…`, () =>
+      ask({
+        title: `${label} of ${agent}?`,
+        confirm: label,
+        danger: action === "cancel",
+        isSeen: true,
+        body: [element("p", {}, effect), element("code", {}, `runs ${action} ${agent} ${id}`)],
+        act: async () => {
+          await session.run("runs", { action, agent, id });
+          await list();
+          return "";
+        },
+      }),
+    );
+  const buttons = (run: Run): HTMLElement =>
+    element(
+      "p",
+      { class: "run-buttons" },
+      steer(
+        run,
+        "cancel",
+        "Cancel run",
+        "What it waits for rejects, and later steps can compensate.",
+      ),
+      run.status === "open"
+        ? undefined
+        : steer(
+            run,
+            "replay",
+            "Replay run",
+            "It runs again, and skips what is final in its history.",
+          ),
+    );
+  byId("runs-form").onsubmit = (event) => {
+    event.preventDefault();
+    void list();
+  };
+}
+
+function button(text: string, onClick: () => unknown): HTMLElement {
+  const made = element("button", { type: "button" }, text);
+  made.onclick = onClick;
+  return made;
+}
+
+/** A bar for each entry, on one axis from the run's start. */
+function timeline({ history, startedMs, status, shownMs }: Details): HTMLElement {
+  const lastMs = Math.max(...history.map((entry) => entry.endedMs ?? entry.startedMs));
+  const endMs = Math.max(startedMs + 1, lastMs, status === "open" ? shownMs : 0);
+  const share = (ms: number): string => `${(100 * Math.max(0, ms)) / (endMs - startedMs)}%`;
+  const rows = history.map((entry) => {
+    const { endedMs, error } = entry;
+    const state = error !== undefined ? "failed" : endedMs === undefined ? "open" : "done";
+    const bar = element("span", { class: `run-bar ${state}`, role: "img", "aria-label": state });
+    bar.style.left = share(entry.startedMs - startedMs);
+    bar.style.width = share((endedMs ?? endMs) - entry.startedMs);
+    const name = element("span", {}, `${entry.type} ${entry.name}`);
+    name.style.paddingLeft = `${entry.depth}em`;
+    return [
+      name,
+      element("div", { class: "run-track" }, bar),
+      endedMs === undefined ? "–" : milliseconds(endedMs - entry.startedMs),
+      String(entry.attempts),
+      element("span", error === undefined ? {} : { class: "bad" }, error ?? entry.result ?? "–"),
+    ];
+  });
+  const axis = `0 to ${milliseconds(endMs - startedMs)}`;
+  return table(["awaited", axis, "took", "attempts", "outcome"], rows);
+}
