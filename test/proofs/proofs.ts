@@ -24,6 +24,7 @@ import { sweepSeeds } from "./swept-seeds.ts";
 import { attackTiming, honestHalfHour, type TimingTrial } from "./timing-trials.ts";
 import { forgeries, hostileMemory, malformedInput, renewals } from "./trust-proofs.ts";
 import { killWorkers } from "./worker-kills.ts";
+import { workflows } from "./workflow-nodes.ts";
 
 /** The results of all cases of a protocol. */
 interface Explorations {
@@ -469,6 +470,7 @@ export const proofs: readonly Proof[] = [
   nodeKills,
   serverKills,
   partitions,
+  workflows,
   releaseUpgrade,
   revocations,
   nodeStorms,

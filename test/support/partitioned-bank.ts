@@ -31,7 +31,11 @@ export async function partitionBank(plan, tell = (_line) => {}) {
   const history = { reads: 0, stale: [], highest: Array(COUNTERS).fill(0), isOver: false };
   let violation: string | undefined;
   try {
-    const { nodes, postgres } = await startNodes(bank, cleanUps);
+    const { nodes, postgres } = await startNodes(cleanUps, async (options) => {
+      const process = await bank.start(options);
+      await process.transfer();
+      return process;
+    });
     const probes = nodes.flatMap((node) =>
       ["add", "read"].map((action) => probe(node, action, history)),
     );
@@ -55,7 +59,8 @@ export async function partitionBank(plan, tell = (_line) => {}) {
   return { transfers: bank.acknowledged, reads: history.reads, violation };
 }
 
-async function startNodes(bank, cleanUps) {
+/** Three nodes behind proxies. `startProcess` gets the options of `createMesh`. */
+export async function startNodes(cleanUps, startProcess) {
   const root = mkdtempSync(join(tmpdir(), "mesh-partitions-"));
   cleanUps.push(() => rmSync(root, { recursive: true, force: true, maxRetries: 5 }));
   const postgres = await PostgresServer.start();
@@ -70,7 +75,7 @@ async function startNodes(bank, cleanUps) {
     const url = `postgres://${OWNER}@127.0.0.1:${cables.postgres.port}/postgres`;
     const joining = { join: `nats://127.0.0.1:${cables.nats.port}`, secret: "s".repeat(32) };
     const start = async () => {
-      node.process = await bank.start({
+      node.process = await startProcess({
         maxActive: 48,
         workers: 1,
         watchdogMs: 60_000,
@@ -78,7 +83,6 @@ async function startNodes(bank, cleanUps) {
         store: { url, password: OWNER_PASSWORD, node: name },
         nodes: { ...joining, name, expected: 3, leaseMs: LEASE_MS, drainMs: 200 },
       });
-      await node.process.transfer();
     };
     const node = { cables, start, process: undefined };
     await start();
@@ -87,7 +91,8 @@ async function startNodes(bank, cleanUps) {
   return { nodes: await Promise.all(["a", "b", "c"].map(startNode)), postgres };
 }
 
-async function inject(fault, node, postgres) {
+/** Applies one of {@link FAULTS} to a node, and ends it. */
+export async function inject(fault, node, postgres) {
   const [servers, how] = fault.split(" ");
   if (fault === "kill") {
     await node.process.kill();

@@ -1,0 +1,24 @@
+// A node with the kinds of `workflow-kinds.mjs`, in a process that `workflow-nodes.ts` can kill.
+import { createMesh } from "../../dist/index.js";
+
+const { effects, ...options } = JSON.parse(process.argv[2]);
+process.env.WORKFLOW_EFFECTS = effects;
+const kinds = new URL("../agents/workflow-kinds.mjs", import.meta.url);
+const mesh = await createMesh({ ...options, kinds, log: "silent", maxActive: 600 });
+
+const actions = {
+  call: (name, action, args, options) => mesh.named.call(name, action, args, options),
+  runs: () => mesh.named.runs.list({ limit: 10_000 }),
+  replay: () => mesh.deadLetters.replayAll({ reason: "refused" }),
+  sectors: () => mesh.nodes.status().nodes.find(({ here }) => here).sectors,
+};
+
+process.on("message", async ({ id, action, args }) => {
+  try {
+    process.send({ id, value: await actions[action](...args) });
+  } catch (error) {
+    process.send({ id, error: `${error.code} ${error.message}` });
+  }
+});
+process.on("disconnect", () => process.exit());
+process.send({ id: 0 });
