@@ -16,18 +16,7 @@ import type { Session } from "../platform/trust/lanes/trust-plan.ts";
 import type { NamedSnapshotSource } from "../storage/freeze/freezer.ts";
 import type { RunningJournal } from "../storage/journal/journal.ts";
 import type { StorePlan } from "../supervisors/conflicts/store/store-plan.ts";
-
-/** Hosts the shards: a pool of worker threads, or the simulator. */
-export interface WorkerHost {
-  /** Times the worker of `thread` was replaced. */
-  restartsOf(thread: number): number;
-  /** Terminates a worker deliberately; no agent is blamed. */
-  kill(thread: number, reason: string): void;
-  /** Restarts a worker that failed to start; false when it is in any other state. */
-  revive(thread: number): boolean;
-  /** Terminates a worker; its successor takes over and identifies the agent at fault. */
-  replace(thread: number, reason: string): void;
-}
+import type { WorkerHost } from "../supervisors/worker-host.ts";
 
 /** What main's services use of named agents. */
 export interface NamedPorts extends NamedSnapshotSource {

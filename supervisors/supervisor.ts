@@ -126,11 +126,6 @@ export class Supervisor {
     return wasRunning;
   }
 
-  /** Drops restarts that have left the intensity window. Call periodically. */
-  prune(nowMs: number): void {
-    this.#history.prune(nowMs);
-  }
-
   #leave(child: number): RestartDecision {
     this.#history.forget(child);
     return Object.freeze({ action: "stop", children: [child], stopFirst: [], delayMs: 0 });

@@ -10,6 +10,8 @@ export interface PoolListener {
 
 /** Ends and restarts workers, which are named by their thread number. */
 export interface WorkerHost {
+  /** Times the worker of `thread` was replaced. */
+  restartsOf(thread: number): number;
   /** Terminates a worker immediately. Its successor takes over and identifies the agent at fault. */
   replace(thread: number, reason: string): void;
   /** Like {@link replace}, but deliberate: no agent is blamed. */

@@ -2,6 +2,7 @@
 
 import type { Priority, TellOptions } from "../../api/actor/context.ts";
 import type { Answer } from "../../api/actor/result.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { formatDuration } from "../terminal/format.ts";
 import { NAME } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
@@ -62,11 +63,7 @@ export function callWords(
 
 /** Parses the text as JSON, or returns it unchanged if it is not JSON. */
 export function messageOf(written: string): unknown {
-  try {
-    return JSON.parse(written) as unknown;
-  } catch {
-    return written;
-  }
+  return attempt((): unknown => JSON.parse(written), written);
 }
 
 /** Options of a `tell`. Unset ones are omitted, so that the mesh's defaults apply. */

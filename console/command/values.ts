@@ -2,9 +2,11 @@
  * Value types for command lines, config files and requests. Each is a zod schema that accepts text or the parsed value,
  * describes what it expects, and carries a JSON Schema.
  */
+
 import { z } from "zod";
 import type { ChainHead } from "../../coordination/conflicts/log-chain.ts";
 import { type ArrivalTime, readArrivalTime } from "../../coordination/planning/arrival-time.ts";
+import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
 import { type ClassShares, classCounts } from "../../coordination/topology/class-mix.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import {
@@ -268,14 +270,10 @@ export function agentSource(): ValueType<string | object> {
     "the path of a module, or { http: … } and the like, or one of these by class",
     { type: ["string", "object"] },
     (raw): string | object | undefined => {
-      if (typeof raw === "object" && raw !== null && !Array.isArray(raw)) return raw;
+      if (isRecord(raw)) return raw;
       if (typeof raw !== "string" || raw.trim() === "") return undefined;
       if (!raw.trim().startsWith("{")) return raw;
-      try {
-        return JSON.parse(raw) as object;
-      } catch {
-        return undefined;
-      }
+      return parseJson(raw) as object | undefined;
     },
   );
 }
@@ -312,13 +310,8 @@ export function modelOptions(): ValueType<object> {
     "the options of a model, such as { url, model }",
     { type: ["object", "string"] },
     (raw): object | undefined => {
-      try {
-        const options: unknown = typeof raw === "string" ? JSON.parse(raw) : raw;
-        const isObject = typeof options === "object" && options !== null && !Array.isArray(options);
-        return isObject ? options : undefined;
-      } catch {
-        return undefined;
-      }
+      const options = typeof raw === "string" ? parseJson(raw) : raw;
+      return isRecord(options) ? options : undefined;
     },
   );
 }

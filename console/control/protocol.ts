@@ -17,7 +17,7 @@
  */
 
 import type { ErrorDetails } from "../../api/actor/error-details.ts";
-import { isCount, isRecord } from "../../coordination/primitives/values.ts";
+import { isCount, isRecord, parseJson } from "../../coordination/primitives/values.ts";
 import type { Size } from "../command/mesh-connection.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 
@@ -83,12 +83,8 @@ const MAX_ORDER = 100;
 
 /** Parses a request line. Returns an error message if it is invalid. */
 export function readRequest(line: string): Request | string {
-  let document: unknown;
-  try {
-    document = JSON.parse(line);
-  } catch {
-    return "not JSON: expected one request per line";
-  }
+  const document = parseJson(line);
+  if (document === undefined) return "not JSON: expected one request per line";
   const read = requestOf(document);
   if (read !== undefined) return read;
   return (

@@ -1,7 +1,9 @@
 /** The live feed: sends what {@link DashboardFeedSource} samples to WebSocket clients. */
+
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { parseJson } from "../../coordination/primitives/values.ts";
 import { packageVersion } from "../../platform/version.ts";
 import { WebSocket, WebSocketServer } from "../../platform/websocket.ts";
 import {
@@ -194,12 +196,7 @@ export class Viewer implements FeedViewer {
 }
 
 function readRequest(text: string): FeedRequest | undefined {
-  let document: unknown;
-  try {
-    document = JSON.parse(text);
-  } catch {
-    return undefined;
-  }
+  const document = parseJson(text);
   if (typeof document !== "object" || document === null || Array.isArray(document))
     return undefined;
   const { column, paused, ...surplus } = document as Record<string, unknown>;

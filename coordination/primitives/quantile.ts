@@ -38,3 +38,14 @@ function between(lower: number, upper: number, rank: number, count: number): num
   const above = 19 * (count + 1) - 20 * rank;
   return (lower * (20 - above) + upper * above) / 20;
 }
+
+/** The index of the first item of a sorted list for which `isAfter` is true; the length if there is none. */
+export function firstAfter<T>(sorted: ArrayLike<T>, isAfter: (item: T) => boolean): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isAfter(sorted[middle])) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}

@@ -1,11 +1,12 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
+import { firstAfter } from "../../coordination/primitives/quantile.ts";
 import { type Dump, DumpWriter, FIRST_ROWS } from "./dump.ts";
 import { changedEntries, type IndexHit } from "./index-entries.ts";
 import { type ByteString, blobOf, byteStringOf, type KeyRange } from "./ordered-keys.ts";
 import { appendWrites, KEEP_ROWS, pageLength, readWrites, replacesRows } from "./row-writes.ts";
 import { agentOfSwap, hasSameRecord, matchSwaps, bytesOf as ownBytes } from "./rows.ts";
-import { firstAfter, SortedMap } from "./sorted-map.ts";
+import { SortedMap } from "./sorted-map.ts";
 import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 
 /** Default capacity, bytes. */

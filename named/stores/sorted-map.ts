@@ -1,3 +1,4 @@
+import { firstAfter } from "../../coordination/primitives/quantile.ts";
 import type { ByteString, KeyRange } from "./ordered-keys.ts";
 
 /** A chunk is split at this many keys, so that an insertion moves few of them. */
@@ -52,15 +53,4 @@ export class SortedMap<Value> extends Map<ByteString, Value> {
     const chunk = Math.max(0, firstAfter(this.#chunks, (keys) => keys[0] > key) - 1);
     return [chunk, firstAfter(this.#chunks[chunk], (each) => each >= key)];
   }
-}
-
-/** Binary search for the first item that `isAfter` accepts. */
-export function firstAfter<T>(sorted: readonly T[], isAfter: (item: T) => boolean): number {
-  let [low, high] = [0, sorted.length];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (isAfter(sorted[middle])) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }

@@ -10,12 +10,11 @@ import type { Delivery, DeviceHub } from "../../api/named/devices.ts";
 import type { CloseReason } from "../../api/protocol/frames.ts";
 import { RemoteClocks } from "../../coordination/clocks/remote-clocks.ts";
 import { WallStepDetector } from "../../platform/clock.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import { type ConnectionHost, JoinConnection } from "./connection.ts";
 import { ConnectionClock } from "./connection-clock.ts";
+import type { EnrolmentsPorts } from "./enrolments.ts";
 import { FlushQueue } from "./flush-queue.ts";
 import { JoinQueue } from "./join-queue.ts";
-import type { KeyRegistry } from "./key-registry.ts";
 import { MAX_PING_INTERVAL_MS } from "./limits.ts";
 import { DeviceRoster } from "./roster.ts";
 
@@ -41,14 +40,9 @@ const MIN_SLEEP_MS = 50;
 const LOG_INTERVAL_MS = 10_000;
 
 /** The dependencies of {@link JoinEndpoint}. */
-export interface JoinEndpointParts {
+export interface JoinEndpointParts extends EnrolmentsPorts {
   readonly hub: DeviceHub;
-  readonly keys: KeyRegistry;
-  /** Whether other nodes can change the keys. */
-  readonly isShared: boolean;
   readonly maxConnections: number;
-  readonly clock: Clock;
-  readonly later: Scheduler;
   readonly log: Log;
 }
 

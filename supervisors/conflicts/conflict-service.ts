@@ -14,7 +14,6 @@ import type {
   Conflict,
   ConflictFilter,
   ConflictHistory,
-  ConflictLog,
   LogExpectation,
   Verification,
 } from "../../api/mesh/conflict-log.ts";
@@ -33,9 +32,9 @@ import { defined } from "../../coordination/primitives/values.ts";
 import { addressOf, indexOfAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import { kindOf, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
 import { ConflictQueue, MAX_QUEUED } from "./conflict-queue.ts";
-import type { ConflictRecorder } from "./conflict-recorder.ts";
 import type { ConflictReport } from "./conflict-reporter.ts";
 import { type ConflictReviews, reviewedConflict } from "./conflict-reviews.ts";
+import type { InboxPorts } from "./human-inbox.ts";
 import type { QuarantineStore } from "./quarantine-store.ts";
 import { recordableDetail } from "./recordable.ts";
 import {
@@ -49,12 +48,8 @@ import {
 const AT_ONCE = 4;
 
 /** Dependencies of {@link ConflictService}. */
-export interface ConflictServicePorts {
+export interface ConflictServicePorts extends InboxPorts {
   readonly topology: Topology;
-  readonly nowMs: () => number;
-  readonly newId: () => string;
-  readonly log: ConflictLog;
-  readonly recorder: ConflictRecorder;
   readonly quarantine: QuarantineStore;
   readonly resolver: ConflictResolver;
   readonly incidents: Incidents;

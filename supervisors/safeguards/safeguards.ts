@@ -1,44 +1,21 @@
-import type { Outbox } from "../../actors/messaging/outbox.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
-import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { Log } from "../../api/actor/ports.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import type { OperatorOptions } from "../../api/mesh/mode-api.ts";
-import type { Peers } from "../../api/mesh/peers.ts";
-import type { RouteTable } from "../../coordination/routing/routes.ts";
 import type { BreakerSettings } from "../../coordination/safeguards/breaker-tree.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
 import { MeshCircuits } from "./circuits.ts";
 import { FailureClassifier } from "./failure-classifier.ts";
-import { MeshModes } from "./modes.ts";
-import type { OperatorBaselineFile } from "./operator-baseline-file.ts";
-import { ThreatResponder, type Traffic } from "./threat-responder.ts";
+import { MeshModes, type ModePorts } from "./modes.ts";
+import { ThreatResponder, type ThreatResponderPorts, type Traffic } from "./threat-responder.ts";
 
 /** The parts of the mesh that the safeguards use. */
-export interface SafeguardPorts {
-  readonly thread: ThreadContext;
-  readonly outbox: Outbox;
+export interface SafeguardPorts
+  extends Omit<ThreatResponderPorts, "circuits" | "onThreat">,
+    Omit<ModePorts, "onEvent"> {
   readonly asks: PendingAsks;
-  readonly routes: RouteTable;
-  readonly log: Log;
-  readonly peers: Peers;
   readonly listeners: MeshListeners;
-  readonly onIncident: (incident: Incident) => void;
   readonly breakers: Partial<BreakerSettings>;
-  readonly operators: OperatorOptions;
-  readonly later: Scheduler;
-  readonly cancelScheduled: (reason: Error) => void;
-  /** Freezes the whole mesh in response to a threat. */
-  readonly freeze: () => Promise<unknown>;
-  readonly isPaused: () => boolean;
-  readonly isRunning: () => boolean;
-  /** Stores the operators' baseline behavior. */
-  readonly usual?: OperatorBaselineFile | undefined;
-  /** Terminates a worker; a successor takes over. */
-  readonly replace: (thread: number, reason: string) => void;
 }
 
 const NO_TRAFFIC: Traffic = Object.freeze({ sent: 0, shed: 0, dropped: 0 });

@@ -1,14 +1,9 @@
-import type { Outbox } from "../../actors/messaging/outbox.ts";
-import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { Log } from "../../api/actor/ports.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { IsolatedPart } from "../../api/mesh/node-api.ts";
 import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../api/mesh/threat-api.ts";
 import type { Enrolment, OperatorAct, OperatorSign } from "../../api/mesh/trust-types.ts";
 import { QUARANTINED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
-import type { RouteTable } from "../../coordination/routing/routes.ts";
 import { AnomalyTree, type Escalation } from "../../coordination/safeguards/anomaly-tree.ts";
 import { ImpedanceWatch } from "../../coordination/safeguards/impedance-watch.ts";
 import { RateWatch } from "../../coordination/safeguards/rate-watch.ts";
@@ -24,12 +19,10 @@ import {
   leadOf,
   sectorOf,
 } from "../../coordination/topology/topology.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import type { Accused } from "../../platform/trust/authority/forgery-detector.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
-import type { MeshCircuits } from "./circuits.ts";
-import type { OperatorBaselineFile } from "./operator-baseline-file.ts";
-import { OperatorGuard } from "./operator-guard.ts";
+import type { FailureWatchPorts } from "./failure-classifier.ts";
+import { OperatorGuard, type OperatorGuardPorts } from "./operator-guard.ts";
 import { type Found, ThreatLog } from "./threat-log.ts";
 
 /** The threat kind for each level of the supervision tree. */
@@ -44,20 +37,10 @@ const SHEDDING_TICKS = 3;
 const MAX_REASON = 500;
 
 /** The parts of the mesh that threat response uses. */
-export interface ThreatResponderPorts {
-  readonly thread: ThreadContext;
-  readonly outbox: Outbox;
-  readonly circuits: MeshCircuits;
-  readonly routes: RouteTable;
-  readonly log: Log;
-  readonly later: Scheduler;
-  readonly onIncident: (incident: Incident) => void;
+export interface ThreatResponderPorts
+  extends FailureWatchPorts,
+    Omit<OperatorGuardPorts, "threatLog" | "nowMs"> {
   readonly onThreat: (threat: Threat) => void;
-  /** Freezes the whole mesh and saves its state. */
-  readonly freeze: () => Promise<unknown>;
-  readonly isPaused: () => boolean;
-  readonly isRunning: () => boolean;
-  readonly usual?: OperatorBaselineFile | undefined;
   /** Terminates a worker; a successor takes over. */
   readonly replace: (thread: number, reason: string) => void;
 }

@@ -15,9 +15,8 @@ import {
 import { seededRandom } from "../../platform/clock.ts";
 import type { Death } from "../../runtime/dispatch/crash-recovery.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
-import type { WorkerHost } from "../../runtime/main-ports.ts";
 import { bootShard, stopShard } from "../../runtime/workers/shard-boot.ts";
-import type { PoolListener } from "../../supervisors/worker-host.ts";
+import type { PoolListener, WorkerHost } from "../../supervisors/worker-host.ts";
 import { Event, type EventTrace } from "./event-trace.ts";
 import type { Oracle } from "./oracle.ts";
 import type { SeededRandom } from "./random.ts";

@@ -1,4 +1,5 @@
 import type { ErrorSummary } from "../../../api/mesh/operation-api.ts";
+import { firstAfter } from "../../../coordination/primitives/quantile.ts";
 
 /** The accuracy target: 90% of arrivals should be within this time of T, ms. */
 const CLOSE_MS = 50;
@@ -32,13 +33,5 @@ export function quantiles(values: Float64Array): {
 }
 
 function shareUpTo(sorted: Float64Array, limit: number): number {
-  if (sorted.length === 0) return Number.NaN;
-  let low = 0;
-  let high = sorted.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (sorted[middle] <= limit) low = middle + 1;
-    else high = middle;
-  }
-  return low / sorted.length;
+  return firstAfter(sorted, (value) => value > limit) / sorted.length;
 }

@@ -9,9 +9,11 @@
  * A segment is named after the number of its first entry. Entries are hash-chained across segments
  * (coordination/conflicts/log-chain.ts). A checkpoint is an entry that signs the count and hash before it.
  */
+
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { ChainHead } from "../../../coordination/conflicts/log-chain.ts";
+import { isRecord, parseJson } from "../../../coordination/primitives/values.ts";
 import { nativeSignatures } from "../../../platform/trust/crypto/native-signatures.ts";
 import type { AuditEntry } from "../../operator/audit-entry.ts";
 
@@ -109,12 +111,6 @@ export function readLine(line: string): AuditLine | undefined {
 
 /** Parses an entry's JSON; undefined if it is not an entry. */
 export function entryOf(text: string): AuditEntry | undefined {
-  try {
-    const entry: unknown = JSON.parse(text);
-    return typeof entry === "object" && entry !== null && "what" in entry
-      ? (entry as AuditEntry)
-      : undefined;
-  } catch {
-    return undefined;
-  }
+  const entry = parseJson(text);
+  return isRecord(entry) && "what" in entry ? (entry as unknown as AuditEntry) : undefined;
 }

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Evidence } from "../../../api/mesh/trust-types.ts";
+import { parseJson } from "../../../coordination/primitives/values.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
 import { createTopology } from "../../../coordination/topology/topology.ts";
 import { type Certificate, readCertificate } from "../../../platform/trust/crypto/certificate.ts";
@@ -162,11 +163,7 @@ function readEvidence(path: string): unknown {
     throw new UsageError(`verify: file: expected evidence, got ${path}: ${why}`, "verify", "file");
   }
   if (bytes.length > MAX_FILE_BYTES) return undefined;
-  try {
-    return JSON.parse(bytes.toString("utf8"));
-  } catch {
-    return undefined;
-  }
+  return parseJson(bytes.toString("utf8"));
 }
 
 interface KnownMesh {

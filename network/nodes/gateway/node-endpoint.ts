@@ -1,10 +1,5 @@
 import type { Hooks } from "../../../actors/hooks.ts";
 import type { ControlSender } from "../../../actors/messaging/control-sender.ts";
-import type { DeadLetterRouter } from "../../../actors/messaging/dead-letter-router.ts";
-import type { Outbox } from "../../../actors/messaging/outbox.ts";
-import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
-import type { PendingAsks } from "../../../actors/messaging/pending-asks.ts";
-import type { ReplyRouter } from "../../../actors/messaging/reply-router.ts";
 import type { JournaledOperation } from "../../../actors/operations/orchestrator/operation-journal.ts";
 import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import { coordinatorOfName } from "../../../actors/thread/addresses.ts";
@@ -26,21 +21,15 @@ import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { NodeRpc } from "../transport/node-rpc.ts";
 import { Divergences } from "./divergences.ts";
 import type { Gossip } from "./gossip.ts";
-import { NodeGateway } from "./node-gateway.ts";
+import { NodeGateway, type NodeGatewayParts } from "./node-gateway.ts";
 import { RelayedOperations } from "./relayed-operations.ts";
 import { RemoteRows, readRows, type SectorRows } from "./remote-rows.ts";
 import { type SectorHost, SectorMap } from "./sector-map.ts";
 import { type SectorListener, SectorMigration, type StateChunk } from "./sector-migration.ts";
 
 /** Dependencies of {@link NodeEndpoint}. */
-export interface NodeEndpointPorts {
-  readonly thread: ThreadContext;
+export interface NodeEndpointPorts extends NodeGatewayParts {
   readonly hooks: Pick<Hooks, "bind" | "cycle" | "inbox" | "journal">;
-  readonly payloadReader: PayloadReader;
-  readonly outbox: Outbox;
-  readonly replyRouter: ReplyRouter;
-  readonly asks: PendingAsks;
-  readonly deadLetterRouter: DeadLetterRouter;
   readonly conflictReporter: ConflictReporter;
   readonly gathers: ScatterGather;
   readonly requests: ControlSender;

@@ -2,10 +2,7 @@ import type { Hooks } from "../../../actors/hooks.ts";
 import { DeadLetterCode } from "../../../actors/messaging/dead-letter-code.ts";
 import type { DeadLetterRouter } from "../../../actors/messaging/dead-letter-router.ts";
 import type { Gateway } from "../../../actors/messaging/gateway.ts";
-import type { Outbox } from "../../../actors/messaging/outbox.ts";
 import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
-import type { PendingAsks } from "../../../actors/messaging/pending-asks.ts";
-import type { ReplyRouter } from "../../../actors/messaging/reply-router.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { isCall } from "../../../api/named/call.ts";
@@ -32,7 +29,7 @@ import { MessageWriter } from "./message-writer.ts";
 import { NumberedEntries } from "./numbered-entries.ts";
 import { OutboundOverflow } from "./outbound-overflow.ts";
 import { PendingAcks } from "./pending-acks.ts";
-import { RemoteReplies } from "./remote-replies.ts";
+import { RemoteReplies, type RemoteRepliesParts } from "./remote-replies.ts";
 import type { RemoteRows } from "./remote-rows.ts";
 import type { SectorMap } from "./sector-map.ts";
 
@@ -92,13 +89,8 @@ export interface GatewayPorts {
 type NodeGatewayHooks = Pick<Hooks, "cycle" | "inbox" | "journal">;
 
 /** The collaborators of {@link NodeGateway}. */
-export interface NodeGatewayParts {
-  readonly thread: ThreadContext;
+export interface NodeGatewayParts extends RemoteRepliesParts {
   readonly hooks: NodeGatewayHooks;
-  readonly payloadReader: PayloadReader;
-  readonly outbox: Outbox;
-  readonly replyRouter: ReplyRouter;
-  readonly asks: PendingAsks;
   readonly deadLetterRouter: DeadLetterRouter;
 }
 

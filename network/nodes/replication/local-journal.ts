@@ -1,45 +1,29 @@
-import type { Clock, Log } from "../../../api/actor/ports.ts";
 import { topologySize } from "../../../coordination/topology/topology.ts";
 import { pauseOn } from "../../../platform/promises.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
-import type { JournalTail } from "../../../storage/journal/journal-tail.ts";
 import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
 import {
   OrphanedJournal,
   type UnfinishedMessage,
 } from "../../../storage/journal/orphaned-journal.ts";
-import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { StateChunk } from "../gateway/sector-migration.ts";
-import type { SectorLeases } from "../leases/sector-leases.ts";
-import type { NodeBus } from "../transport/node-bus.ts";
 import { DiskSectors } from "./disk-sectors.ts";
 import { type Fence, FencedTurns, isSentAgain, lostAgents } from "./fenced-turns.ts";
-import { JournalRegister } from "./journal-register.ts";
-import { isBefore, JournalReplicator } from "./journal-replicator.ts";
+import { JournalRegister, type JournalRegisterPorts } from "./journal-register.ts";
+import { isBefore, JournalReplicator, type JournalReplicatorPorts } from "./journal-replicator.ts";
 import { LocalFinished } from "./local-finished.ts";
 import type { OrphanedJournals } from "./orphaned-journals.ts";
-import type { SharedConfigStore } from "./shared-config-store.ts";
-import { SplitBrainRepair } from "./split-brain-repair.ts";
+import { SplitBrainRepair, type SplitBrainRepairPorts } from "./split-brain-repair.ts";
 
 /** Polling interval and timeout for a sector that waits for replication, ms. */
 const POLL_MS = 10;
 const TIMEOUT_MS = 10_000;
 
-export interface LocalJournalPorts {
-  readonly bus: NodeBus;
-  readonly endpoint: NodeEndpoint;
-  readonly leases: SectorLeases;
-  readonly config: SharedConfigStore;
-  readonly tail: JournalTail;
+export interface LocalJournalPorts
+  extends SplitBrainRepairPorts,
+    Pick<JournalReplicatorPorts, "bus" | "renamed">,
+    Pick<JournalRegisterPorts, "leases" | "config"> {
   readonly orphans: OrphanedJournals;
-  readonly clock: Clock;
-  readonly later: Scheduler;
-  readonly log: Log;
-  /** Called when a new log starts. Resolves when this node's remaining sectors refer to it. */
-  readonly renamed: () => Promise<void>;
-  /** Called when the repair of a lost sector has finished. */
-  readonly onRepaired: (sector: number) => void;
 }
 
 /**

@@ -1,16 +1,13 @@
-import type { Clock, Log } from "../../../api/actor/ports.ts";
 import type { MeshReports, MeshServices } from "../../../api/mesh/mesh-services.ts";
 import type { Roles } from "../../../api/mesh/roles-api.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { Gossip } from "../gateway/gossip.ts";
-import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import { DistributedActors, localRoles } from "./actors.ts";
 import { DistributedCircuits } from "./circuits.ts";
 import { DistributedConflicts } from "./conflicts.ts";
 import { DistributedDeadLetters } from "./dead-letters.ts";
 import { DistributedEvents } from "./events.ts";
-import { DistributedFreezer } from "./freezer.ts";
-import { openGossip } from "./gossip-sources.ts";
+import { DistributedFreezer, type DistributedFreezerPorts } from "./freezer.ts";
+import { type GossipPorts, openGossip } from "./gossip-sources.ts";
 import { DistributedHandover } from "./handover.ts";
 import { DistributedHealer } from "./healer.ts";
 import { DistributedInbox } from "./inbox.ts";
@@ -26,15 +23,10 @@ import { DistributedThreats } from "./threats.ts";
 import { DistributedTraces } from "./traces.ts";
 
 /** Dependencies of {@link DistributedServices}. */
-export interface DistributedPorts {
+export interface DistributedPorts
+  extends Omit<DistributedFreezerPorts, "freezer" | "nodes">,
+    Pick<GossipPorts, "origin" | "clock"> {
   readonly local: LocalServices;
-  readonly endpoint: NodeEndpoint;
-  readonly dataDir: string | undefined;
-  /** Identifies this process; different at each start. */
-  readonly origin: string;
-  readonly clock: Clock;
-  readonly later: Scheduler;
-  readonly log: Log;
 }
 
 /** The services of a multi-node mesh. Each wraps its local counterpart, and handles the calls of other nodes to it. */

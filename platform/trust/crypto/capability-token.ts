@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { MAX_TOKEN_NAMES } from "../../../api/mesh/trust-types.ts";
 import { wholeNumber } from "../../../coordination/primitives/check.ts";
-import { KEY_ID_BYTES, keyIdOf, MESH_ID_BYTES } from "./certificate.ts";
+import { KEY_ID_BYTES, keyIdOf, MESH_ID_BYTES, sized } from "./certificate.ts";
 import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES, type Signer } from "./signatures.ts";
 
 /**
@@ -180,9 +180,4 @@ function sorted(capabilities: readonly string[]): readonly Buffer[] {
     throw new RangeError(`capabilities: expected ${expected}, got ${got}`);
   }
   return names.sort(Buffer.compare);
-}
-
-function sized(field: string, bytes: Uint8Array, length: number): Uint8Array {
-  if (bytes.length === length) return bytes;
-  throw new RangeError(`${field}: expected ${length} bytes, got ${bytes.length}`);
 }

@@ -87,10 +87,10 @@ export function checkChain(
     const fault = relationFault(certificate, issuer, place, policy);
     if (fault !== undefined) return fault;
   }
-  if (!same(certificates[0].publicKey, policy.rootKey)) return "root";
+  if (Buffer.compare(certificates[0].publicKey, policy.rootKey) !== 0) return "root";
   for (const [place, certificate] of certificates.entries()) {
     const issuer = certificates[Math.max(0, place - 1)];
-    if (!same(certificate.issuerId, keyIdOf(issuer.publicKey))) return "issuer";
+    if (Buffer.compare(certificate.issuerId, keyIdOf(issuer.publicKey)) !== 0) return "issuer";
   }
   return verifyChain(certificates, policy.signatures);
 }
@@ -120,7 +120,7 @@ function relationFault(
   { meshId, nowMs, revoked, epochFloor }: ChainPolicy,
 ): ChainFault | undefined {
   const { kind, notBeforeMs, notAfterMs } = certificate;
-  if (!same(certificate.meshId, meshId)) return "mesh";
+  if (Buffer.compare(certificate.meshId, meshId) !== 0) return "mesh";
   if ((place === 0) !== (kind === "root") || !ISSUERS[kind].includes(issuer.kind))
     return "issuer-kind";
   if (certificate.from < issuer.from || certificate.to > issuer.to) return "rows";
@@ -132,10 +132,4 @@ function relationFault(
   // Session serials do not come from the key store. A revocation is detected at the delegating certificate.
   if (kind !== "session" && isRevoked(revoked, certificate)) return "revoked";
   return undefined;
-}
-
-function same(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length) return false;
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
-  return true;
 }

@@ -160,7 +160,8 @@ function signedBytesOf(bytes: Uint8Array): Uint8Array {
   return Buffer.concat([DOMAIN, bytes.subarray(0, BODY_BYTES)]);
 }
 
-function sized(field: string, bytes: Uint8Array, length: number): Uint8Array {
+/** Returns `bytes`, and throws RangeError unless it has this length. */
+export function sized(field: string, bytes: Uint8Array, length: number): Uint8Array {
   if (bytes.length === length) return bytes;
   throw new RangeError(`${field}: expected ${length} bytes, got ${bytes.length}`);
 }

@@ -37,6 +37,7 @@ import {
 } from "./revocation.ts";
 import type { Signatures } from "./signatures.ts";
 import { SignedBatch } from "./signed-batch.ts";
+import { fromHex } from "./signed-head.ts";
 
 /** Most hexadecimal digits in one field. Evidence with a longer field is rejected. */
 const MAX_DIGITS = 4 * 1024 * 1024;
@@ -91,8 +92,8 @@ export interface EvidenceCheck {
 export function verifyEvidence(given: unknown, check: EvidenceCheck): Proven | EvidenceFault {
   const evidence = readEvidence(given);
   if (evidence === undefined) return "format";
-  const header = bytesOf(evidence.header);
-  const frame = bytesOf(evidence.frame);
+  const header = fromHex(evidence.header);
+  const frame = fromHex(evidence.frame);
   if (header.length !== BATCH_BYTES) return "header";
   const head = wordsOf(header);
   // In such a batch the leaves are runs of frames, not single messages.
@@ -101,7 +102,7 @@ export function verifyEvidence(given: unknown, check: EvidenceCheck): Proven | E
   const kind = Frame.kind(message.words, 0);
   if (frame.length < FRAME_BYTES || Frame.length(message.words, 0) !== frame.length) return "frame";
   if (kind !== FrameKind.TELL && kind !== FrameKind.ASK) return "frame";
-  const anchor = readCertificate(bytesOf(evidence.session[0] ?? ""));
+  const anchor = readCertificate(fromHex(evidence.session[0] ?? ""));
   if (typeof anchor === "string") return `session: ${anchor}`;
   if (check.root !== undefined && fingerprintOf(anchor.publicKey) !== check.root) return "root";
   const createdMs = Frame.createdMs(message.doubles, 0);
@@ -147,17 +148,17 @@ function checkChains(
   const list =
     evidence.revoked === ""
       ? NOTHING_REVOKED
-      : readRevocations(bytesOf(evidence.revoked), anchor.meshId, root);
+      : readRevocations(fromHex(evidence.revoked), anchor.meshId, root);
   if (typeof list === "string") return `revoked: ${list}`;
   const revoked = eitherList(known, list);
-  const last = readCertificate(bytesOf(evidence.session.at(-1) ?? ""));
+  const last = readCertificate(fromHex(evidence.session.at(-1) ?? ""));
   if (typeof last === "string") return `session: ${last}`;
   if (last.kind !== "session") return "thread";
   // The message was signed during the session, but may have been created earlier and waited for it.
   const nowMs = Math.max(createdMs, last.notBeforeMs);
   const policy = { signatures, meshId: anchor.meshId, rootKey: anchor.publicKey, nowMs };
   const check = (chain: readonly string[]): TrustedChain | ChainFault =>
-    checkChain(chain.map(bytesOf), { ...policy, revoked });
+    checkChain(chain.map(fromHex), { ...policy, revoked });
   const session = check(evidence.session);
   if (typeof session === "string") return `session: ${session}`;
   if (evidence.identity.length === 0) {
@@ -180,7 +181,7 @@ function signatureFault(
   const leaf = new Uint8Array(1 + frame.length);
   leaf.set(frame, 1);
   const from = BATCH_ROOT * 4;
-  const root = rootOfProof(leafHash(leaf), index, count, proof.map(bytesOf));
+  const root = rootOfProof(leafHash(leaf), index, count, proof.map(fromHex));
   const signed = header.subarray(from, from + BATCH_ROOT_BYTES);
   if (root === undefined || Buffer.compare(root, signed) !== 0) return "proof";
   const at = BATCH_SIGNATURE * 4;
@@ -219,10 +220,6 @@ function wordsOf(bytes: Uint8Array): Words {
   const padded = new Uint8Array(Math.max(FRAME_BYTES, (bytes.length + 7) & ~7));
   padded.set(bytes);
   return { words: new Int32Array(padded.buffer), doubles: new Float64Array(padded.buffer) };
-}
-
-function bytesOf(hex: string): Uint8Array {
-  return new Uint8Array(Buffer.from(hex, "hex"));
 }
 
 /** Returns `given` if it has the form of evidence, otherwise undefined. */

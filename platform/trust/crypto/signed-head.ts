@@ -13,7 +13,7 @@ export const HEAD_SIGNATURE_LENGTH = 193;
 
 /** Signs a head of the log named `log`. */
 export function signHead(signer: Signer, log: string, head: ChainHead): string {
-  return `${hex(signer.publicKey)}:${hex(signer.sign(statementOf(log, head)))}`;
+  return `${toHex(signer.publicKey)}:${toHex(signer.sign(statementOf(log, head)))}`;
 }
 
 /** Fingerprint of the key that signed this head of this log; undefined if the signature is invalid. */
@@ -25,8 +25,8 @@ export function headSigner(
 ): string | undefined {
   const match = /^([0-9a-f]{64}):([0-9a-f]{128})$/.exec(String(signature));
   if (match === null) return undefined;
-  const key = bytes(match[1]);
-  const holds = signatures.verifier(key)?.verify(statementOf(log, head), bytes(match[2]));
+  const key = fromHex(match[1]);
+  const holds = signatures.verifier(key)?.verify(statementOf(log, head), fromHex(match[2]));
   return holds === true ? fingerprintOf(key) : undefined;
 }
 
@@ -34,10 +34,12 @@ function statementOf(log: string, { count, hash }: ChainHead): Uint8Array {
   return new TextEncoder().encode(`mesh30k/log/1\n${log}\n${count}\n${hash}`);
 }
 
-function hex(given: Uint8Array): string {
+/** Bytes as hexadecimal digits. */
+export function toHex(given: Uint8Array): string {
   return Buffer.from(given).toString("hex");
 }
 
-function bytes(digits: string): Uint8Array {
+/** The bytes of hexadecimal digits. */
+export function fromHex(digits: string): Uint8Array {
   return new Uint8Array(Buffer.from(digits, "hex"));
 }
