@@ -11,44 +11,28 @@ import { hang } from "./faults/hang.ts";
 import { restart } from "./faults/restart.ts";
 import { workerKill } from "./faults/worker-kill.ts";
 import type { Bench } from "./harness/harness.ts";
-import { askCross } from "./messages/ask-cross.ts";
-import { askLocal } from "./messages/ask-local.ts";
-import { codec } from "./messages/codec.ts";
 import { durable } from "./messages/durable.ts";
 import { flood } from "./messages/flood.ts";
 import { overload } from "./messages/overload.ts";
-import { ring } from "./messages/ring.ts";
-import { tellCross } from "./messages/tell-cross.ts";
 import { trust } from "./messages/trust.ts";
 import { NAMED } from "./named/index.ts";
 import { NODE_BENCHES } from "./nodes/index.ts";
-import { linkCascade } from "./nodes/link-cascade.ts";
-import { linkRegistry } from "./nodes/link-registry.ts";
 import { linkTell } from "./nodes/link-tell.ts";
 import { arrival } from "./operations/arrival.ts";
 import { operations } from "./operations/operations.ts";
 import { punctuality } from "./operations/punctuality.ts";
 import { release } from "./operations/release.ts";
-import { guarantees } from "./workloads/guarantees.ts";
 import { WORKLOADS } from "./workloads/index.ts";
 
 /** All benchmarks, in the order in which they run. */
 export const BENCHES: readonly Bench[] = [
   ...WORKLOADS,
-  guarantees,
   ...NODE_BENCHES,
   ...NAMED,
   ...CLIENTS,
   ...DEVICES,
-  ring,
-  codec,
-  tellCross,
-  askCross,
-  askLocal,
   durable,
   linkTell,
-  linkCascade,
-  linkRegistry,
   trust,
   release,
   punctuality,

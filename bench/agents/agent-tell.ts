@@ -5,9 +5,13 @@ import type { ActorContext } from "../../api/actor/context.ts";
 import type { ActorRef } from "../../api/actor/ref.ts";
 import { ready } from "../../api/actor/result.ts";
 import { nowMs } from "../harness/threads.ts";
-import { verifyTask } from "../messages/cargo.ts";
 import type { ExchangeSize } from "../messages/exchange.ts";
-import { FIRST_TASK_NUMBER, type TaskMessage, taskMessage } from "../messages/payload.ts";
+import {
+  FIRST_TASK_NUMBER,
+  type TaskMessage,
+  taskMessage,
+  verifyTask,
+} from "../messages/payload.ts";
 
 /** Tells the agent to send task messages to `target`, then ask for its report. */
 export interface TellOrder extends ExchangeSize {
@@ -42,7 +46,7 @@ interface State {
   lastMs: number;
 }
 
-/** The sender and the receiver of `tell.cross`. */
+/** The sender and the receiver of `link.tell`. */
 const agent: Behavior<State, TellMessage, ToldReport | TellFigures | undefined> = defineAgent({
   init: (): State => ({ handled: 0, lastMs: 0 }),
   receive(state, message, ctx) {

@@ -18,12 +18,6 @@ export interface ExchangeSize {
   readonly measured: number;
 }
 
-/** Frames of one size, of which `batch` become visible at once. */
-export interface FrameTraffic extends ExchangeSize {
-  readonly frameBytes: number;
-  readonly batch: number;
-}
-
 /**
  * Runs a producer and a consumer thread from one worker file, and returns the consumer's result. The consumer times
  * only the messages after the warm-up, so thread start-up is excluded.

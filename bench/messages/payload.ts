@@ -30,3 +30,9 @@ export function taskMessage(number: number): TaskMessage {
     },
   };
 }
+
+/** Throws when `message` is not the task message of this number, counted from 0. */
+export function verifyTask(message: unknown, number: number): void {
+  const found = (message as TaskMessage).number - FIRST_TASK_NUMBER;
+  if (found !== number) throw new Error(`message ${number} expected, found ${found}`);
+}

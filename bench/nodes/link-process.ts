@@ -1,8 +1,8 @@
 // The second node of the `link` benchmarks, or the second client of their peer. Runs until its parent disconnects.
 import { connect } from "@nats-io/transport-node";
 import { question } from "../harness/processes.ts";
-import { verifyTask } from "../messages/cargo.ts";
 import type { TaskMessage } from "../messages/payload.ts";
+import { verifyTask } from "../messages/payload.ts";
 import { type LinkNode, linkMesh } from "./link-mesh.ts";
 
 /** What to run: a node with these agents, or a bare client. */

@@ -1,6 +1,5 @@
-import { createPredictor, type Predictor, type PredictorKind } from "../../coordination/index.ts";
+import { createPredictor, type PredictorKind } from "../../coordination/index.ts";
 import { random } from "../harness/random.ts";
-import { PrototypePredictor } from "../peers/peer-prototype.ts";
 import type { Stream } from "./arrival-traces.ts";
 
 /**
@@ -97,25 +96,19 @@ const HELD_BACK_MS = 400;
 const LIARS_FROM = 50;
 const LIARS_UNTIL = 70;
 
-/** One of the mesh's predictors, or the prototype that the default one must beat. */
-export type Method = PredictorKind | "prototype";
-
 /** Replays each stream as one agent. */
 export function replay(
-  method: Method,
+  method: PredictorKind,
   streams: readonly Stream[],
   attack: Attack = "none",
 ): Replay {
   const classes = streams.map((stream) => stream.class);
-  const predictor: Pick<Predictor, "predict" | "observe"> =
-    method === "prototype"
-      ? new PrototypePredictor(classes)
-      : createPredictor({
-          agents: streams.length,
-          classes,
-          clusterOf: (agent) => Math.floor(agent / 30),
-          kind: method,
-        });
+  const predictor = createPredictor({
+    agents: streams.length,
+    classes,
+    clusterOf: (agent) => Math.floor(agent / 30),
+    kind: method,
+  });
   const next = random(7);
   const all = new Tally();
   const byClass = new Map<string, Tally>();

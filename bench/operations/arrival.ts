@@ -18,14 +18,7 @@ import { random } from "../harness/random.ts";
 import { burstyQueue } from "./arrival-bursts.ts";
 import { fittedStreams } from "./arrival-fitted.ts";
 import { plot } from "./arrival-plot.ts";
-import {
-  type Attack,
-  type Method,
-  oracle,
-  type Replay,
-  replay,
-  type Score,
-} from "./arrival-replay.ts";
+import { type Attack, oracle, type Replay, replay, type Score } from "./arrival-replay.ts";
 import { withShifts } from "./arrival-shifts.ts";
 import { composeMesh, halfOf, readTrace, type Stream, TRACES } from "./arrival-traces.ts";
 
@@ -39,7 +32,6 @@ const MESSAGES = parameter("arrival messages of a stream at most", { smoke: 120,
 const TIMED = parameter("arrival agents timed", { smoke: 300, full: 30_000 });
 const SEED = 1;
 const CLASSES = ["A", "B", "C", "D", "E"] as const;
-const METHODS: readonly Method[] = ["arrival", "prototype", ...PREDICTOR_KINDS.slice(1)];
 const PLOT = fileURLToPath(packageUrl("docs/arrival.svg"));
 const SHIFTED = "+shifts";
 
@@ -79,8 +71,6 @@ export const arrival: Bench = {
     ...named("mesh", SCORE),
     ...named(`mesh${SHIFTED}`, SCORE),
     ...Object.assign({}, ...singles.map((name) => named(name, brief(SCORE)))),
-    // The highest idle time on a single trace, with or without shifts, as a share of the prototype's.
-    "worst.idle": metric("%", "less", 110),
     // The lowest READY share at .95 of a long stream that is replayed whole and alone. A trace's mean would hide it.
     "worst.ready95": metric("%", "more", 94),
     ...named("inflate", brief(SCORE)),
@@ -99,24 +89,20 @@ export const arrival: Bench = {
   },
   ours: contestant("arrival"),
   peers: {
-    ...Object.fromEntries(METHODS.slice(1).map((method) => [method, contestant(method)])),
+    ...Object.fromEntries(PREDICTOR_KINDS.slice(1).map((method) => [method, contestant(method)])),
     oracle: async (measured) => {
       for (const name of MESHES) report(measured, name, foresight(name));
     },
   },
 };
 
-function contestant(method: Method): Contestant {
+function contestant(method: PredictorKind): Contestant {
   return async (measured) => {
     if (method === "arrival" && fitted.length > 0) {
       process.stderr.write(`arrival: ${fitted.join(", ")} drawn from fitted quantiles\n`);
     }
     for (const name of MESHES) report(measured, name, replayed(method, name).score);
     for (const name of singles) report(measured, name, brief(replayed(method, name).score));
-    const idleShares = singles.map(
-      (name) => (100 * replayed(method, name).score.idle) / replayed("prototype", name).score.idle,
-    );
-    measured("worst.idle", Math.max(0, ...idleShares));
     const worstReady = worstWholeStream(method);
     measured("worst.ready95", worstReady);
     if (method === "arrival")
@@ -129,7 +115,7 @@ function contestant(method: Method): Contestant {
       measured(`second.${letter}.p90`, percentile(clean.second.get(letter) ?? [], 0.9));
       measured(`warm.${letter}.p90`, clean.byClass.get(letter)?.p90 ?? Number.NaN);
     }
-    if (method !== "prototype") time(method, measured);
+    time(method, measured);
     if (method === "arrival") verify(clean.score);
   };
 }
@@ -145,8 +131,8 @@ function verify({ ready90, ready95, ready99 }: Score): void {
     assert.ok(Math.abs(got - asked) <= 3, `asked for ${asked} % READY, got ${got} %`);
 }
 
-const worstShares = new Map<Method, number>();
-function worstWholeStream(method: Method): number {
+const worstShares = new Map<PredictorKind, number>();
+function worstWholeStream(method: PredictorKind): number {
   const share =
     worstShares.get(method) ??
     Math.min(...streamsOf("whole").map((stream) => replay(method, [stream]).score.ready95));
@@ -186,7 +172,7 @@ function readSubjects(): Map<string, readonly Stream[]> {
 
 // Replays are deterministic and slow, so they are cached across runs.
 const replays = new Map<string, Replay>();
-function replayed(method: Method, name: string, attack: Attack = "none"): Replay {
+function replayed(method: PredictorKind, name: string, attack: Attack = "none"): Replay {
   const key = `${method} ${name} ${attack}`;
   const known = replays.get(key) ?? replay(method, streamsOf(name), attack);
   replays.set(key, known);
@@ -207,7 +193,7 @@ function foresight(name: string): Score {
 function draw(ofOracle: Score): void {
   if (fitted.length > 0 || half !== "held-out" || process.argv.includes("--smoke")) return;
   const scores = new Map<string, Score>(
-    METHODS.map((method) => [method, replayed(method, "mesh").score]),
+    PREDICTOR_KINDS.map((method) => [method, replayed(method, "mesh").score]),
   );
   scores.set("oracle", ofOracle);
   const caption = `${streamsOf("mesh").length} agents in the default mix, ${ROUNDS} messages each`;

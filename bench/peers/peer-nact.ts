@@ -1,16 +1,11 @@
 import assert from "node:assert/strict";
 import { dispatch, query, type Ref, spawn, start, stop } from "nact";
-import { type CargoKind, createCargo } from "../messages/cargo.ts";
-import { type ExchangeSize, perSecond } from "../messages/exchange.ts";
-import { type RoundTripSize, type RoundTrips, roundTrips } from "../messages/round-trips.ts";
 
 /*
  * nact has no threads: its figures are those of actors of one process. Its dispatch hands over references,
  * so nothing is copied and nothing survives a crash.
  */
 
-/** The most messages in flight. */
-const WINDOW = 8_192;
 const QUERY_LIMIT_MS = 60_000;
 
 /** Runs `work` in a fresh actor system. */
@@ -21,63 +16,6 @@ async function inSystem<Result>(work: (system: Ref<never>) => Promise<Result>): 
   } finally {
     stop(system);
   }
-}
-
-/** Messages a second from one actor to another. */
-export function throughputByNact(kind: CargoKind, size: ExchangeSize): Promise<number> {
-  const cargo = createCargo(kind);
-  const total = size.warm + size.measured;
-  return inSystem(async (system) => {
-    const ms = await new Promise<number>((resolve, reject) => {
-      let startMs = 0;
-      const fail = <Decision>(_: unknown, error: unknown, ctx: { stop: Decision }): Decision => {
-        reject(error);
-        return ctx.stop;
-      };
-      const consumer: Ref<unknown> = spawn(
-        system,
-        (taken: number, message: unknown) => {
-          cargo.take(message, taken);
-          const next = taken + 1;
-          if (next === size.warm) startMs = performance.now();
-          if (next === total) resolve(performance.now() - startMs);
-          else if (next % WINDOW === 0) dispatch(producer, WINDOW);
-          return next;
-        },
-        "consumer",
-        { initialState: 0, onCrash: fail },
-      );
-      const producer: Ref<number> = spawn(
-        system,
-        (sent: number, credit: number) => {
-          const end = Math.min(total, sent + credit);
-          for (let number = sent; number < end; number++) dispatch(consumer, cargo.make(number));
-          return end;
-        },
-        "producer",
-        { initialState: 0, onCrash: fail },
-      );
-      dispatch(producer, 2 * WINDOW);
-    });
-    return perSecond(size.measured, ms);
-  });
-}
-
-/** Asks by `query` of one actor. */
-export function roundTripsByNact(size: RoundTripSize): Promise<RoundTrips> {
-  return inSystem((system) => {
-    const server = spawn(
-      system,
-      (_: undefined, question: { value: number; from: Ref<number> }) => {
-        dispatch(question.from, question.value + 1);
-        return undefined;
-      },
-      "server",
-    );
-    const ask = (value: number): Promise<number> =>
-      query(server, (from: Ref<number>) => ({ value, from }), QUERY_LIMIT_MS);
-    return roundTrips(ask, size);
-  });
 }
 
 /** Time until `count` new actors have each handled a message, ms, and heap bytes per actor. */
