@@ -1,8 +1,10 @@
 /** Opens NATS connections through the optional NATS client package. */
+
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { checkServerIdentity, type PeerCertificate } from "node:tls";
 import { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
+import { defined, errorText } from "../coordination/primitives/values.ts";
 import { loginOf, type NatsLogin, requiresTls, withoutLogin } from "./nats-login.ts";
 
 type Transport = typeof import("@nats-io/transport-node");
@@ -113,15 +115,11 @@ function securityOf(
   ];
   return {
     authenticator,
-    ...(user !== undefined && { user }),
-    ...(password !== undefined && { pass: password }),
-    ...(token !== undefined && { token }),
+    ...defined({ user, pass: password, token }),
     ...(tls !== undefined && {
       tls: {
         ...guard?.tlsOptions,
-        ...(tls.ca !== undefined && { caFile: tls.ca }),
-        ...(tls.cert !== undefined && { certFile: tls.cert }),
-        ...(tls.key !== undefined && { keyFile: tls.key }),
+        ...defined({ caFile: tls.ca, certFile: tls.cert, keyFile: tls.key }),
       },
     }),
   };
@@ -172,11 +170,6 @@ function readFile(field: string, path: string): Uint8Array {
   try {
     return new Uint8Array(readFileSync(path));
   } catch (error) {
-    throw new InvalidOptionError(field, path, `a file that can be read (${wordsOf(error)})`);
+    throw new InvalidOptionError(field, path, `a file that can be read (${errorText(error)})`);
   }
-}
-
-/** The message of a thrown value. */
-export function wordsOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

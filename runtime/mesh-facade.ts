@@ -131,28 +131,23 @@ export abstract class MeshFacade {
   }
 
   get(kind: string, key: string, options?: CallOptions | OneWayOptions): unknown {
-    if (this.named !== undefined) return this.named.get(kind, key, options);
-    throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.get");
+    return this.#namedFor("get").get(kind, key, options);
   }
 
   find(kind: string, where?: never, options?: object): unknown {
-    if (this.named !== undefined) return this.named.find(kind, where, options);
-    throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.find");
+    return this.#namedFor("find").find(kind, where, options);
   }
 
   all(kind: string, options?: object): unknown {
-    if (this.named !== undefined) return this.named.all(kind, options);
-    throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.all");
+    return this.#namedFor("all").all(kind, options);
   }
 
   every(kind: string, periodMs: number, options?: object): unknown {
-    if (this.named !== undefined) return this.named.every(kind, periodMs, options);
-    throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.every");
+    return this.#namedFor("every").every(kind, periodMs, options);
   }
 
   async subscribe(kind: string, key: string, handlers: never, options?: object): Promise<unknown> {
-    if (this.named !== undefined) return this.named.subscribe(kind, key, handlers, options);
-    throw new InvalidOptionError("kinds", undefined, "a module of kinds, for mesh.subscribe");
+    return this.#namedFor("subscribe").subscribe(kind, key, handlers, options);
   }
 
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
@@ -198,6 +193,11 @@ export abstract class MeshFacade {
       agent: this.#nameAt(done.agent),
       tried: done.tried.map((address) => this.#nameAt(address)),
     }));
+  }
+
+  #namedFor(method: string): NamedClient {
+    if (this.named !== undefined) return this.named;
+    throw new InvalidOptionError("kinds", undefined, `a module of kinds, for mesh.${method}`);
   }
 
   /** The name of the agent in a row of this node, or else the address as it is. */

@@ -17,14 +17,13 @@ import {
   SILENT_MS,
 } from "../../coordination/safeguards/failing-parts.ts";
 import { workersOf } from "../command/blast-radius.ts";
+import type { Step } from "../command/command.ts";
 import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
 
 /** A command that the runbook recommends. */
-export interface Proposal {
-  readonly command: string;
-  readonly args: Readonly<Record<string, unknown>>;
+export interface Proposal extends Step {
   readonly why: string;
   /** True if only a person may run it, because it depends on facts that the mesh cannot see. */
   readonly person: boolean;

@@ -2,6 +2,7 @@
  * Human-readable addresses: `sector-7/cluster-4/agent-12`, `sector-7/cluster-4` (the lead), `sector-7` (the
  * coordinator), `orchestrator`, `spawned-3`. Addresses count from 1; indices count from 0.
  */
+import type { IndexRange } from "./placement.ts";
 import { agentIndex, coordinatorOf, kindOf, leadOf, type Topology } from "./topology.ts";
 
 const ADDRESS = /^sector-(\d+)(?:\/cluster-(\d+)(?:\/agent-(\d+))?)?$/;
@@ -63,4 +64,20 @@ function indexOfSpawned(topology: Topology, address: string): number {
 
 function within(value: number, count: number): boolean {
   return value >= 0 && value < count;
+}
+
+/** The agents of `all`, or of a sector, a cluster or an agent by its address; undefined for any other text. */
+export function agentsInScope(topology: Topology, scope: string): IndexRange | undefined {
+  if (scope === "all") return { from: 0, to: topology.agents };
+  const index = indexOfAddress(topology, scope);
+  const kind = index < 0 ? "none" : kindOf(topology, index);
+  const run = (place: number, length: number): IndexRange => ({
+    from: place * length,
+    to: (place + 1) * length,
+  });
+  if (kind === "agent") return run(index, 1);
+  if (kind === "lead") return run(index - topology.leadBase, topology.agentsPerCluster);
+  return kind === "coordinator"
+    ? run(index - topology.coordinatorBase, topology.agentsPerSector)
+    : undefined;
 }

@@ -3,7 +3,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../../api/actor/ports.ts";
 import type { DeviceConnection, DeviceEndpoint } from "../../api/named/device-access.ts";
 import { joinSubjects, Sequence } from "../../api/protocol/nats.ts";
-import { type NatsConnection, wordsOf } from "../../platform/nats-transport.ts";
+import { errorText } from "../../coordination/primitives/values.ts";
+import type { NatsConnection } from "../../platform/nats-transport.ts";
 
 const NOTHING = new Uint8Array(0);
 /** How long `close` waits for the server to take the last frames, ms. */
@@ -139,6 +140,6 @@ export class NatsListener {
   }
 
   #warn(error: unknown): void {
-    this.#parts.log.warn({ error: wordsOf(error) }, "could not serve devices through NATS");
+    this.#parts.log.warn({ error: errorText(error) }, "could not serve devices through NATS");
   }
 }

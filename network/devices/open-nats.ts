@@ -2,8 +2,9 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
 import type { DeviceEndpoint } from "../../api/named/device-access.ts";
+import { errorText } from "../../coordination/primitives/values.ts";
 import { requiresTls, withoutLogin } from "../../platform/nats-login.ts";
-import { connectNats, wordsOf } from "../../platform/nats-transport.ts";
+import { connectNats } from "../../platform/nats-transport.ts";
 import { NatsListener } from "./nats-listener.ts";
 
 /** Reconnect delay, ms. */
@@ -32,7 +33,7 @@ export async function listenOnNats(
     });
     return new NatsListener({ nats, mesh, isPrivate: isPrivate(servers, tls), endpoint, log });
   } catch (error) {
-    const text = `nodes.join: cannot open the connection for devices: ${wordsOf(error)}`;
+    const text = `nodes.join: cannot open the connection for devices: ${errorText(error)}`;
     throw new MeshError("MESH_JOIN", text, { cause: error });
   }
 }

@@ -1,3 +1,4 @@
+import { Semaphore } from "../http/semaphore.ts";
 import { CONNECT_MS, PgClient, type PgConfig } from "./postgres.ts";
 
 /** An unused connection is closed after this time, ms. */
@@ -11,23 +12,27 @@ export class PgPool {
   readonly #config: PgConfig;
   /** Most recently used last, each with the timer that closes it. */
   readonly #idle = new Map<PgClient, NodeJS.Timeout>();
-  /** Callers that wait for a connection, oldest first. */
-  readonly #waiting = new Set<() => void>();
   readonly #running = new Set<Promise<unknown>>();
-  #free: number;
+  readonly #permits: Semaphore;
   #isClosed = false;
 
   constructor(config: PgConfig, connections: number) {
     this.#config = config;
-    this.#free = connections;
+    this.#permits = new Semaphore(connections);
   }
 
   /** Lends a connection to `work`, and closes it if that rejects. Also rejects if none becomes free within 5 s. */
   use<T>(work: (client: PgClient) => Promise<T>): Promise<T> {
     if (this.#isClosed) return Promise.reject(new Error("it was closed"));
-    const result = this.#reserve().then(() =>
-      this.#withClient(work).finally(() => this.#release()),
+    const late = new AbortController();
+    const timer = setTimeout(
+      () => late.abort(new Error("timeout while all connections were busy")),
+      CONNECT_MS,
     );
+    const result = this.#permits.enter(late.signal).then(() => {
+      clearTimeout(timer);
+      return this.#withClient(work).finally(() => this.#permits.leave());
+    });
     const settled = (): boolean => this.#running.delete(result);
     this.#running.add(result);
     result.then(settled, settled);
@@ -58,26 +63,5 @@ export class PgPool {
     clearTimeout(this.#idle.get(client));
     this.#idle.delete(client);
     return client;
-  }
-
-  #reserve(): Promise<void> {
-    if (this.#free > 0) {
-      this.#free--;
-      return Promise.resolve();
-    }
-    return new Promise((resolve, reject) => {
-      const admit = (): void => resolve(clearTimeout(late));
-      const late = setTimeout(() => {
-        this.#waiting.delete(admit);
-        reject(new Error("timeout while all connections were busy"));
-      }, CONNECT_MS);
-      this.#waiting.add(admit);
-    });
-  }
-
-  #release(): void {
-    const [next] = this.#waiting;
-    if (this.#waiting.delete(next)) next();
-    else this.#free++;
   }
 }

@@ -20,7 +20,7 @@ import {
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import type { OperationFacts } from "../../messaging/shared-payloads.ts";
 import type { SectorOperation } from "../sector/sector-operation.ts";
-import { PROGRESS_MAPS, ProgressMap } from "../sector/sector-progress.ts";
+import { PROGRESS_MAPS, ProgressMap, type Tally } from "../sector/sector-progress.ts";
 import type { AgentValues } from "./agent-values.ts";
 import type { DatedTime } from "./operation-times.ts";
 
@@ -239,13 +239,7 @@ export function* bitsOf(map: Int32Array): Iterable<number> {
 }
 
 /** Counts over all agents selected. */
-export interface GatherCounts {
-  ready: number;
-  conflict: number;
-  failed: number;
-  skipped: number;
-  acted: number;
-}
+export type GatherCounts = Omit<Tally, "open">;
 
 /** Why a gather has ended. */
 export type GatherEnd = "reported" | "timeout" | "gate-failed" | "aborted" | "mesh-stopped";

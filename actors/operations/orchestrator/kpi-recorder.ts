@@ -2,6 +2,7 @@ import type { RecoveryScope } from "../../../coordination/kpis/kpi.ts";
 import type { KpiChanges } from "../../../coordination/kpis/kpi-shares.ts";
 import { type ArrivalErrorCounts, KpiStats, type Kpis } from "../../../coordination/kpis/kpis.ts";
 import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
+import type { QuorumCounts } from "../../../coordination/planning/quorum.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import type { Ended } from "./ended.ts";
 import { punctualityOf } from "./gather-outcome.ts";
@@ -12,19 +13,10 @@ const SAMPLES = 60;
 /** An arrival within this time of T counts as accurate, ms. */
 const CLOSE_MS = 50;
 
-/** Counts of the agents' answers; the rest is TRANSIT. */
-export interface Answered {
-  readonly addressed: number;
-  readonly ready: number;
-  readonly conflict: number;
-  /** Selected and not addressed. Default 0. */
-  readonly skipped?: number;
-}
-
 /** Records a finished operation that has neither a T nor a quorum. */
 export type ScoreAnswers = (
   kind: "broadcast" | "ask" | "delegate",
-  answers: Answered,
+  answers: QuorumCounts,
   elapsedMs: number,
 ) => void;
 
@@ -89,7 +81,7 @@ export class KpiRecorder {
   /** Records a broadcast, sample or delegation, which has neither a T nor a quorum. */
   answers(
     kind: "broadcast" | "ask" | "delegate",
-    { addressed, ready, conflict, skipped = 0 }: Answered,
+    { addressed, ready, conflict, skipped = 0 }: QuorumCounts,
     endedMs: number,
     elapsedMs: number,
   ): void {

@@ -1,7 +1,8 @@
 /** `history`: lists finished operations, across all nodes that share a store. */
+
 import type { RecordedOperation } from "../../../api/mesh/trace-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { wholeNumber } from "../../command/values.ts";
+import { countOption } from "../../command/parameters.ts";
 import { formatDuration, formatMoment, formatNumber } from "../../terminal/format.ts";
 import { type Column, table } from "../../terminal/table.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
@@ -36,11 +37,7 @@ export const historyCommand: MeshCommand = meshCommand({
     "60. Without a running mesh, reads the store named by MESH_STORE. Use trace to see the paths of an operation " +
     "that this mesh still has in memory.",
   parameters: {
-    limit: {
-      schema: wholeNumber(1, MAX_OPERATIONS).optional(),
-      help: "maximum number of operations to list (default: 50)",
-      value: "N",
-    },
+    limit: countOption(1, MAX_OPERATIONS, "maximum number of operations to list (default: 50)"),
   },
   examples: ["history", "history --limit 500 --json"],
   changes: false,

@@ -22,10 +22,7 @@ export interface IncidentCommand {
 }
 
 /** One step of the runbook. */
-export interface IncidentStep {
-  readonly step: string;
-  readonly state: "ok" | "attention" | "critical";
-  readonly found: readonly string[];
+export interface IncidentStep extends Pick<Finding, "step" | "state" | "found"> {
   readonly commands: readonly IncidentCommand[];
   /** What only a person can decide. */
   readonly decide: readonly string[];

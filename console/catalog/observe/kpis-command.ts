@@ -1,5 +1,6 @@
 /** `kpis`: shows the key performance indicators against their targets. */
 
+import type { Kpi } from "../../../coordination/kpis/kpi.ts";
 import { splitCamelCase } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceOption } from "../../command/parameters.ts";
@@ -8,16 +9,9 @@ import { formatDuration, formatMs, formatNumber, isKnown } from "../../terminal/
 import type { Style } from "../../terminal/style.ts";
 import { type Column, table } from "../../terminal/table.ts";
 
-/** One indicator as received. It has no value until it has been measured. */
-interface Indicator {
+/** A KPI, also as JSON has it. */
+interface Indicator extends Omit<Kpi, "value" | "met"> {
   readonly value?: number | null;
-  readonly target: number;
-  readonly sense: "at-least" | "at-most";
-  readonly unit: "share" | "ms";
-  /** Sample size in operations, agents, answers or incidents; for an availability, ms. */
-  readonly count: number;
-  /** For a rate: the share of the selected agents that were skipped. */
-  readonly skippedShare?: number;
 }
 
 /** Indicators by name, among other members. */

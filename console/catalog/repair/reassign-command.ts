@@ -1,7 +1,9 @@
 /** `reassign`: moves agents' delegated tasks to other agents. */
+
 import type { Reassignment, ReassignResult } from "../../../api/mesh/task-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { duration, words } from "../../command/values.ts";
+import { durationOption } from "../../command/parameters.ts";
+import { words } from "../../command/values.ts";
 import { formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 
@@ -25,11 +27,7 @@ export const reassignCommand: MeshCommand = meshCommand({
       place: "positional",
       complete: "address",
     },
-    timeout: {
-      schema: duration(1, DAY_MS).optional(),
-      help: "how long to wait for the tasks (default: 60s)",
-      value: "duration",
-    },
+    timeout: durationOption(1, DAY_MS, "how long to wait for the tasks (default: 60s)"),
   },
   examples: ["reassign sector-7/cluster-4/agent-12,sector-7/cluster-4/agent-19"],
   changes: true,

@@ -1,9 +1,9 @@
 /** `keys`: creates, lists, renews and revokes the identities of a mesh. */
 
 import { MeshError } from "../../../api/actor/errors.ts";
-import { addressOf, indexOfAddress } from "../../../coordination/topology/address.ts";
+import { addressOf, agentsInScope } from "../../../coordination/topology/address.ts";
 import type { IndexRange } from "../../../coordination/topology/placement.ts";
-import { createTopology, kindOf, type Topology } from "../../../coordination/topology/topology.ts";
+import { createTopology, type Topology } from "../../../coordination/topology/topology.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
 import { hasKeys, keyPaths } from "../../../platform/trust/keys/key-files.ts";
@@ -204,20 +204,11 @@ function topologyOf({ sectors, clustersPerSector, agentsPerCluster }: Shape): To
 
 /** The rows of the agents that a scope names. */
 function rowsOf(topology: Topology, scope: string): IndexRange {
-  if (scope === "all") return { from: 0, to: topology.agents };
-  const index = indexOfAddress(topology, scope);
-  const kind = index < 0 ? "none" : kindOf(topology, index);
-  const { agentsPerCluster, agentsPerSector, leadBase, coordinatorBase } = topology;
-  const run = (place: number, length: number): IndexRange => ({
-    from: place * length,
-    to: (place + 1) * length,
-  });
-  if (kind === "agent") return run(index, 1);
-  if (kind === "lead") return run(index - leadBase, agentsPerCluster);
-  if (kind === "coordinator") return run(index - coordinatorBase, agentsPerSector);
+  const rows = agentsInScope(topology, scope);
+  if (rows !== undefined) return rows;
   throw new UsageError(
     `keys: scope: expected all, or a sector, cluster or agent of ${topology.sectors} × ` +
-      `${topology.clustersPerSector} × ${agentsPerCluster}, got ${JSON.stringify(scope)}`,
+      `${topology.clustersPerSector} × ${topology.agentsPerCluster}, got ${JSON.stringify(scope)}`,
     "keys",
     "scope",
   );

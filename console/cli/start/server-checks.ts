@@ -1,7 +1,9 @@
 /** Asks the servers of a mesh whether they keep what they acknowledge, for `doctor`. */
+
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
+import { errorText } from "../../../coordination/primitives/values.ts";
 import { PgClient } from "../../../platform/databases/postgres.ts";
-import { connectNats, wordsOf } from "../../../platform/nats-transport.ts";
+import { connectNats } from "../../../platform/nats-transport.ts";
 import {
   connectionConfig,
   storeError,
@@ -75,7 +77,7 @@ export async function checkNats(
   } catch (error) {
     return {
       grade: "fail",
-      found: wordsOf(error),
+      found: errorText(error),
       fix: "check --join, its login, and --nats-monitor",
     };
   }

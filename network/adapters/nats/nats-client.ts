@@ -1,11 +1,12 @@
 /** A thread's NATS connection for remote agents. Kept open once it has been opened. */
+
 import { setMaxListeners } from "node:events";
 import type { Log } from "../../../api/actor/ports.ts";
+import { errorText } from "../../../coordination/primitives/values.ts";
 import {
   connectNats,
   type NatsAccess,
   type NatsConnection,
-  wordsOf,
 } from "../../../platform/nats-transport.ts";
 import { untilAborted } from "../../../platform/until-aborted.ts";
 
@@ -99,7 +100,7 @@ export class NatsClient {
         return { kind: "away", why: `no responders on ${subject}` };
       if (name === "TimeoutError")
         return { kind: "silent", why: `no answer at ${subject} within ${timeoutMs} ms` };
-      return { kind: "silent", why: wordsOf(error) };
+      return { kind: "silent", why: errorText(error) };
     }
   }
 
@@ -172,7 +173,7 @@ export class NatsClient {
     if (presence !== undefined) this.#listen(connection, presence);
     // The client reconnects automatically until it is closed or the server rejects it.
     connection.closed().then((error) => this.#lost(error ?? "closed"));
-    this.#follow(connection).catch((error) => this.#down(wordsOf(error)));
+    this.#follow(connection).catch((error) => this.#down(errorText(error)));
   }
 
   async #follow(connection: NatsConnection): Promise<void> {
@@ -205,7 +206,7 @@ export class NatsClient {
   /** Reconnects after a delay, because a server that rejects us now may accept us later. */
   #lost(error: unknown): void {
     this.#connection = undefined;
-    this.#down(wordsOf(error));
+    this.#down(errorText(error));
     setTimeout(() => {
       this.#connecting = false;
       this.open();

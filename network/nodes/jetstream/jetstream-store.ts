@@ -1,8 +1,9 @@
 /** The shared store in JetStream, which may lose writes that it has acknowledged. */
+
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Log } from "../../../api/actor/ports.ts";
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
-import { wordsOf } from "../../../platform/nats-transport.ts";
+import { errorText } from "../../../coordination/primitives/values.ts";
 import type { BucketRecord, BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import type { Kvm, NatsMessaging } from "../transport/nats-messaging.ts";
 import type { LogEntry, RecordListener, SharedRecords } from "../transport/node-bus.ts";
@@ -53,7 +54,7 @@ export async function openJetStream(
     return store;
   } catch (error) {
     if ((error as Error).name === "JetStreamApiError") throw refusedStreams(name, options, error);
-    const text = `nodes.join: expected a server with JetStream (nats-server -js), got: ${wordsOf(error)}. With a PostgreSQL store, a new mesh needs none`;
+    const text = `nodes.join: expected a server with JetStream (nats-server -js), got: ${errorText(error)}. With a PostgreSQL store, a new mesh needs none`;
     throw new MeshError("MESH_JOIN", text, { cause: error });
   }
 }
@@ -64,7 +65,7 @@ function refusedStreams(name: string, { frames }: NodeOptions, cause: unknown): 
   return new MeshError(
     "MESH_JOIN",
     `nodes.join: expected a JetStream account with room for ${streams.length} streams (${streams.join(", ")}), ` +
-      `got: ${wordsOf(cause)}. Check the account's limits, such as max_streams and max_file`,
+      `got: ${errorText(cause)}. Check the account's limits, such as max_streams and max_file`,
     { cause },
   );
 }
@@ -195,7 +196,7 @@ class JetStreamStore implements SharedRecords {
         this.#listener?.onConnection(true);
         return;
       } catch (error) {
-        this.#log.debug({ error: wordsOf(error) }, "JetStream does not answer yet");
+        this.#log.debug({ error: errorText(error) }, "JetStream does not answer yet");
         await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
         // Another connection has been opened since.
         if (watching !== this.#watching) return;
@@ -210,7 +211,7 @@ class JetStreamStore implements SharedRecords {
       await this.#makeLogs(this.#kvm());
       await this.#withStates(async () => {});
     } catch (error) {
-      if (!this.#closed) this.#log.warn({ error: wordsOf(error) }, "JetStream may lack a stream");
+      if (!this.#closed) this.#log.warn({ error: errorText(error) }, "JetStream may lack a stream");
     }
   }
 
@@ -227,7 +228,7 @@ class JetStreamStore implements SharedRecords {
       // Check for lost writes: in a cluster, the server that lost them may not be the one this node is connected to.
       if (revisionIn(error) < revision && !this.#isReopening) void this.#reopen();
       if (isConflict(error)) return { ok: false, why: "conflict" };
-      this.#log.warn({ key, error: wordsOf(error) }, "could not write a record");
+      this.#log.warn({ key, error: errorText(error) }, "could not write a record");
       return { ok: false, why: "unknown" };
     }
   }
@@ -267,7 +268,9 @@ class JetStreamStore implements SharedRecords {
         this.#notify(entry);
       }
     };
-    follow().catch((error) => this.#log.debug({ error: wordsOf(error) }, "the bucket watch ended"));
+    follow().catch((error) =>
+      this.#log.debug({ error: errorText(error) }, "the bucket watch ended"),
+    );
   }
 
   /** Gets all keys in one request. The client's key listing can miss the last key and hang. */
@@ -301,7 +304,7 @@ class JetStreamStore implements SharedRecords {
       await this.#withStates((bucket) => bucket.put(name, bytes));
       return true;
     } catch (error) {
-      this.#log.warn({ name, error: wordsOf(error) }, "could not store agent states");
+      this.#log.warn({ name, error: errorText(error) }, "could not store agent states");
       return false;
     }
   }
@@ -349,11 +352,11 @@ class JetStreamStore implements SharedRecords {
       if (isConflict(error)) return { ok: false, why: "conflict" };
       if (isFull(error) && !this.#isFull)
         this.#log.error(
-          { stream: this.#logs, error: wordsOf(error) },
+          { stream: this.#logs, error: errorText(error) },
           "the stream of journal copies is full: raise its max_bytes, or the account's storage",
         );
       this.#isFull = isFull(error);
-      this.#log.debug({ log, error: wordsOf(error) }, "could not append a log entry");
+      this.#log.debug({ log, error: errorText(error) }, "could not append a log entry");
       return { ok: false, why: "unknown" };
     }
   }
@@ -429,11 +432,11 @@ function versionOf({ key, revision, created }: Entry): RecordVersion {
 
 /** The server's current revision, parsed from a rejected write; NaN for any other error. */
 function revisionIn(error: unknown): number {
-  return Number(/wrong last sequence: (\d+)/i.exec(wordsOf(error))?.[1]);
+  return Number(/wrong last sequence: (\d+)/i.exec(errorText(error))?.[1]);
 }
 
 /** Whether a write failed because another writer came first. */
 function isConflict(error: unknown): boolean {
   const { code } = error as { code?: number };
-  return code === WRONG_REVISION || /wrong last sequence/i.test(wordsOf(error));
+  return code === WRONG_REVISION || /wrong last sequence/i.test(errorText(error));
 }

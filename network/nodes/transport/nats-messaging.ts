@@ -1,8 +1,10 @@
 /** Messages between nodes, over NATS. */
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Log } from "../../../api/actor/ports.ts";
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
+import { errorText } from "../../../coordination/primitives/values.ts";
 import { MinorGcTrigger } from "../../../platform/minor-gc-trigger.ts";
 import { withoutLogin } from "../../../platform/nats-login.ts";
 import {
@@ -10,7 +12,6 @@ import {
   type NatsConnection,
   noClient,
   refuseWebSocket,
-  wordsOf,
 } from "../../../platform/nats-transport.ts";
 import { FrameStream } from "./frame-stream.ts";
 import type { Join, Messaging } from "./node-bus.ts";
@@ -72,7 +73,7 @@ export async function openMessaging(
   } catch (error) {
     if (error instanceof MeshError) throw error;
     const shown = servers.map(withoutLogin).join(", ");
-    throw new MeshError("MESH_JOIN", `nodes.join: ${shown}: ${wordsOf(error)}`, { cause: error });
+    throw new MeshError("MESH_JOIN", `nodes.join: ${shown}: ${errorText(error)}`, { cause: error });
   }
   return new NatsMessaging(connection, options, servers.length, name, log);
 }
@@ -107,7 +108,7 @@ export class NatsMessaging implements Messaging {
       options.frames === "jetstream"
         ? new FrameStream(name, options.name ?? "", this.replicas)
         : undefined;
-    this.#follow().catch((error) => log.error({ error: wordsOf(error) }, "nats"));
+    this.#follow().catch((error) => log.error({ error: errorText(error) }, "nats"));
     if (this.#frames !== undefined) void this.#keepFrames();
   }
 
@@ -168,9 +169,9 @@ export class NatsMessaging implements Messaging {
         if (error === undefined || ABSENT.includes(error.err_code)) return error === undefined;
         throw new Error(error.description);
       } catch (error) {
-        if (/permissions violation/i.test(wordsOf(error))) return false;
-        if (/no responders/i.test(wordsOf(error)) && !this.hasJetStream) return false;
-        const text = `nodes.join: JetStream does not say whether it has this mesh: ${wordsOf(error)}`;
+        if (/permissions violation/i.test(errorText(error))) return false;
+        if (/no responders/i.test(errorText(error)) && !this.hasJetStream) return false;
+        const text = `nodes.join: JetStream does not say whether it has this mesh: ${errorText(error)}`;
         if (tries === STREAM_TRIES) throw new MeshError("MESH_JOIN", text, { cause: error });
         await sleep(POLL_MS);
       }
@@ -184,7 +185,7 @@ export class NatsMessaging implements Messaging {
       if (type === "error" && REFUSALS.has(status.error.name) && !isRefused) {
         isRefused = true;
         this.#log.error(
-          { error: wordsOf(status.error) },
+          { error: errorText(status.error) },
           "the NATS server refuses this node's login; retrying",
         );
       } else if (type === "disconnect") {
@@ -202,7 +203,7 @@ export class NatsMessaging implements Messaging {
     const error = await this.#connection.closed();
     if (error && !this.#closed)
       this.#log.error(
-        { error: wordsOf(error) },
+        { error: errorText(error) },
         "the NATS connection is closed: restart this node",
       );
   }
@@ -222,7 +223,7 @@ export class NatsMessaging implements Messaging {
         if (isMissed) this.#log.info({}, "frames go through JetStream again");
         isMissed = false;
       } catch (error) {
-        const found = { error: wordsOf(error) };
+        const found = { error: errorText(error) };
         if (!isMissed && !this.#closed)
           this.#log.warn(
             found,
@@ -248,7 +249,7 @@ export class NatsMessaging implements Messaging {
     this.#connection.subscribe(isStreamed ? this.#frames.inbox : prefix + subject, {
       callback: (error, message) => {
         if (error !== null) {
-          this.#log.error({ subject, error: wordsOf(error) }, "nats subscription");
+          this.#log.error({ subject, error: errorText(error) }, "nats subscription");
           return;
         }
         try {
@@ -256,7 +257,7 @@ export class NatsMessaging implements Messaging {
         } catch (reason) {
           // Any client of the server can publish malformed data here.
           this.#log.error(
-            { subject, error: wordsOf(reason) },
+            { subject, error: errorText(reason) },
             "could not handle a message on this subject",
           );
         }

@@ -2,9 +2,13 @@ import type { TokenRequest } from "../../../api/actor/context.ts";
 import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
 import type { ReadToken } from "../../../api/mesh/trust-api.ts";
 import { TOKEN_LIFETIME_MS } from "../../../api/mesh/trust-types.ts";
-import { addressOf, indexOfAddress } from "../../../coordination/topology/address.ts";
+import {
+  addressOf,
+  agentsInScope,
+  indexOfAddress,
+} from "../../../coordination/topology/address.ts";
 import type { IndexRange } from "../../../coordination/topology/placement.ts";
-import { kindOf, type Topology } from "../../../coordination/topology/topology.ts";
+import type { Topology } from "../../../coordination/topology/topology.ts";
 import { MAX_TOKEN_LINKS } from "../crypto/capability-token.ts";
 import type { Signer } from "../crypto/signatures.ts";
 import {
@@ -175,17 +179,8 @@ export class TokenIssuer {
   }
 
   #audienceOf(audience: string): IndexRange {
-    const { agents, agentsPerCluster, agentsPerSector, leadBase, coordinatorBase } = this.#topology;
-    if (audience === "all") return { from: 0, to: agents };
-    const index = indexOfAddress(this.#topology, String(audience));
-    const run = (place: number, length: number): IndexRange => ({
-      from: place * length,
-      to: (place + 1) * length,
-    });
-    const kind = index < 0 ? "none" : kindOf(this.#topology, index);
-    if (kind === "agent") return run(index, 1);
-    if (kind === "lead") return run(index - leadBase, agentsPerCluster);
-    if (kind === "coordinator") return run(index - coordinatorBase, agentsPerSector);
+    const rows = agentsInScope(this.#topology, String(audience));
+    if (rows !== undefined) return rows;
     throw new InvalidOptionError("audience", audience, "`all`, or a sector, a cluster or an agent");
   }
 }
