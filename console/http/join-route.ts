@@ -8,19 +8,14 @@ import type {
   DeviceTransport,
 } from "../../api/named/device-access.ts";
 import { CLOSE_CODES, MAX_FRAME_BYTES } from "../../api/protocol/frames.ts";
-import { framed, WebSocket, WebSocketServer } from "../../platform/websocket.ts";
+import { framed, ServedSocket, SocketServer, WebSocket } from "../../platform/websocket.ts";
 import { clientAddress } from "../operator/client-address.ts";
 import { isLoopback } from "../process/listen-address.ts";
 
 /** The code with which `ws` ends a connection whose frame is too large (RFC 6455). */
 const TOO_BIG = 1009;
-/** Time that a device gets to read its close reason, and (when the server closes) to answer it, ms. */
-const CLOSE_MS = 30_000;
-const SHUTDOWN_MS = 500;
-/** While a socket closes, reading pauses for this many ms after that many frames or KiB. */
-const [CLOSING_PAUSE_MS, CLOSING_FRAMES] = [100, 2000];
-/** Pieces in which one frame may arrive. Each costs memory, however small it is. */
-const [MAX_FRAGMENTS, MAX_CHUNKS] = [256, 4096];
+/** Time for which reading pauses when a closed device floods, ms. */
+const FLOOD_PAUSE_MS = 100;
 /** Beyond this, `ws` cuts a device off without a reason. It is high, so that the rate limit comes first. */
 const MAX_UNSENT_PONGS = 16_384;
 
@@ -37,23 +32,22 @@ export function isPrivate({
   return "encrypted" in socket || isLoopback(clientAddress(socket.remoteAddress ?? "") ?? "");
 }
 
-/** A socket that is its own transport, and whose listeners are shared: there may be 100,000 of them. */
-class DeviceSocket extends WebSocket implements DeviceTransport {
+/** An empty batch, so that WebSocket pings and pongs count toward the rate limit. */
+const NO_FRAMES = Buffer.from("[]");
+
+class DeviceSocket extends ServedSocket implements DeviceTransport {
   connection: DeviceConnection | undefined;
-  stream: Socket | undefined;
-  #discarded = 0;
 
   get receivedBytes(): number {
-    return this.stream?.bytesRead ?? 0;
+    return (this.stream as Socket).bytesRead;
   }
 
   get bufferedBytes(): number {
     return this.bufferedAmount;
   }
 
-  /** Without compression `ws` queues nothing, so writing to the stream keeps the order. */
   override send(text: string): void {
-    if (this.readyState === WebSocket.OPEN) this.stream?.write(framed(text));
+    if (this.readyState === WebSocket.OPEN) this.stream.write(framed(text));
   }
 
   override close(code?: number, reason?: string | Buffer): void {
@@ -63,61 +57,29 @@ class DeviceSocket extends WebSocket implements DeviceTransport {
     super.close(code === CLOSE_CODES["frame-too-large"] ? TOO_BIG : code, reason);
   }
 
-  receive(bytes: Buffer): void {
-    if (this.readyState === WebSocket.OPEN) {
-      this.connection?.receive(bytes);
-      return;
-    }
-    // A flood is slowed down, because cutting it off would discard the reason before the device has read it.
-    this.#discarded += 1 + (bytes.length >> 10);
-    if (this.#discarded < CLOSING_FRAMES || this.isPaused) return;
-    this.pause();
-    setTimeout(() => {
-      this.#discarded = 0;
-      this.resume();
-    }, CLOSING_PAUSE_MS).unref();
+  protected handle(bytes: Buffer = NO_FRAMES): void {
+    this.connection?.receive(bytes);
   }
-}
 
-function onMessage(this: WebSocket, data: unknown, isBinary: boolean): void {
-  (this as DeviceSocket).receive(isBinary ? take(data as Buffer[]) : (data as Buffer));
-}
+  protected override flooded(): void {
+    setTimeout(() => this.resume(), FLOOD_PAUSE_MS).unref();
+  }
 
-/**
- * Joins the fragments of a message and empties their array. `ws` made that array at the previous message, so it is in
- * the old generation by now, and would keep each heartbeat's buffer alive until a full collection.
- */
-function take(fragments: Buffer[]): Buffer {
-  const bytes = fragments.length === 1 ? fragments[0] : Buffer.concat(fragments);
-  fragments.length = 0;
-  return bytes;
-}
-
-/** An empty batch, so that WebSocket pings and pongs count toward the rate limit. */
-const NO_FRAMES = Buffer.from("[]");
-
-function onControlFrame(this: WebSocket): void {
-  (this as DeviceSocket).receive(NO_FRAMES);
-}
-
-/** After an error, `ws` closes the socket with the fitting code. */
-function onEnd(this: WebSocket): void {
-  (this as DeviceSocket).connection?.closed();
+  ended(): void {
+    this.connection?.closed();
+  }
 }
 
 /** Accepts devices from any origin: they prove a key, and no cookie or address grants them anything. */
 export class JoinRoute {
   readonly #endpoint: DeviceEndpoint;
-  readonly #server = new WebSocketServer<typeof DeviceSocket>({
-    noServer: true,
-    WebSocket: DeviceSocket,
+  readonly #server = new SocketServer(DeviceSocket, {
     maxPayload: MAX_FRAME_BYTES,
-    maxFragments: MAX_FRAGMENTS,
-    maxBufferedChunks: MAX_CHUNKS,
+    maxFragments: 256,
+    maxBufferedChunks: 4096,
+    maxPendingAutoPongs: MAX_UNSENT_PONGS,
     // The parser checks it.
     skipUTF8Validation: true,
-    perMessageDeflate: false,
-    ...{ closeTimeout: CLOSE_MS, maxPendingAutoPongs: MAX_UNSENT_PONGS },
   });
 
   constructor(endpoint: DeviceEndpoint) {
@@ -127,11 +89,7 @@ export class JoinRoute {
   /** Completes an upgrade request. */
   accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const isAllowed = isPrivate(request);
-    this.#server.handleUpgrade(request, socket, head, (device) => {
-      device.stream = request.socket;
-      device.binaryType = "fragments";
-      device.on("message", onMessage).on("ping", onControlFrame).on("pong", onControlFrame);
-      device.on("error", onEnd).on("close", onEnd);
+    this.#server.accept(request, socket, head, (device) => {
       device.connection = this.#endpoint.open(device);
       if (!isAllowed)
         device.connection.close(
@@ -143,12 +101,8 @@ export class JoinRoute {
 
   /** Closes the devices of this server, and cuts off those that do not answer. */
   close(): void {
-    const { clients } = this.#server;
-    for (const device of clients)
+    for (const device of this.#server.sockets)
       device.connection?.close("shutting-down", "the server is closing");
-    this.#server.close();
-    setTimeout(() => {
-      for (const device of clients) device.terminate();
-    }, SHUTDOWN_MS).unref();
+    void this.#server.close();
   }
 }

@@ -1,7 +1,7 @@
 /** Carries the client protocol over WebSockets. */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
-import { framed, WebSocket, WebSocketServer } from "../../platform/websocket.ts";
+import { framed, ServedSocket, SocketServer, WebSocket } from "../../platform/websocket.ts";
 import type { ClientConnection, ClientTransport } from "./connection.ts";
 import type { ClientEndpoint } from "./endpoint.ts";
 import { credentialHeaders, originError, type Trust } from "./origins.ts";
@@ -11,19 +11,9 @@ import type { OutgoingMessage } from "./outbox.ts";
 const LEAVING = [1000, 1001];
 /** The server's close codes, in the ranges of the join protocol. */
 const [FINAL, RETRY] = [4000, 4100];
-/** Time that a client gets to read why it was closed, and (when the server closes) to answer, ms. */
-const [CLOSE_MS, SHUTDOWN_MS] = [30_000, 500];
-/** Messages or KiB that are read from a closed client, to find its answer. */
-const MAX_DISCARDED = 2000;
-/** Pieces in which one message may arrive. Each costs memory, however small it is. */
-const [MAX_FRAGMENTS, MAX_CHUNKS] = [1024, 16_384];
 
-/** A socket that is its own transport, and whose listeners are shared, to save memory. */
-class ClientSocket extends WebSocket implements ClientTransport {
+class ClientSocket extends ServedSocket implements ClientTransport {
   connection!: ClientConnection;
-  /** Without compression `ws` queues nothing, so writing here keeps the order. */
-  stream!: Duplex;
-  #discarded = 0;
 
   get bufferedBytes(): number {
     return this.stream.writableLength;
@@ -38,45 +28,27 @@ class ClientSocket extends WebSocket implements ClientTransport {
     this.close(mayRetry ? RETRY : FINAL);
   }
 
-  /** Handles a message, or without one a ping or pong. */
-  receive(bytes?: Buffer): void {
-    if (this.readyState !== WebSocket.OPEN) {
-      this.#discarded += 1 + ((bytes?.length ?? 0) >> 10);
-      // Cutting a flood off would discard the reason before the client has read it.
-      if (this.#discarded > MAX_DISCARDED) this.pause();
-    } else if (bytes === undefined) this.connection.receiveControl();
+  protected handle(bytes?: Buffer): void {
+    if (bytes === undefined) this.connection.receiveControl();
     else this.connection.receive(bytes.toString());
   }
-}
 
-function onMessage(this: WebSocket, data: unknown): void {
-  (this as ClientSocket).receive(data as Buffer);
-}
-
-function onControlFrame(this: WebSocket): void {
-  (this as ClientSocket).receive();
-}
-
-/** After an error, `ws` closes the socket with the fitting code. */
-function onEnd(this: WebSocket, code: unknown): void {
-  (this as ClientSocket).connection.closed(LEAVING.includes(code as number));
+  ended(code: unknown): void {
+    this.connection.closed(LEAVING.includes(code as number));
+  }
 }
 
 /** Accepts WebSockets for an endpoint. */
 export class WebSocketRoute {
   readonly #endpoint: ClientEndpoint;
-  readonly #server: InstanceType<typeof WebSocketServer<typeof ClientSocket>>;
+  readonly #server: SocketServer<ClientSocket>;
 
   constructor(endpoint: ClientEndpoint) {
     this.#endpoint = endpoint;
-    this.#server = new WebSocketServer<typeof ClientSocket>({
-      noServer: true,
-      WebSocket: ClientSocket,
+    this.#server = new SocketServer(ClientSocket, {
       maxPayload: endpoint.access.limits.maxMessageBytes,
-      maxFragments: MAX_FRAGMENTS,
-      maxBufferedChunks: MAX_CHUNKS,
-      perMessageDeflate: false,
-      ...{ closeTimeout: CLOSE_MS },
+      maxFragments: 1024,
+      maxBufferedChunks: 16_384,
     });
   }
 
@@ -88,10 +60,7 @@ export class WebSocketRoute {
       stream.on("error", () => {}).end(`${lines}\r\n\r\n${message}\n`, () => stream.destroy());
       return;
     }
-    this.#server.handleUpgrade(request, stream, head, (socket) => {
-      socket.stream = stream;
-      socket.on("message", onMessage).on("ping", onControlFrame).on("pong", onControlFrame);
-      socket.on("error", onEnd).on("close", onEnd);
+    this.#server.accept(request, stream, head, (socket) => {
       socket.connection = this.#endpoint.open(socket, credentialHeaders(request.headers, trust));
     });
   }
@@ -99,10 +68,6 @@ export class WebSocketRoute {
   /** Stops the endpoint, and cuts off the clients that do not answer. */
   async close(): Promise<void> {
     this.#endpoint.stop();
-    const timer = setTimeout(() => {
-      for (const socket of this.#server.clients) socket.terminate();
-    }, SHUTDOWN_MS);
-    await new Promise((resolve) => this.#server.close(resolve));
-    clearTimeout(timer);
+    await this.#server.close();
   }
 }
