@@ -1,11 +1,21 @@
 /** Option validation for the built-in adapters. Each error names the field, its value and what was expected. */
+
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { Secret } from "../api/mesh/agent-api.ts";
+import type { BackOff } from "./back-off.ts";
 import { maskLogin } from "./mask-login.ts";
 
 /** RFC 9110, 5.1 and 5.5. */
 const HEADER_NAME = /^[!#$%&'*+.^_`|~\w-]+$/;
 const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
+const HOUR_MS = 3_600_000;
+
+/** How an adapter repeats a request: the time limit of each attempt, their number, and the delays between them. */
+export interface Retries {
+  readonly timeoutMs: number;
+  readonly attempts: number;
+  readonly backOff: BackOff;
+}
 
 /** Reads and validates the options of one adapter, such as `http` or `llm`, field by field. */
 export class KindOptions {
@@ -30,6 +40,18 @@ export class KindOptions {
     if (isOne && value >= least && value <= most) return value;
     const expected = `a ${fractions ? "" : "whole "}number from ${least} to ${most}`;
     throw new InvalidOptionError(`${this.#field}.${name}`, value, expected);
+  }
+
+  /** Reads `timeoutMs`, `attempts`, `backoffMs` and `maxBackoffMs`. */
+  retries(defaultTimeoutMs: number): Retries {
+    return {
+      timeoutMs: this.number("timeoutMs", defaultTimeoutMs, 1, HOUR_MS),
+      attempts: this.number("attempts", 10, 1, 1000),
+      backOff: {
+        firstMs: this.number("backoffMs", 100, 1, HOUR_MS),
+        mostMs: this.number("maxBackoffMs", 5_000, 1, HOUR_MS),
+      },
+    };
   }
 
   /** A boolean, false by default. */

@@ -3,12 +3,14 @@
  * thread: on main, its timers and sockets would keep the process alive after the mesh has stopped, and importing the
  * program's own file would wait for its top-level await, which waits for the mesh.
  */
+
 import { realpathSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
 import { MAIN_BEHAVIOR, type NamedModuleOptions, namedBytes } from "../../named/module-options.ts";
+import { withDeadline } from "../../platform/promises.ts";
 import { isReadyMade, namedUrl } from "../config/agent-modules.ts";
 import type { Settings } from "../config/options.ts";
 import { type MainModule, readBehavior } from "./behavior-modules.ts";
@@ -88,11 +90,8 @@ function unlessAwaiting(
   url: string,
   hook?: string,
 ): Promise<MainModule> {
-  return new Promise((resolve, reject) => {
-    const text =
-      `agent: ${url} is the program itself and has \`${hook}\`, which the main thread cannot import during its ` +
-      "top-level await; move the agent to its own file, or call createMesh from an async function";
-    const timer = setTimeout(() => reject(new MeshError("MESH_AGENT_MODULE", text)), PROGRAM_MS);
-    read.then(resolve, reject).finally(() => clearTimeout(timer));
-  });
+  const text =
+    `agent: ${url} is the program itself and has \`${hook}\`, which the main thread cannot import during its ` +
+    "top-level await; move the agent to its own file, or call createMesh from an async function";
+  return withDeadline(read, PROGRAM_MS, () => new MeshError("MESH_AGENT_MODULE", text));
 }

@@ -5,9 +5,9 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import { conflict, type Result, ready } from "../../../api/actor/result.ts";
 import type { A2aAgentOptions, AgentHost } from "../../../api/mesh/agent-api.ts";
 import { requireA2a } from "../../../platform/a2a/a2a-sdk.ts";
-import { type BackOff, backOffMs } from "../../../platform/back-off.ts";
+import { backOffMs } from "../../../platform/back-off.ts";
 import { HttpPool } from "../../../platform/http/http-pool.ts";
-import { KindOptions } from "../../../platform/kind-options.ts";
+import { KindOptions, type Retries } from "../../../platform/kind-options.ts";
 import { messageKey } from "../shared/message-key.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
 import { A2aPeers } from "./a2a-peer.ts";
@@ -27,17 +27,13 @@ const MEMBERS: readonly (keyof A2aAgentOptions)[] = [
 
 /** Maximum number of task polls for a message without a deadline. */
 const MAX_POLLS = 100_000;
-const HOUR_MS = 3_600_000;
 const CONNECTIONS = 64;
 /** Lower bound on the first poll interval when it comes from the agent's ETA, ms. */
 const MIN_MS = 5;
 
-interface A2aSettings {
+interface A2aSettings extends Retries {
   readonly url: string;
   readonly skill: string | undefined;
-  readonly timeoutMs: number;
-  readonly attempts: number;
-  readonly backOff: BackOff;
 }
 
 /** Sends the current message and polls its task. Rejects at the deadline, which the caller sees as TRANSIT. */
@@ -113,12 +109,7 @@ export function createAgent(options: A2aAgentOptions, _host: AgentHost): Behavio
   const settings: A2aSettings = {
     url: read.required("url"),
     skill: read.text("skill"),
-    timeoutMs: read.number("timeoutMs", 30_000, 1, HOUR_MS),
-    attempts: read.number("attempts", 10, 1, 1000),
-    backOff: {
-      firstMs: read.number("backoffMs", 100, 1, HOUR_MS),
-      mostMs: read.number("maxBackoffMs", 5_000, 1, HOUR_MS),
-    },
+    ...read.retries(30_000),
   };
   const pool = new HttpPool({
     connections: CONNECTIONS,

@@ -5,16 +5,16 @@ import type { ActorContext } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Result } from "../../../api/actor/result.ts";
 import type { AgentHost, HttpAgentOptions } from "../../../api/mesh/agent-api.ts";
-import { type BackOff, backOffMs, retryAfterMs } from "../../../platform/back-off.ts";
+import { backOffMs, retryAfterMs } from "../../../platform/back-off.ts";
 import { classifyResponse } from "../../../platform/http/http-answer.ts";
 import { HttpPool, type HttpReply, originOf } from "../../../platform/http/http-pool.ts";
 import { isRetryableError } from "../../../platform/http/http-retry.ts";
-import { KindOptions } from "../../../platform/kind-options.ts";
+import { KindOptions, type Retries } from "../../../platform/kind-options.ts";
 import { ActReports, type Answered } from "../shared/act-reports.ts";
 import { messageBody } from "../shared/message-body.ts";
 import { messageKey } from "../shared/message-key.ts";
 import { RemoteAgents, type Systems } from "../shared/remote-agents.ts";
-import { createSigner, type Signer } from "../shared/request-signature.ts";
+import { createSigner, type Signer, webhookHeaders } from "../shared/request-signature.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
 import { HttpProbes } from "./http-probes.ts";
 
@@ -35,7 +35,6 @@ const MEMBERS: readonly (keyof HttpAgentOptions)[] = [
 /** Maximum attempts, including polls after 202 or 429, for a message without a deadline. */
 const MAX_POLLS = 1000;
 const TOO_MANY = 429;
-const HOUR_MS = 3_600_000;
 
 /** The outcome of one attempt. `waitMs` is the delay that the server requested. */
 type Heard =
@@ -47,13 +46,10 @@ type Heard =
       readonly waitMs: number | undefined;
     };
 
-interface HttpSettings {
+interface HttpSettings extends Retries {
   readonly url: string;
   readonly sign: Signer | undefined;
   readonly headers: Readonly<Record<string, string>>;
-  readonly timeoutMs: number;
-  readonly attempts: number;
-  readonly backOff: BackOff;
   readonly probeUrl: string | undefined;
 }
 
@@ -145,22 +141,14 @@ class HttpEndpoint {
     nowMs: number,
     ctx: ActorContext,
   ): Promise<HttpReply> {
-    const { sign, headers, timeoutMs } = this.#settings;
-    const timestampS = Math.floor(nowMs / 1000);
+    const { timeoutMs } = this.#settings;
     return this.#pool.send({
       method: "POST",
       url,
       timeoutMs,
       body,
       signal: ctx.signal,
-      headers: {
-        "content-type": "application/json",
-        ...headers,
-        "idempotency-key": key,
-        "webhook-id": key,
-        "webhook-timestamp": String(timestampS),
-        ...(sign !== undefined && { "webhook-signature": sign(key, timestampS, body) }),
-      },
+      headers: webhookHeaders(this.#settings, key, nowMs, body),
     });
   }
 }
@@ -174,12 +162,7 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
     url,
     sign: secret === undefined ? undefined : createSigner("agent.http.secret", secret),
     headers: read.headers("headers"),
-    timeoutMs: read.number("timeoutMs", 10_000, 1, HOUR_MS),
-    attempts: read.number("attempts", 10, 1, 1000),
-    backOff: {
-      firstMs: read.number("backoffMs", 100, 1, HOUR_MS),
-      mostMs: read.number("maxBackoffMs", 5_000, 1, HOUR_MS),
-    },
+    ...read.retries(10_000),
     probeUrl: read.url("probeUrl"),
   };
   for (const name of ["url", "probeUrl"]) read.oneLogin(name, "authorization" in settings.headers);

@@ -3,7 +3,7 @@ import type { Clock, Log, Random } from "../../../api/actor/ports.ts";
 import { type BackOff, backOffMs, retryAfterMs } from "../../../platform/back-off.ts";
 import { HttpPool, originOf } from "../../../platform/http/http-pool.ts";
 import { withCollections } from "../../../platform/json-collections.ts";
-import type { Signer } from "../shared/request-signature.ts";
+import { type Signer, webhookHeaders } from "../shared/request-signature.ts";
 
 /** The webhook endpoint. */
 export interface NoticeTarget {
@@ -97,21 +97,13 @@ export class WebhookNotices {
     id: string,
     body: string,
   ): Promise<{ readonly status: number; readonly retryAfter: string | undefined }> {
-    const { url, headers, sign } = this.#target;
-    const timestampS = Math.floor(this.#ports.clock.nowMs() / 1000);
+    const { url } = this.#target;
     return this.#pool.send({
       method: "POST",
       url,
       body,
       timeoutMs: TIMEOUT_MS,
-      headers: {
-        "content-type": "application/json",
-        ...headers,
-        "idempotency-key": id,
-        "webhook-id": id,
-        "webhook-timestamp": String(timestampS),
-        ...(sign !== undefined && { "webhook-signature": sign(id, timestampS, body) }),
-      },
+      headers: webhookHeaders(this.#target, id, this.#ports.clock.nowMs(), body),
     });
   }
 }

@@ -6,9 +6,9 @@ import type { ActorContext } from "../../../api/actor/context.ts";
 import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
 import type { Result } from "../../../api/actor/result.ts";
 import type { AgentHost, NatsAgentOptions } from "../../../api/mesh/agent-api.ts";
-import { type BackOff, backOffMs } from "../../../platform/back-off.ts";
+import { backOffMs } from "../../../platform/back-off.ts";
 import { classifyResponse } from "../../../platform/http/http-answer.ts";
-import { KindOptions } from "../../../platform/kind-options.ts";
+import { KindOptions, type Retries } from "../../../platform/kind-options.ts";
 import { withoutLogin } from "../../../platform/nats-login.ts";
 import { refuseWebSocket, requireNatsClient } from "../../../platform/nats-transport.ts";
 import { ActReports, type Answered } from "../shared/act-reports.ts";
@@ -48,12 +48,9 @@ type Heard =
   | ({ readonly kind: "result" } & Answered)
   | { readonly kind: "refused" | "retry" | "transit" | "away"; readonly why: string };
 
-interface NatsSettings {
+interface NatsSettings extends Retries {
   readonly prefix: string;
   readonly presenceMs: number | undefined;
-  readonly timeoutMs: number;
-  readonly attempts: number;
-  readonly backOff: BackOff;
 }
 
 /** The endpoint shared by a thread's agents. Any thread can take a message over. */
@@ -162,12 +159,7 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
   const settings: NatsSettings = {
     prefix,
     presenceMs,
-    timeoutMs: read.number("timeoutMs", 10_000, 1, HOUR_MS),
-    attempts: read.number("attempts", 10, 1, 1000),
-    backOff: {
-      firstMs: read.number("backoffMs", 100, 1, HOUR_MS),
-      mostMs: read.number("maxBackoffMs", 5_000, 1, HOUR_MS),
-    },
+    ...read.retries(10_000),
   };
   const tls = read.within("tls", ["ca", "cert", "key"]);
   const agents = new RemoteAgents("unknown");
@@ -196,7 +188,7 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
     },
     host.log,
   );
-  const isProbed = isTrue(read, "probe");
+  const isProbed = read.flag("probe");
   requireNatsClient("agent.nats", "@nats-io/transport-node");
   const endpoint = new NatsEndpoint(settings, line, agents, presence);
   const probes = new NatsProbes({
@@ -237,12 +229,6 @@ function prefixOf(read: KindOptions): string {
   const expected =
     "names of letters, digits, - and _ with dots between them, at most 200 characters";
   throw new InvalidOptionError("agent.nats.prefix", prefix, expected);
-}
-
-function isTrue(read: KindOptions, name: string): boolean {
-  const value = read.raw(name) ?? false;
-  if (typeof value === "boolean") return value;
-  throw new InvalidOptionError(`agent.nats.${name}`, value, "true or false");
 }
 
 /** Converts `sector-1/cluster-2/agent-3` to the subject suffix `1.2.3`. */

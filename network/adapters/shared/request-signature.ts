@@ -33,6 +33,23 @@ export function createSigner(field: string, secret: string): Signer {
   return (id, timestampS, body) =>
     `v1,${createHmac("sha256", bytes).update(`${id}.${timestampS}.${body}`).digest("base64")}`;
 }
+/** The headers of one attempt to POST the JSON `body`, with `id` as its idempotency key. */
+export function webhookHeaders(
+  { headers, sign }: { readonly headers: object; readonly sign: Signer | undefined },
+  id: string,
+  nowMs: number,
+  body: string,
+): Record<string, string> {
+  const timestampS = Math.floor(nowMs / 1000);
+  return {
+    "content-type": "application/json",
+    ...headers,
+    "idempotency-key": id,
+    "webhook-id": id,
+    "webhook-timestamp": String(timestampS),
+    ...(sign !== undefined && { "webhook-signature": sign(id, timestampS, body) }),
+  };
+}
 
 function readPrivateKey(field: string, secret: string): KeyObject {
   try {

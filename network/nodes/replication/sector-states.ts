@@ -1,6 +1,7 @@
 import type { Clock, Log } from "../../../api/actor/ports.ts";
 import { coordinatorOf } from "../../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
 import { JournalCorruptError } from "../../../storage/journal/journal-segments.ts";
@@ -121,7 +122,7 @@ export class SectorStates {
       disk: this.#disk,
       handoff: this.#handoff,
       topology: endpoint.topology,
-      wait: (ms) => this.#wait(ms),
+      wait: (ms) => pauseOn(this.#ports.later, ms),
     });
     leases.isReturning = this.#unknown.size > 0;
   }
@@ -182,7 +183,7 @@ export class SectorStates {
           return found([]);
         }
         log.warn(fields, "could not fetch a sector's states yet");
-        await this.#wait(AGAIN_MS);
+        await pauseOn(this.#ports.later, AGAIN_MS);
       }
     }
     return found([]);
@@ -265,7 +266,7 @@ export class SectorStates {
       if (leases.statesOf(sector) === where()) return true;
       const change = leases.moveStates(sector, where());
       if (change !== undefined) write(change);
-      await this.#wait(POLL_MS);
+      await pauseOn(this.#ports.later, POLL_MS);
     }
     return false;
   }
@@ -321,7 +322,7 @@ export class SectorStates {
       // Without a valid lease this node could overwrite the current holder's handoff.
       const isLeased = clock.nowMs() < leases.validUntilMs;
       if (isLeased && (await this.#handoff.leave(sector, epoch, left))) break;
-      await this.#wait(AGAIN_MS);
+      await pauseOn(this.#ports.later, AGAIN_MS);
     }
     const where = isEmpty(left) ? undefined : epoch;
     // Remember them first, in case the server loses them at once.
@@ -368,10 +369,6 @@ export class SectorStates {
     for (const [sector, entry] of this.#left) this.#logSaveFailure(this.#disk?.set(sector, entry));
     await this.#logSaveFailure(this.#disk?.saved());
     await this.journal?.close();
-  }
-
-  #wait(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#ports.later(ms, () => resolve()));
   }
 }
 

@@ -8,6 +8,7 @@ import {
 import { DatabaseThread } from "../../../platform/databases/database-thread.ts";
 import { hasSqlite } from "../../../platform/databases/sqlite.ts";
 import { neverLogged } from "../../../platform/files/data-paths.ts";
+import { withinMs } from "../../../platform/promises.ts";
 import { makeLogSigner } from "../../../platform/trust/keys/log-signer.ts";
 import { MemoryLog } from "./memory-log.ts";
 import type { StorePlan } from "./store-plan.ts";
@@ -108,12 +109,6 @@ async function close(thread: DatabaseThread): Promise<void> {
   try {
     await thread.call("close");
   } finally {
-    await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, EXIT_MS);
-      thread.exited.then(() => {
-        clearTimeout(timer);
-        resolve();
-      });
-    });
+    await withinMs(thread.exited, EXIT_MS);
   }
 }
