@@ -139,6 +139,7 @@ export {
   type ValidatedAction,
 } from "./api/named/kind.ts";
 export type {
+  AccessRequest,
   CallOrigin,
   CronOptions,
   Declarations,
@@ -147,6 +148,7 @@ export type {
   LoadContext,
   ReadContext,
   Register,
+  RuleContext,
   Schedule,
   ScheduledCall,
   User,

@@ -1,5 +1,6 @@
 import { isKindName, MAX_KIND_BYTES } from "../actors/thread/names.ts";
 import { MeshError } from "../api/actor/errors.ts";
+import { RefusalError } from "../api/actor/refusal.ts";
 import { isGenerator, isKind, type Kind } from "../api/named/kind.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
@@ -9,7 +10,7 @@ import { ActionCounters } from "./action-counters.ts";
 import { streamNeedsReader } from "./calls/stream-reader.ts";
 import { type KindIndex, kindIndexOf } from "./queries/fields.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
-import { issuesText } from "./schema-issues.ts";
+import { issuesText, plainIssues } from "./schema-issues.ts";
 import type { StateCodec } from "./state/state-codec.ts";
 
 const DEFAULT_IDLE_MS = 60_000;
@@ -116,6 +117,7 @@ function entryOf(
     version,
     ...(events.length > 0 && { events }),
     ...(tables.length > 0 && { tables }),
+    ...(definition.allow && { hasRule: true as const }),
     ...(definition.onUnload && { unloads: true as const }),
     ...(definition.index && {
       index: sampleFields(definition, usualState && codec.decode(usualState)),
@@ -226,7 +228,10 @@ interface Validated {
 function withValidation(label: string, action: Validated): ActionFunction {
   const run = (ctx: KindContext, result: SchemaResult<unknown>): unknown => {
     if (result.issues === undefined) return action.run(ctx, result.value);
-    throw new MeshError("MESH_INVALID_INPUT", `${label}: ${issuesText("input", result.issues)}`);
+    const text = `${label}: ${issuesText("input", result.issues)}`;
+    throw new RefusalError("MESH_INVALID_INPUT", text, undefined, {
+      issues: plainIssues(result.issues),
+    });
   };
   return (ctx, input) => {
     const result = action.input["~standard"].validate(input);

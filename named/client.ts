@@ -24,6 +24,7 @@ import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";
 import { OneWayCalls } from "./calls/one-way-calls.ts";
+import { Verb } from "./calls/protocol.ts";
 import { callIds, streamNeedsReader } from "./calls/stream-reader.ts";
 import { type Caller, type GetOptions, Stubs, unknownAction, unknownKind } from "./calls/stubs.ts";
 import { type MainEvents, openEvents } from "./events/main-events.ts";
@@ -38,6 +39,7 @@ import type { NamedMain } from "./main.ts";
 import { RUNS_FIELD } from "./queries/fields.ts";
 import { Finder } from "./queries/finder.ts";
 import { type AgentStore, RESERVED_PREFIX } from "./stores/store.ts";
+import { markAnonymous } from "./users.ts";
 
 /** Time that a worker gets to write its agents to the store, ms. */
 const FLUSH_MS = 60_000;
@@ -61,20 +63,7 @@ export class NamedClient implements NamedAgents {
   readonly table: NameTable;
   readonly store: AgentStore;
   readonly selections: KindSelections;
-  readonly port: ClientPort = {
-    call: (kind, key, action, args, options, origin) =>
-      this.#invoke(kind, this.#handle(kind, key, options, origin), action, args),
-    all: async (kind, action, args, options, origin) => {
-      const run = (call: GroupCall): unknown => this.#groups.run({ ...call, origin });
-      return this.#invoke(
-        kind,
-        groupHandle("all", this.#outlineOf(kind), options, run),
-        action,
-        args,
-      );
-    },
-    listen: (...args) => this.events.listen(...args),
-  };
+  readonly port: ClientPort;
   readonly events: MainEvents;
   readonly runs: Runs;
   readonly #confirm: NonNullable<NamedClientOptions["confirm"]>;
@@ -102,8 +91,8 @@ export class NamedClient implements NamedAgents {
     const selections = new KindSelections(main, this.table, () => this.kinds, enrolments);
     this.selections = selections;
     this.#finder = new Finder(main, store);
-    const groups = new GroupRunner(main, store, selections, newId, (...query) =>
-      this.find(...query),
+    const groups = new GroupRunner(main, store, selections, newId, this.#finder, (kind) =>
+      this.#outlineOf(kind),
     );
     // T may be far away: a takeover counts from the start, but the time to confirm only from the result.
     const confirmed = (result: unknown): Promise<unknown> =>
@@ -136,6 +125,34 @@ export class NamedClient implements NamedAgents {
     });
     this.#confirm = confirm;
     this.events = openEvents(main, this.#caller, (kind) => this.#outlineOf(kind));
+    this.port = this.#openPort();
+  }
+
+  #openPort(): ClientPort {
+    const { view, ports } = this.#main.thread;
+    return {
+      log: ports.log,
+      call: (kind, key, action, args, options, origin) =>
+        this.#invoke(kind, this.#handle(kind, key, options, markAnonymous(origin)), action, args),
+      all: async (kind, action, args, options, origin) => {
+        const run = (call: GroupCall): unknown =>
+          this.#groups.run({ ...call, origin: markAnonymous(origin) });
+        return this.#invoke(
+          kind,
+          groupHandle("all", this.#outlineOf(kind), options, run),
+          action,
+          args,
+        );
+      },
+      find: (kind, where, options, origin) =>
+        this.#finder.find(this.#outlineOf(kind), where, options, markAnonymous(origin)),
+      drain: async (kind, key, timeoutMs) => {
+        const name = `${kind}:${key}`;
+        const target = coordinatorOfName(view.topology, name);
+        await this.#main.ingress.ask(target, [name, Verb.LOAD], { timeoutMs }).catch(() => {});
+      },
+      listen: this.events.listen,
+    };
   }
 
   get kinds(): readonly KindOutline[] {

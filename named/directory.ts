@@ -149,7 +149,9 @@ export class Directory {
         free.push(row);
         continue;
       }
-      table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
+      // A row that only a refused call has used stays out of its kind's list.
+      const isListed = this.#thread.checkpoints.has(row) || table.kindOf(row) >= 0;
+      table.bind(row, name, (isListed ? catalog.find(kindOfName(name))?.index : undefined) ?? -1);
       if (registry.state[row] === VACANT_SLOT || registry.state[row] === STOPPED)
         registry.state[row] = NOT_STARTED;
       this.begin(row);

@@ -1,6 +1,8 @@
 import type { AgentCell } from "../actors/cell.ts";
 import type { NamedRouter } from "../actors/messaging/named-router.ts";
 import type {
+  AllowedKeys,
+  CheckAccessRequest,
   IndexProgress,
   ListNamedRequest,
   SyncIndexRequest,
@@ -33,6 +35,7 @@ import { Profiles } from "./loading/profiles.ts";
 import { Unloader } from "./loading/unloader.ts";
 import { RUNS_FIELD } from "./queries/fields.ts";
 import { IndexBuilder } from "./queries/index-builder.ts";
+import { checkKeys } from "./queries/key-checks.ts";
 import { ConcurrentReads } from "./reads/concurrent-reads.ts";
 import { DeviceHost } from "./remote/device-host.ts";
 import type { DeviceRequest, RemoteKindSettings } from "./remote/protocol.ts";
@@ -300,6 +303,13 @@ export class NamedHost implements NamedRouter {
     } catch (error) {
       return { isComplete: false, checked: 0, error: thrownMessage(error, 500) };
     }
+  }
+
+  async checkAccess(request: CheckAccessRequest): Promise<AllowedKeys> {
+    const kind = this.#catalog.find(request.kind);
+    if (kind === undefined) throw new Error(`this node has no kind ${request.kind}`);
+    const [thread, codec, directory] = [this.#thread, this.#codec, this.#directory];
+    return checkKeys({ thread, codec, directory, store: this.#options.store }, kind, request);
   }
 
   async details(name: string): Promise<object> {

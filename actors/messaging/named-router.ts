@@ -1,4 +1,6 @@
 import type {
+  AllowedKeys,
+  CheckAccessRequest,
   IndexProgress,
   ListNamedRequest,
   SyncIndexRequest,
@@ -15,6 +17,7 @@ export interface NamedRouter {
   /** The reply to a `list-named` request. */
   list(request: ListNamedRequest): object;
   syncIndex(request: SyncIndexRequest): Promise<IndexProgress>;
+  checkAccess(request: CheckAccessRequest): Promise<AllowedKeys>;
   /** The reply to an `inspect-named` request. */
   details(name: string): Promise<object>;
   /** The reply to a `count-calls` request. */

@@ -1,5 +1,5 @@
 import { PayloadTooLargeError, UndeliverableError } from "../../api/actor/errors.ts";
-import { RefusalError, type RefusalReason } from "../../api/actor/refusal.ts";
+import { dataOf, RefusalError, type RefusalReason } from "../../api/actor/refusal.ts";
 import type { Answer, ConflictDetail, Result } from "../../api/actor/result.ts";
 import { answerPriority, FrameFlag, frameFlags, frameTrinary } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
@@ -232,7 +232,12 @@ export class ReplyRouter implements AskEnd {
     if ((flag & FrameFlag.FAILED) === 0) return new UndeliverableError(address, String(reason));
     if (typeof reason !== "object" || reason === null) return failureError(address, String(reason));
     const { code, message } = reason as RefusalReason;
-    return new RefusalError(String(code), String(message), address);
+    return new RefusalError(
+      String(code),
+      String(message),
+      address,
+      dataOf(reason as RefusalReason),
+    );
   }
 
   onAskEnd(asker: number, edge: number): void {

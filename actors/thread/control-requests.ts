@@ -1,6 +1,7 @@
 /** The control requests that threads send each other, and their replies. */
 
 import type { FailureClass } from "../../api/mesh/failure-api.ts";
+import type { AccessRequest } from "../../api/named/kind-context.ts";
 import type { RemoteClockReading } from "../../coordination/clocks/remote-clocks.ts";
 
 /** An ask whose caller has aborted it. Sender, number and time identify a message on every node (`origin-id.ts`). */
@@ -89,6 +90,22 @@ export interface IndexProgress {
   readonly error?: string;
 }
 
+/** Asks a kind's `allow` about agents of one sector. */
+export interface CheckAccessRequest {
+  readonly verb: "check-access";
+  readonly kind: string;
+  readonly sector: number;
+  readonly keys: readonly string[];
+  readonly user: unknown;
+  readonly request: AccessRequest;
+}
+
+/** The reply to it. */
+export interface AllowedKeys {
+  /** For the first keys: null if refused. Otherwise empty, or without an action the JSON of the agent's index fields. */
+  readonly verdicts: readonly (string | null)[];
+}
+
 /** Gives rows to devices of one sector that are offline, as far as it can spare them. */
 export interface LoadDevicesRequest {
   readonly verb: "load-devices";
@@ -111,6 +128,7 @@ export type Request =
   | { readonly verb: "flush-named"; readonly isFinal: boolean }
   | ListNamedRequest
   | SyncIndexRequest
+  | CheckAccessRequest
   | { readonly verb: "inspect-named"; readonly name: string }
   | { readonly verb: "count-calls" }
   | LoadDevicesRequest

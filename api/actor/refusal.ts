@@ -1,9 +1,13 @@
+import { encodeValue, ValueDecoder } from "../protocol/json-values.ts";
 import { InvalidOptionError, MeshError } from "./errors.ts";
 
 /** Identifies a refusal even when an agent module has imported another copy of this package. */
 const BRAND = Symbol.for("mesh-30k.refusal");
 const MAX_CODE_LENGTH = 100;
 const MAX_MESSAGE_LENGTH = 1000;
+/** Limits on `data`: its size as JSON, bytes, and its levels. */
+const MAX_DATA_BYTES = 16 * 1024;
+const MAX_DATA_DEPTH = 64;
 
 /** Why an agent refused a message. */
 export interface RefusalReason {
@@ -11,14 +15,23 @@ export interface RefusalReason {
   readonly message: string;
 }
 
+/** A refusal on its way to the caller. */
+export interface SentRefusal extends RefusalReason {
+  /** `data`, encoded. */
+  readonly dataText?: string | undefined;
+}
+
 /** An agent refused a message; `code` and `message` are the agent's own. An ask rejects with it. See {@link refuse}. */
 export class RefusalError extends MeshError implements RefusalReason {
   /** Address of the agent that refused; undefined until the refusal has reached the caller. */
   readonly address: string | undefined;
+  /** The third argument of {@link refuse}. */
+  declare readonly data?: unknown;
 
-  constructor(code: string, message: string, address?: string) {
+  constructor(code: string, message: string, address?: string, data?: unknown) {
     super(code, message);
     this.address = address;
+    if (data !== undefined) this.data = data;
   }
 }
 Object.defineProperty(RefusalError.prototype, BRAND, { value: true });
@@ -28,17 +41,24 @@ Object.defineProperty(RefusalError.prototype, BRAND, { value: true });
  * Return it to keep what the turn has changed. Throw it to roll an agent that has `snapshot` back to its last one.
  *
  * An ask rejects with a {@link RefusalError}, a tell becomes a dead letter, and an operation counts the agent in
- * `refused`. `message` is cut at 1,000 characters. Throws InvalidOptionError unless `code` has 1 to 100 characters.
+ * `refused`. A named agent's action is rolled back either way, and a client gets the refusal whole. `message` is cut at
+ * 1,000 characters. Throws InvalidOptionError unless `code` has 1 to 100 characters and `data` is data of up to 16 KiB.
  *
  * @example
  * if (amount > state.balance) return refuse("INSUFFICIENT_FUNDS", `the balance is ${state.balance}`);
  */
-export function refuse(code: string, message: string = code): RefusalError {
+export function refuse(code: string, message: string = code, data?: unknown): RefusalError {
   if (typeof code !== "string" || code.length === 0 || code.length > MAX_CODE_LENGTH) {
     const expected = `a string of 1 to ${MAX_CODE_LENGTH} characters, such as "NOT_FOUND"`;
     throw new InvalidOptionError("refuse: code", code, expected);
   }
-  return new RefusalError(code, String(message).slice(0, MAX_MESSAGE_LENGTH));
+  if (data !== undefined && textOf(data, MAX_DATA_BYTES) === undefined)
+    throw new InvalidOptionError(
+      "refuse: data",
+      typeof data,
+      `plain data of up to ${MAX_DATA_BYTES} bytes as JSON`,
+    );
+  return new RefusalError(code, String(message).slice(0, MAX_MESSAGE_LENGTH), undefined, data);
 }
 
 /** Whether a handler's return value or exception is a refusal. */
@@ -48,13 +68,31 @@ export function isRefusal(value: unknown): value is RefusalError {
 
 /** The part of a refusal that is sent to the caller, cut to the limits of {@link refuse} and to `maxBytes` encoded. */
 export function reasonOf(
-  { code, message }: RefusalReason,
+  { code, message, data }: RefusalReason & { readonly data?: unknown },
   maxBytes: number = Number.POSITIVE_INFINITY,
-): RefusalReason {
+): SentRefusal {
   // A character takes up to three bytes; the keys and headers take less than twenty characters do.
   const room = Math.floor(maxBytes / 3) - MAX_CODE_LENGTH - 20;
+  const text = String(message).slice(0, Math.min(MAX_MESSAGE_LENGTH, room));
+  const dataText = data === undefined ? undefined : textOf(data, 3 * (room - text.length));
   return {
     code: String(code).slice(0, MAX_CODE_LENGTH),
-    message: String(message).slice(0, Math.min(MAX_MESSAGE_LENGTH, room)),
+    message: text,
+    ...(dataText && { dataText }),
   };
+}
+
+/** The `data` of a refusal that has arrived. */
+export function dataOf({ dataText }: SentRefusal): unknown {
+  return dataText === undefined ? undefined : new ValueDecoder().decode(JSON.parse(dataText));
+}
+
+/** Undefined if it cannot be encoded within `maxBytes`. */
+function textOf(data: unknown, maxBytes: number): string | undefined {
+  try {
+    const text = encodeValue(data, MAX_DATA_DEPTH);
+    return new TextEncoder().encode(text).length <= maxBytes ? text : undefined;
+  } catch {
+    return undefined;
+  }
 }

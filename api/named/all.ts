@@ -34,6 +34,8 @@ export interface AllOptions<Fields = IndexFields> {
   readonly priority?: Priority;
   /** Rejects the call with the signal's reason. Before T, no agent then runs the action. */
   readonly signal?: AbortSignal;
+  /** Not in a client: calls as this user. Agents whose `allow` refuses are in no count. */
+  readonly user?: unknown;
   readonly forecast?: false;
 }
 
@@ -53,10 +55,10 @@ export type AllSkipReason = SkipReason | "unloaded" | "overrun";
 export type AllOutcome<Value> =
   /** The action is committed. `lateMs` is its end − T. */
   | { readonly status: "ready"; readonly value: Value; readonly lateMs?: number }
-  /** It threw and was rolled back. `code` is the error's code, or else its name. */
+  /** It threw and was rolled back. `code` is the error's code, or else its name. `data` is that of a refusal. */
   | {
       readonly status: "failed";
-      readonly error: { readonly code: string; readonly message: string };
+      readonly error: { readonly code: string; readonly message: string; readonly data?: unknown };
     }
   /** No result came in time; the action may still have run. */
   | { readonly status: "transit" }

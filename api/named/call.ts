@@ -1,6 +1,8 @@
 /** A call of a named agent as a message, and the result in its answer. */
+
 import { reviveError } from "../actor/error-details.ts";
 import { MeshError, UndeliverableError } from "../actor/errors.ts";
+import { dataOf, RefusalError, type SentRefusal } from "../actor/refusal.ts";
 import type { Answer } from "../actor/result.ts";
 
 /**
@@ -35,14 +37,34 @@ export function isWake(call: Call): boolean {
   return call.length === 1;
 }
 
+/** The reply of an action that has thrown. */
+export interface ErrorReply {
+  /** `ErrorDetails` as JSON. */
+  readonly error: string;
+  readonly refusal?: SentRefusal;
+}
+
+/** What the action threw. A refusal is a RefusalError again, so an agent that does not catch it passes it on. */
+export function errorIn({ error, refusal }: ErrorReply): Error & { readonly code?: unknown } {
+  const revived = reviveError(JSON.parse(error));
+  if (refusal === undefined) return revived;
+  const data = dataOf(refusal);
+  Object.assign(
+    revived,
+    { code: refusal.code, message: refusal.message },
+    data !== undefined && { data },
+  );
+  return Object.setPrototypeOf(revived, RefusalError.prototype);
+}
+
 /** The result in the answer to a call. Throws the action's error, or MESH_TIMEOUT. */
 export function resultOf(answer: Answer, [name, action]: Call): unknown {
   if (answer.state === 1) {
     const reply = answer.value as { result?: unknown; error?: string } | null;
     if (typeof reply !== "object" || reply === null) return reply;
     if (reply.error === undefined) return reply.result;
-    const details = JSON.parse(reply.error);
-    if (details.code !== "MESH_DEADLINE") throw reviveError(details);
+    const error = errorIn(reply as ErrorReply);
+    if (error.code !== "MESH_DEADLINE") throw error;
     // The action saw the call's deadline before the caller's own timer did.
     throw new MeshError("MESH_TIMEOUT", `${name} did not finish ${action} within timeoutMs`);
   }

@@ -1,5 +1,7 @@
 /** What a server for clients needs of the mesh, beyond its public methods. */
+import type { Log } from "../actor/ports.ts";
 import type { CallOptions, OneWayOptions } from "./handle.ts";
+import type { FindOptions, Match } from "./queries.ts";
 
 /** How long an agent remembers a client's call, ms. A client must stop resending it well before. */
 export const RESEND_WINDOW_MS = 300_000;
@@ -16,12 +18,22 @@ export interface CallTicket {
 
 /** On whose behalf a call is made. */
 export interface CallOrigin {
-  /** Becomes `ctx.caller.user`. */
+  /** Becomes `ctx.caller.user`. If the field is present, even as undefined, the kind's `allow` decides. */
   readonly user?: unknown;
+  /** Stands for a `user` that is present but undefined. */
+  readonly isAnonymous?: true | undefined;
+  /** With an idempotency key: limits the results that the agent stores for `owner` in a day. */
+  readonly quota?: { readonly owner: string; readonly maxBytes: number } | undefined;
   /** Becomes `ctx.caller.address`. */
   readonly address?: string | undefined;
   /** With it, a repeated call takes effect once and returns its first result. Not for streams and `all`. */
   readonly ticket?: CallTicket | undefined;
+}
+
+/** On whose behalf `all` or `find` runs. */
+export interface GroupOrigin extends CallOrigin {
+  /** The server's own rule: whether the user may call `action` of this agent, or without one see it as a match. */
+  readonly admits?: ((key: string, action?: string) => boolean | Promise<boolean>) | undefined;
 }
 
 /** A committed event. All subscribers on one node get the same object. */
@@ -43,7 +55,7 @@ export interface EventListener {
   onEvent(event: AgentEvent): void;
   /** Events up to this position may have been missed. Later ones follow. */
   onGap(position: number): void;
-  /** The subscription has ended, because the agent refused to resume it. */
+  /** The subscription has ended, because the agent was destroyed or has refused the user. */
   onError(error: Error): void;
 }
 
@@ -51,7 +63,10 @@ export interface EventListener {
 export interface ListenRequest {
   /** Unique, and not guessable by others; at most 96 characters. `onSubscribe` runs only if the agent does not have it. */
   readonly id: string;
+  /** As in {@link CallOrigin}. */
   readonly user?: unknown;
+  /** Ends the subscription first if the agent has it, so that `onSubscribe` decides again. */
+  readonly restarts?: boolean | undefined;
   /** To resume: the last position that the subscriber has seen. */
   readonly after?: number | undefined;
 }
@@ -68,6 +83,8 @@ export interface Listening {
 
 /** Calls and subscriptions on behalf of clients. Errors are those of the mesh's own methods. */
 export interface ClientPort {
+  /** The mesh's log. */
+  readonly log: Log;
   /** Returns what the method of a handle does: a promise, or for a generator action a stream. */
   call(
     kind: string,
@@ -83,8 +100,17 @@ export interface ClientPort {
     action: string,
     args: readonly unknown[],
     options: object | undefined,
-    origin: CallOrigin,
+    origin: GroupOrigin,
   ): Promise<unknown>;
+  /** As `mesh.find`. */
+  find(
+    kind: string,
+    where: unknown,
+    options: FindOptions | undefined,
+    origin: GroupOrigin,
+  ): AsyncGenerator<Match, void, void>;
+  /** Resolves when the agent has handled the calls that it has accepted so far, or after `timeoutMs`. Never rejects. */
+  drain(kind: string, key: string, timeoutMs: number): Promise<void>;
   listen(
     kind: string,
     key: string,

@@ -32,9 +32,9 @@ export type EventHandlers<Of> = Of extends { readonly events?: infer Events }
 export interface SubscribeOptions {
   /** Called when events were missed. The subscription continues, so read the agent's state again here. */
   readonly onGap?: () => unknown;
-  /** Called when the subscription has ended without `close`, because the agent was destroyed or refused to resume it. */
+  /** Called when the subscription has ended without `close`, because the agent was destroyed or has refused the user. */
   readonly onError?: (error: Error) => unknown;
-  /** Only in the mesh's own process: becomes `ctx.caller.user`. */
+  /** Only in the mesh's own process: subscribes as this user, as the option `user` of `get` does. */
   readonly user?: unknown;
 }
 
@@ -48,7 +48,7 @@ export interface Subscription {
 export interface EventAccess<Kinds = UntypedKinds> {
   /**
    * Runs the kind's `onSubscribe`, and from then on calls `handlers` with the agent's events, in order. Rejects with
-   * what `onSubscribe` threw, MESH_UNKNOWN_KIND, MESH_UNKNOWN_EVENT or MESH_SUBSCRIBER_LIMIT.
+   * what `onSubscribe` threw, MESH_FORBIDDEN, MESH_UNKNOWN_KIND, MESH_UNKNOWN_EVENT or MESH_SUBSCRIBER_LIMIT.
    */
   subscribe<Name extends KindName<Kinds>>(
     kind: Name,

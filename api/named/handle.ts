@@ -25,6 +25,11 @@ export interface CallOptions {
   readonly idempotencyKey?: string;
   /** With false, a call of an agent that does not exist rejects with MESH_NOT_FOUND. Default true. */
   readonly create?: boolean;
+  /**
+   * Not in a client: calls as this user, who becomes `ctx.caller.user`, must pass the kind's `allow`, and has separate
+   * idempotency keys. If the field is present but undefined, the rule is asked about an anonymous user.
+   */
+  readonly user?: unknown;
   readonly oneWay?: false;
 }
 
@@ -35,6 +40,8 @@ export interface OneWayOptions {
   readonly create?: boolean;
   /** As for other calls: a repeated call runs nothing. */
   readonly idempotencyKey?: string;
+  /** As for other calls. A call that `allow` refuses is dropped. */
+  readonly user?: unknown;
   /** Until the call is accepted: rejects it with the signal's reason, and its action does not run. */
   readonly signal?: AbortSignal;
   /** Default 1. */

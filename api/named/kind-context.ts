@@ -36,7 +36,7 @@ export type User = Register extends { user: infer Declared } ? Declared : any;
 
 /** The origin of a call. */
 export interface CallOrigin {
-  /** Only for a client. */
+  /** Only for a client, and for a handle with the option `user`. */
   readonly user: User;
   /** Only for an agent or a device. */
   readonly address?: string | undefined;
@@ -46,8 +46,9 @@ export interface CallOrigin {
 
 /** Options of `ctx.emit`. */
 export interface EmitOptions {
-  /** The subscribers that get the event: by id, or by a predicate. Default: all. */
+  /** The subscribers that get the event: by id, or by a predicate. Without the field, all do; if it is undefined, none. */
   readonly to?:
+    | undefined
     | string
     | readonly string[]
     | ((subscriber: { readonly id: string; readonly user: User }) => boolean);
@@ -207,6 +208,20 @@ export interface ReadContext<State = unknown, Tables = unknown>
   extends Pick<KindContext, "kind" | "key" | "address" | "caller" | "local" | "clock" | "log"> {
   readonly state: State;
   readonly tables: ReadonlyTablesOf<Tables>;
+}
+
+/** What a kind's `allow` gets. Its state cannot be changed. */
+export interface RuleContext<State = unknown>
+  extends Pick<
+    ReadContext<State>,
+    "kind" | "key" | "address" | "state" | "caller" | "clock" | "log"
+  > {}
+
+/** What a user wants of an agent. A subscription and a match of `find` have neither field. */
+export interface AccessRequest {
+  readonly action?: string | undefined;
+  /** As the user sent them: an `input` schema has not checked them yet. */
+  readonly args?: readonly unknown[] | undefined;
 }
 
 /** What `onLoad` gets. */

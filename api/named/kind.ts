@@ -1,12 +1,19 @@
 import { InvalidOptionError } from "../actor/errors.ts";
 import type { CheckedFunction, PlainAction } from "./action-types.ts";
-import type { Declarations, KindContext, LoadContext, ReadContext } from "./kind-context.ts";
+import type {
+  AccessRequest,
+  Declarations,
+  KindContext,
+  LoadContext,
+  ReadContext,
+  RuleContext,
+} from "./kind-context.ts";
 import type { IndexFields } from "./queries.ts";
 import type { SchemaOutput } from "./standard-schema.ts";
 
 /** Identifies a kind even when its module has imported another copy of this package. */
 const BRAND = Symbol.for("mesh-30k.kind");
-const HOOKS = ["index", "onLoad", "onUnload", "onSubscribe", "onUnsubscribe"] as const;
+const HOOKS = ["allow", "index", "onLoad", "onUnload", "onSubscribe", "onUnsubscribe"] as const;
 /** The name of a table or an event. The runtime's own begin with `#`. */
 const DECLARED_NAME = /^(?!#|__proto__$)\P{C}{1,64}$/u;
 const FIELDS: readonly string[] = [
@@ -35,6 +42,11 @@ export interface Kind<
   /** Creates the state of a new agent. */
   readonly state: (key: string) => State;
   readonly actions: Actions;
+  /**
+   * Decides each request of a user, from the state that its action would see. Anything but `true` refuses it with
+   * MESH_FORBIDDEN. It is asked again for each subscribed user when the state changes. Calls without a user are not asked.
+   */
+  allow?(ctx: NoInfer<RuleContext<State>>, request: AccessRequest): boolean;
   /** The ordered maps that each agent has, by name; each made by `table()`. */
   readonly tables?: Tables;
   /** The fields by which `find` and `where` select agents. It must depend only on the state. If it throws, the action fails. */
@@ -188,6 +200,12 @@ export function defineKind(definition: Kind): Kind {
     if (value !== undefined && (typeof value !== "function" || isGenerator(value)))
       throw invalid(hook, value, "a function that is no generator");
   }
+  if (Object.prototype.toString.call(definition.allow) === "[object AsyncFunction]")
+    throw invalid(
+      "allow",
+      definition.allow,
+      "a function that is not async; await in the allow of attachMesh",
+    );
   return Object.defineProperty({ ...definition }, BRAND, { value: true });
 }
 

@@ -26,6 +26,8 @@ export interface KindOutline {
   readonly index?: readonly string[];
   /** The names of its tables, if it has any. */
   readonly tables?: readonly string[];
+  /** It has `allow`. */
+  readonly hasRule?: true;
   /** It has `onUnload`. */
   readonly unloads?: true;
   /** The names of its events, if it has any. */

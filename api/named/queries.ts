@@ -39,6 +39,10 @@ export interface FindOptions<Fields = IndexFields> {
   readonly orderBy?: keyof Fields & string;
   /** Sorts downwards. */
   readonly reverse?: boolean;
+  /** The cursor for paging, with `orderBy`: continues after this match, the last one of the previous page. */
+  readonly after?: Match<Fields> | undefined;
+  /** Not in a client: matches only the agents whose `allow` admits this user. */
+  readonly user?: unknown;
   /** Most matches. Default: all. */
   readonly limit?: number;
   /** The longest wait for the index to be complete, ms. Default 30,000. */

@@ -5,6 +5,8 @@ import type { WireError } from "./frames.ts";
 export const CLIENT_PROTOCOL_VERSION = 1;
 /** The default path of the WebSocket, and the prefix of the POST routes. */
 export const CLIENT_PATH = "/mesh";
+/** The key of the global symbol under which the served `client.js` leaves the URL of its mesh. */
+export const SERVED_URL = "mesh-30k.url";
 /** Levels of nesting in a value from a client. */
 export const MAX_CLIENT_DEPTH = 128;
 /** Values that a stream may produce before its reader asks for them. It is also the default. */
@@ -83,6 +85,8 @@ export interface ClientWelcome {
 /** An error, and whether the same request may succeed later. */
 export interface ClientError extends WireError {
   readonly retry?: boolean | undefined;
+  /** Of a refusal. In a frame it is encoded like any value. */
+  readonly data?: unknown;
 }
 
 /** The server's answers to a request. `result` and `error` end it. */

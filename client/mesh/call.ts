@@ -1,8 +1,7 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import { RESEND_WINDOW_MS } from "../../api/named/client-port.ts";
-import { fromWire } from "../errors.ts";
 import type { Requests } from "./requests.ts";
-import { receivedValue, valueText } from "./values.ts";
+import { receivedError, receivedValue, valueText } from "./values.ts";
 
 /** Leaves a resent call time to reach its agent. */
 const RESEND_MS = 0.8 * RESEND_WINDOW_MS;
@@ -71,7 +70,7 @@ export function call(
       receive(frame) {
         cleanUp();
         requests.remove(id);
-        if (frame[0] === "error") reject(fromWire(frame[2]));
+        if (frame[0] === "error") reject(receivedError(frame[2]));
         else resolve(receivedValue(frame[2]));
       },
       fail,

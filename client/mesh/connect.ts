@@ -1,5 +1,5 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { CLIENT_PATH } from "../../api/protocol/client-frames.ts";
+import { CLIENT_PATH, SERVED_URL } from "../../api/protocol/client-frames.ts";
 import { checkOptions } from "../options.ts";
 import { after, deviceClock } from "../timers.ts";
 import { type Socket, webSocketTransport } from "../websocket-transport.ts";
@@ -24,7 +24,11 @@ export async function connectOver<Kinds>(
 
 function urlOf(address: string | URL | undefined): URL {
   try {
-    const url = new URL(address ?? "/", (globalThis as { location?: URL }).location?.href);
+    const served = Reflect.get(globalThis, Symbol.for(SERVED_URL));
+    const url = new URL(
+      address ?? served ?? "/",
+      (globalThis as { location?: URL }).location?.href,
+    );
     if (url.pathname === "/") url.pathname = CLIENT_PATH;
     if (/^(ws|http)s?:$/.test(url.protocol)) return url;
   } catch {

@@ -7,13 +7,13 @@ import {
   type EventFrame,
   type ServerFrame,
 } from "../../api/protocol/client-frames.ts";
-import { fromWire } from "../errors.ts";
 import { batches } from "../frame-text.ts";
 import { Reconnector } from "../reconnector.ts";
 import type { Timing } from "../timers.ts";
 import type { Channel, Transport } from "../transport.ts";
 import type { ConnectOptions } from "./api.ts";
 import { ServerClock } from "./server-clock.ts";
+import { receivedError } from "./values.ts";
 
 const PING_MS = 10_000;
 /** Pings that follow each other after a welcome. */
@@ -94,7 +94,7 @@ export class MeshConnection extends Reconnector<ClientWelcome, ServerFrame> {
     if (frame[0] === "close") {
       // A slow reader or a flood would otherwise return at once, again and again.
       if (this.welcome) this.attempt++;
-      this.lose(fromWire(frame[1]), frame[1].retry !== true || Number.isFinite(this.giveUpMs));
+      this.lose(receivedError(frame[1]), frame[1].retry !== true || Number.isFinite(this.giveUpMs));
       return;
     }
     if (frame[0] === "welcome") {

@@ -1,8 +1,7 @@
 import type { AnswerFrame, StreamFrame } from "../../api/protocol/client-frames.ts";
-import { fromWire } from "../errors.ts";
 import { callFields, type Target, timeoutError } from "./call.ts";
 import type { Requests } from "./requests.ts";
-import { receivedValue } from "./values.ts";
+import { receivedError, receivedValue } from "./values.ts";
 
 /**
  * Reads a request that must not be sent twice. After a reconnect it is resumed, if the same server still has it.
@@ -67,7 +66,7 @@ export async function* readStream(
       signal?.throwIfAborted();
       const frame = unread.shift();
       if (frame === undefined) throw failure?.error;
-      if (frame[0] === "error") throw fromWire(frame[2]);
+      if (frame[0] === "error") throw receivedError(frame[2]);
       if (frame[0] === "result") return receivedValue(frame[2]);
       yield receivedValue(frame[2]);
       consumed++;

@@ -1,12 +1,11 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { SubscribeOptions, Subscription } from "../../api/named/events.ts";
 import type { AnswerFrame, EventFrame } from "../../api/protocol/client-frames.ts";
-import { fromWire } from "../errors.ts";
 import { retryDelayMs } from "../reconnector.ts";
 import type { Cancel } from "../timers.ts";
 import { type Target, timeoutError } from "./call.ts";
 import type { Request, Requests } from "./requests.ts";
-import { receivedValue } from "./values.ts";
+import { receivedError, receivedValue } from "./values.ts";
 
 /** Events of one subscription that may wait for their time. Further ones are a gap. */
 const MAX_WAITING = 10_000;
@@ -103,7 +102,7 @@ export class ClientSubscription implements Request {
       this.#cancelTimer = this.#requests.retry(this.#id, delayMs);
     } else if (frame[0] === "error") {
       this.#requests.remove(this.#id);
-      const error = fromWire(frame[2]);
+      const error = receivedError(frame[2]);
       if (!this.#opening && !this.#options.onError) console.error(error);
       this.fail(error);
     }

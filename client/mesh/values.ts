@@ -1,7 +1,8 @@
 /** The value codec, with the mesh's errors. */
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
-import { MAX_CLIENT_DEPTH } from "../../api/protocol/client-frames.ts";
+import { type ClientError, MAX_CLIENT_DEPTH } from "../../api/protocol/client-frames.ts";
 import { encodeValue, ValueDecoder, ValueProblem } from "../../api/protocol/json-values.ts";
+import { fromWire } from "../errors.ts";
 
 const MAX_PATH_LENGTH = 120;
 
@@ -22,4 +23,9 @@ export function valueText(
 /** A value that the server has sent. */
 export function receivedValue(json: unknown): unknown {
   return typeof json === "object" ? new ValueDecoder().decode(json) : json;
+}
+
+/** An error that the server has sent. */
+export function receivedError(error: ClientError): Error {
+  return Object.assign(fromWire(error), "data" in error && { data: receivedValue(error.data) });
 }

@@ -19,7 +19,7 @@ export interface TlsFiles {
 /** Only TLS 1.3 is accepted. */
 export const TLS_VERSIONS = { minVersion: "TLSv1.3", maxVersion: "TLSv1.3" } as const;
 
-/** With remote kinds, because many microcontrollers have only TLS 1.2. It serves nothing but the join endpoint. */
+/** For devices and clients, because many microcontrollers and senders of webhooks have only TLS 1.2. Never for the console. */
 export const DEVICE_TLS_VERSIONS = { minVersion: "TLSv1.2", maxVersion: "TLSv1.3" } as const;
 
 /** Reads both files; ConfigError names the one that is wrong. */

@@ -1,7 +1,9 @@
 /** What a call says about its caller. A call without any such information has no header. */
+
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { Call } from "../../api/named/call.ts";
 import type { CallOrigin } from "../../api/named/client-port.ts";
+import { identityOf, MAX_RESULT_BYTES, scopedTo, userOf } from "../users.ts";
 import { Verb } from "./protocol.ts";
 
 /** Longest idempotency key, bytes. */
@@ -36,6 +38,15 @@ export function withKey(header: CallHeader | undefined, key: unknown): CallHeade
   if (!isText || Buffer.byteLength(key) > MAX_KEY_BYTES)
     throw new InvalidOptionError("idempotencyKey", key, `text of 1 to ${MAX_KEY_BYTES} bytes`);
   return { ...fieldsOf(header), idempotencyKey: key };
+}
+
+/** The header for the option `user`. An idempotency key in it becomes that user's own. */
+export function withUser(header: CallHeader | undefined, user: unknown): CallHeader {
+  const fields: HeaderFields = { ...(header && fieldsOf(header)), ...userOf({ user }) };
+  if (fields.idempotencyKey === undefined) return fields;
+  const identity = identityOf(user);
+  const quota = { owner: scopedTo(identity, ""), maxBytes: MAX_RESULT_BYTES };
+  return { ...fields, idempotencyKey: scopedTo(identity, fields.idempotencyKey), quota };
 }
 
 /** The header for the option `create`. Throws InvalidOptionError. */

@@ -2,6 +2,8 @@
 
 import { describeError } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
+import { isRefusal, reasonOf } from "../../api/actor/refusal.ts";
+import type { ErrorReply } from "../../api/named/call.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 
 /** Default timeout of a call, ms. */
@@ -89,9 +91,10 @@ export function resultReply(result: unknown, position?: number): unknown {
 }
 
 /** The reply for what an action threw, within `maxBytes`. */
-export function errorReply(thrown: unknown, maxBytes: number): unknown {
-  const room = Math.min(MAX_ERROR_BYTES, maxBytes - 64);
-  return { error: JSON.stringify(describeError(thrown, room)) };
+export function errorReply(thrown: unknown, maxBytes: number): ErrorReply {
+  const room = (maxBytes - 64) / (isRefusal(thrown) ? 2 : 1);
+  const error = JSON.stringify(describeError(thrown, Math.min(MAX_ERROR_BYTES, room)));
+  return isRefusal(thrown) ? { error, refusal: reasonOf(thrown, room) } : { error };
 }
 
 /** An error of the runtime with the agent's name in place of the address of its row or sector. */

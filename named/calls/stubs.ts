@@ -23,6 +23,7 @@ import {
   withCreate,
   withKey,
   withoutHeader,
+  withUser,
 } from "./call-header.ts";
 import { CALL_TIMEOUT_MS, withName } from "./calls.ts";
 import { Verb } from "./protocol.ts";
@@ -53,6 +54,7 @@ const OPTIONS: readonly string[] = [
   "streamIdleMs",
   "idempotencyKey",
   "create",
+  "user",
 ];
 
 /** Losses of a node that one repeatable call outlasts. */
@@ -235,6 +237,7 @@ export class Stubs {
     const isPlain =
       origin !== undefined && this.#table.hasOldPeers && fieldsOf(origin).address !== undefined;
     let header = once !== undefined ? withKey(origin, once) : isPlain ? undefined : origin;
+    if (options !== undefined && "user" in options) header = withUser(header, options.user);
     if (options?.create !== undefined) header = withCreate(header, options.create);
     return new found.Handle(caller, found.prefix + key, target, settings, header);
   }

@@ -3,13 +3,22 @@ import type { Clock } from "../../api/actor/ports.ts";
 import type { EmitOptions } from "../../api/named/kind-context.ts";
 import { readArrivalTime } from "../../coordination/planning/arrival-time.ts";
 import { wallNowMs } from "../../platform/clock.ts";
+import { NO_ACTION, RuleScope } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import { unknownEvent } from "../calls/stubs.ts";
 import { AgentTable, type TableParts } from "../tables/agent-table.ts";
 import { committed, type NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
+import { hasUser } from "../users.ts";
 import { NoticeQueue } from "./notice-queue.ts";
-import { type EventNotice, type EventRequest, type Notice, SWEEP, sizeOf } from "./notices.ts";
+import {
+  type EventNotice,
+  type EventRequest,
+  type Notice,
+  REVOKED,
+  SWEEP,
+  sizeOf,
+} from "./notices.ts";
 import { RecentEvents } from "./recent-events.ts";
 import { type EventChanges, type Subscriber, Subscribers } from "./subscribers.ts";
 
@@ -34,6 +43,8 @@ export class EventHost {
   readonly recent: RecentEvents = new RecentEvents();
   readonly #parts: EventParts;
   readonly #queue: NoticeQueue;
+  /** The events, as `kind.name`, whose undefined `to` has been reported. */
+  readonly #warned = new Set<string>();
 
   constructor(parts: EventParts) {
     this.#parts = parts;
@@ -96,7 +107,8 @@ export class EventHost {
     const atMs = dateOf(options.at, cell.clock);
     const changes = this.changesOf(transaction);
     const { byId } = subscribersOf(transaction);
-    const groups = recipientsOf(options.to, byId, changes);
+    const groups = "to" in options ? recipientsOf(options.to, byId, changes) : [undefined];
+    if ("to" in options && options.to === undefined) this.#warnOnce(transaction, name);
     const isHeard = byId.size > 0 || changes.joining !== undefined;
     for (const to of groups) {
       const event = { type: "event", position: 0, name, value, atMs, to } as const;
@@ -128,6 +140,37 @@ export class EventHost {
     for (const event of changes.unheard?.splice(0) ?? []) this.#add(transaction, changes, event);
   }
 
+  #warnOnce({ kind, activation }: Transaction, event: string): void {
+    if (this.#warned.has(`${kind.name}.${event}`)) return;
+    this.#warned.add(`${kind.name}.${event}`);
+    const text = "emit: `to` is undefined, so no subscriber got the event; omit `to` to reach all";
+    this.#parts.thread.ports.log.warn({ actor: activation.name, event }, text);
+  }
+
+  /** Call it before an action commits. Ends, ahead of its events, the subscriptions that `allow` refuses in its state. */
+  revokeForbidden(transaction: Transaction): void {
+    const { activation, kind, events } = transaction;
+    const { subscribers } = activation;
+    const joining = events?.joining;
+    if (kind.definition.allow === undefined || !(subscribers?.byId.size || joining)) return;
+    const { isChecked, users } = subscribers as Subscribers;
+    const isFirstEvent = !isChecked && Boolean(events?.events.length);
+    if (!isFirstEvent && !transaction.hasChangedState(this.#parts.codec)) return;
+    const scope = RuleScope.live(this.#parts, activation);
+    const refused: string[] = [];
+    for (const { user, ids } of users)
+      if (!scope.allows(user, NO_ACTION)) for (const id of ids) refused.push(id);
+    if (hasUser(joining) && !scope.allows(joining.user, NO_ACTION)) refused.push(joining.id);
+    if (refused.length === 0) return;
+    const changes = this.changesOf(transaction);
+    const value = this.#parts.codec.copyOf(undefined, "event");
+    const notice = { type: "event", name: REVOKED, value, atMs: undefined } as const;
+    const all = [...inGroups(refused).map((to) => ({ ...notice, to })), ...changes.events];
+    changes.position -= changes.events.length;
+    changes.events = all.map((event) => ({ ...event, position: ++changes.position }));
+    new AgentTable(this.#parts, transaction, TABLE).set(POSITION, changes.position);
+  }
+
   /** Applies the changes of a transaction that commits. */
   apply({ activation, events: changes, isDestroying }: Transaction): void {
     const subscribers = activation.subscribers as Subscribers;
@@ -141,14 +184,15 @@ export class EventHost {
       if (changes.leaving !== undefined) subscribers.remove(changes.leaving.id);
       for (const [hub, notice] of changes.notices) subscribers.unsent.push({ agent, hub, notice });
       for (const event of changes.events) {
+        if (event.name === REVOKED) for (const id of event.to ?? []) subscribers.revoke(id);
+        subscribers.isChecked = true;
         this.recent.add(agent, event);
         broadcast(event);
       }
     }
     if (isDestroying) {
       broadcast({ type: "destroyed" });
-      subscribers.byId.clear();
-      subscribers.hubs.clear();
+      for (const id of subscribers.byId.keys()) subscribers.remove(id);
     }
     if (subscribers.byId.size === 0) this.recent.forget(agent);
   }
@@ -166,13 +210,13 @@ export function subscribersOf({ activation }: Transaction): Subscribers {
   return activation.subscribers;
 }
 
-/** The ids that `to` picks, in groups for one notice each. Undefined stands for all. */
+/** The ids that `to` picks, in groups for one notice each. */
 function recipientsOf(
   to: EmitOptions["to"],
   byId: ReadonlyMap<string, Subscriber>,
   { joining }: EventChanges,
-): (string[] | undefined)[] {
-  if (to === undefined) return [undefined];
+): string[][] {
+  if (to === undefined) return [];
   let ids: string[];
   if (typeof to === "function") {
     const all = joining === undefined ? [...byId.values()] : [...byId.values(), joining];
@@ -187,6 +231,10 @@ function recipientsOf(
       );
     ids = [...new Set(given)].filter((id) => byId.has(id) || id === joining?.id);
   }
+  return inGroups(ids);
+}
+
+function inGroups(ids: readonly string[]): string[][] {
   const length = Math.ceil(ids.length / MAX_RECIPIENTS);
   return Array.from({ length }, (_, i) => ids.slice(i * MAX_RECIPIENTS, (i + 1) * MAX_RECIPIENTS));
 }

@@ -1,8 +1,9 @@
 import { MeshError } from "../../api/actor/errors.ts";
-import type { AgentEvent, EventListener } from "../../api/named/client-port.ts";
+import type { AgentEvent, CallOrigin, EventListener } from "../../api/named/client-port.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { DESTROYED } from "../calls/protocol.ts";
-import type { EventNotice, Notice } from "./notices.ts";
+import { forbidden } from "../users.ts";
+import { type EventNotice, type Notice, REVOKED } from "./notices.ts";
 
 /** How long a caller waits for the notices of its call, which may be lost, ms. */
 const NOTICE_WAIT_MS = 1000;
@@ -10,7 +11,7 @@ const NOTICE_WAIT_MS = 1000;
 /** One subscription at its hub. */
 export interface Member {
   readonly id: string;
-  readonly user: unknown;
+  readonly origin: CallOrigin;
   /** Undefined while it is detached, and once it has ended. */
   listener: EventListener | undefined;
   /** The last position that it has passed. */
@@ -27,6 +28,13 @@ export interface FeedPorts {
   decode(value: Uint8Array): unknown;
   /** Called when a member has missed a notice. */
   onBehind(feed: Feed, member: Member): void;
+  /** Called when the agent has ended a member's subscription. */
+  onEnded(feed: Feed, member: Member, error: MeshError): void;
+}
+
+/** The error for the subscribers of an agent that no longer exists. */
+export function destroyed(agent: string): MeshError {
+  return new MeshError(DESTROYED, `${agent} was destroyed`);
 }
 
 /** Gives the notices of one agent to its subscriptions at this hub, and finds those that have missed one. */
@@ -48,10 +56,10 @@ export class Feed {
   take(notice: Notice): void {
     this.silentChecks = 0;
     if (notice.type === "destroyed") {
-      const error = new MeshError(DESTROYED, `${this.agent} was destroyed`);
+      const error = destroyed(this.agent);
       // One that is still joining belongs to the agent's next life.
       for (const member of this.members.values())
-        if (member.state !== "joining") this.end(member, error);
+        if (member.state !== "joining") this.#ports.onEnded(this, member, error);
       return;
     }
     this.position = Math.max(this.position, notice.position);
@@ -94,7 +102,9 @@ export class Feed {
       if (position > next) this.markBehind(member);
       if (position !== next) continue;
       member.position = position;
-      if (recipients?.has(member.id) !== false) member.listener?.onEvent(event);
+      if (recipients?.has(member.id) === false) continue;
+      if (name === REVOKED) this.#ports.onEnded(this, member, forbidden(this.agent));
+      else member.listener?.onEvent(event);
     }
   }
 
@@ -109,12 +119,10 @@ export class Feed {
     return this.members.get(member.id) === member;
   }
 
-  /** Removes a member, and reports `error` unless it was closing. */
-  end(member: Member, error?: Error): void {
-    const { listener, state } = member;
+  /** Removes a member. */
+  end(member: Member): void {
     if (this.has(member)) this.members.delete(member.id);
     member.listener = undefined;
-    if (error !== undefined && state !== "closing") listener?.onError(error);
   }
 
   /** Resolves once `isDone`, or after a second. */

@@ -1,21 +1,33 @@
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { EventListener, Listening, ListenRequest } from "../../api/named/client-port.ts";
 import { kindOfName } from "../../api/named/name.ts";
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import { Feed, type FeedPorts, type Member } from "./feed.ts";
-import { type JoinRequest, type Posted, SUBSCRIBE, SWEEP_MS, UNSUBSCRIBE } from "./notices.ts";
+import { type HeaderFields, NOT_FOUND } from "../calls/call-header.ts";
+import { DESTROYED } from "../calls/protocol.ts";
+import { FORBIDDEN, userOf } from "../users.ts";
+import { destroyed, Feed, type FeedPorts, type Member } from "./feed.ts";
+import {
+  isOutage,
+  type JoinRequest,
+  type Posted,
+  SUBSCRIBE,
+  SWEEP_MS,
+  UNSUBSCRIBE,
+} from "./notices.ts";
 
 /** Heartbeats that an agent may miss before its subscriptions are renewed. */
 const MISSED_HEARTBEATS = 4;
 const RETRY = { firstMs: 100, mostMs: SWEEP_MS };
+/** Ended subscriptions whose reason is kept, for subscribers that were offline. */
+const MAX_ENDED = 100_000;
 /** Errors that say nothing of whether the agent has run a call. */
 const TRANSIENT: readonly unknown[] = [
   "MESH_TIMEOUT",
   "MESH_UNDELIVERABLE",
   "MESH_CALL_UNCERTAIN",
   "MESH_MODE",
-  "MESH_STORE",
   "MESH_FROZEN",
 ];
 
@@ -24,8 +36,15 @@ export interface HubPorts extends Pick<FeedPorts, "decode"> {
   readonly later: Scheduler;
   /** The id by which agents know this hub. */
   id(): string;
-  /** Calls a built-in action on behalf of a user. */
-  call(agent: string, user: unknown, action: string, args: readonly unknown[]): Promise<unknown>;
+  /** Agents that gave out a position from this one on cannot have been lost, so one that is missing was destroyed. */
+  readonly keptSince: number;
+  /** Calls a built-in action. */
+  call(
+    agent: string,
+    header: HeaderFields,
+    action: string,
+    args: readonly unknown[],
+  ): Promise<unknown>;
 }
 
 /** The subscriptions that listen on this node. A subscription that has missed something is repaired by resuming it. */
@@ -33,33 +52,46 @@ export class EventHub {
   readonly #ports: HubPorts;
   readonly #feedPorts: FeedPorts;
   readonly #feeds = new Map<string, Feed>();
+  /** By id. */
+  readonly #ended = new Map<string, Error>();
   #isChecking = false;
   #isClosed = false;
 
   constructor(ports: HubPorts) {
     this.#ports = ports;
-    this.#feedPorts = { ...ports, onBehind: (feed, member) => void this.#repair(feed, member, 0) };
+    this.#feedPorts = {
+      ...ports,
+      onBehind: (feed, member) => void this.#repair(feed, member, 0),
+      onEnded: (feed, member, error) => this.#fail(feed, member, error),
+    };
   }
 
   /** See `ClientPort.listen`. */
-  async listen(
-    agent: string,
-    { id, user, after }: ListenRequest,
-    listener: EventListener,
-  ): Promise<Listening> {
+  async listen(agent: string, request: ListenRequest, listener: EventListener): Promise<Listening> {
+    const { id, after, restarts } = request;
     if (this.#isClosed) throw new MeshStoppedError();
+    if (this.#ended.has(id)) throw this.#ended.get(id);
     const feed = this.#feeds.get(agent) ?? new Feed(agent, this.#feedPorts);
-    const member: Member = { id, user, listener, position: after, state: "joining", hub: "" };
+    const member: Member = {
+      id,
+      origin: userOf(request),
+      listener,
+      position: after,
+      state: "joining",
+      hub: "",
+    };
     this.#feeds.set(agent, feed);
     feed.members.set(id, member);
     if (!this.#isChecking) this.#check();
     let position: number;
     try {
+      if (restarts) await this.#unsubscribe(feed, id, null);
       position = await this.#join(feed, member, false);
     } catch (error) {
+      member.listener = undefined;
       // It may have joined all the same, and its subscriber may try again.
       if (isTransient(error)) this.#detach(feed, member, SWEEP_MS);
-      else feed.end(member);
+      else this.#fail(feed, member, error as Error);
       throw error;
     }
     if (member.state === "joining") {
@@ -112,15 +144,48 @@ export class EventHub {
   }
 
   async #join(feed: Feed, member: Member, isRepair: boolean): Promise<number> {
-    const { id, user, position: after, hub: before } = member;
+    const { id, origin, position: after, hub: before } = member;
     const hub = this.#ports.id();
     // A node that rejoins has a new id, and takes over its own subscriptions.
     const request: JoinRequest = { id, hub, after, isRepair: isRepair && hub === before };
     if (!isRepair) member.hub = hub;
-    const position = (await this.#ports.call(feed.agent, user, SUBSCRIBE, [request])) as number;
+    const mustExist = isRepair || (after !== undefined && after >= this.#ports.keptSince);
+    const header = mustExist ? { ...origin, mustExist } : origin;
+    const position = await this.#ports
+      .call(feed.agent, header, SUBSCRIBE, [request])
+      .catch((error) => {
+        throw isMissing(feed, error) ? destroyed(feed.agent) : error;
+      });
     member.hub = hub;
-    await feed.until(() => member.state === "live" || this.#isClosed);
-    return position;
+    await feed.until(() => member.state === "live" || member.state === "closing" || this.#isClosed);
+    return position as number;
+  }
+
+  /** Returns the position of the subscription's last event. */
+  async #unsubscribe(feed: Feed, id: string, hub: string | null): Promise<number> {
+    try {
+      return (await this.#ports.call(feed.agent, { mustExist: true }, UNSUBSCRIBE, [
+        id,
+        hub,
+      ])) as number;
+    } catch (error) {
+      if (isMissing(feed, error)) return 0;
+      throw error;
+    }
+  }
+
+  /** Ends a subscription with an error, which its listener gets unless it was closing. */
+  #fail(feed: Feed, member: Member, error: Error): void {
+    const { id, listener, state, position } = member;
+    const { code } = Object(error);
+    member.listener = undefined;
+    if (state === "closing") return;
+    if (position !== undefined && (code === FORBIDDEN || code === DESTROYED))
+      setNewest(this.#ended, id, error, MAX_ENDED);
+    // The agent keeps a subscription that its rule has refused, so that `onUnsubscribe` gets a turn.
+    if (code === FORBIDDEN) void this.#leave(feed, member, 0);
+    else feed.end(member);
+    listener?.onError(error);
   }
 
   async #repair(feed: Feed, member: Member, failures: number): Promise<void> {
@@ -129,7 +194,7 @@ export class EventHub {
     try {
       await this.#join(feed, member, true);
     } catch (error) {
-      if (!isTransient(error) && !this.#isClosed) feed.end(member, error as Error);
+      if (!isTransient(error) && !this.#isClosed) this.#fail(feed, member, error as Error);
     }
     if (member.state === "behind")
       this.#ports.later(backOffMs(RETRY, failures + 1), () =>
@@ -147,10 +212,7 @@ export class EventHub {
     if (member.state === "joining" || member.state === "behind") member.listener = undefined;
     member.state = "closing";
     try {
-      const last = (await this.#ports.call(feed.agent, undefined, UNSUBSCRIBE, [
-        member.id,
-        member.hub,
-      ])) as number;
+      const last = await this.#unsubscribe(feed, member.id, member.hub);
       await feed.until(() => !member.listener || feed.position >= last || this.#isClosed);
       feed.end(member);
     } catch {
@@ -175,5 +237,10 @@ export class EventHub {
 }
 
 function isTransient(error: unknown): boolean {
-  return TRANSIENT.includes(Object(error).code);
+  return TRANSIENT.includes(Object(error).code) || isOutage(error);
+}
+
+/** Whether the error is about this agent, and not one that its hook has called. */
+function isMissing({ agent }: Feed, error: unknown): boolean {
+  return Object(error).code === NOT_FOUND && (error as Error).message.startsWith(`${agent} `);
 }

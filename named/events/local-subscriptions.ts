@@ -75,7 +75,7 @@ export class LocalSubscriptions {
     const listening = await listen(
       kind.name,
       key,
-      { id: newId(), user: options.user },
+      { id: newId(), ...("user" in options && { user: options.user }) },
       { onEvent, onGap, onError },
     );
     this.#open.add(subscription);

@@ -4,6 +4,7 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { resultOf } from "../../api/named/call.ts";
 import type { ClientPort } from "../../api/named/client-port.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
+import { wallNowMs } from "../../platform/clock.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { callOf } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
@@ -43,8 +44,11 @@ export function openEvents(
     later,
     id: () => relay.id,
     decode: (value) => codec.decode(value),
-    async call(agent, user, action, args) {
-      const call = callOf(agent, { user }, action, args);
+    // Positions begin at the wall clock's µs. A mesh without stored data forgets its agents when it stops.
+    keptSince:
+      plan.journal === undefined && !plan.hasNodes ? Math.floor(wallNowMs(clock) * 1000) : 0,
+    async call(agent, header, action, args) {
+      const call = callOf(agent, header, action, args);
       const answer = await caller.ask(coordinatorOfName(view.topology, agent), call, {
         timeoutMs: CALL_TIMEOUT_MS,
       });

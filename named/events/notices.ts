@@ -6,10 +6,15 @@
 
 /** Built-in action: takes a {@link JoinRequest}, and returns the position after which the subscriber gets events. */
 export const SUBSCRIBE = "\0subscribe";
-/** Built-in action: takes a subscription's id and hub. */
+/** Built-in action: takes a subscription's id, and its hub or null for any. */
 export const UNSUBSCRIBE = "\0unsubscribe";
 /** Built-in scheduled action: ends the subscriptions of hubs that are gone, and sends the others a heartbeat. */
 export const SWEEP = "\0sweep";
+/**
+ * The name of an event that ends the subscriptions in its `to`. It has a position like any other, so a hub that has lost
+ * it passes on no later event.
+ */
+export const REVOKED = "\0revoked";
 /** The period of {@link SWEEP}, ms. */
 export const SWEEP_MS = 10_000;
 
@@ -58,6 +63,11 @@ export interface Posted {
 export type EventRequest =
   | { readonly notices: readonly Posted[] }
   | { readonly hubs: readonly string[] };
+
+/** Whether a transaction failed only because the disk or the store cannot take it now. */
+export function isOutage(error: unknown): boolean {
+  return /^MESH_(JOURNAL_DISK|STORE|STORE_FENCED|OVERFLOW_FULL)$/.test(Object(error).code);
+}
 
 /** An upper estimate of a notice's encoded size, bytes. */
 export function sizeOf(agent: string, notice: Notice): number {

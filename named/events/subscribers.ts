@@ -1,12 +1,22 @@
+import { encodeValue } from "../../api/protocol/json-values.ts";
+import { MAX_DEPTH } from "../../mailbox/value-modes.ts";
+import { hasUser } from "../users.ts";
 import type { EventNotice, Notice, Posted } from "./notices.ts";
 
 /** A subscription as its agent stores it. */
 export interface Subscriber {
   readonly id: string;
-  readonly user: unknown;
+  readonly user?: unknown;
+  readonly isAnonymous?: true | undefined;
   readonly hub: string;
   /** The agent's position when it began. */
   readonly since: number;
+}
+
+/** The subscriptions of one user. */
+interface SubscribedUser {
+  readonly user: unknown;
+  readonly ids: Set<string>;
 }
 
 /** The committed subscriptions of a loaded agent: a copy in memory of its table. */
@@ -18,16 +28,52 @@ export class Subscribers {
   position = 0;
   /** The notices of a commit, until its snapshot is taken. */
   unsent: Posted[] = [];
+  /** The subscriptions that the kind's `allow` has ended, until their hubs unsubscribe them. */
+  readonly revoked: Set<string> = new Set();
+  /** False until the first event after the load: the rule may have changed since it last admitted them. */
+  isChecked = false;
+  #byUser: Map<string, SubscribedUser> | undefined;
+
+  /** The users of the subscriptions that are not revoked. Only a kind with `allow` pays for this grouping. */
+  get users(): Iterable<SubscribedUser> {
+    if (this.#byUser === undefined) {
+      this.#byUser = new Map();
+      for (const subscriber of this.byId.values()) this.#group(subscriber, true);
+    }
+    return this.#byUser.values();
+  }
+
+  revoke(id: string): void {
+    const subscriber = this.byId.get(id);
+    if (subscriber === undefined) return;
+    this.#group(subscriber, false);
+    this.revoked.add(id);
+  }
+
+  #group(subscriber: Subscriber, isMember: boolean): void {
+    if (this.#byUser === undefined || !hasUser(subscriber)) return;
+    const { id, user } = subscriber;
+    const key = textOf(user) ?? id;
+    const group = this.#byUser.get(key) ?? { user, ids: new Set() };
+    if (isMember) group.ids.add(id);
+    else group.ids.delete(id);
+    if (group.ids.size === 0) this.#byUser.delete(key);
+    else this.#byUser.set(key, group);
+  }
 
   add(subscriber: Subscriber): void {
     this.remove(subscriber.id);
     this.byId.set(subscriber.id, subscriber);
+    this.#group(subscriber, true);
     this.hubs.set(subscriber.hub, (this.hubs.get(subscriber.hub) ?? 0) + 1);
   }
 
   remove(id: string): void {
-    const hub = this.byId.get(id)?.hub;
-    if (hub === undefined) return;
+    const subscriber = this.byId.get(id);
+    if (subscriber === undefined) return;
+    const { hub } = subscriber;
+    this.#group(subscriber, false);
+    this.revoked.delete(id);
     this.byId.delete(id);
     const left = (this.hubs.get(hub) as number) - 1;
     if (left === 0) this.hubs.delete(hub);
@@ -43,8 +89,17 @@ export interface EventChanges {
   leaving?: Subscriber;
   /** For single hubs. They precede the events. */
   readonly notices: [hub: string, notice: Notice][];
-  readonly events: EventNotice[];
+  events: EventNotice[];
   eventBytes: number;
   /** Events for all, while there is no subscriber. One may come before the action ends. */
   unheard?: EventNotice[];
+}
+
+/** Undefined for a user that JSON cannot hold, such as one with a cycle. */
+function textOf(user: unknown): string | undefined {
+  try {
+    return encodeValue(user, MAX_DEPTH);
+  } catch {
+    return undefined;
+  }
 }

@@ -6,6 +6,7 @@ import { type CallHeader, fieldsOf } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { withCall } from "../schedules/schedule-table.ts";
 import type { SideCommitter, Transaction } from "../transaction.ts";
+import { forbidden } from "../users.ts";
 import { type EventHost, type EventParts, subscribersOf } from "./event-host.ts";
 import { type JoinRequest, SUBSCRIBE, SWEEP, SWEEP_MS, UNSUBSCRIBE } from "./notices.ts";
 
@@ -79,33 +80,39 @@ export class SubscriptionActions {
   #join(transaction: Transaction, request: JoinRequest): number {
     const { activation, cell, header } = transaction;
     const { id, hub, after, isRepair } = request;
-    const { byId, position } = subscribersOf(transaction);
+    const { byId, position, revoked } = subscribersOf(transaction);
     const known = byId.get(id);
+    // Its user may be allowed again, but must not get the events of the time between.
+    if (revoked.has(id)) throw forbidden(activation.name);
     if (known !== undefined && known.hub !== hub && isRepair)
       throw new MeshError(
         "MESH_SUBSCRIPTION_MOVED",
         "the subscription was resumed on another node",
       );
+    const { codec } = this.#parts;
+    const { user, isAnonymous } = fieldsOf(header);
+    const bytes = codec.copyOf(user, "user");
+    if ((known === undefined && byId.size >= MAX_SUBSCRIBERS) || bytes.length > MAX_USER_BYTES) {
+      const text = `${activation.name} takes ${MAX_SUBSCRIBERS} subscribers, with users of ${MAX_USER_BYTES} bytes; it has ${byId.size}, and this user has ${bytes.length}`;
+      throw new MeshError("MESH_SUBSCRIBER_LIMIT", text);
+    }
+    // A resumed subscription takes the user of its new login too, whose rights may differ.
+    const subscriber = { id, hub, user: codec.decode(bytes), ...(isAnonymous && { isAnonymous }) };
     const { notices } = this.#events.changesOf(transaction);
     if (known !== undefined) {
       const seen = Math.max(after ?? 0, known.since);
       const missed = this.#events.recent.between(activation.name, seen, position);
       const from = missed === undefined ? position : seen;
-      this.#events.join(transaction, { ...known, hub }, position);
+      this.#events.join(transaction, { ...subscriber, since: known.since }, position);
       notices.push([hub, { type: "joined", id, position: from, hasGap: from !== (after ?? seen) }]);
       for (const event of missed ?? []) notices.push([hub, { ...event, replayFor: id }]);
       return from;
-    }
-    const user = this.#parts.codec.copyOf(fieldsOf(header).user, "user");
-    if (byId.size >= MAX_SUBSCRIBERS || user.length > MAX_USER_BYTES) {
-      const text = `${activation.name} takes ${MAX_SUBSCRIBERS} subscribers, with users of ${MAX_USER_BYTES} bytes; it has ${byId.size}, and this user has ${user.length}`;
-      throw new MeshError("MESH_SUBSCRIBER_LIMIT", text);
     }
     // From the clock, so that positions also grow across a destruction, or a restart without a data directory.
     const since =
       byId.size > 0 ? position : Math.max(position, Math.floor(wallNowMs(cell.clock) * 1000));
     if (byId.size === 0) this.#scheduleSweep(transaction, SWEEP_MS);
-    this.#events.join(transaction, { id, hub, since, user: this.#parts.codec.decode(user) }, since);
+    this.#events.join(transaction, { ...subscriber, since }, since);
     notices.push([hub, { type: "joined", id, position: since, hasGap: after !== undefined }]);
     return since;
   }
@@ -118,7 +125,7 @@ export class SubscriptionActions {
   ): Promise<number> {
     const { byId, position } = subscribersOf(transaction);
     const known = byId.get(id as string);
-    if (known === undefined || known.hub !== hub) return 0;
+    if (known === undefined || (hub !== null && known.hub !== hub)) return 0;
     this.#events.leave(transaction, known);
     if (byId.size === 1) this.#scheduleSweep(transaction, undefined);
     if (skipsHook === true) return position;

@@ -1,12 +1,16 @@
 /** Builds the result of `all`, by key, from that of its operation, which is by row. */
+
 import { inspect } from "node:util";
 import type { AgentValues } from "../../actors/operations/orchestrator/agent-values.ts";
 import { summarizeErrors } from "../../actors/operations/orchestrator/error-summary.ts";
 import type { Gather, SectorShare } from "../../actors/operations/orchestrator/gather.ts";
 import type { Skip } from "../../actors/operations/orchestrator/skips.ts";
 import { ProgressMap } from "../../actors/operations/sector/sector-progress.ts";
+import { describeError } from "../../api/actor/error-details.ts";
+import { dataOf, isRefusal, type SentRefusal } from "../../api/actor/refusal.ts";
 import type { GatherResult, SkipReason } from "../../api/mesh/operation-api.ts";
 import type { AllOutcome, AllResult, AllSkipReason } from "../../api/named/all.ts";
+import { type ErrorReply, errorIn } from "../../api/named/call.ts";
 import {
   decideQuorum,
   type QuorumDecision,
@@ -23,6 +27,17 @@ const NO_AGENTS: QuorumDecision = Object.freeze({
   ...{ achieved: true, decision: "PROCEED", confidence: 1 },
   ...{ readyCount: 0, conflictCount: 0, transitCount: 0 },
 } as const);
+
+/** No result came in time, whether or not the action has begun. */
+export const TRANSIT: AllOutcome<never> = Object.freeze({ status: "transit" });
+
+/** The outcome for an error. The error itself is its hidden `cause`, from which a server decides what a client sees. */
+export function failedOutcome(cause: unknown): AllOutcome<never> {
+  const { code, name, message } = describeError(cause);
+  const data = isRefusal(cause) ? cause.data : undefined;
+  const error = { code: String(code || name), message, ...(data !== undefined && { data }) };
+  return { status: "failed", error: Object.defineProperty(error, "cause", { value: cause }) };
+}
 
 /** The outcomes of the agents that an operation was for. Nothing is built for a ready agent until it is read. */
 export class RowOutcomes {
@@ -58,13 +73,17 @@ export class RowOutcomes {
 
   #classify(row: number, share: SectorShare | undefined, reason: SkipReason | undefined): void {
     const has = (map: number): boolean => share?.has(map, row % share.agents) === true;
-    const refusal = has(ProgressMap.FAILED) ? this.#gather.refusals.get(row) : undefined;
+    const refusal: SentRefusal | undefined = has(ProgressMap.FAILED)
+      ? this.#gather.refusals.get(row)
+      : undefined;
     const others = this.#others;
     if (refusal?.code === DESTROYED) others.set(row, undefined);
     // An empty row counts as a stopped agent.
     else if (refusal?.code === UNLOADED || reason === "stopped")
       others.set(row, { status: "skipped", reason: "unloaded" });
     else if (reason !== undefined) others.set(row, { status: "skipped", reason });
+    else if (refusal?.dataText !== undefined)
+      others.set(row, failedOutcome(errorIn(dataOf(refusal) as ErrorReply)));
     else if (refusal !== undefined) others.set(row, { status: "failed", error: refusal });
     // A READY agent without a value is prepared, but has not finished the action.
     else if (!this.#values.has(row)) {
@@ -73,7 +92,7 @@ export class RowOutcomes {
         row,
         has(ProgressMap.FAILED) || has(ProgressMap.CONFLICT)
           ? { status: "failed", error: { code: "MESH_AGENT_FAILED", message } }
-          : { status: "transit" },
+          : TRANSIT,
       );
     }
   }

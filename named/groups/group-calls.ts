@@ -1,16 +1,18 @@
 /** The handles of `all`, `every` and `delegate`, and the requests that their calls become. Only main can carry those out. */
 
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { CallOrigin } from "../../api/named/client-port.ts";
+import type { GroupOrigin } from "../../api/named/client-port.ts";
 import { AnonymousHandle, displayAs } from "../../api/named/handle-display.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
+import type { CallHeader } from "../calls/call-header.ts";
 import { streamNeedsReader } from "../calls/stream-reader.ts";
 import { anyActions } from "../calls/stubs.ts";
+import { userOf } from "../users.ts";
 
 type Verb = "all" | "every" | "delegate";
 
 const OPTIONS: Readonly<Record<Verb, readonly string[]>> = {
-  all: "at where stored quorum quorumOf windowMs timeoutMs readyBy priority signal forecast".split(
+  all: "at where stored quorum quorumOf windowMs timeoutMs readyBy priority signal forecast user".split(
     " ",
   ),
   every: "quorum quorumOf windowMs readyBy priority signal onTick onOverrun onError".split(" "),
@@ -40,8 +42,8 @@ export interface GroupCall {
   readonly options: { readonly signal?: AbortSignal };
   /** The calling agent. It is left out, because it cannot take a turn while it waits. */
   readonly caller?: string;
-  /** The client or device that calls. */
-  readonly origin?: CallOrigin;
+  /** The user that calls. */
+  readonly origin?: GroupOrigin;
   readonly tick?: TickCall;
 }
 
@@ -50,6 +52,13 @@ export interface TaskCall {
   readonly verb: "task";
   readonly task: unknown;
   readonly options: { readonly signal?: AbortSignal };
+}
+
+/** The header that each agent gets with the call. */
+export function groupHeader({ origin, caller }: GroupCall): CallHeader | undefined {
+  if (origin === undefined) return caller;
+  const { admits: _, ...fields } = origin;
+  return caller === undefined ? fields : { ...fields, address: caller };
 }
 
 /** A handle with a method for each action. Throws InvalidOptionError for an unknown option. */
@@ -71,13 +80,21 @@ export function groupHandle(
     if (CALLBACKS.includes(field) && typeof value !== "function")
       throw new InvalidOptionError(field, value, "a function");
   }
-  const own = Object.fromEntries(given);
+  const { user: _, ...own } = Object.fromEntries(given);
+  const origin = "user" in options && { origin: userOf({ user: options.user }) };
   // With a T, the time after it is limited by `windowMs`.
   const hasT = verb === "every" || (own.at ?? "now") !== "now";
   if (!hasT && timeoutMs !== undefined) own.timeoutMs ??= timeoutMs;
   const call = (action: string, args: unknown[]): unknown => {
     if (remote !== true && actions[action].stream) throw streamNeedsReader(kind, action);
-    return send({ verb: verb === "every" ? "all" : verb, kind, action, args, options: own });
+    return send({
+      verb: verb === "every" ? "all" : verb,
+      kind,
+      action,
+      args,
+      options: own,
+      ...origin,
+    });
   };
   const method = (action: string): ((...args: unknown[]) => unknown) =>
     verb === "every" ? (...args) => call(action, args) : async (...args) => call(action, args);

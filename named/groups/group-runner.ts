@@ -6,23 +6,25 @@ import {
 import { RowSelection } from "../../actors/operations/orchestrator/selection.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
-import { describeError } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { Forecast, GatherOptions, Operation } from "../../api/mesh/operation-api.ts";
 import type { AllForecastOptions, AllOptions, AllResult } from "../../api/named/all.ts";
 import { type Call, resultOf } from "../../api/named/call.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
-import type { FindOptions, Match } from "../../api/named/queries.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { allowedKeys } from "../access/allowed-keys.ts";
 import { callOf } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
 import type { NamedMain } from "../main.ts";
+import type { Finder } from "../queries/finder.ts";
 import type { AgentStore } from "../stores/store.ts";
-import { allResult, type Outcomes, RowOutcomes } from "./all-result.ts";
-import type { GroupCall, TaskCall, TickCall } from "./group-calls.ts";
+import { hasUser } from "../users.ts";
+import { allResult, failedOutcome, type Outcomes, RowOutcomes } from "./all-result.ts";
+import { type GroupCall, groupHeader, type TaskCall, type TickCall } from "./group-calls.ts";
 import type { KindSelections } from "./kind-selections.ts";
 import { callMatches } from "./matched-calls.ts";
 import { Roster } from "./roster.ts";
@@ -40,14 +42,13 @@ const LEASE_MS = 120_000;
 const OFFLINE = Object.freeze({ status: "skipped", reason: "offline" } as const);
 const OVERRUN = Object.freeze({ status: "skipped", reason: "overrun" } as const);
 
-type Find = (kind: string, where: unknown, options: FindOptions) => AsyncIterable<Match>;
-
 /** Carries out `all` as a scatter-gather and `delegate` as a delegation, on main. */
 export class GroupRunner {
   readonly #main: NamedMain;
   readonly #store: AgentStore;
   readonly #selections: KindSelections;
-  readonly #find: Find;
+  readonly #finder: Finder;
+  readonly #outlineOf: (kind: string) => KindOutline;
   readonly #newId: () => string;
 
   constructor(
@@ -55,9 +56,11 @@ export class GroupRunner {
     store: AgentStore,
     selections: KindSelections,
     newId: () => string,
-    find: Find,
+    finder: Finder,
+    outlineOf: (kind: string) => KindOutline,
   ) {
-    this.#find = find;
+    this.#finder = finder;
+    this.#outlineOf = outlineOf;
     this.#main = main;
     this.#store = store;
     this.#selections = selections;
@@ -78,24 +81,22 @@ export class GroupRunner {
     const hasT = tick !== undefined || (options.at ?? "now") !== "now";
     options.signal?.throwIfAborted();
     const isRemote = this.#selections.isRemote(kind);
-    const keys = options.where === undefined ? undefined : await this.#keysOf(kind, options);
-    if (keys !== undefined && !isRemote && !hasT && options.forecast !== true) {
+    const keys = await this.#keysOf(call);
+    const loads = !isRemote && (options.stored === true || options.where !== undefined);
+    if (options.where !== undefined && !isRemote && !hasT && options.forecast !== true) {
       const { thresholds } = planGather(settingsOf(options)[1], QUORUM);
-      const outcomes = await callMatches(this.#main, call, keys);
+      const outcomes = await callMatches(this.#main, call, keys as Set<string>);
       return allResult(outcomes, undefined, undefined, thresholds, this.#nowMs() - startedMs);
     }
     const isMeant = (name: string): boolean => keys?.has(keyOfName(name)) !== false;
     // With `where`, other agents of the kind must be able to give up their rows until the matches are loaded.
-    if (keys !== undefined && !isRemote)
+    if (keys !== undefined && loads)
       await this.#load(
         await this.#inactive(kind, new Roster(kind, [], []), keys),
         new Map(),
         options,
       );
-    const lease =
-      (options.stored === true || keys !== undefined) && !isRemote
-        ? { id: this.#newId(), ms: LEASE_MS }
-        : undefined;
+    const lease = loads ? { id: this.#newId(), ms: LEASE_MS } : undefined;
     const outcomes: Outcomes = new Map();
     try {
       // With the lease first, every agent is in this roster or already in the store.
@@ -120,13 +121,47 @@ export class GroupRunner {
     }
   }
 
-  async #keysOf(
-    kind: string,
-    { where, signal }: Omit<AllOptions, "forecast">,
-  ): Promise<Set<string>> {
+  /** The keys that `where` and the caller's permissions leave; undefined if the call is for all agents. */
+  async #keysOf({
+    kind,
+    action,
+    args,
+    options,
+    origin,
+  }: GroupCall): Promise<Set<string> | undefined> {
+    const { where, stored, signal } = options as AllOptions;
+    const outline = this.#outlineOf(kind);
+    const isRestricted = hasUser(origin) && (outline.hasRule || origin.admits !== undefined);
+    if (where === undefined && !isRestricted) return undefined;
     const keys = new Set<string>();
-    for await (const { key } of this.#find(kind, where, signal ? { signal } : {})) keys.add(key);
-    return keys;
+    if (where !== undefined) {
+      // As the user, or the filter would reveal fields that `find` does not show.
+      for await (const { key } of this.#finder.find(
+        outline,
+        where,
+        signal ? { signal } : {},
+        origin,
+      ))
+        keys.add(key);
+    } else {
+      const { roster, offline } = outline.remote
+        ? await this.#selections.devices(kind, () => false)
+        : { roster: await this.#selections.roster(kind), offline: [] };
+      roster.forEach((_, key) => void keys.add(key));
+      for (const name of offline) keys.add(keyOfName(name));
+      if (stored === true && outline.remote !== true)
+        for await (const name of this.#storedNames(kind)) keys.add(keyOfName(name));
+    }
+    if (!isRestricted) return keys;
+    return new Set((await allowedKeys(this.#main, outline, origin, keys, { action, args })).keys());
+  }
+
+  async *#storedNames(kind: string): AsyncGenerator<string> {
+    let page: readonly string[] = [];
+    do {
+      page = await this.#store.names(kind, page.at(-1), PAGE);
+      yield* page;
+    } while (page.length === PAGE);
   }
 
   /** The stored agents, or those of `keys`, that are not active. Throws MESH_TOO_MANY_AGENTS if a sector has too few rows for its agents. */
@@ -145,17 +180,12 @@ export class GroupRunner {
     };
     for (const name of active) count(name);
     const inactive: string[] = [];
-    let page: readonly string[] = [];
-    do {
-      page = keys
-        ? Array.from(keys, (key) => `${kind}:${key}`)
-        : await this.#store.names(kind, page.at(-1), PAGE);
-      for (const name of page) {
-        if (active.has(name)) continue;
-        count(name);
-        inactive.push(name);
-      }
-    } while (keys === undefined && page.length === PAGE);
+    const names = keys ? Array.from(keys, (key) => `${kind}:${key}`) : this.#storedNames(kind);
+    for await (const name of names) {
+      if (active.has(name)) continue;
+      count(name);
+      inactive.push(name);
+    }
     return inactive;
   }
 
@@ -176,9 +206,7 @@ export class GroupRunner {
         if (exists === true)
           outcomes.set(keyOfName(name), { status: "skipped", reason: "unloaded" });
       } catch (thrown) {
-        const { code, name: type, message } = describeError(thrown);
-        const error = { code: String(code ?? type), message };
-        outcomes.set(keyOfName(name), { status: "failed", error });
+        outcomes.set(keyOfName(name), failedOutcome(thrown));
       }
     };
     for (let from = 0; from < names.length; from += PAGE) {
@@ -188,11 +216,12 @@ export class GroupRunner {
   }
 
   async #scatter(
-    { kind, action, args, options, tick, caller, origin }: GroupCall,
+    call: GroupCall,
     roster: Roster,
     outcomes: Outcomes,
     startedMs: number,
   ): Promise<AllResult<unknown>> {
+    const { kind, action, args, options, tick } = call;
     const [operation, settings] = settingsOf(
       tick ? dueIn(tick.dueMs - this.#nowMs(), options) : options,
     );
@@ -206,7 +235,7 @@ export class GroupRunner {
         rows = new RowOutcomes(roster, ended, skips);
       },
     };
-    const header = origin ?? caller;
+    const header = groupHeader(call);
     const listed = header === undefined ? roster.listedMs : [...roster.listedMs, header];
     const payload: Call = [kind, Verb.LISTED, listed, action, ...args];
     const result =

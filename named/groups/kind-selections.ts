@@ -11,8 +11,9 @@ import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
+import { fittingNames } from "../calls/name-batches.ts";
 import type { NamedMain } from "../main.ts";
-import { fittingNames, KindRows, type Listed, type Listing } from "./listing.ts";
+import { KindRows, type Listed, type Listing } from "./listing.ts";
 import { Roster } from "./roster.ts";
 
 /** Time that a sector gets to list its agents, ms. */

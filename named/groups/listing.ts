@@ -6,12 +6,9 @@ import type { Clock } from "../../api/actor/ports.ts";
 import { keyOfName } from "../../api/named/name.ts";
 import { namedRowsOf, type Topology } from "../../coordination/topology/topology.ts";
 import type { Activation } from "../activation.ts";
+import { fittingNames } from "../calls/name-batches.ts";
 import type { NamedThread } from "../thread.ts";
 import { type SectorAgents, withoutAgents } from "./roster.ts";
-
-/** Upper bound of the bytes that a reply needs besides its names, for the whole and for each agent. */
-const REPLY_BYTES = 64;
-const ENTRY_BYTES = 12;
 
 /** The agents of one kind in one sector, as a reply carries them. */
 export interface Listing {
@@ -104,16 +101,6 @@ export function pageOf(whole: Listing, from: number, maxBytes: number): Listing 
   );
   if (count === agents.length) return { ...whole, agents };
   return { ...whole, agents: agents.slice(0, count), next: agents[count][0] };
-}
-
-/** How many of the first names fit in one request or reply; at least one, if there are any. */
-export function fittingNames(names: readonly string[], maxBytes: number): number {
-  let bytes = REPLY_BYTES;
-  for (const [i, name] of names.entries()) {
-    bytes += ENTRY_BYTES + Buffer.byteLength(name);
-    if (bytes > maxBytes && i > 0) return i;
-  }
-  return names.length;
 }
 
 /** A worker's answers to `list-named` requests, and the leases by which they keep a kind's agents loaded. */

@@ -1,15 +1,16 @@
 /** `all({ where })` without a T: plain calls, a limited number at a time, so the matches need not fit into memory. */
 
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
-import { describeError } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { AllOptions, AllOutcome } from "../../api/named/all.ts";
 import { resultOf } from "../../api/named/call.ts";
 import { callOf, fieldsOf, NOT_FOUND } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { NamedMain } from "../main.ts";
-import type { Outcomes } from "./all-result.ts";
-import type { GroupCall } from "./group-calls.ts";
+import { FORBIDDEN, forbidden } from "../users.ts";
+import { failedOutcome, type Outcomes, TRANSIT } from "./all-result.ts";
+import { type GroupCall, groupHeader } from "./group-calls.ts";
 
 const OPEN_CALLS = 512;
 
@@ -19,15 +20,15 @@ export async function callMatches(
   call: GroupCall,
   keys: ReadonlySet<string>,
 ): Promise<Outcomes> {
-  const { kind, action, args, caller, origin } = call;
+  const { kind, action, args, caller } = call;
   const { priority = 1, signal, timeoutMs: totalMs } = call.options as AllOptions;
   const { view, ports } = main.thread;
   const startedMs = ports.clock.nowMs();
-  const header = { ...fieldsOf(origin ?? caller), mustExist: true };
+  const header = { ...fieldsOf(groupHeader(call)), mustExist: true };
   const outcomeOf = async (name: string): Promise<AllOutcome<unknown> | undefined> => {
     const timeoutMs =
       totalMs === undefined ? CALL_TIMEOUT_MS : startedMs + totalMs - ports.clock.nowMs();
-    if (timeoutMs < 1) return { status: "skipped", reason: "unloaded" };
+    if (timeoutMs < 1) return TRANSIT;
     try {
       const options = { priority, timeoutMs, ...(signal && { signal }) };
       const answer = (await main.ingress.ask(
@@ -36,13 +37,16 @@ export async function callMatches(
         options,
       )) as Answer;
       return answer.state === 0
-        ? { status: "transit" }
+        ? TRANSIT
         : { status: "ready", value: resultOf(answer, [name, action]) };
     } catch (thrown) {
       signal?.throwIfAborted();
-      const { code, name: type, message } = describeError(thrown);
-      if (code === NOT_FOUND && message.startsWith(`${name} `)) return undefined;
-      return { status: "failed", error: { code: String(code ?? type), message } };
+      const { code, message } = Object(thrown);
+      // The agent's own MESH_DEADLINE, as opposed to the timeout of a call that its action made.
+      if (code === "MESH_TIMEOUT" && thrown instanceof MeshError) return TRANSIT;
+      const isAbsent = code === NOT_FOUND && message.startsWith(`${name} `);
+      const isRefused = code === FORBIDDEN && message === forbidden(name, action).message;
+      return isAbsent || isRefused ? undefined : failedOutcome(thrown);
     }
   };
   const outcomes: Outcomes = new Map();

@@ -16,6 +16,8 @@ const TABLE = "#results";
 const DAY_MS = 86_400_000;
 /** Expired results that each new one deletes. */
 const PURGED = 8;
+/** What a stored result takes besides its value, bytes. */
+const ROW_BYTES = 100;
 
 type Parts = TableParts & { readonly thread: NamedThread };
 
@@ -55,16 +57,18 @@ export async function hasResult(
   return first !== undefined;
 }
 
-/** An action that returns the stored result of its key, or else runs and stores its own. Rejects with MESH_KEY_REUSED. */
+/** An action that returns the stored result of its key, or else runs and stores its own. Rejects with MESH_KEY_REUSED and MESH_CLIENT_LIMIT. */
 export function onceByKey(
   parts: Parts,
   transaction: Transaction,
-  { idempotencyKey, isRunCall }: HeaderFields,
+  { idempotencyKey, isRunCall, quota }: HeaderFields,
   action: ActionFunction,
 ): ActionFunction {
   const { thread, codec } = parts;
   const scope = new ActionScope(thread, transaction);
   const table = new AgentTable<string, StoredResult>(parts, scope, TABLE);
+  // The bytes of each user's results of a day are a row of that day, and expire with them.
+  const usage = new AgentTable<string, number>(parts, scope, TABLE);
   return async (ctx, ...args) => {
     const digest = isRunCall ? "" : argumentsDigest(codec, args);
     const nowMs = wallNowMs(ctx.clock);
@@ -83,6 +87,12 @@ export function onceByKey(
       if (isSame) return first.result;
       throw keyReused(transaction.action, ctx.address);
     }
+    const used = (quota && (await usage.get(dayOf(nowMs) + quota.owner))) ?? 0;
+    // A run that continues is not refused halfway.
+    if (quota !== undefined && used >= quota.maxBytes && transaction.run === undefined) {
+      const text = `limits.maxResultBytes: ${ctx.address} stores ${quota.maxBytes} bytes of results for one user's idempotency keys in a day; return less, or retry tomorrow (UTC)`;
+      throw new MeshError("MESH_CLIENT_LIMIT", text);
+    }
     const result = await action(ctx, ...args);
     if (isRefusal(result)) return result;
     transaction.isUnchangedCall = isRunCall === true && transaction.hasOnlyRead(codec);
@@ -90,6 +100,8 @@ export function onceByKey(
     for (const old of expired) table.delete(old);
     // From the day on which it ends: a run may take longer than its key is kept.
     table.set(dayOf(wallNowMs(ctx.clock)) + row, { digest, result });
+    if (quota !== undefined)
+      usage.set(dayOf(nowMs) + quota.owner, used + ROW_BYTES + codec.encode(result, "result"));
     return result;
   };
 }

@@ -1,16 +1,19 @@
 import type { IndexProgress } from "../../actors/thread/control-requests.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { GroupOrigin } from "../../api/named/client-port.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import type { FindOptions } from "../../api/named/queries.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
+import { allowedKeys } from "../access/allowed-keys.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { NamedMain } from "../main.ts";
 import type { AgentStore } from "../stores/store.ts";
-import { anyValueOf, parseWhere, rangesOf } from "./conditions.ts";
-import { checkedField, indexedKind, isPlainObject } from "./fields.ts";
-import { type Found, scanIndex } from "./index-scan.ts";
+import { hasUser, userOf } from "../users.ts";
+import { anyValueOf, meets, parseWhere, rangesOf } from "./conditions.ts";
+import { checkedField, decodeFields, indexedKind, isPlainObject, scalarOf } from "./fields.ts";
+import { type Found, inOrder, positionOf, type Query, scanIndex } from "./index-scan.ts";
 
 /** The longest that one request waits for a build, and the time that it gets beyond that, ms. */
 const WAIT_MS = 500;
@@ -24,6 +27,8 @@ const COUNT = [
 const OPTIONS = new Map<string, readonly [expected: string, isValid: (value: unknown) => boolean]>([
   ["orderBy", ["the name of a field", (value) => typeof value === "string"]],
   ["reverse", BOOLEAN],
+  ["after", ["a match of the previous page", (value) => typeof Object(value).key === "string"]],
+  ["user", ["a user", () => true]],
   ["limit", COUNT],
   ["timeoutMs", COUNT],
   ["partial", BOOLEAN],
@@ -45,29 +50,47 @@ export class Finder {
     outline: KindOutline,
     where: unknown = {},
     options: FindOptions = {},
+    origin?: GroupOrigin,
   ): AsyncGenerator<Found, void, void> {
     checkOptions(options);
     const { orderBy, reverse = false, limit = Number.POSITIVE_INFINITY, signal } = options;
     const conditions = parseWhere(where);
     const used = conditions.map(({ field }) => field);
     if (orderBy !== undefined) used.push(checkedField("orderBy", orderBy));
+    const after = cursorOf(options);
+    const asker = origin ?? userOf(options);
     signal?.throwIfAborted();
     if (outline.remote !== true)
       await untilAborted(this.sync(outline, options), signal ? [signal] : []);
     if (limit === 0) return;
     let count = 0;
-    for await (const page of scanIndex(this.#store, {
-      kind: indexedKind(outline),
-      conditions,
-      orderBy,
-      reverse,
-      signal,
-    }))
-      for (const found of page) {
+    const query = { kind: indexedKind(outline), conditions, orderBy, reverse, after, signal };
+    for await (const page of scanIndex(this.#store, query))
+      for (const found of hasUser(asker)
+        ? await this.#visible(outline, asker, page, query)
+        : page) {
         yield found;
         if (++count === limit) return;
       }
     if (count === 0) await this.#checkFields(outline, used);
+  }
+
+  /** The matches that a user may see, with the fields of the state that the rule has seen: the index may be older. */
+  async #visible(
+    outline: KindOutline,
+    origin: GroupOrigin,
+    page: Found[],
+    query: Query,
+  ): Promise<Found[]> {
+    const keys = page.map(({ key }) => key);
+    const allowed = await allowedKeys(this.#main, outline, origin, keys, {});
+    const current = page.flatMap((found) => {
+      const json = allowed.get(found.key);
+      if (!json) return json === undefined ? [] : found;
+      const fields = decodeFields(json);
+      return meets(fields, query.conditions) ? { key: found.key, fields } : [];
+    });
+    return inOrder(current, query);
   }
 
   /** Resolves when the store has the index fields of every worker. Rejects as `find` does. */
@@ -135,6 +158,15 @@ export class Finder {
         );
     }
   }
+}
+
+/** Throws InvalidOptionError. */
+function cursorOf({ after, orderBy }: FindOptions): string | undefined {
+  if (after === undefined) return undefined;
+  if (orderBy === undefined)
+    throw new InvalidOptionError("orderBy", orderBy, "a field, because after needs an order");
+  const value = scalarOf(`after.fields.${orderBy}`, after.fields?.[orderBy]);
+  return positionOf({ key: after.key, fields: { [orderBy]: value } }, orderBy);
 }
 
 function checkOptions(options: unknown): void {

@@ -1,6 +1,8 @@
 /** Answers a query from the store's index: scans the entries of its most selective field, and tests the others. */
+
 import { keyOfName } from "../../api/named/name.ts";
-import { encodeScalar, rangeAfter, utf8Of } from "../stores/ordered-keys.ts";
+import { fieldPrefix } from "../stores/index-entries.ts";
+import { type ByteString, encodeScalar, rangeAfter, utf8Of } from "../stores/ordered-keys.ts";
 import type { AgentStore } from "../stores/store.ts";
 import { anyValueOf, type Condition, meets, rangesOf } from "./conditions.ts";
 import { decodeFields, type Fields, SIGNATURE } from "./fields.ts";
@@ -18,6 +20,8 @@ export interface Query {
   readonly conditions: readonly Condition[];
   readonly orderBy: string | undefined;
   readonly reverse: boolean;
+  /** Only matches beyond this {@link positionOf}. Needs `orderBy`. */
+  readonly after: ByteString | undefined;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -29,7 +33,7 @@ export interface Found {
 
 /** The matches, in pages that may be empty. Rejects with the store's error. */
 export async function* scanIndex(store: AgentStore, query: Query): AsyncGenerator<Found[]> {
-  const { conditions, orderBy, reverse } = query;
+  const { conditions, orderBy } = query;
   if (orderBy === undefined) {
     const best =
       conditions.length > 1 ? await narrowest(store, query, Number.POSITIVE_INFINITY) : undefined;
@@ -37,12 +41,28 @@ export async function* scanIndex(store: AgentStore, query: Query): AsyncGenerato
   }
   const ordered = conditions.find(({ field }) => field === orderBy) ?? anyValueOf(orderBy);
   const best = await narrowest(store, query, MAX_SORTED);
-  if (best === undefined || best === ordered) return yield* scan(store, query, ordered);
-  const all: [order: string, found: Found][] = [];
+  if (best === undefined || best === ordered)
+    return yield* scan(store, query, ordered, query.after);
+  const all: Found[] = [];
   for await (const page of scan(store, { ...query, conditions: [...conditions, ordered] }, best))
-    for (const found of page)
-      all.push([encodeScalar(found.fields[orderBy]) + utf8Of(found.key), found]);
-  yield all.sort(([a], [b]) => (a < b === reverse ? 1 : -1)).map(([, found]) => found);
+    all.push(...page);
+  yield inOrder(all, query);
+}
+
+/** A match's place in the order of a field, which it must have. */
+export function positionOf({ key, fields }: Found, orderBy: string): ByteString {
+  return encodeScalar(fields[orderBy]) + utf8Of(key);
+}
+
+/** The matches beyond the query's `after`, in its order. */
+export function inOrder(matches: Found[], { orderBy, reverse, after }: Query): Found[] {
+  if (orderBy === undefined) return matches;
+  return matches
+    .filter(({ fields }) => Object.hasOwn(fields, orderBy))
+    .map((found) => [positionOf(found, orderBy), found] as const)
+    .filter(([at]) => after === undefined || (reverse ? at < after : at > after))
+    .sort(([a], [b]) => (a < b === reverse ? 1 : -1))
+    .map(([, found]) => found);
 }
 
 /** The condition with the fewest entries; undefined if all have very many, or `most`. */
@@ -66,11 +86,24 @@ async function narrowest(
   return undefined;
 }
 
-async function* scan(store: AgentStore, query: Query, by: Condition): AsyncGenerator<Found[]> {
+async function* scan(
+  store: AgentStore,
+  query: Query,
+  by: Condition,
+  after?: ByteString,
+): AsyncGenerator<Found[]> {
   // An agent whose field changes during the scan may come up again.
   const seen = new Set<string>();
   for (let range of rangesOf(query.kind, by, PAGE, query.reverse)) {
-    for (let isFull = true; isFull; ) {
+    if (after !== undefined) {
+      const { from, to } = rangeAfter(range, fieldPrefix(query.kind, by.field) + after);
+      range = {
+        ...range,
+        from: from > range.from ? from : range.from,
+        to: to < range.to ? to : range.to,
+      };
+    }
+    for (let isFull = range.from < range.to; isFull; ) {
       query.signal?.throwIfAborted();
       const hits = await store.scanIndex(range);
       const page = hits

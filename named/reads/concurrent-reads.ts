@@ -5,6 +5,7 @@ import { actionOf, argumentsOf, type Call, isCall } from "../../api/named/call.t
 import { FrameKind } from "../../mailbox/frame.ts";
 import { Count, SLOT_DEATHS, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
+import { admits, forbiddenCall } from "../access/rule.ts";
 import type { ActionCounters } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
 import { fieldsOf, headerOf, notFound, withoutHeader } from "../calls/call-header.ts";
@@ -166,6 +167,8 @@ export class ConcurrentReads {
     const message = this.#callIn(slot, activation) as Call;
     const call = withoutHeader(message);
     const header = headerOf(message);
+    const ctx = new CommittedContext(this.#parts, activation, header);
+    if (!admits(this.#parts, activation, header, call, ctx)) throw forbiddenCall(call);
     if (fieldsOf(header).mustExist && !activation.exists) throw notFound(activation.name);
     if (actionOf(call) === SUBSCRIBE) {
       const [request] = argumentsOf(call);
@@ -177,11 +180,7 @@ export class ConcurrentReads {
     const counters = activation.kind?.counters.get(actionOf(call) as string) as ActionCounters;
     const endSample = counters.begin(thread.context);
     try {
-      const result = await runRead(
-        read,
-        new CommittedContext(this.#parts, activation, header),
-        argumentsOf(call),
-      );
+      const result = await runRead(read, ctx, argumentsOf(call));
       if (isRefusal(result)) throw result;
       return thread.replyRouter.copyOf(resultReply(result));
     } catch (error) {

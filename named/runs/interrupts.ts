@@ -1,10 +1,13 @@
 /** Calls that cancel their agent's open run when they arrive: those of `interrupts` actions, and an operator's. */
+
 import { originIdAt } from "../../actors/envelope.ts";
 import { actionOf, type Call, isCall } from "../../api/named/call.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
+import { admits } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import { fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
 import { hasResult } from "../idempotency/keyed-calls.ts";
+import { stateAt } from "../state/record.ts";
 import { keyOf, originOf } from "./kept-runs.ts";
 import { CANCEL } from "./records.ts";
 import type { Run } from "./run.ts";
@@ -67,6 +70,14 @@ export class Interrupts {
     const { idempotencyKey, ticket, run: id } = fieldsOf(header);
     if (action === CANCEL ? id !== run.id : id !== undefined || !kind.interrupts?.has(action))
       return false;
+    const { codec } = this.#parts;
+    const record = activation.record as Buffer;
+    const committed = {
+      get state(): unknown {
+        return codec.decode(record.subarray(stateAt(record)));
+      },
+    };
+    if (!admits(this.#parts, activation, header, withoutHeader(message), committed)) return false;
     // A repeat of a call joins it, or gets its result.
     const origin = originOf(action, keyOf(header), () => originIdAt(view, slot));
     const isRepeat =

@@ -4,7 +4,7 @@ import type { NameTable } from "../../actors/thread/name-table.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
 import { PayloadTooLargeError } from "../../api/actor/errors.ts";
-import { isRefusal, refuse } from "../../api/actor/refusal.ts";
+import { isRefusal, RefusalError } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
 import { type Call, isWake } from "../../api/named/call.ts";
 import { FRAME_TYPE, FrameKind, frameKind } from "../../mailbox/frame.ts";
@@ -12,6 +12,7 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
+import { isOutage } from "../events/notices.ts";
 import type { ConcurrentReads } from "../reads/concurrent-reads.ts";
 import type { Run } from "../runs/run.ts";
 import { type Fate, failRun, fateOf, finishRun, isCancellation } from "../runs/run-ending.ts";
@@ -38,7 +39,7 @@ export type StateInspector = (name: string, kind: string, state: unknown) => str
 
 /** The dependencies of {@link ActionOutcomes}. */
 export interface OutcomeParts
-  extends Pick<ContextParts, "thread" | "codec" | "store" | "callMain"> {
+  extends Pick<ContextParts, "thread" | "codec" | "store" | "callMain" | "events"> {
   readonly reads: ConcurrentReads;
   readonly committer: Committer;
   readonly streams: StreamHost;
@@ -109,6 +110,7 @@ export class ActionOutcomes {
     transaction.close();
     activation.usedMs = this.#thread.context.nowMs;
     try {
+      this.#parts.events.revokeForbidden(transaction);
       transaction.answer = this.resultOutcome(transaction, result);
       const commit = this.#parts.committer.commit(transaction);
       const pending = commit instanceof PendingCommit ? commit : undefined;
@@ -166,7 +168,8 @@ export class ActionOutcomes {
     activation.usedMs = this.#thread.context.nowMs;
     this.observeError(activation, transaction.action, cell, error);
     if (hasState) this.#parts.streams.rollBack(transaction);
-    if (fallback !== undefined) {
+    // After an outage the hub asks again, and the hook must then run.
+    if (fallback !== undefined && !isOutage(error)) {
       this.log(activation, message, error, "a hook failed, and was rolled back");
       const next = new Transaction(activation, kind, cell);
       // Its commit deletes the hook's history.
@@ -247,10 +250,11 @@ export class ActionOutcomes {
 
   /** An error as the answer of an ask, or as the refusal of any other message. */
   errorOutcome(cell: AgentCell, error: unknown): TurnAnswer {
-    if (this.frameKind(cell) === FrameKind.ASK)
-      return ready(errorReply(error, this.#thread.plan.maxPayloadBytes));
+    const reply = errorReply(error, this.#thread.plan.maxPayloadBytes);
+    if (this.frameKind(cell) === FrameKind.ASK) return ready(reply);
     const { code, name, message } = describeError(error);
-    return refuse(String(code || name || "Error").slice(0, 100), message);
+    // With the reply as its data, `all` gets the same error as a direct call.
+    return new RefusalError(String(code || name || "Error"), message, undefined, reply);
   }
 
   /** Continues the turn when `promise` settles. */

@@ -8,6 +8,7 @@ import { kindOfName } from "../../api/named/name.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { SLOT_DEATHS } from "../../mailbox/layout.ts";
 import { wallNowMs } from "../../platform/clock.ts";
+import { admits, forbiddenCall } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import { nameTurn } from "../call-spans.ts";
 import { type HeaderFields, headerOf, notFound, withoutHeader } from "../calls/call-header.ts";
@@ -191,18 +192,18 @@ export class ActionRunner implements TurnSteps {
     const transaction = new Transaction(activation, kind, cell);
     const call = withoutHeader(message);
     if (call !== message) transaction.header = headerOf(message);
+    const { header } = transaction;
     if (
-      typeof transaction.header === "object" &&
-      transaction.header.mustExist &&
-      !activation.exists
-    ) {
-      this.#outcomes.setListed(activation, false);
-      activation.setRecord(undefined);
+      !admits(this.#parts, activation, header, call) &&
+      !this.#runs.precedesRule(transaction, call)
+    )
+      return this.#forbid(transaction, call);
+    if (typeof header === "object" && header.mustExist && !activation.exists) {
+      this.#keepAbsent(activation);
       return this.#outcomes.fail(transaction, call, notFound(activation.name));
     }
     if (kind.hasLoadHooks && !this.#parts.loadHooks.has(activation))
       return this.#runOnLoad(activation, kind, message, cell);
-    const { header } = transaction;
     if (activation.runs?.byId.size || (typeof header === "object" && header.run !== undefined)) {
       const result = this.#runs.take(transaction, call);
       if (result !== NO_RUN) return result;
@@ -253,6 +254,30 @@ export class ActionRunner implements TurnSteps {
     const code = isUnsafe ? kind.sources.get(action) : undefined;
     if (code === undefined || !origins.mayRead(code)) return undefined;
     return new Promise((resolve) => origins.wait(code, resolve));
+  }
+
+  /** For an agent that does not exist, and that this turn must not create. */
+  #keepAbsent(activation: Activation): void {
+    this.#outcomes.setListed(activation, false);
+    activation.setRecord(undefined);
+  }
+
+  /** Ends the turn of a call that `allow` has refused. A one-way call is dropped, so that no user can fill the dead letters. */
+  #forbid(transaction: Transaction, call: Call): TurnResult {
+    const { activation, cell, header } = transaction;
+    if (!activation.exists) this.#keepAbsent(activation);
+    if (this.#outcomes.frameKind(cell) !== FrameKind.ASK) return undefined;
+    const error = forbiddenCall(call);
+    const { ticket } = header as HeaderFields;
+    if (ticket === undefined || !activation.exists)
+      return this.#outcomes.fail(transaction, call, error);
+    // A call that is resent was admitted if it has a result, and may itself have removed its user.
+    const resent = onceByTicket(this.#parts, transaction, ticket, false, () => {
+      throw error;
+    });
+    return this.runStep(transaction, call, () =>
+      resent(new ActionContext(this.#parts, transaction)),
+    );
   }
 
   #runOnLoad(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnEnd {

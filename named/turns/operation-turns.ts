@@ -5,6 +5,7 @@ import { DeferredEnd } from "../../actors/turn-end.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import { actionOf, agentOf, type Call } from "../../api/named/call.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
+import { admits } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import type { CallHeader } from "../calls/call-header.ts";
 import { DESTROYED, UNLOADED, Verb } from "../calls/protocol.ts";
@@ -94,6 +95,7 @@ export class OperationTurns {
       activation.rows !== undefined &&
       (this.#parts.events.needsLoad(activation) || hasUnloadedRuns(activation));
     if (mayWait || activation.runs?.byId.size) return undefined;
+    if (!admits(this.#parts, activation, shared.header, shared.call)) return undefined;
     const transaction = new Transaction(activation, kind, cell);
     transaction.header = shared.header;
     transaction.operation = shared.call;
@@ -108,14 +110,22 @@ export class OperationTurns {
   /** `message` is the operation's payload: a call, or one behind {@link Verb.LISTED}. */
   run(steps: TurnSteps, transaction: Transaction, message: Call): TurnResult {
     const { activation, kind, cell } = transaction;
-    const { sectorCoordinator } = this.#parts.thread;
+    const { sectorCoordinator, view } = this.#parts.thread;
     const part = sectorCoordinator.partIn(cell.slot) as SectorOperation;
     const shared = this.#shared(message);
     transaction.header = shared.header;
     transaction.operation = shared.call;
     if (isNewerThanList(activation, shared, part))
       return refuse(UNLOADED, "the agent was unloaded after it was selected");
-    if (activation.isDestroyed) return refuse(DESTROYED, `${activation.name} does not exist`);
+    // It may have been listed while it was loaded for a call that was then refused.
+    const isAbsent = activation.record === undefined && view.names?.kindOf(activation.row) === -1;
+    // For a user whom it refuses, an agent does not exist.
+    if (
+      activation.isDestroyed ||
+      isAbsent ||
+      !admits(this.#parts, activation, shared.header, shared.call)
+    )
+      return refuse(DESTROYED, `${activation.name} does not exist`);
     if (part.has(STANDS_IN)) {
       const text = "no other agent can stand in for a named one: omit `verb` and `idempotent`";
       return refuse("MESH_INVALID_OPTION", text);

@@ -93,6 +93,17 @@ export class RunTurns {
     );
   }
 
+  /** Whether `allow` must not refuse a call yet: its run was admitted before, or an open run may change the state first. */
+  precedesRule(transaction: Transaction, call: Call): boolean {
+    const { runs } = transaction.activation;
+    if (runs === undefined) return false;
+    const own = this.#runOf(transaction, call, runs);
+    if (own?.status === "finished") return true;
+    return (
+      runs.open !== undefined && (own !== undefined || !changesNothing(transaction, actionOf(call)))
+    );
+  }
+
   #runOf(transaction: Transaction, call: Call, runs: KeptRuns): RunRecord | undefined {
     const { activation, header, cell } = transaction;
     const { run } = fieldsOf(header);

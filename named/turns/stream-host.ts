@@ -7,6 +7,7 @@ import { FRAME_TYPE, FrameKind, frameKind, framePriority } from "../../mailbox/f
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
+import { admits, forbiddenCall } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import { peekVerb } from "../calls/calls.ts";
 import { Step, type StreamReply, Verb } from "../calls/protocol.ts";
@@ -30,6 +31,8 @@ type AnyGenerator = AsyncGenerator<unknown, unknown> | Generator<unknown, unknow
 /** A generator action between its first step and its last. */
 interface Stream {
   readonly id: string;
+  /** The call that opened it, about which `allow` is asked before each step. */
+  readonly call: Call;
   /** Reopened for each step, so that the generator keeps one `ctx`. */
   readonly transaction: Transaction;
   readonly controller: AbortController;
@@ -79,6 +82,8 @@ export class StreamHost {
     if (verb === Verb.NEXT) {
       if (stream === undefined || stream.isStale || isDestroyed)
         return steps.reject(transaction, call, lost(activation, stream));
+      if (!admits(this.#parts, activation, stream.transaction.header, stream.call))
+        return steps.reject(transaction, call, forbiddenCall(stream.call));
       return this.#resume(steps, stream, call, () => this.#next(stream));
     }
     if (stream === undefined || (verb === Verb.EXPIRE && !stream.isExpired)) return undefined;
@@ -114,7 +119,15 @@ export class StreamHost {
     }
     const controller = new AbortController();
     const flags = { timer: 0, isExpired: false, isStale: false };
-    const stream: Stream = { id, transaction, controller, idleMs, generator: undefined, ...flags };
+    const stream: Stream = {
+      id,
+      call,
+      transaction,
+      controller,
+      idleMs,
+      generator: undefined,
+      ...flags,
+    };
     transaction.signal = controller.signal;
     transaction.action = action;
     return steps.runStep(transaction, call, () => {

@@ -1,21 +1,26 @@
 /** Decides whether a client's request may reach the mesh, over WebSocket and POST alike. */
-import { createHash } from "node:crypto";
 import { isThenable } from "../../actors/awaiting-turns.ts";
 import { checkKey } from "../../actors/thread/names.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
+import { isRefusal } from "../../api/actor/refusal.ts";
+import type { AllResult } from "../../api/named/all.ts";
+import type { CallOrigin, CallTicket, GroupOrigin } from "../../api/named/client-port.ts";
 import { NOT_ACTIONS } from "../../api/named/handle-display.ts";
 import type { KindOutline, NamedAgents } from "../../api/named/named-agents.ts";
-import { MAX_CLIENT_DEPTH } from "../../api/protocol/client-frames.ts";
-import { encodeValue } from "../../api/protocol/json-values.ts";
 import { checkOptions } from "../../client/options.ts";
+import { type ArrivalTime, readArrivalTime } from "../../coordination/planning/arrival-time.ts";
+import { ErrorLog } from "../../named/access/error-log.ts";
 import { CALL_TIMEOUT_MS } from "../../named/calls/calls.ts";
 import { streamNeedsReader } from "../../named/calls/stream-reader.ts";
+import { FORBIDDEN, forbidden, identityOf, scopedTo } from "../../named/users.ts";
+import { wallNowMs } from "../../platform/clock.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import { TransientError } from "./answers.ts";
 import type { ClientLimits, ClientPolicy, ClientRequest, Credentials } from "./api.ts";
-import { readLimits } from "./limits.ts";
+import { ErrorAudience, TransientError } from "./error-audience.ts";
+import { limitError, readLimits } from "./limits.ts";
+import { QueuedCalls } from "./queued-calls.ts";
 
 const HOOK_MS = 10_000;
 const WARNING_INTERVAL_MS = 10_000;
@@ -35,6 +40,7 @@ export const POLICY_RULES: Rules = {
   allow: ["a function that returns true for what a client may do", FUNCTION[1]],
   identify: FUNCTION,
   onError: FUNCTION,
+  errors: ['"actions" or "refusals"', (value) => value === "actions" || value === "refusals"],
   graceMs: [
     `ms from 0 to ${MAX_GRACE_MS}`,
     (ms) => typeof ms === "number" && ms >= 0 && ms <= MAX_GRACE_MS,
@@ -47,23 +53,20 @@ export interface Principal {
   readonly user: unknown;
   /** Equal for all logins of the user. */
   readonly identity: string;
+  /** False for an anonymous user, and for one whose identity is only all of its fields. */
+  readonly isNamed: boolean;
+  /** Names its client, if it has a connection. */
+  readonly key?: string;
 }
+
+/** A call of one agent, or without a key of all. */
+type CallRequest = ClientRequest<unknown> & { readonly action: string };
 
 /** The dependencies of {@link Access}. */
 export interface AccessPorts {
   readonly named: NamedAgents;
   readonly clock: Clock;
   readonly later: Scheduler;
-}
-
-/** A short name for `text` that no other user can produce. */
-export function scopedTo({ identity }: Principal, text: string): string {
-  return digestOf(JSON.stringify([identity, text]));
-}
-
-/** 144 bits of a text's hash, in 24 characters. */
-export function digestOf(text: string): string {
-  return createHash("sha256").update(text).digest().toString("base64url", 0, 18);
 }
 
 /** The application's policy, applied to one mesh. */
@@ -75,13 +78,20 @@ export class Access implements AccessPorts {
   readonly graceMs: number;
   /** The default timeout of a call. */
   readonly timeoutMs: number;
+  readonly errors: ErrorAudience;
   readonly #policy: ClientPolicy<unknown>;
+  readonly #queued: QueuedCalls;
+  /** Running calls of `all`, by identity. */
+  readonly #operations = new Map<string, number>();
+  #hasWarnedOfIdentity = false;
   readonly #kinds: ReadonlyMap<string, KindOutline>;
   #warnedMs = Number.NEGATIVE_INFINITY;
 
   /** Throws InvalidOptionError. */
   constructor({ named, clock, later }: AccessPorts, policy: ClientPolicy<unknown>) {
-    checkOptions(policy, POLICY_RULES, ["allow"]);
+    checkOptions(policy, POLICY_RULES);
+    if (policy.allow === undefined && !named.kinds.some(({ hasRule }) => hasRule))
+      throw new InvalidOptionError("allow", undefined, "a function, because no kind has an allow");
     this.named = named;
     this.clock = clock;
     this.later = later;
@@ -89,15 +99,22 @@ export class Access implements AccessPorts {
     this.limits = readLimits(policy.limits ?? {}, this.timeoutMs);
     this.graceMs = policy.graceMs ?? GRACE_MS;
     this.#policy = policy;
+    this.errors = new ErrorAudience(
+      new ErrorLog({ log: named.port.log, clock }),
+      policy.errors === "refusals",
+    );
+    this.#queued = new QueuedCalls(named.port, later, this.limits);
     this.#kinds = new Map(named.kinds.map((kind) => [kind.name, kind]));
   }
 
-  /** Rejects with MESH_UNAUTHENTICATED. */
+  /** Rejects with MESH_UNAUTHENTICATED, or the hook's own refusal. */
   async authenticate(credentials: Credentials): Promise<Principal> {
-    if (this.#policy.authenticate === undefined) return { user: undefined, identity: "" };
+    if (this.#policy.authenticate === undefined)
+      return { user: undefined, identity: "", isNamed: false };
     try {
       const user = await this.#inTime(this.#policy.authenticate(credentials));
-      if (user || user === 0) return { user, identity: this.identityOf(user) };
+      if (isRefusal(user)) throw user;
+      if (user || user === 0) return this.principalOf(user);
     } catch (error) {
       throw this.#hookFailed("authenticate", "MESH_UNAUTHENTICATED", error);
     }
@@ -105,27 +122,123 @@ export class Access implements AccessPorts {
   }
 
   /** Throws if the user is not plain data, or `identify` fails. */
-  identityOf(user: unknown): string {
+  principalOf(user: unknown): Principal {
+    const chosen = this.#policy.identify?.(user);
     const { id, sub } = Object(user);
-    const identity = this.#policy.identify?.(user) ?? id ?? sub ?? user;
-    return typeof identity === "object" ? encodeValue(identity, MAX_CLIENT_DEPTH) : `${identity}`;
+    const isNamed = typeof user !== "object" || (chosen ?? id ?? sub ?? null) !== null;
+    if (!isNamed && !this.#hasWarnedOfIdentity) {
+      this.#hasWarnedOfIdentity = true;
+      const text =
+        "a user has no id or sub, so its idempotency keys, limits and subscriptions end when any of its fields changes; give attachMesh an identify function";
+      process.emitWarning(text, { code: "MESH_NO_IDENTITY" });
+    }
+    return { user, identity: identityOf({ id: chosen ?? id ?? sub ?? user }), isNamed };
   }
 
-  /** Returns a promise only if `allow` does. Throws or rejects with MESH_FORBIDDEN. */
+  /** Returns a promise only if `allow` does. Throws or rejects with MESH_FORBIDDEN, or the hook's own refusal. */
   authorize(request: ClientRequest<unknown>): Promise<void> | undefined {
     if (request.key !== undefined) checkKey(request.key);
+    const verdict = this.#allows(request);
+    if (verdict === true) return undefined;
+    if (verdict === false) throw refusalOf(request);
+    return verdict.then((isAllowed) =>
+      isAllowed ? undefined : Promise.reject(refusalOf(request)),
+    );
+  }
+
+  #allows(request: ClientRequest<unknown>): boolean | Promise<boolean> {
+    if (this.#policy.allow === undefined) return this.#kinds.get(request.kind)?.hasRule === true;
     let verdict: unknown;
     try {
       verdict = this.#policy.allow(request);
     } catch (error) {
       verdict = Promise.reject(error);
     }
-    if (verdict === true) return undefined;
-    if (!isThenable(verdict)) throw forbidden(request);
+    if (!isThenable(verdict) && !isRefusal(verdict)) return verdict === true;
     return this.#inTime(verdict).then(
-      (isAllowed) => (isAllowed === true ? undefined : Promise.reject(forbidden(request))),
-      (error) => Promise.reject(this.#hookFailed("allow", "MESH_FORBIDDEN", error)),
+      (answer) => (isRefusal(answer) ? Promise.reject(answer) : answer === true),
+      (error) => Promise.reject(this.#hookFailed("allow", FORBIDDEN, error)),
     );
+  }
+
+  /** The origin of an authorized `all` or `find`, by which `allow` is asked again for each agent. */
+  groupOrigin({ user, kind }: ClientRequest<unknown>): GroupOrigin {
+    if (this.#policy.allow === undefined) return { user };
+    const admits = (key: string, action?: string): boolean | Promise<boolean> => {
+      const verdict = this.#allows(
+        action === undefined
+          ? { user, type: "match", kind, key }
+          : { user, type: "call", kind, key, action },
+      );
+      if (typeof verdict === "boolean") return verdict;
+      return verdict.catch((error) => !isRefusal(error) && Promise.reject(error));
+    };
+    return { user, admits };
+  }
+
+  /** Makes an authorized call, with options from {@link restrict}. Throws like {@link checkCall}. */
+  call(
+    principal: Principal,
+    request: CallRequest,
+    args: unknown[],
+    options: Record<string, unknown>,
+    ticket?: CallTicket,
+  ): Promise<unknown> {
+    const { user, kind, key = "", action } = request;
+    const { identity } = principal;
+    this.checkCall(kind, action, args, false);
+    const origin: CallOrigin =
+      options.idempotencyKey === undefined
+        ? { user, ticket }
+        : {
+            user,
+            ticket,
+            quota: { owner: scopedTo(identity, ""), maxBytes: this.limits.maxResultBytes },
+          };
+    const send = (): unknown => this.named.port.call(kind, key, action, args, options, origin);
+    return this.queue(principal, request, send, options.oneWay === true);
+  }
+
+  /** Counts a message that `send` puts into an agent's mailbox toward `maxQueuedCalls`. Rejects with MESH_CALL_LIMIT. */
+  queue<T>(
+    principal: Principal,
+    { kind, key = "" }: ClientRequest<unknown>,
+    send: () => T,
+    isOneWay = false,
+  ): Promise<Awaited<T>> {
+    const { identity, isNamed, key: client = identity } = principal;
+    // A crowd of guests must not share the limit of one user.
+    return this.#queued.run(isNamed ? identity : client, kind, key, isOneWay, send) as Promise<
+      Awaited<T>
+    >;
+  }
+
+  /** Likewise for `all`. Rejects with MESH_CALL_LIMIT. */
+  async all(
+    { identity }: Principal,
+    request: CallRequest,
+    args: unknown[],
+    options: Record<string, unknown>,
+  ): Promise<unknown> {
+    const { kind, action } = request;
+    const operations = this.#operations;
+    const running = operations.get(identity) ?? 0;
+    if (running >= this.limits.maxOperations) throw limitError(this.limits, "maxOperations");
+    operations.set(identity, running + 1);
+    try {
+      const result = await this.named.port.all(
+        kind,
+        action,
+        args,
+        options,
+        this.groupOrigin(request),
+      );
+      return this.errors.explainAll(result as AllResult<unknown>, request);
+    } finally {
+      const left = (operations.get(identity) as number) - 1;
+      if (left === 0) operations.delete(identity);
+      else operations.set(identity, left);
+    }
   }
 
   /** Throws MESH_UNKNOWN_KIND. Unlike the mesh's own errors, these do not list what exists. */
@@ -170,16 +283,31 @@ export class Access implements AccessPorts {
     if (typeof given !== "object" || Object.getPrototypeOf(given) !== Object.prototype)
       throw new InvalidOptionError("options", typeof given, "a plain object");
     const options: Record<string, unknown> = { ...given };
-    const { priority, idempotencyKey: key } = options;
+    const { priority, at, idempotencyKey: key } = options;
+    if ("user" in options)
+      throw new InvalidOptionError("options", "user", "none: the server decides the user");
+    if (at !== undefined && this.#leadMs(at) > maxTimeoutMs)
+      throw new InvalidOptionError("at", at, `a time within ${maxTimeoutMs} ms (maxTimeoutMs)`);
     if (priority !== undefined && !((priority as number) <= maxPriority))
       throw new InvalidOptionError("priority", priority, `at most ${maxPriority} (maxPriority)`);
-    for (const name of ["timeoutMs", "streamIdleMs"])
+    for (const name of ["timeoutMs", "streamIdleMs", "windowMs"])
       if ((options[name] as number) > maxTimeoutMs) options[name] = maxTimeoutMs;
     if (key === undefined) return options;
     if (typeof key !== "string" || key === "" || key.length > MAX_NAME_LENGTH)
       throw new InvalidOptionError("idempotencyKey", key, `1 to ${MAX_NAME_LENGTH} characters`);
-    options.idempotencyKey = scopedTo(principal, key);
+    options.idempotencyKey = scopedTo(principal.identity, key);
     return options;
+  }
+
+  #leadMs(at: unknown): number {
+    const nowMs = wallNowMs(this.clock);
+    try {
+      const arrival = readArrivalTime(at as ArrivalTime, nowMs);
+      return arrival.kind === "time" ? arrival.atMs - nowMs : 0;
+    } catch {
+      // The mesh reports it.
+      return 0;
+    }
   }
 
   #inTime(result: unknown): Promise<unknown> {
@@ -191,12 +319,13 @@ export class Access implements AccessPorts {
   }
 
   #hookFailed(hook: string, code: string, error: unknown): MeshError {
+    if (isRefusal(error)) return error;
     const nowMs = this.clock.nowMs();
     // In a microtask, so that an error of `onError` is not sent to the client.
     if (this.#policy.onError) queueMicrotask(() => this.#policy.onError?.(error));
     else if (nowMs - this.#warnedMs >= WARNING_INTERVAL_MS) {
       this.#warnedMs = nowMs;
-      const text = `${hook} failed: ${JSON.stringify(thrownMessage(error, 500))}`;
+      const text = `${hook} failed: ${JSON.stringify(thrownMessage(error, 500))}; to refuse a client, catch the error and return false`;
       process.emitWarning(text, { code: "MESH_HOOK_FAILED" });
     }
     return new TransientError(code, `the server's ${hook} hook failed`);
@@ -207,11 +336,8 @@ function quoted(name: string): string {
   return JSON.stringify(name.slice(0, 80));
 }
 
-function forbidden({ kind, key, action }: ClientRequest<unknown>): MeshError {
-  const withoutAction = key === undefined ? "find" : "subscribe to";
-  const verb = action === undefined ? withoutAction : `call ${quoted(action)} of`;
-  return new MeshError(
-    "MESH_FORBIDDEN",
-    `not allowed to ${verb} ${quoted(`${kind}:${key ?? "*"}`)}`,
-  );
+function refusalOf({ type, kind, key = "*", action }: ClientRequest<unknown>): MeshError {
+  if (type === "find")
+    return new MeshError(FORBIDDEN, `not allowed to find ${quoted(`${kind}:*`)}`);
+  return forbidden(`${kind}:${key}`, action);
 }

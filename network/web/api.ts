@@ -1,6 +1,9 @@
 // Kept in the declarations: they use AsyncDisposable, which the default libraries of tsc lack.
 /// <reference lib="esnext.disposable" preserve="true" />
+
+import type { RefusalError } from "../../api/actor/refusal.ts";
 import type { Register } from "../../api/named/kind-context.ts";
+import type { Where } from "../../api/named/queries.ts";
 
 /** The type of users that the application has registered; `unknown` if it has not. */
 export type ClientUser = Register extends { user: infer User } ? User : unknown;
@@ -13,21 +16,32 @@ export interface Credentials {
   readonly headers: Readonly<Record<string, string | string[] | undefined>> & {
     readonly cookie?: string | undefined;
   };
+  /** Only for a POST: the bytes of its body, for checking a webhook's signature. */
+  readonly body?: Uint8Array | undefined;
+  /** Only for a POST: its path and query. */
+  readonly url?: string | undefined;
 }
 
 /** What a client wants to do. */
 export interface ClientRequest<User = ClientUser> {
   readonly user: User;
+  /**
+   * `all` and `find` are asked about as a whole first, and then for each agent: `all` as a "call", and `find` and the
+   * `where` of `all` as a "match". One-way calls and POST are a "call" too.
+   */
+  readonly type: "call" | "stream" | "subscribe" | "all" | "find" | "match";
   readonly kind: string;
-  /** Undefined for `all` and `find`. */
+  /** Undefined for "all" and "find". */
   readonly key?: string | undefined;
-  /** Undefined for a subscription and for `find`. */
+  /** Undefined for "subscribe", "find" and "match". */
   readonly action?: string | undefined;
+  /** The filter of "all" and "find", as the client sent it. */
+  readonly where?: Where | undefined;
 }
 
-/** Limits on clients. All but the first apply to each connection. */
+/** Limits on clients. They apply to each connection, unless they name the server or a user. */
 export interface ClientLimits {
-  /** Open WebSockets, and separately running POST requests (MESH_BUSY). Default 100,000. */
+  /** The server's open WebSockets, and separately running POST requests (MESH_BUSY). Default 100,000. */
   readonly maxConnections: number;
   /** One message or POST body (MESH_PAYLOAD_TOO_LARGE). Default 1 MiB. */
   readonly maxMessageBytes: number;
@@ -35,6 +49,12 @@ export interface ClientLimits {
   readonly maxCalls: number;
   /** Open streams, `all`, `find` and calls of devices (MESH_STREAM_LIMIT). Default 256. */
   readonly maxStreams: number;
+  /** One user's calls that wait at one agent, one-way calls included (MESH_CALL_LIMIT). Default: twice `maxCalls`. */
+  readonly maxQueuedCalls: number;
+  /** One user's running calls of `all` (MESH_CALL_LIMIT). Default 256. */
+  readonly maxOperations: number;
+  /** The results that one agent stores for one user's idempotency keys in a day (MESH_CLIENT_LIMIT). Default 16 MiB. */
+  readonly maxResultBytes: number;
   /** MESH_SUBSCRIPTION_LIMIT. Default 1,000. */
   readonly maxSubscriptions: number;
   /** Unsent bytes at which the connection is dropped (MESH_SLOW_READER). Default 8 MiB. */
@@ -43,25 +63,38 @@ export interface ClientLimits {
   readonly requestsPerSecond: number;
   /** Above it the connection is dropped (MESH_RATE_LIMIT). A ping or refused frame counts 4 KiB. Default 16 MiB. */
   readonly bytesPerSecond: number;
-  /** A longer `timeoutMs` or `streamIdleMs` is shortened to this. Default 600,000, or the mesh's default if longer. */
+  /**
+   * A longer `timeoutMs`, `streamIdleMs` or `windowMs` is shortened to this, and a later `at` is refused. Default 600,000,
+   * or the mesh's default if longer.
+   */
   readonly maxTimeoutMs: number;
   /** The highest `priority` of a call. Default 1, so that no client overtakes the others. */
   readonly maxPriority: number;
 }
 
+/** What `authenticate` returns to refuse a client. */
+type NoUser = undefined | null | false | RefusalError;
+
 /** Decides what clients may do. An asynchronous hook gets 10 s. */
 export interface ClientPolicy<User = ClientUser> {
   /**
    * Called for each connection and POST. Returns the user, which must be plain data and becomes `ctx.caller.user`, or
-   * undefined to refuse with MESH_UNAUTHENTICATED. Without it, every client is admitted and has no user.
+   * undefined to refuse with MESH_UNAUTHENTICATED. It may also return or throw a `refuse()`. Any other error counts as an outage, after
+   * which clients retry. Without it, every client is admitted and has no user.
    */
-  authenticate?(
-    credentials: Credentials,
-  ): User | undefined | null | false | PromiseLike<User | undefined | null | false>;
-  /** Called for each request. Anything but `true` refuses it with MESH_FORBIDDEN. */
-  allow(request: ClientRequest<User>): boolean | PromiseLike<boolean>;
+  authenticate?(credentials: Credentials): User | NoUser | PromiseLike<User | NoUser>;
+  /**
+   * Called for each request, before the kind's own `allow`. Anything but `true` refuses it with MESH_FORBIDDEN. Without
+   * it, only kinds that have an `allow` are open.
+   */
+  allow?(request: ClientRequest<User>): boolean | PromiseLike<boolean>;
   /** A user's lasting identity, for idempotency keys and resuming. Default: its `id` or `sub`, or else all of it. */
   identify?(user: User): string | number;
+  /**
+   * The errors whose message a client sees. "actions": refusals, and what an action has thrown unless it comes from the
+   * mesh or the operating system. "refusals": only those. Default "actions".
+   */
+  readonly errors?: "actions" | "refusals" | undefined;
   /** How long subscriptions and streams wait for a lost client to return, ms. Default 15,000. */
   readonly graceMs?: number | undefined;
   readonly limits?: Partial<ClientLimits> | undefined;
@@ -75,6 +108,8 @@ export interface AttachOptions<User = ClientUser> extends ClientPolicy<User> {
   readonly path?: string | undefined;
   /** Origins of pages besides the server's own, such as "https://app.example.com". "*" admits all, without cookies. */
   readonly origins?: readonly string[] | undefined;
+  /** Headers that those pages may send with a POST, besides Authorization, Content-Type and Idempotency-Key. */
+  readonly allowHeaders?: readonly string[] | undefined;
 }
 
 /** The clients of one server. */
@@ -83,7 +118,8 @@ export interface MeshClients<User = ClientUser> extends AsyncDisposable {
   readonly connections: number;
   /**
    * Closes the clients of a user on this server with MESH_DISCONNECTED, and returns their number. `user` is a user, its
-   * identity, or a test. With `reconnect` they connect again, so that `authenticate` and `allow` decide again.
+   * identity, or a test. With `reconnect` they connect again, so that `authenticate`, `allow` and `onSubscribe` decide
+   * again. It also reaches clients that are offline.
    */
   disconnect(
     user: ((user: User) => boolean) | User | string | number,

@@ -2,7 +2,7 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AttachOptions, ClientUser, MeshClients } from "./api.ts";
 
 /**
- * Serves a mesh's named agents on the application's `http.Server` or `https.Server`: to `connectMesh` at `path`, and to
+ * Serves a mesh's named agents on the application's HTTP, HTTPS or HTTP/2 server: to `connectMesh` at `path`, and to
  * `POST path/kind/key/action`. Other requests and upgrades are left alone. Rejects with InvalidOptionError and
  * MESH_STOPPED.
  *

@@ -1,7 +1,11 @@
 import { readFile } from "node:fs/promises";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { SERVED_URL } from "../../api/protocol/client-frames.ts";
+import { digestOf } from "../../named/users.ts";
 import { packageUrl } from "../../platform/package-files.ts";
-import { digestOf } from "./access.ts";
+
+/** Tells `connectMesh` where the page finds this server, which only the browser knows behind a proxy with a path prefix. */
+const PROLOGUE = `{const{url}=import.meta,{origin,href}=new URL(".",url);if(origin===globalThis.location?.origin)globalThis[Symbol.for("${SERVED_URL}")]=href}`;
 
 let script: { readonly text: string; readonly etag: string } | undefined;
 
@@ -11,7 +15,8 @@ export async function sendClientScript(
   response: ServerResponse,
 ): Promise<void> {
   try {
-    const text = script?.text ?? (await readFile(packageUrl("dist/client/connect.js"), "utf8"));
+    const text =
+      script?.text ?? PROLOGUE + (await readFile(packageUrl("dist/client/connect.js"), "utf8"));
     script ??= { text, etag: `"${digestOf(text)}"` };
     response.writeHead(request.headers["if-none-match"] === script.etag ? 304 : 200, {
       "content-type": "text/javascript; charset=utf-8",

@@ -2,7 +2,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { CLIENT_PROTOCOL_VERSION, type ClientFrame } from "../../api/protocol/client-frames.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Access, Principal } from "./access.ts";
-import { clientError } from "./answers.ts";
+import { errorText } from "./answers.ts";
 import type { Credentials } from "./api.ts";
 import { limitError, Rate } from "./limits.ts";
 import type { OutgoingMessage, WebOutbox } from "./outbox.ts";
@@ -34,7 +34,7 @@ export interface ConnectionHost {
   readonly outbox: WebOutbox;
   /** A `ClientWelcome` as JSON. */
   readonly welcome: string;
-  /** The client's session, which has no connection. */
+  /** The client's session, which has no connection. Throws MESH_DISCONNECTED. */
   claim(principal: Principal, secret: string): WebSession;
   onClosed(connection: ClientConnection, session: WebSession | undefined, isFinal: boolean): void;
 }
@@ -126,9 +126,9 @@ export class ClientConnection implements SessionLink {
   close(reason: unknown): void {
     const transport = this.#transport;
     if (transport === undefined) return;
-    const error = clientError(reason);
+    const error = this.#host.access.errors.explain(reason);
     this.closed(error.retry !== true);
-    this.send(JSON.stringify(["close", error]));
+    this.send(`["close",${errorText(error)}]`);
     this.#write(transport);
     transport.end(error.retry === true);
   }

@@ -1,7 +1,8 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { ClientWelcome } from "../../api/protocol/client-frames.ts";
-import { type Access, type Principal, scopedTo } from "./access.ts";
-import { TransientError } from "./answers.ts";
+import { evictOldest, setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { scopedTo } from "../../named/users.ts";
+import type { Access, Principal } from "./access.ts";
 import type { Credentials } from "./api.ts";
 import {
   ClientConnection,
@@ -9,9 +10,22 @@ import {
   type ConnectionHost,
   TICK_MS,
 } from "./connection.ts";
+import { TransientError } from "./error-audience.ts";
 import { limitError } from "./limits.ts";
 import { WebOutbox } from "./outbox.ts";
 import { WebSession } from "./session.ts";
+
+/** How long a subscription can outlast its server at its agent, beyond `graceMs`, ms. */
+const ORPHAN_MS = 60_000;
+/** Calls of `disconnect` that are remembered for that long. */
+const MAX_DISCONNECTS = 10_000;
+const DISCONNECTED = "the server has disconnected this user";
+
+/** An identity, or a test of users. */
+type UserTest = string | ((user: unknown) => unknown);
+
+const passes = (test: UserTest, { user, identity }: Principal): boolean =>
+  typeof test === "string" ? identity === test : Boolean(test(user));
 
 /** The connections and sessions of one server, over any transport. */
 export class ClientEndpoint implements ConnectionHost {
@@ -22,6 +36,10 @@ export class ClientEndpoint implements ConnectionHost {
   readonly #sessions = new Map<string, WebSession>();
   /** The sessions that wait for their clients, and what cancels each one's timer. */
   readonly #waiting = new Map<WebSession, () => void>();
+  /** The keys of the sessions that must not return. Their clients may have been offline, and not know that yet. */
+  readonly #barred = new Set<string>();
+  /** The latest calls of `disconnect`, and until when each applies to subscriptions from elsewhere, ms. */
+  readonly #disconnects = new Map<UserTest, number>();
   #cancelTick: (() => void) | undefined;
   #stopped: MeshError | undefined;
 
@@ -56,11 +74,14 @@ export class ClientEndpoint implements ConnectionHost {
   }
 
   claim(principal: Principal, secret: string): WebSession {
-    const key = scopedTo(principal, secret);
+    const key = scopedTo(principal.identity, secret);
+    if (this.#barred.has(key)) throw new MeshError("MESH_DISCONNECTED", DISCONNECTED);
     // The client may notice a dead connection before the server does.
     const replaced = this.#sessions.get(key)?.link;
     replaced?.close(new TransientError("MESH_DISCONNECTED", "the client has a newer connection"));
-    const session = this.#sessions.get(key) ?? new WebSession(this.access, principal, key, secret);
+    const session =
+      this.#sessions.get(key) ??
+      new WebSession(this.access, principal, key, secret, this.#wasDisconnected(principal));
     session.user = principal.user;
     this.#sessions.set(key, session);
     this.#stopWaiting(session);
@@ -73,25 +94,44 @@ export class ClientEndpoint implements ConnectionHost {
     if (session === undefined) return;
     session.detach(isFinal ? undefined : graceMs);
     const end = (): void => this.#end(session);
-    if (isFinal || !session.isBusy || this.#waiting.size >= limits.maxConnections) end();
+    if (isFinal || this.#waiting.size >= limits.maxConnections) end();
     else this.#waiting.set(session, later(graceMs, end));
   }
 
   /** See `MeshClients.disconnect`. */
   disconnect(user: unknown, reconnect: boolean): number {
-    const identity = typeof user === "object" ? this.access.identityOf(user) : String(user);
-    const sessions = [...this.#sessions.values()].filter((session) =>
-      typeof user === "function" ? user(session.user) : session.identity === identity,
+    const { access } = this;
+    const test =
+      typeof user === "function"
+        ? (user as UserTest)
+        : typeof user === "object"
+          ? access.principalOf(user).identity
+          : String(user);
+    const sessions = [...this.#sessions.values()].filter((session) => passes(test, session));
+    setNewest(
+      this.#disconnects,
+      test,
+      access.clock.nowMs() + access.graceMs + ORPHAN_MS,
+      MAX_DISCONNECTS,
     );
     const Reason = reconnect ? TransientError : MeshError;
     for (const session of sessions) {
       const { link } = session;
-      // Resumed subscriptions would keep the user as it was.
+      if (!reconnect) evictOldest(this.#barred.add(session.key), access.limits.maxConnections);
       session.detach(undefined);
-      link?.close(new Reason("MESH_DISCONNECTED", "the server has disconnected this user"));
+      link?.close(new Reason("MESH_DISCONNECTED", DISCONNECTED));
       this.#end(session);
     }
     return sessions.length;
+  }
+
+  #wasDisconnected(principal: Principal): boolean {
+    const nowMs = this.access.clock.nowMs();
+    for (const [test, untilMs] of this.#disconnects) {
+      if (untilMs <= nowMs) this.#disconnects.delete(test);
+      else if (mayPass(test, principal)) return true;
+    }
+    return false;
   }
 
   /** Closes every connection, and tells the clients to return. */
@@ -119,5 +159,14 @@ export class ClientEndpoint implements ConnectionHost {
       for (const connection of this.#connections) connection.tick();
       if (this.connections > 0) this.#scheduleTick();
     });
+  }
+}
+
+/** A test that was written for the users of its time must not lock out a later one by throwing. */
+function mayPass(test: UserTest, principal: Principal): boolean {
+  try {
+    return passes(test, principal);
+  } catch {
+    return true;
   }
 }

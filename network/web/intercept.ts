@@ -26,12 +26,16 @@ export function intercept(server: Server, routes: Interceptor): () => void {
   };
   server.emit = wrapper as Server["emit"];
   server.on("upgrade", onOtherUpgrade);
+  // An HTTP/2 server emits requests only once it has had a listener for them.
+  if (server.listenerCount("stream") === 0) server.on("request", ignore).off("request", ignore);
   return () => {
     interceptor = undefined;
     server.off("upgrade", onOtherUpgrade);
     if (server.emit === wrapper) server.emit = emit;
   };
 }
+
+function ignore(): void {}
 
 /** Node treats upgrades as ordinary requests while a server has no listener for them. This one must not change that. */
 function onOtherUpgrade(

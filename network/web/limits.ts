@@ -1,5 +1,6 @@
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { TokenBucket } from "../../coordination/primitives/token-bucket.ts";
+import { MAX_RESULT_BYTES } from "../../named/users.ts";
 import type { ClientLimits } from "./api.ts";
 
 const MIB = 1024 * 1024;
@@ -13,6 +14,9 @@ const DEFAULTS: ClientLimits = {
   maxMessageBytes: MIB,
   maxCalls: 256,
   maxStreams: 256,
+  maxQueuedCalls: 512,
+  maxOperations: 256,
+  maxResultBytes: MAX_RESULT_BYTES,
   maxSubscriptions: 1000,
   maxBufferedBytes: 8 * MIB,
   requestsPerSecond: 100_000,
@@ -32,7 +36,7 @@ export function readLimits(given: Partial<ClientLimits>, timeoutMs: number): Cli
       throw new InvalidOptionError(`limits.${name}`, value, `a whole number, 1 to ${MAX_LIMIT}`);
     limits[name as keyof ClientLimits] = value;
   }
-  return limits;
+  return { ...limits, maxQueuedCalls: given.maxQueuedCalls ?? 2 * limits.maxCalls };
 }
 
 const EXCEEDED = {
@@ -43,6 +47,8 @@ const EXCEEDED = {
     "MESH_STREAM_LIMIT",
     "open streams, queries, and calls of all or of devices; finish some",
   ],
+  maxQueuedCalls: ["MESH_CALL_LIMIT", "calls of one user to wait at one agent; let it catch up"],
+  maxOperations: ["MESH_CALL_LIMIT", "running calls of all for each user; await some"],
   maxSubscriptions: ["MESH_SUBSCRIPTION_LIMIT", "subscriptions; close some"],
   maxBufferedBytes: ["MESH_SLOW_READER", "unread bytes; read faster"],
   requestsPerSecond: ["MESH_RATE_LIMIT", "requests a second; slow down"],

@@ -1,5 +1,5 @@
 /** Keeps the pages of other sites from acting with a visitor's cookies. */
-import type { IncomingHttpHeaders } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { MeshError } from "../../api/actor/errors.ts";
 
 /** `token`: only "*" admits the origin, so what a browser adds to its requests does not count. */
@@ -11,10 +11,21 @@ export function isOrigin(value: unknown): boolean {
 }
 
 /** A request without an origin does not come from a page. */
-export function trustOf({ origin, host }: IncomingHttpHeaders, origins: readonly string[]): Trust {
-  if (origin === undefined || origins.includes(origin)) return "full";
-  if (origin === `https://${host}` || origin === `http://${host}`) return "full";
+export function trustOf(request: IncomingMessage, origins: readonly string[]): Trust {
+  const { origin } = request.headers;
+  if (origin === undefined || origins.includes(origin) || isOwn(origin, request)) return "full";
   return origins.includes("*") ? "token" : "none";
+}
+
+function isOwn(origin: string, { headers, socket }: IncomingMessage): boolean {
+  const host = headers[":authority"] ?? headers.host;
+  const [, name, port = ""] = /^https?:\/\/(.+?)(:\d+)?$/.exec(origin) ?? [];
+  if (name === undefined || host === name + port) return name !== undefined;
+  // A proxy has dropped the port, as nginx does with `Host $host`, unless this server itself listens on a default port.
+  const isProxied = socket.localPort !== 80 && socket.localPort !== 443;
+  return (
+    host === name && isProxied && (headers["sec-fetch-site"] ?? "same-origin") === "same-origin"
+  );
 }
 
 /** The headers that `authenticate` may rely on. */

@@ -1,13 +1,14 @@
 /** `POST /mesh/kind/key/action`: one call in plain JSON, for webhooks and other languages. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { valueText } from "../../client/mesh/values.ts";
+import { isRefusal } from "../../api/actor/refusal.ts";
+import { toWire } from "../../client/errors.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import type { Access } from "./access.ts";
-import { clientError, TransientError } from "./answers.ts";
-import type { ClientLimits } from "./api.ts";
+import { TransientError } from "./error-audience.ts";
 import { limitError, Rate } from "./limits.ts";
 import { credentialHeaders, originError, type Trust } from "./origins.ts";
+import { parseArguments, readBody } from "./post-body.ts";
 
 const STATUSES = new Map<unknown, number>([
   ["MESH_INVALID_OPTION", 400],
@@ -21,25 +22,28 @@ const STATUSES = new Map<unknown, number>([
   ["MESH_PAYLOAD_TOO_LARGE", 413],
   ["MESH_KEY_REUSED", 422],
   ["MESH_CALL_LIMIT", 429],
+  ["MESH_CLIENT_LIMIT", 429],
   ["MESH_RATE_LIMIT", 429],
   ["MESH_TIMEOUT", 504],
 ]);
 
-const PREFLIGHT = {
-  "access-control-allow-methods": "POST",
-  "access-control-allow-headers": "authorization, content-type, idempotency-key",
-  "access-control-max-age": "600",
-};
+const ALLOWED_HEADERS = ["authorization", "content-type", "idempotency-key"];
 
 /** Answers the POST requests of one server. */
 export class PostRoute {
   readonly #access: Access;
   /** By identity. A request has no lasting connection, so limits apply to its user. */
   readonly #usage = new Map<string, { running: number; readonly rate: Rate }>();
+  readonly #preflight: Record<string, string>;
   #running = 0;
 
-  constructor(access: Access) {
+  constructor(access: Access, allowHeaders: readonly string[]) {
     this.#access = access;
+    this.#preflight = {
+      "access-control-allow-methods": "POST",
+      "access-control-allow-headers": [...ALLOWED_HEADERS, ...allowHeaders].join(", "),
+      "access-control-max-age": "600",
+    };
   }
 
   /** `segments` are the kind, key and action as they are in the URL. Never rejects. */
@@ -49,21 +53,27 @@ export class PostRoute {
     segments: readonly string[],
     trust: Trust,
   ): Promise<void> {
-    const { limits } = this.#access;
+    const { limits, errors } = this.#access;
     const { origin } = request.headers;
+    const [kind, key, action] = segments;
+    /** The status of a `refuse()`, which depends on who has thrown it. */
+    const stage = { refusedStatus: 401 };
     try {
       if (++this.#running > limits.maxConnections) throw limitError(limits, "maxConnections");
       if (trust === "none") throw originError(request.headers);
       if (origin !== undefined) {
-        response.setHeader("access-control-allow-origin", origin).setHeader("vary", "origin");
+        response.setHeader("access-control-allow-origin", origin);
+        response.setHeader("vary", "origin");
         if (trust === "full") response.setHeader("access-control-allow-credentials", "true");
       }
-      if (request.method === "OPTIONS") response.writeHead(204, PREFLIGHT).end();
-      else send(response, 200, await this.#call(request, segments, trust));
+      if (request.method === "OPTIONS") response.writeHead(204, this.#preflight).end();
+      else send(response, 200, await this.#call(request, segments, trust, stage));
     } catch (thrown) {
-      const { retry, ...error } = clientError(thrown);
+      // The sender has gone before the end of its body.
+      if (request.readableAborted) return;
+      const { retry, ...error } = errors.explain(thrown, { kind, key, action });
       const known = thrown instanceof TransientError ? undefined : STATUSES.get(error.code);
-      const status = known ?? (retry ? 503 : 500);
+      const status = known ?? (retry ? 503 : isRefusal(thrown) ? stage.refusedStatus : 500);
       if (status === 401) response.setHeader("www-authenticate", "Bearer");
       if (status === 429 || status === 503) response.setHeader("retry-after", "1");
       send(response, status, { error });
@@ -76,12 +86,15 @@ export class PostRoute {
     request: IncomingMessage,
     segments: readonly string[],
     trust: Trust,
+    stage: { refusedStatus: number },
   ): Promise<unknown> {
     const access = this.#access;
-    const { limits, clock, named } = access;
+    const { limits, clock } = access;
     const token = /^Bearer +(.+)$/i.exec(request.headers.authorization ?? "")?.[1];
     const headers = credentialHeaders(request.headers, trust);
-    const principal = await access.authenticate({ token, headers });
+    const body = await readBody(request, limits);
+    const principal = await access.authenticate({ token, headers, body, url: request.url });
+    stage.refusedStatus = 403;
     const { user, identity } = principal;
     const usage = this.#usage.get(identity) ?? { running: 0, rate: new Rate() };
     setNewest(this.#usage, identity, usage, limits.maxConnections);
@@ -90,12 +103,13 @@ export class PostRoute {
       if (!usage.rate.take(1, limits.requestsPerSecond, clock.nowMs()))
         throw limitError(limits, "requestsPerSecond");
       const [kind, key, action] = segments.map(decodeSegment);
-      await access.authorize({ user, kind, key, action });
-      const args = parseArguments(await readBody(request, limits));
-      access.checkCall(kind, action, args, false);
-      const given = { idempotencyKey: headers["idempotency-key"], timeoutMs: access.timeoutMs };
-      const options = access.restrict(principal, given);
-      return await named.port.call(kind, key, action, args, options, { user });
+      const call = { user, type: "call", kind, key, action } as const;
+      await access.authorize(call);
+      stage.refusedStatus = 422;
+      const args = parseArguments(body, headers["content-type"]);
+      const idempotencyKey = unquoted(headers["idempotency-key"]);
+      const options = access.restrict(principal, { idempotencyKey, timeoutMs: access.timeoutMs });
+      return await access.call(principal, call, args, options);
     } finally {
       usage.running--;
     }
@@ -110,31 +124,10 @@ function decodeSegment(segment: string): string {
   }
 }
 
-async function readBody(request: IncomingMessage, limits: ClientLimits): Promise<string> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
-    bytes += chunk.length;
-    if (bytes > limits.maxMessageBytes) break;
-    chunks.push(chunk);
-  }
-  if (bytes <= limits.maxMessageBytes) return Buffer.concat(chunks).toString();
-  // The rest is discarded, because many clients read no answer until they have sent it.
-  request.resume();
-  throw limitError(limits, "maxMessageBytes");
-}
-
-function parseArguments(body: string): unknown[] {
-  let args: unknown;
-  try {
-    args = JSON.parse(body || "[]");
-  } catch {
-    // Reported below.
-  }
-  if (!Array.isArray(args)) throw new InvalidOptionError("body", body, "a JSON array of arguments");
-  // Refuses the depth that `connectMesh` refuses.
-  valueText(args, "args");
-  return args;
+/** The header is a quoted string by its specification, and most senders leave it bare. */
+function unquoted(header: unknown): unknown {
+  const quoted = /^"((?:[^"\\]|\\["\\])*)"$/.exec(String(header))?.[1];
+  return quoted?.replaceAll(/\\(.)/g, "$1") ?? header;
 }
 
 /** Gives a plain form to the values that JSON would drop or refuse. */
@@ -147,7 +140,7 @@ function plain(this: Record<string, unknown>, key: string, value: unknown): unkn
     );
   if (value instanceof Map) return Object.fromEntries(value);
   if (value instanceof Set) return [...value];
-  if (value instanceof Error) return clientError(value);
+  if (value instanceof Error) return toWire(value);
   return typeof value === "bigint" || value instanceof RegExp ? String(value) : value;
 }
 

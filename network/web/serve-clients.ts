@@ -25,6 +25,12 @@ export const ATTACH_RULES: typeof POLICY_RULES = {
     'an array of origins without a path, such as "https://app.example.com"',
     (origins) => Array.isArray(origins) && origins.every(isOrigin),
   ],
+  allowHeaders: [
+    'an array of header names, such as "x-request-id"',
+    (names) =>
+      Array.isArray(names) &&
+      names.every((name) => typeof name === "string" && /^[\w-]+$/.test(name)),
+  ],
 };
 
 const isOver = (state: string): boolean => state === "stopping" || state === "stopped";
@@ -45,29 +51,28 @@ export function serveClients(
     );
   checkOptions(options, ATTACH_RULES);
   if (isOver(mesh.status().state)) throw new MeshStoppedError();
-  const { path = CLIENT_PATH, origins = [], ...policy } = options;
+  const { path = CLIENT_PATH, origins = [], allowHeaders = [], ...policy } = options;
   const access = new Access({ named, clock: systemClock, later: systemLater }, policy);
   const endpoint = new ClientEndpoint(access, setImmediate);
   const sockets = new WebSocketRoute(endpoint);
-  const posts = new PostRoute(access);
+  const posts = new PostRoute(access, allowHeaders);
   const prefix = `${path}/`;
 
   const release = intercept(server, {
     request(request) {
-      const { method, url = "", headers } = request;
+      const { method, url = "" } = request;
       if (!url.startsWith(prefix)) return undefined;
       const [rest] = url.slice(prefix.length).split("?", 1);
       if (method === "GET" && rest === "client.js")
         return (response) => sendClientScript(request, response);
       const segments = rest.split("/");
       if ((method !== "POST" && method !== "OPTIONS") || segments.length !== 3) return undefined;
-      return (response) => posts.answer(request, response, segments, trustOf(headers, origins));
+      return (response) => posts.answer(request, response, segments, trustOf(request, origins));
     },
     upgrade(request) {
       const asked = request.url?.split("?", 1)[0];
       if (asked !== path && asked !== prefix) return undefined;
-      return (socket, head) =>
-        sockets.accept(request, socket, head, trustOf(request.headers, origins));
+      return (socket, head) => sockets.accept(request, socket, head, trustOf(request, origins));
     },
   });
 

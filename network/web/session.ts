@@ -1,5 +1,6 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
+import type { Listening } from "../../api/named/client-port.ts";
 import {
   type ClientCallFrame,
   MAX_CLIENT_DEPTH,
@@ -8,9 +9,11 @@ import {
   type SubscribeFrame,
 } from "../../api/protocol/client-frames.ts";
 import { ValueDecoder } from "../../api/protocol/json-values.ts";
+import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
 import type { Access, Principal } from "./access.ts";
 import { errorFrame, resultFrame } from "./answers.ts";
 import type { ClientRequest } from "./api.ts";
+import type { Subject } from "./error-audience.ts";
 import { limitError, Rate } from "./limits.ts";
 import { badFrame } from "./parse-frames.ts";
 import { ServedStream } from "./stream.ts";
@@ -32,6 +35,7 @@ export interface SessionLink {
 export class WebSession implements Principal, SubscriptionOwner {
   user: unknown;
   readonly identity: string;
+  readonly isNamed: boolean;
   /** Names the client and its user. */
   readonly key: string;
   link: SessionLink | undefined;
@@ -44,22 +48,29 @@ export class WebSession implements Principal, SubscriptionOwner {
   #streams: Map<number, ServedStream> | undefined;
   /** By channel. */
   #subscriptions: (ServedSubscription | undefined)[] | undefined;
+  /** The subscriptions of earlier connections that have not been resumed, by id. */
+  #detached: Map<number, ServedSubscription> | undefined;
+  /** The user was disconnected lately, so `onSubscribe` decides again about subscriptions from before this session. */
+  readonly #restartsSubscriptions: boolean;
   /** Streams that are cancelled, and whose agents have not confirmed that. */
   #closing = 0;
   /** The last request that waits for `allow`. */
   #admitting: Promise<void> | undefined;
 
-  constructor(access: Access, { user, identity }: Principal, key: string, secret: string) {
+  constructor(
+    access: Access,
+    { user, identity, isNamed }: Principal,
+    key: string,
+    secret: string,
+    wasDisconnected: boolean,
+  ) {
     this.#access = access;
     this.user = user;
     this.identity = identity;
+    this.isNamed = isNamed;
     this.key = key;
     this.#secret = secret;
-  }
-
-  /** Whether a new connection would find something to continue. */
-  get isBusy(): boolean {
-    return Boolean(this.#calls?.size || this.#streams?.size);
+    this.#restartsSubscriptions = wasDisconnected;
   }
 
   send(frame: string): void {
@@ -84,7 +95,7 @@ export class WebSession implements Principal, SubscriptionOwner {
           this.#open(frame, nowMs);
       }
     } catch (error) {
-      this.send(errorFrame(id, error));
+      this.send(this.#errorFrame(id, error));
       this.link?.charge();
     }
   }
@@ -101,7 +112,17 @@ export class WebSession implements Principal, SubscriptionOwner {
   /** The connection has ended. Subscriptions wait `graceMs` for the client, if that is given. */
   detach(graceMs: number | undefined): void {
     this.link = undefined;
-    for (const subscription of this.#subscriptions ?? []) void subscription?.end(graceMs);
+    for (const subscription of this.#subscriptions ?? []) {
+      void subscription?.end(graceMs);
+      if (!subscription?.isOpen) continue;
+      this.#detached ??= new Map();
+      evictOldest(
+        this.#detached.set(subscription.id, subscription),
+        this.#access.limits.maxSubscriptions,
+      );
+    }
+    if (graceMs === undefined)
+      for (const subscription of this.#detached?.values() ?? []) void subscription.end();
     this.#subscriptions = undefined;
     for (const stream of this.#streams?.values() ?? []) stream.pause();
   }
@@ -131,7 +152,7 @@ export class WebSession implements Principal, SubscriptionOwner {
 
   #call([, id, kind, key, action, encoded, given, timeoutMs, settled]: ClientCallFrame): void {
     const { user } = this;
-    const { limits, named } = this.#access;
+    const { limits } = this.#access;
     this.#calls ??= new Map();
     const calls = this.#calls;
     if (calls.size >= limits.maxCalls) throw limitError(limits, "maxCalls");
@@ -144,13 +165,19 @@ export class WebSession implements Principal, SubscriptionOwner {
       calls.delete(id);
       this.send(frame);
     };
-    const fail = (error: unknown): void => answer(errorFrame(id, error));
+    const request = { user, type: "call", kind, key, action } as const;
+    const fail = (error: unknown): void => answer(this.#errorFrame(id, error, request));
+    const succeed = (value: unknown): void => {
+      try {
+        answer(resultFrame(id, value));
+      } catch (error) {
+        fail(error);
+      }
+    };
     calls.set(id, abort);
-    this.#admit({ user, kind, key, action }, fail, () => {
-      this.#access.checkCall(kind, action, args, false);
+    this.#admit(request, fail, () => {
       const ticket = { session: this.#secret, number: id, settled };
-      const result = named.port.call(kind, key, action, args, options, { user, ticket });
-      (result as Promise<unknown>).then((value) => answer(resultFrame(id, value)), fail);
+      this.#access.call(this, request, args, options, ticket).then(succeed, fail);
     });
   }
 
@@ -162,22 +189,56 @@ export class WebSession implements Principal, SubscriptionOwner {
       throw limitError(limits, "maxStreams");
     const args = this.#decode(encoded, "args") as unknown[];
     const options = this.#access.restrict(this, this.#decode(given, "options"));
-    const stream = new ServedStream(id, readAhead, (frame) => this.send(frame));
+    const where = (type === "find" ? Object(args)[0] : options.where) ?? undefined;
+    const request: ClientRequest<unknown> =
+      type === "find" || type === "all"
+        ? {
+            user,
+            type,
+            kind,
+            ...(type === "all" && { action }),
+            ...(where !== undefined && { where }),
+          }
+        : { user, type: type === "device" ? "call" : type, kind, key, action };
+    const stream = new ServedStream(
+      id,
+      readAhead,
+      (frame) => this.send(frame),
+      (error) => this.#errorFrame(id, error, request),
+    );
     this.#streams.set(id, stream);
-    const hasKey = type === "stream" || type === "device";
     const open = (signal: AbortSignal): AsyncIterator<unknown> => {
+      const access = this.#access;
       options.signal = signal;
       if (type === "find")
-        return named.find(this.#access.kindOf(kind).name, Object(args)[0], options);
-      this.#access.checkCall(kind, action, args, type === "stream");
-      const result = hasKey
-        ? named.port.call(kind, key, action, args, options, { user })
-        : named.port.all(kind, action, args, options, { user });
-      if (type === "stream") return result as AsyncGenerator;
+        return named.port.find(
+          access.kindOf(kind).name,
+          Object(args)[0],
+          options,
+          access.groupOrigin(request),
+        );
+      access.checkCall(kind, action, args, type === "stream");
+      if (type === "stream") {
+        const values = named.port.call(kind, key, action, args, options, {
+          user,
+        }) as AsyncGenerator;
+        // Only its first step is limited, so that no stream is refused halfway.
+        let next = (): Promise<IteratorResult<unknown>> => {
+          next = () => values.next();
+          return access.queue(this, request, next);
+        };
+        return { next: () => next(), return: () => values.return(undefined) };
+      }
+      const result = access[type === "all" ? "all" : "call"](
+        this,
+        { ...request, action },
+        args,
+        options,
+      );
       return { next: async () => ({ done: true, value: await result }) };
     };
     this.#admit(
-      { user, kind, ...(hasKey && { key }), ...(type !== "find" && { action }) },
+      request,
       (error) => stream.fail(error),
       () => stream.start(open),
     );
@@ -190,13 +251,18 @@ export class WebSession implements Principal, SubscriptionOwner {
     const free = this.#subscriptions.indexOf(undefined);
     const channel = free < 0 ? this.#subscriptions.length : free;
     if (channel >= limits.maxSubscriptions) throw limitError(limits, "maxSubscriptions");
-    const subscription = new ServedSubscription(this, id, channel, events);
+    const subscription = new ServedSubscription(this, id, channel, events, (error) =>
+      this.#errorFrame(id, error, { kind, key }),
+    );
     this.#subscriptions[channel] = subscription;
     const fail = (error: unknown): void => subscription.onError(error);
-    this.#admit({ user, kind, key }, fail, () => {
+    const asked = { user, type: "subscribe", kind, key } as const;
+    this.#admit(asked, fail, () => {
       this.#access.checkEvents(kind, events);
-      const request = { id: `${this.key}.${id}`, user, after: after ?? undefined };
-      subscription.start(() => named.port.listen(kind, key, request, subscription));
+      const restarts = !this.#detached?.delete(id) && this.#restartsSubscriptions;
+      const request = { id: `${this.key}.${id}`, user, after: after ?? undefined, restarts };
+      const listen = (): Promise<Listening> => named.port.listen(kind, key, request, subscription);
+      subscription.start(() => this.#access.queue(this, asked, listen));
     });
   }
 
@@ -225,6 +291,10 @@ export class WebSession implements Principal, SubscriptionOwner {
       this.#closing--;
     }
     this.send(resultFrame(id));
+  }
+
+  #errorFrame(id: number, thrown: unknown, subject?: Subject): string {
+    return errorFrame(id, this.#access.errors.explain(thrown, subject));
   }
 
   #subscriptionOf(id: number): ServedSubscription | undefined {

@@ -1,4 +1,4 @@
-import { answerText, errorFrame, resultFrame } from "./answers.ts";
+import { answerText, resultFrame } from "./answers.ts";
 
 /** A stream does not read ahead while it keeps this many characters. */
 const MAX_KEPT_LENGTH = 64 * 1024;
@@ -7,6 +7,7 @@ const MAX_KEPT_LENGTH = 64 * 1024;
 export class ServedStream {
   readonly #id: number;
   readonly #readAhead: number;
+  readonly #errorFrame: (error: unknown) => string;
   readonly #abort = new AbortController();
   /** Undefined from the loss of a connection until `resume`. */
   #send: ((frame: string) => void) | undefined;
@@ -17,8 +18,14 @@ export class ServedStream {
   #consumed = 0;
   #isPulling = false;
 
-  constructor(id: number, readAhead: number, send: (frame: string) => void) {
+  constructor(
+    id: number,
+    readAhead: number,
+    send: (frame: string) => void,
+    errorFrame: (error: unknown) => string,
+  ) {
     this.#id = id;
+    this.#errorFrame = errorFrame;
     this.#readAhead = readAhead;
     this.#send = send;
   }
@@ -32,7 +39,7 @@ export class ServedStream {
 
   /** Ends the stream with an error. */
   fail(error: unknown): void {
-    this.#emit(errorFrame(this.#id, error));
+    this.#emit(this.#errorFrame(error));
     void this.#closeSource();
   }
 

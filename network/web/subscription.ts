@@ -1,5 +1,5 @@
 import type { AgentEvent, EventListener, Listening } from "../../api/named/client-port.ts";
-import { answerText, errorFrame } from "./answers.ts";
+import { answerText } from "./answers.ts";
 
 /** An event's encoded fields, and its frames by channel. */
 const encoded = new WeakMap<AgentEvent, { readonly fields: string; readonly frames: string[] }>();
@@ -32,6 +32,7 @@ export class ServedSubscription implements EventListener {
   readonly channel: number;
   isClosing = false;
   readonly #names: readonly string[];
+  readonly #errorFrame: (error: unknown) => string;
   /** Undefined once it has ended. */
   #owner: SubscriptionOwner | undefined;
   #listening: Promise<Listening | undefined> | undefined;
@@ -40,11 +41,23 @@ export class ServedSubscription implements EventListener {
   /** The position of the last event, if the client has no handler for it and so was not sent it. */
   #skipped: number | undefined;
 
-  constructor(owner: SubscriptionOwner, id: number, channel: number, names: readonly string[]) {
+  constructor(
+    owner: SubscriptionOwner,
+    id: number,
+    channel: number,
+    names: readonly string[],
+    errorFrame: (error: unknown) => string,
+  ) {
+    this.#errorFrame = errorFrame;
     this.#owner = owner;
     this.id = id;
     this.channel = channel;
     this.#names = [...new Set(names)];
+  }
+
+  /** Whether its agent has accepted it, and the client has not cancelled it. */
+  get isOpen(): boolean {
+    return this.#early === undefined && !this.isClosing;
   }
 
   /** Listens, unless the subscription has ended. */
@@ -83,7 +96,7 @@ export class ServedSubscription implements EventListener {
 
   onError(error: unknown): void {
     this.#owner?.release(this);
-    this.#owner?.send(errorFrame(this.id, error));
+    this.#owner?.send(this.#errorFrame(error));
     this.#owner = undefined;
   }
 

@@ -111,6 +111,8 @@ export class ControlHandler {
         return this.#dispatcher.sectorCoordinator.devices?.listUnreached(request);
       case "sync-index":
         return this.#dispatcher.hooks.named?.syncIndex(request);
+      case "check-access":
+        return this.#dispatcher.hooks.named?.checkAccess(request);
       case "inspect-named":
         return this.#dispatcher.hooks.named?.details(request.name);
       case "count-calls":

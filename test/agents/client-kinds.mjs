@@ -1,5 +1,5 @@
 // Kinds for the tests of connectMesh and attachMesh.
-import { defineKind, event } from "../../dist/index.js";
+import { defineKind, event, refuse } from "../../dist/index.js";
 
 export const room = defineKind({
   state: () => ({ lines: [], online: [], joins: 0 }),
@@ -32,6 +32,7 @@ export const room = defineKind({
     fail() {
       throw Object.assign(new TypeError("no luck"), { code: "E_LUCK", password: "hidden" });
     },
+    decline: () => refuse("FULL", "the room is full", { free: [1] }),
     async wait(ctx, ms) {
       await ctx.sleep(ms);
       ctx.signal.throwIfAborted();

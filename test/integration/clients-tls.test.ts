@@ -73,9 +73,11 @@ test.each(["--no-http", "--http 0"])("start %s serves clients with a certificate
   ]);
   onTestFinished(async () => void (program.child.kill("SIGKILL") && (await program.ended)));
   const [, port] = await program.says(/wss:\S+:(\d+)\/mesh/);
-  const token = readFileSync(join(directory, ".mesh-30k/client.token"), "utf8").trim();
+  const token = readFileSync(join(directory, ".mesh-30k/client.token"), "utf8");
   const client = await connectTo(`wss://localhost:${port}`, { token, ca: Buffer.from(ca) });
   expect(await client.get("room", "a").say("hi")).toBe(1);
+  const old = request(`https://localhost:${port}/mesh/client.js`, { ca, maxVersion: "TLSv1.2" });
+  expect(await text((await once(old.end(), "response"))[0])).toContain("connectMesh");
   program.child.stdin.end();
   expect((await program.ended).code).toBe(0);
 });

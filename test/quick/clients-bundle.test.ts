@@ -11,6 +11,7 @@ declare module "mesh-30k" { interface Register { user: { id: string } } }
 export const room = defineKind({
   state: () => ({ note: "only on the server" }),
   events: { line: event<{ user: string }>() },
+  allow: (ctx, { action }) => action === "say" || ctx.state.note.includes(ctx.caller.user.id),
   actions: {
     say(ctx, text: string) { ctx.emit("line", { user: ctx.caller.user.id }); return text.length; },
     async *count() { yield 1; },
@@ -18,7 +19,7 @@ export const room = defineKind({
 });`,
   "server.ts": `
 import { createServer } from "node:http";
-import { attachMesh, createMesh } from "mesh-30k";
+import { attachMesh, createMesh, refuse } from "mesh-30k";
 import { testMesh } from "mesh-30k/testing";
 import * as kinds from "./kinds.js";
 const mesh = await createMesh<typeof kinds>({ kinds: "kinds.js" });
@@ -27,6 +28,8 @@ const clients = await attachMesh(mesh, createServer(), {
   allow: ({ user, key }) => user.id === key,
 });
 clients.disconnect((user) => user.id === "ada");
+await mesh.get("room", "a", { user: { id: "ada" } }).say("hi");
+await attachMesh(mesh, createServer(), { authenticate: ({ token }) => (token ? { id: token } : refuse("NO")), errors: "refusals" });
 // @ts-expect-error a user has an id
 attachMesh(mesh, createServer(), { authenticate: () => ({ name: "ada" }), allow: () => true });
 const client = await (await testMesh({ kinds })).connect({ user: { id: "ada" } });

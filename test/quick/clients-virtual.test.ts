@@ -75,7 +75,7 @@ describe("a call", () => {
     expect((await room.state()).lines).toEqual([]);
   });
 
-  test("of all outlasts a cut, and is allowed without a key", async () => {
+  test("of all outlasts a cut, and is allowed as a whole and then by key", async () => {
     const allow = vi.fn(() => true);
     const { mesh, client, inside } = await connected({ clients: { allow } });
     await inside.say("one");
@@ -87,8 +87,9 @@ describe("a call", () => {
     await listen(client);
     const asked = { user: { id: "ada" }, kind: "room" };
     expect(allow.mock.calls.flat()).toEqual([
-      { ...asked, action: "say" },
-      { ...asked, key: "a" },
+      { ...asked, type: "all", action: "say" },
+      { ...asked, type: "call", key: "a", action: "say" },
+      { ...asked, type: "subscribe", key: "a" },
     ]);
   });
 });
@@ -100,7 +101,10 @@ test("a client finds and selects agents by their index, and need not create them
   const [where, found] = [{ lines: { gte: 2 } }, []];
   for await (const each of client.find("room", where)) found.push(each);
   expect(found).toEqual([{ key: "b", fields: { lines: 2 } }]);
-  expect(allow.mock.calls).toEqual([[{ user: { id: "ada" }, kind: "room" }]]);
+  expect(allow.mock.calls.flat()).toEqual([
+    { user: { id: "ada" }, type: "find", kind: "room", where },
+    { user: { id: "ada" }, type: "match", kind: "room", key: "b" },
+  ]);
   expect((await client.all("room", { where }).who()).values).toEqual(
     new Map([["b", { id: "ada" }]]),
   );

@@ -199,7 +199,7 @@ describe("the server", () => {
       ["a/nothing", "[]", 404, "MESH_UNKNOWN_ACTION"],
       ["a/fail", "[]", 500, "E_LUCK"],
       ["%ff/echo", "[]", 400, "MESH_INVALID_OPTION"],
-      ["a/echo", "{}", 400, "MESH_INVALID_OPTION"],
+      ["a/echo", "7", 400, "MESH_INVALID_OPTION"],
       ["a/echo", `${"[".repeat(9999)}${"]".repeat(9999)}`, 400, "MESH_UNSUPPORTED_VALUE"],
       ["a/echo", " ".repeat(2 ** 21), 413, "MESH_PAYLOAD_TOO_LARGE"],
     ])

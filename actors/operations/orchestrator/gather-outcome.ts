@@ -134,10 +134,10 @@ export function refusalsOf(gathers: readonly Gather[], view: AddressView): Refus
   const { agentsPerSector } = view.topology;
   const reports: RefusalReport[] = [];
   for (const { refusals, shares } of gathers) {
-    for (const [agent, reason] of refusals) {
+    for (const [agent, { code, message }] of refusals) {
       const share = shares.get(Math.floor(agent / agentsPerSector));
       if (share?.has(ProgressMap.FAILED, agent % agentsPerSector) === true)
-        reports.push({ address: addressIn(view, agent), ...reason });
+        reports.push({ address: addressIn(view, agent), code, message });
     }
   }
   return reports;

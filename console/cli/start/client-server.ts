@@ -15,7 +15,7 @@ import { ATTACH_RULES, serveClients } from "../../../network/web/serve-clients.t
 import { importUserModule } from "../../../platform/modules/user-module.ts";
 import type { Settings } from "../../command/settings.ts";
 import { tokenFromFile } from "../../http/http-token.ts";
-import { RENEWAL_LOOK_MS, TLS_VERSIONS, type TlsFiles } from "../../http/tls-files.ts";
+import { DEVICE_TLS_VERSIONS, RENEWAL_LOOK_MS, type TlsFiles } from "../../http/tls-files.ts";
 import { type ListenAddress, writeAddress } from "../../process/listen-address.ts";
 import { ConfigError, ConsoleError, codeOf, errorMessageOf } from "../../terminal/exit.ts";
 
@@ -49,7 +49,7 @@ export async function openClientServer(
   let clients: MeshClients | undefined;
   const refuse: RequestListener = (_, response) => response.writeHead(isServing ? 404 : 503).end();
   const server = tls
-    ? createTlsServer({ cert: tls.cert, key: tls.key, ...TLS_VERSIONS }, refuse)
+    ? createTlsServer({ cert: tls.cert, key: tls.key, ...DEVICE_TLS_VERSIONS }, refuse)
     : createServer(refuse);
   await once(server.listen(address.port, address.host, BACKLOG), "listening").catch((error) => {
     throw new ConsoleError(
@@ -59,7 +59,7 @@ export async function openClientServer(
   });
   const renewals = setInterval(() => {
     const next = tls?.renewed();
-    if (next) (server as TlsServer).setSecureContext({ ...next, ...TLS_VERSIONS });
+    if (next) (server as TlsServer).setSecureContext({ ...next, ...DEVICE_TLS_VERSIONS });
   }, RENEWAL_LOOK_MS).unref();
   const { port } = server.address() as AddressInfo;
   const url = `${tls ? "wss" : "ws"}://${writeAddress({ ...address, port })}${options.path ?? CLIENT_PATH}`;
@@ -87,9 +87,18 @@ function tokenPolicy(path: string): AttachOptions {
   const digest = (text: string): Buffer => createHash("sha256").update(text).digest();
   const expected = digest(tokenFromFile(path, "client-token-file"));
   return {
-    authenticate: ({ token = "" }) => timingSafeEqual(digest(token), expected) && { id: "server" },
+    // Trimmed, because the token's file ends with a line break.
+    authenticate: ({ token = "" }) =>
+      timingSafeEqual(digest(token.trim()), expected) && { id: "server" },
     allow: () => true,
-    limits: { maxCalls: 4096, maxStreams: 4096, maxPriority: 3, maxTimeoutMs: HOUR_MS },
+    limits: {
+      maxCalls: 4096,
+      maxStreams: 4096,
+      maxOperations: 4096,
+      maxResultBytes: 2 ** 31 - 1,
+      maxPriority: 3,
+      maxTimeoutMs: HOUR_MS,
+    },
   };
 }
 
@@ -98,7 +107,7 @@ async function modulePolicy(path: string): Promise<AttachOptions> {
   const options = Object.fromEntries(exported.filter(([name]) => name in ATTACH_RULES));
   try {
     // A misspelled `authenticate` must not admit everyone.
-    checkOptions(options, ATTACH_RULES, ["authenticate", "allow"]);
+    checkOptions(options, ATTACH_RULES, ["authenticate"]);
     readLimits(options.limits ?? {}, 0);
   } catch (error) {
     throw new ConfigError([`client-auth: in the exports of ${path}: ${errorMessageOf(error)}`]);

@@ -2,7 +2,7 @@ import type { AskOptions, TellOptions } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { type Receipt, WaitingReceipt } from "../../../api/actor/receipt.ts";
 import type { Target } from "../../../api/actor/ref.ts";
-import { isRefusal, RefusalError, reasonOf } from "../../../api/actor/refusal.ts";
+import { dataOf, isRefusal, RefusalError, reasonOf } from "../../../api/actor/refusal.ts";
 import type { Answer } from "../../../api/actor/result.ts";
 import type { Inspection } from "../../../api/mesh/mesh-api.ts";
 import type { ActorAccess } from "../../../api/mesh/mesh-services.ts";
@@ -81,7 +81,12 @@ export class DistributedActors implements ActorAccess {
       .ask(child.node, "child.ask", [child.address, message, rest], timeoutMs)
       .then((outcome) => {
         if (!("refusal" in outcome)) return outcome;
-        throw new RefusalError(outcome.refusal.code, outcome.refusal.message, String(target));
+        throw new RefusalError(
+          outcome.refusal.code,
+          outcome.refusal.message,
+          String(target),
+          dataOf(outcome.refusal),
+        );
       });
   }
 

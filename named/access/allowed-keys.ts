@@ -1,0 +1,70 @@
+/** Narrows the agents of `all` and `find` to those that a user may reach, on main. */
+import type { AllowedKeys, CheckAccessRequest } from "../../actors/thread/control-requests.ts";
+import { sectorOfName } from "../../actors/thread/names.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { GroupOrigin } from "../../api/named/client-port.ts";
+import type { AccessRequest } from "../../api/named/kind-context.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
+import { coordinatorOf } from "../../coordination/topology/topology.ts";
+import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
+import { fittingNames } from "../calls/name-batches.ts";
+import type { NamedMain } from "../main.ts";
+
+/** Keys in one request to a worker, which decodes their states in one go. */
+const WORKER_BATCH = 256;
+/** Open calls of the server's own `allow`, which may query a database. */
+const HOOK_BATCH = 32;
+
+/**
+ * The keys that pass the kind's rule and `origin.admits`. Without an action, each has the JSON of the index fields of the
+ * state that passed, if the kind has a rule. Rejects with MESH_SECTOR_SILENT, MESH_REQUEST and what `admits` throws.
+ */
+export async function allowedKeys(
+  main: NamedMain,
+  outline: KindOutline,
+  { user, admits }: GroupOrigin,
+  keys: Iterable<string>,
+  request: AccessRequest,
+): Promise<Map<string, string>> {
+  const allowed = outline.hasRule
+    ? await askWorkers(main, { kind: outline.name, user, request }, keys)
+    : new Map(Array.from(keys, (key) => [key, ""]));
+  if (admits === undefined) return allowed;
+  const rest = allowed.keys();
+  const work = async (): Promise<void> => {
+    for (const key of rest) if (!(await admits(key, request.action))) allowed.delete(key);
+  };
+  await Promise.all(Array.from({ length: HOOK_BATCH }, work));
+  return allowed;
+}
+
+async function askWorkers(
+  { thread: { view, plan, codec }, requests }: NamedMain,
+  question: Pick<CheckAccessRequest, "kind" | "user" | "request">,
+  keys: Iterable<string>,
+): Promise<Map<string, string>> {
+  const { topology } = view;
+  const roomBytes = plan.maxPayloadBytes - codec.encode(question, "arguments");
+  const bySector = Array.from({ length: topology.sectors }, (): string[] => []);
+  for (const key of keys)
+    bySector[sectorOfName(`${question.kind}:${key}`, topology.sectors)].push(key);
+  const allowed = new Map<string, string>();
+  const ask = async (all: readonly string[], sector: number): Promise<void> => {
+    for (let from = 0; from < all.length; ) {
+      const batch = all.slice(from, from + WORKER_BATCH);
+      batch.length = fittingNames(batch, roomBytes);
+      const request = { verb: "check-access", ...question, sector, keys: batch } as const;
+      const reply = await requests.ask(coordinatorOf(topology, sector), request, CALL_TIMEOUT_MS);
+      if (reply === undefined) {
+        const text = `sector-${sector} did not check the permissions of ${question.kind} in time; retry when its worker or node is back`;
+        throw new MeshError("MESH_SECTOR_SILENT", text);
+      }
+      for (const fields of (reply as AllowedKeys).verdicts) {
+        if (fields !== null) allowed.set(all[from], fields);
+        from++;
+      }
+    }
+  };
+  await Promise.all(bySector.map(ask));
+  return allowed;
+}

@@ -1,0 +1,142 @@
+/** A kind's `allow`. Every way to an agent ends in {@link RuleScope.allows}. */
+import { isThenable } from "../../actors/awaiting-turns.ts";
+import type { MeshError } from "../../api/actor/errors.ts";
+import type { Clock, Log } from "../../api/actor/ports.ts";
+import { actionOf, agentOf, argumentsOf, type Call } from "../../api/named/call.ts";
+import type { AccessRequest, CallOrigin, RuleContext } from "../../api/named/kind-context.ts";
+import type { Activation } from "../activation.ts";
+import type { CallHeader } from "../calls/call-header.ts";
+import { Verb } from "../calls/protocol.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+import { agentLog, type NamedThread } from "../thread.ts";
+import { forbidden, hasUser } from "../users.ts";
+import { ErrorLog } from "./error-log.ts";
+import { ReadOnlyView } from "./read-only-view.ts";
+
+/** The request of a subscription, and of a match of `find`. */
+export const NO_ACTION: AccessRequest = Object.freeze({});
+
+/** What the rule needs of a worker. */
+export interface RuleParts {
+  readonly thread: NamedThread;
+  readonly codec: StateCodec;
+}
+
+const errorLogs = new WeakMap<NamedThread, ErrorLog>();
+
+/** One state of one agent, about which the rule can be asked. It is also the rule's `ctx`. */
+export class RuleScope implements RuleContext {
+  readonly state: unknown;
+  caller!: CallOrigin;
+  readonly #thread: NamedThread;
+  readonly #agent: Pick<Activation, "kind" | "key" | "name">;
+
+  /** `state` must be frozen, a {@link ReadOnlyView}, or a copy that is not kept. */
+  constructor(
+    thread: NamedThread,
+    agent: Pick<Activation, "kind" | "key" | "name">,
+    state: unknown,
+  ) {
+    this.#thread = thread;
+    this.#agent = agent;
+    this.state = state;
+  }
+
+  /** For the holder of the agent's turn: the state that its action would see, or has made. Needs a `record`. */
+  static live({ thread, codec }: RuleParts, activation: Activation): RuleScope {
+    return new RuleScope(thread, activation, new ReadOnlyView(codec).of(activation.state));
+  }
+
+  get kind(): string {
+    return this.#agent.kind?.name as string;
+  }
+
+  get key(): string {
+    return this.#agent.key;
+  }
+
+  get address(): string {
+    return this.#agent.name;
+  }
+
+  get clock(): Clock {
+    return this.#thread.ports.clock;
+  }
+
+  get log(): Log {
+    return agentLog(this.#thread, this.address);
+  }
+
+  /** Whether the rule returns `true` for this user. What it throws is logged, and refuses. */
+  allows(user: unknown, request: AccessRequest): boolean {
+    this.caller = { user };
+    try {
+      const verdict: unknown = this.#agent.kind?.definition.allow?.(this, request);
+      if (verdict === true) return true;
+      if (!isThenable(verdict)) return false;
+      verdict.then(undefined, () => {});
+      throw new TypeError("allow returned a promise; decide from ctx.state and ctx.caller alone");
+    } catch (error) {
+      logFailure(this.#thread, this.#agent, request.action, error);
+      return false;
+    }
+  }
+}
+
+/**
+ * Whether a loaded agent takes a call, a stream or a subscription. `call` has no header. Unless the caller has the
+ * agent's turn, it must pass the `committed` state, because a running action may have changed the live state.
+ */
+export function admits(
+  parts: RuleParts,
+  activation: Activation,
+  header: CallHeader | undefined,
+  call: Call,
+  committed?: { readonly state: unknown },
+): boolean {
+  if (activation.kind?.definition.allow === undefined || !hasUser(header)) return true;
+  let scope: RuleScope;
+  try {
+    const { thread, codec } = parts;
+    const { kind, key, record } = activation;
+    if (committed !== undefined) scope = new RuleScope(thread, activation, committed.state);
+    else if (record !== undefined) scope = RuleScope.live(parts, activation);
+    else
+      scope = new RuleScope(
+        thread,
+        activation,
+        new ReadOnlyView(codec).of(kind.definition.state(key)),
+      );
+  } catch (error) {
+    logFailure(parts.thread, activation, undefined, error);
+    return false;
+  }
+  return scope.allows(header.user, requestOf(call));
+}
+
+/** The error for a call that {@link admits} has refused. */
+export function forbiddenCall(call: Call): MeshError {
+  return forbidden(agentOf(call), requestOf(call).action);
+}
+
+function requestOf(call: Call): AccessRequest {
+  const action = actionOf(call);
+  if (action === Verb.OPEN) {
+    const [_id, _idleMs, generator, ...args] = argumentsOf(call);
+    return { action: generator as string, args };
+  }
+  // Of the built-in actions, whose names begin with NUL, a user reaches only the one that subscribes.
+  if (typeof action !== "string" || action.charCodeAt(0) === 0) return NO_ACTION;
+  return { action, args: argumentsOf(call) };
+}
+
+function logFailure(
+  thread: NamedThread,
+  { kind, key }: Pick<Activation, "kind" | "key">,
+  action: unknown,
+  error: unknown,
+): void {
+  const log = errorLogs.get(thread) ?? new ErrorLog(thread.ports);
+  errorLogs.set(thread, log);
+  log.add("allow failed, so the request was refused", kind?.name, key, action, error);
+}

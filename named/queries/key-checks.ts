@@ -1,0 +1,74 @@
+/** A worker's answer to `check-access`: asks the rule about many agents, without activating them or taking their turns. */
+import type { AllowedKeys, CheckAccessRequest } from "../../actors/thread/control-requests.ts";
+import { RuleScope } from "../access/rule.ts";
+import { fittingNames } from "../calls/name-batches.ts";
+import type { KindEntry } from "../catalog.ts";
+import type { Directory } from "../directory.ts";
+import { currentState } from "../loading/loader.ts";
+import type { ReadParts } from "../reads/read-context.ts";
+import { readHead, withBody } from "../state/record.ts";
+
+type Parts = ReadParts & { readonly directory: Directory };
+
+/** Checks as many keys as one reply can answer. Rejects with the store's error, and if the sector is not here. */
+export async function checkKeys(
+  parts: Parts,
+  kind: KindEntry,
+  { sector, keys, user, request }: CheckAccessRequest,
+): Promise<AllowedKeys> {
+  const { thread, codec, directory } = parts;
+  const names = keys.map((key) => `${kind.name}:${key}`);
+  const verdictOf = (i: number, stored?: Buffer): string | null | undefined => {
+    const active = directory.find(names[i]);
+    const record = active?.isLoaded ? active.exists && active.record : stored;
+    if (!record) return active?.isLoaded ? null : undefined;
+    try {
+      const state = currentState(codec, kind, record);
+      const fields = request.action === undefined ? kind.fields?.encode(state) : undefined;
+      const scope = new RuleScope(thread, { kind, key: keys[i], name: names[i] }, state);
+      return kind.definition.allow === undefined || scope.allows(user, request)
+        ? (fields ?? "")
+        : null;
+    } catch {
+      // A state that cannot be read admits no user. A call of that agent reports why.
+      return null;
+    }
+  };
+  if (!directory.isOpen(sector)) throw new Error("the sector is moving; retry");
+  // The loaded agents first, because they may be unloaded while the store answers.
+  const loaded = names.map((_, i) => verdictOf(i));
+  const records = await recordsOf(
+    parts,
+    names.filter((_, i) => loaded[i] === undefined),
+  );
+  const verdicts = loaded.map((verdict, i) =>
+    verdict === undefined ? (verdictOf(i, records.get(names[i])) ?? null) : verdict,
+  );
+  const texts = verdicts.map((fields) => fields ?? "");
+  return { verdicts: verdicts.slice(0, fittingNames(texts, thread.plan.maxPayloadBytes)) };
+}
+
+/** The whole records of agents that are not loaded, by name. One that does not exist has none. */
+async function recordsOf(
+  { store, directory }: Parts,
+  names: readonly string[],
+): Promise<Map<string, Buffer>> {
+  const snapshots: (Uint8Array | undefined)[] = [];
+  const stored: string[] = [];
+  for (const name of names) {
+    const active = directory.find(name);
+    if (active?.snapshot === undefined) stored.push(name);
+    else snapshots.push(active.snapshot);
+  }
+  if (stored.length > 0)
+    for (const agent of await store.load(stored)) snapshots.push(agent?.record);
+  const records = new Map<string, Buffer>();
+  for (const snapshot of snapshots) {
+    if (snapshot === undefined) continue;
+    const { name, revision, isDestroyed, isBodyInStore } = readHead(snapshot);
+    const body = isBodyInStore ? await store.loadBody(name, revision) : undefined;
+    if (isDestroyed || (isBodyInStore && body === undefined)) continue;
+    records.set(name, body === undefined ? Buffer.from(snapshot) : withBody(snapshot, body));
+  }
+  return records;
+}

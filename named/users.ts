@@ -1,0 +1,53 @@
+/** Whether a call is made for a user, and what tells one user from another. */
+
+import { createHash } from "node:crypto";
+import { MeshError } from "../api/actor/errors.ts";
+import type { CallOrigin } from "../api/named/client-port.ts";
+import { MAX_CLIENT_DEPTH } from "../api/protocol/client-frames.ts";
+import { encodeValue } from "../api/protocol/json-values.ts";
+
+/** The default limit on the results that an agent stores for one user's idempotency keys in a day, bytes. */
+export const MAX_RESULT_BYTES: number = 16 * 1024 * 1024;
+
+/** The code of the error for a user who is not allowed. */
+export const FORBIDDEN = "MESH_FORBIDDEN";
+
+/** The error for a user who may not call `action` of an agent, or without one subscribe to it. */
+export function forbidden(name: string, action?: string): MeshError {
+  const quoted = (text: string): string => JSON.stringify(text.slice(0, 80));
+  const verb = action === undefined ? "subscribe to" : `call ${quoted(action)} of`;
+  return new MeshError(FORBIDDEN, `not allowed to ${verb} ${quoted(name)}`);
+}
+
+/** Whether permissions apply to a call with this header, or to this subscriber. */
+export function hasUser(origin: CallOrigin | string | undefined): origin is CallOrigin {
+  return typeof origin === "object" && (origin.user !== undefined || origin.isAnonymous === true);
+}
+
+/** Marks a `user` that is present but undefined, which must not get the rights of the server. */
+export function markAnonymous<Origin extends CallOrigin>(origin: Origin): Origin {
+  return origin.user === undefined && "user" in origin ? { ...origin, isAnonymous: true } : origin;
+}
+
+/** Only the fields of an origin that name its user. */
+export function userOf(origin: CallOrigin): CallOrigin {
+  const { user, isAnonymous } = markAnonymous(origin);
+  return isAnonymous ? { isAnonymous } : user === undefined ? {} : { user };
+}
+
+/** A user's `id` or `sub`, or else all of it, as text. Throws if that is not plain data. */
+export function identityOf(user: unknown): string {
+  const { id, sub } = Object(user);
+  const identity = id ?? sub ?? user ?? "";
+  return typeof identity === "object" ? encodeValue(identity, MAX_CLIENT_DEPTH) : `${identity}`;
+}
+
+/** A short name for `text` that no user with another identity can produce. */
+export function scopedTo(identity: string, text: string): string {
+  return digestOf(JSON.stringify([identity, text]));
+}
+
+/** 144 bits of a text's hash, in 24 characters. */
+export function digestOf(text: string): string {
+  return createHash("sha256").update(text).digest().toString("base64url", 0, 18);
+}
