@@ -1,12 +1,13 @@
-import { defineKind, event } from "mesh-30k";
+import { defineKind, event, refuse } from "mesh-30k";
 
 export const lamp = defineKind({
   state: () => ({ color: "gray", changes: 0 }),
   events: { changed: event() },
+  allow: (ctx) => ["porch", "hall", "attic"].includes(ctx.key),
   actions: {
     status: { read: (ctx) => ctx.state },
     set(ctx, color) {
-      if (!["gray", "gold", "green"].includes(color)) throw new RangeError(`no color ${color}`);
+      if (!["gray", "gold", "green"].includes(color)) throw refuse("NO_COLOR", `no color ${color}`);
       ctx.state.color = color;
       ctx.state.changes++;
       ctx.emit("changed", ctx.state);

@@ -10,6 +10,12 @@ test("a lamp keeps its color through a crash", async () => {
   assert.deepEqual(await mesh.get("lamp", "porch").status(), { color: "gold", changes: 1 });
 });
 
+test("a browser can use only the three lamps, and only their colors", async () => {
+  const browser = await (await testMesh({ kinds })).connect();
+  await assert.rejects(browser.get("lamp", "cellar").set("gold"), { code: "MESH_FORBIDDEN" });
+  await assert.rejects(browser.get("lamp", "porch").set("pink"), { code: "NO_COLOR" });
+});
+
 test("all lamps change at T, and not before", async () => {
   const mesh = await testMesh({ kinds });
   const colors = [];

@@ -13,8 +13,8 @@ const server = createServer(async (_request, response) => {
   response.setHeader("content-type", "text/html; charset=utf-8");
   response.end(await readFile(new URL("./index.html", import.meta.url)));
 }).listen(Number(process.env.PORT ?? 3000), "127.0.0.1");
-// Every visitor may use every lamp. Add `authenticate` before you serve other machines.
-await attachMesh(mesh, server, { allow: ({ kind }) => kind === "lamp" });
+// Every visitor may do what a kind's `allow` admits. Add `authenticate` before you serve other machines.
+await attachMesh(mesh, server, { errors: "refusals" });
 
 for (const signal of ["SIGINT", "SIGTERM"])
   process.once(signal, () => mesh.stop().then(() => process.exit()));

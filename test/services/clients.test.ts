@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { openBrowser } from "../../bench/harness/browser.ts";
@@ -65,6 +66,27 @@ testWith("chromium")("the starter's lamps change in all windows, and survive a k
   await three.click("#all");
   await textOf(two, "#lamps").toBe("porch: green (1)hall: green (1)attic: green (2)");
 });
+
+testWith("chromium")(
+  "the starter works behind a proxy that removes a prefix and the port",
+  async () => {
+    const [server, open] = await Promise.all([startExample("starter"), browse()]);
+    const rewrite = (text) =>
+      text
+        .replace(/^(\w+) \/(app\/)?/, (_, verb, app) => `${verb} /${app ? "" : "other/"}`)
+        .replace(/^(host: .*):\d+/im, "$1");
+    const proxy = createServer((near) => {
+      const far = connect(server.port, "127.0.0.1").on("error", () => {});
+      near.on("data", (bytes) => far.write(rewrite(bytes.toString("latin1")), "latin1"));
+      far.pipe(near.on("error", () => {}).on("close", () => far.destroy()));
+    });
+    await once(proxy.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => void proxy.close());
+    const page = await open(`${proxy.address().port}/app`);
+    await page.getByText("attic").click();
+    await textOf(page, "#lamps").toContain("attic: gold (1)");
+  },
+);
 
 testWith("chromium")(
   "the chat has a login, rooms, history and presence, and survives a kill",
@@ -140,7 +162,7 @@ test("start serves clients by a token or a module, and their calls run once thro
   const [url, port] = await first.says(/ws:\S+:(\d+)\/mesh/);
   await expect(connectTo(url)).rejects.toMatchObject({ code: "MESH_UNAUTHENTICATED" });
   expect((await fetch(`http://127.0.0.1:${port}/healthz`)).status).toBe(404);
-  const token = readFileSync(join(directory, ".mesh-30k/client.token"), "utf8").trim();
+  const token = readFileSync(join(directory, ".mesh-30k/client.token"), "utf8");
   const trusted = await connectTo(url, { token });
   const said = numbers(5000).map(() =>
     trusted.get("room", "staff", { timeoutMs: 120_000 }).say("hi"),

@@ -215,7 +215,7 @@ describe("the package, installed in an empty project", () => {
     const cwd = join(project, "lamps");
     mkdirSync(cwd);
     const { typed } = consoleOf("docs/first-mesh.md", "npx mesh-30k init");
-    assert.match(run("sh", ["-c", typed.join(" && ")], cwd), /pass 2\b/);
+    assert.match(run("sh", ["-c", typed.join(" && ")], cwd), /pass 3\b/);
   });
 
   test("it ships its license and changelog, but not its own tests", () => {
