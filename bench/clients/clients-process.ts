@@ -11,7 +11,7 @@ import type { ClientsQuestion } from "./server-process.ts";
 /** Clients that connect at a time. */
 const WAVE = 200;
 
-const { server, work, size, url } = question<ClientsQuestion & { readonly url: string }>();
+const { server, work, kind, size, url } = question<ClientsQuestion & { readonly url: string }>();
 let received = 0;
 
 function line({ round }: { readonly round: number }): void {
@@ -31,7 +31,7 @@ async function connect(number: number): Promise<void> {
     await new Promise<void>((resolve) => socket.once("connect", resolve));
   } else {
     const mesh = await connectMesh({ url, token: `user-${number}` });
-    if (work === "event") await mesh.subscribe("room", "lobby", { line });
+    if (work === "event") await mesh.subscribe(kind, "lobby", { line });
   }
 }
 

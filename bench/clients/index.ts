@@ -8,15 +8,22 @@ const SIZES = {
   calls: parameter("clients.calls calls", { smoke: 128, full: 60_000 }),
   idle: parameter("clients.idle connections", { smoke: 200, full: 10_000 }),
 };
+const RULE_CALLS = parameter("allow.calls calls", { smoke: 128, full: 300_000 });
 const SETTLE_MS = parameter("clients.idle settling ms", { smoke: 0, full: 7_000 });
 
-function on(server: ClientsQuestion["server"], work: ClientsQuestion["work"]): Contestant {
+function on(
+  server: ClientsQuestion["server"],
+  work: ClientsQuestion["work"],
+  kind: ClientsQuestion["kind"] = "room",
+  size: number = SIZES[work],
+): Contestant {
   return (measured) =>
     withDirectory(async (dataDir) => {
       const asked: ClientsQuestion = {
         server,
         work,
-        size: SIZES[work],
+        kind,
+        size,
         settleMs: SETTLE_MS,
         dataDir,
       };
@@ -40,6 +47,21 @@ export const CLIENTS: readonly Bench[] = [
     metrics: { perSecond: { unit: "1/s", better: "more" } },
     ours: on("mesh", "calls"),
     peers: { "in process": on("embedded", "calls") },
+  },
+  {
+    name: "allow.calls",
+    question:
+      "How much does a kind's allow slow a user's durable calls, without a socket to hide it?",
+    metrics: { perSecond: { unit: "1/s", better: "more" } },
+    ours: on("embedded", "calls", "guarded", RULE_CALLS),
+    peers: { "no rule": on("embedded", "calls", "open", RULE_CALLS) },
+  },
+  {
+    name: "allow.event",
+    question: "How much does it delay an event for 10,000 users, about each of whom it is asked?",
+    metrics: { time: { unit: "ms", better: "less" } },
+    ours: on("mesh", "event", "guarded"),
+    peers: { "no rule": on("mesh", "event", "open") },
   },
   {
     name: "clients.idle",

@@ -15,6 +15,7 @@ import { callRate } from "./calls.ts";
 export interface ClientsQuestion {
   readonly server: "mesh" | "embedded" | "ws" | "socket.io";
   readonly work: "event" | "calls" | "idle";
+  readonly kind: "room" | "open" | "guarded";
   /** Connections, or calls. */
   readonly size: number;
   /** Time for a mesh to start its spare thread, which is not the memory of connections. */
@@ -25,7 +26,7 @@ export interface ClientsQuestion {
 const [WARM_ROUNDS, ROUNDS] = [4, 11];
 
 const asked = question<ClientsQuestion>();
-const { server, work, size, settleMs, dataDir } = asked;
+const { server, work, kind, size, settleMs, dataDir } = asked;
 const http = createServer();
 let mesh: MeshWithKinds | undefined;
 
@@ -43,8 +44,11 @@ async function serve(): Promise<(line: object) => unknown> {
     return (line) => io.emit("line", line);
   }
   mesh = await createMesh({ kinds: moduleUrl("clients/kinds"), dataDir, log: "warn" });
-  await attachMesh(mesh, http, { authenticate: ({ token }) => ({ id: token }), allow: () => true });
-  const room = mesh.get("room", "lobby");
+  await attachMesh(mesh, http, {
+    authenticate: ({ token }) => ({ id: token, team: "blue" }),
+    allow: () => true,
+  });
+  const room = mesh.get(kind, "lobby");
   return (line) => room.say(line);
 }
 
@@ -58,7 +62,9 @@ async function memory(): Promise<{ heap: number; rss: number }> {
 
 async function measure(): Promise<Record<string, number>> {
   const emit = await serve();
-  if (server === "embedded") return { perSecond: await callRate(mesh as MeshWithKinds, size) };
+  const options = kind === "room" ? {} : { user: { id: "user-1", team: "blue" } };
+  if (server === "embedded")
+    return { perSecond: await callRate(mesh as MeshWithKinds, size, kind, options) };
   await once(http.listen(0, "127.0.0.1"), "listening");
   if (work === "idle" && mesh) await delay(settleMs);
   const before = await memory();
