@@ -7,7 +7,7 @@ import type { Gather, SectorShare } from "../../actors/operations/orchestrator/g
 import type { Skip } from "../../actors/operations/orchestrator/skips.ts";
 import { ProgressMap } from "../../actors/operations/sector/sector-progress.ts";
 import { describeError } from "../../api/actor/error-details.ts";
-import { dataOf, isRefusal, type SentRefusal } from "../../api/actor/refusal.ts";
+import { dataOf, isRefusal } from "../../api/actor/refusal.ts";
 import type { GatherResult, SkipReason } from "../../api/mesh/operation-api.ts";
 import type { AllOutcome, AllResult, AllSkipReason } from "../../api/named/all.ts";
 import { type ErrorReply, errorIn } from "../../api/named/call.ts";
@@ -73,9 +73,7 @@ export class RowOutcomes {
 
   #classify(row: number, share: SectorShare | undefined, reason: SkipReason | undefined): void {
     const has = (map: number): boolean => share?.has(map, row % share.agents) === true;
-    const refusal: SentRefusal | undefined = has(ProgressMap.FAILED)
-      ? this.#gather.refusals.get(row)
-      : undefined;
+    const refusal = has(ProgressMap.FAILED) ? this.#gather.refusals.get(row) : undefined;
     const others = this.#others;
     if (refusal?.code === DESTROYED) others.set(row, undefined);
     // An empty row counts as a stopped agent.

@@ -1,6 +1,8 @@
 // `connectMesh` over TLS, to an application's server and to `start`.
+
 import { once } from "node:events";
 import { chmodSync, readFileSync } from "node:fs";
+import http2 from "node:http2";
 import { createServer, request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -51,6 +53,25 @@ test("POST and the application's routes work over TLS, also with an offer to upg
     expect(await post("/mesh/room/a/say", headers)).toBe(`${i + 1}`);
     expect(await post("/other", headers)).toBe("app");
   }
+});
+
+test("an HTTP/2 server with allowHTTP1 serves WebSockets, and POST over both versions", async () => {
+  await using mesh = await startNamed({ kinds: CLIENT_KINDS, workers: 1 });
+  const server = http2.createSecureServer({ ...tls, allowHTTP1: true }, (_, response) =>
+    response.end("app"),
+  );
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  await attachMesh(mesh, server, POLICY);
+  const origin = `https://localhost:${server.address().port}`;
+  const session = http2.connect(origin, { ca });
+  onTestFinished(() => void [session.destroy(), server.close()]);
+  const headers = { authorization: "Bearer ada", origin };
+  const post = (path) =>
+    text(session.request({ ":method": "POST", ":path": path, ...headers }).end('["hi"]'));
+  expect(await (await connectTo(origin, { ca })).get("room", "a").say("hi")).toBe(1);
+  expect([await post("/mesh/room/a/say"), await post("/other")]).toEqual(["2", "app"]);
+  const old = request(`${origin}/mesh/room/a/say`, { method: "POST", ca, headers, agent: false });
+  expect(await text((await once(old.end('["hi"]'), "response"))[0])).toBe("3");
 });
 
 test("a certificate that is not trusted, or is for another host, is refused with the reason", async () => {

@@ -362,6 +362,19 @@ describe("a subscription", () => {
     expect([seen, await keysOf(mesh.find("board"))]).toEqual([["MESH_DESTROYED"], []]);
   });
 
+  test("has its onUnsubscribe after an outage, which is no fault of the hook", async () => {
+    let outages = 2;
+    const onUnsubscribe = (ctx) => {
+      if (outages-- > 0)
+        throw Object.assign(new Error("the disk is full"), { code: "MESH_JOURNAL_DISK" });
+      ctx.state.online--;
+    };
+    const { mesh } = await start({ board: defineKind({ ...boards.board, onUnsubscribe }) });
+    await (await mesh.subscribe("board", "a", {})).close();
+    await mesh.advance(5000);
+    expect([outages, (await mesh.get("board", "a").state()).online]).toEqual([-1, 0]);
+  });
+
   test("resumes as the user that the new login gives, and an undefined `to` reaches no one", async () => {
     let role = "admin";
     const actions = {
@@ -492,7 +505,7 @@ describe("an error", () => {
     const expected = { code, message: "sold out", data };
     await mesh.get("shop", "a").touch();
     for (const source of [client, mesh]) {
-      for (const options of [{ where: {} }])
+      for (const options of [{}, { where: {} }])
         expect((await source.all("shop", options).refuse()).outcomes.get("a").error).toEqual(
           expected,
         );
@@ -518,9 +531,7 @@ describe("an error", () => {
     async (errors, action, message) => {
       const { mesh, client, warn } = await start({ shop }, { errors });
       await mesh.get("shop", "a").touch();
-      expect(
-        (await client.all("shop", { where: {} })[action]()).outcomes.get("a").error.message,
-      ).toMatch(message);
+      expect((await client.all("shop")[action]()).outcomes.get("a").error.message).toMatch(message);
       for (const _ of numbers(5))
         await expect(client.get("shop", "a")[action]()).rejects.toThrow(message);
       await mesh.advance(10_000);

@@ -188,7 +188,7 @@ test("start serves clients by a token or a module, and their calls run once thro
 const SECRET = "the same for all nodes, ".repeat(2).trim();
 
 /** Starts the servers of a mesh, and returns what starts its nodes: in this process, or as a program. */
-async function cluster() {
+async function cluster(kinds = CLIENT_KINDS) {
   const [nats, postgres] = await Promise.all([
     NatsServer.start(),
     PostgresServer.start({ durable: false }),
@@ -196,7 +196,7 @@ async function cluster() {
   onTestFinished(() => Promise.all([nats.stop(), postgres.stop()]));
   const optionsOf = (name) => ({
     ...{
-      kinds: CLIENT_KINDS.href,
+      kinds: kinds.href,
       maxActive: 600,
       workers: 1,
       log: "silent",
@@ -302,6 +302,40 @@ testNodes(
     for (const talking of both) await talking.hasLeft(one).then(talking.hearsMore);
     two.kill("SIGKILL");
     for (const talking of both) await talking.hearsMore().then(talking.check);
+  },
+  180_000,
+);
+
+testNodes(
+  "a kind's rule decides all, find and subscriptions for agents on another node",
+  async () => {
+    const { start } = await cluster(new URL("../agents/access-kinds.mjs", import.meta.url));
+    await using one = await start("one");
+    await using two = await start("two");
+    const keys = numbers(24).map(String);
+    const own = keys.filter((key) => key % 2 === 0).sort();
+    const setMembers = (key, members) =>
+      one.get("board", key, { idempotencyKey: `${members}` }).setMembers(members);
+    const isSpread = async () => {
+      for (const key of keys) await setMembers(key, [own.includes(key) ? "ada" : "bob"]);
+      return [one, two].every((node) => own.some((key) => node.named.rowOf(`board:${key}`) >= 0));
+    };
+    await until("agents on both nodes", isSpread, 60_000);
+    const client = await (await serve(one, { allow: undefined })).connect();
+    const reached = async () => {
+      const found = [];
+      for await (const { key } of client.find("board", {})) found.push(key);
+      const { outcomes } = await client.all("board", { stored: true }).ping();
+      return [found.sort(), [...outcomes.keys()].sort()];
+    };
+    // Both reject while a sector is moving.
+    await expect.poll(reached, { timeout: 60_000 }).toEqual([own, own]);
+    const heard = [];
+    const handlers = { changed: () => heard.push("changed") };
+    for (const key of own)
+      await client.subscribe("board", key, handlers, { onError: ({ code }) => heard.push(code) });
+    for (const key of own) await setMembers(key, ["eve"]);
+    await expect.poll(() => heard, { timeout: 60_000 }).toEqual(own.map(() => "MESH_FORBIDDEN"));
   },
   180_000,
 );

@@ -1,4 +1,4 @@
-import type { RefusalReason } from "../../../api/actor/refusal.ts";
+import type { SentRefusal } from "../../../api/actor/refusal.ts";
 import type { ConflictDetail, Trinary } from "../../../api/actor/result.ts";
 import type { SkipCounts, SkipReason } from "../../../api/mesh/operation-api.ts";
 import { mapWords, popCount } from "../../../coordination/primitives/bitmap.ts";
@@ -261,7 +261,7 @@ export class Gather {
   readonly counts: GatherCounts = { ready: 0, conflict: 0, failed: 0, skipped: 0, acted: 0 };
   readonly conflicts: { readonly agent: number; readonly detail: ConflictDetail }[] = [];
   /** By agent. */
-  readonly refusals: Map<number, RefusalReason> = new Map();
+  readonly refusals: Map<number, SentRefusal> = new Map();
   /** Undefined unless answers are gathered. */
   readonly values: AgentValues | undefined;
   /** Sectors whose final report is in. */
@@ -376,11 +376,11 @@ export class Gather {
   respond(agent: number, trinary: number, value: unknown): void {
     if (trinary === 1) this.values?.set(agent, value);
     else if (trinary === 0) {
-      const { code, message } = value as RefusalReason;
-      this.refusals.set(agent, {
-        code,
-        message: this.refusals.size < MAX_CONFLICTS ? message : "",
-      });
+      const reason = value as SentRefusal;
+      this.refusals.set(
+        agent,
+        this.refusals.size < MAX_CONFLICTS ? reason : { code: reason.code, message: "" },
+      );
     } else if (this.conflicts.length < MAX_CONFLICTS)
       this.conflicts.push({ agent, detail: value as ConflictDetail });
   }

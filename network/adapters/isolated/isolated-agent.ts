@@ -10,7 +10,7 @@ import type {
 import { describeError, withoutInternals } from "../../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
 import type { ActorRef } from "../../../api/actor/ref.ts";
-import { isRefusal, RefusalError, type RefusalReason } from "../../../api/actor/refusal.ts";
+import { dataOf, isRefusal, RefusalError, type RefusalReason } from "../../../api/actor/refusal.ts";
 import { conflict, type Result, ready } from "../../../api/actor/result.ts";
 import type { AgentHost, IsolatedAgentOptions } from "../../../api/mesh/agent-api.ts";
 import type { MeshOptions } from "../../../api/mesh/mesh-api.ts";
@@ -163,8 +163,8 @@ function cleanupOrder(turn: number, who: Who, { reason, error }: CleanupReason):
 function resultOf({ state, value }: Done): Result | RefusalError {
   if (state === 1) return ready(value);
   if (state === -1) return conflict(value as never);
-  const { code, message } = (value ?? {}) as Partial<RefusalReason>;
-  return new RefusalError(String(code), String(message));
+  const reason = (value ?? {}) as RefusalReason;
+  return new RefusalError(String(reason.code), String(reason.message), undefined, dataOf(reason));
 }
 
 /** Without a listener, Node opens its debugger to any process that can send it SIGUSR1. */
