@@ -69,9 +69,6 @@ export {
 export type { Signal } from "./api/actor/signal.ts";
 export { UnsupportedValueError } from "./api/actor/unsupported-value.ts";
 export type * from "./api/mesh/agent-api.ts";
-export type * from "./api/mesh/backlog-api.ts";
-export type * from "./api/mesh/circuit-api.ts";
-export type * from "./api/mesh/conflict-api.ts";
 export type {
   Cut,
   CutGather,
@@ -81,17 +78,9 @@ export type {
   CutSnapshot,
 } from "./api/mesh/cut.ts";
 export { CutError } from "./api/mesh/cut.ts";
-export type * from "./api/mesh/failure-api.ts";
-export type * from "./api/mesh/freeze-api.ts";
-export type * from "./api/mesh/heal-api.ts";
-export type * from "./api/mesh/incident-api.ts";
-export type { Journal, JournalRestored, JournalStatus } from "./api/mesh/journal-api.ts";
-export type * from "./api/mesh/live-api.ts";
 export { LlmError } from "./api/mesh/llm-api.ts";
-export type * from "./api/mesh/log-api.ts";
 export type * from "./api/mesh/mesh-api.ts";
 export type { MeshWithKinds } from "./api/mesh/mesh-api.ts";
-export type * from "./api/mesh/mode-api.ts";
 export type {
   FrameTransport,
   FrameWay,
@@ -101,16 +90,7 @@ export type {
   NodesStatus,
 } from "./api/mesh/node-api.ts";
 export type * from "./api/mesh/operation-api.ts";
-export type * from "./api/mesh/reload-api.ts";
-export type * from "./api/mesh/restart-api.ts";
-export type * from "./api/mesh/roles-api.ts";
-export type * from "./api/mesh/scale-api.ts";
-export type * from "./api/mesh/store-api.ts";
 export type * from "./api/mesh/task-api.ts";
-export type * from "./api/mesh/threat-api.ts";
-export type * from "./api/mesh/trace-api.ts";
-export type * from "./api/mesh/trust-api.ts";
-export type * from "./api/mesh/why-api.ts";
 export type {
   AllForecastOptions,
   AllOptions,
@@ -179,6 +159,26 @@ export type { StandardSchema } from "./api/named/standard-schema.ts";
 export type * from "./api/named/steps.ts";
 export * from "./api/named/tables.ts";
 export type { CloseReason } from "./api/protocol/frames.ts";
+export type * from "./api/services/backlog-api.ts";
+export type * from "./api/services/circuit-api.ts";
+export type * from "./api/services/conflict-api.ts";
+export type * from "./api/services/failure-api.ts";
+export type * from "./api/services/freeze-api.ts";
+export type * from "./api/services/heal-api.ts";
+export type * from "./api/services/incident-api.ts";
+export type { Journal, JournalRestored, JournalStatus } from "./api/services/journal-api.ts";
+export type * from "./api/services/live-api.ts";
+export type * from "./api/services/log-api.ts";
+export type * from "./api/services/mode-api.ts";
+export type * from "./api/services/reload-api.ts";
+export type * from "./api/services/restart-api.ts";
+export type * from "./api/services/roles-api.ts";
+export type * from "./api/services/scale-api.ts";
+export type * from "./api/services/store-api.ts";
+export type * from "./api/services/threat-api.ts";
+export type * from "./api/services/trace-api.ts";
+export type * from "./api/services/trust-api.ts";
+export type * from "./api/services/why-api.ts";
 export { type MeshServer, type ServeOptions, serveMesh } from "./console/cli/serve-mesh.ts";
 export type { RemoteClockReading } from "./coordination/clocks/remote-clocks.ts";
 export type { Kpi } from "./coordination/kpis/kpi.ts";

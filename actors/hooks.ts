@@ -6,8 +6,8 @@
 import type { OperationEnvelope } from "../api/actor/context.ts";
 import type { Receipt, WaitingReceipt } from "../api/actor/receipt.ts";
 import type { ConflictDetail, Result } from "../api/actor/result.ts";
-import type { FailureClass } from "../api/mesh/failure-api.ts";
-import type { Incident } from "../api/mesh/incident-api.ts";
+import type { FailureClass } from "../api/services/failure-api.ts";
+import type { Incident } from "../api/services/incident-api.ts";
 import type { Header } from "../mailbox/header.ts";
 import type { DeadMark, MessageName } from "../mailbox/journal-entry.ts";
 import type { InLane } from "../mailbox/lanes.ts";

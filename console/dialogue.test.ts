@@ -2,7 +2,7 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assert, beforeEach, describe, test } from "vitest";
-import type { OperatorAct } from "../api/mesh/threat-api.ts";
+import type { OperatorAct } from "../api/services/threat-api.ts";
 import { systemClock } from "../platform/clock.ts";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { Person } from "../test/support/person.ts";

@@ -9,7 +9,7 @@ import {
   type Span,
   type Telemetry,
   threadTelemetry,
-} from "../platform/telemetry.ts";
+} from "../platform/logging/telemetry.ts";
 import { withoutHeader } from "./calls/call-header.ts";
 import { Verb } from "./calls/protocol.ts";
 

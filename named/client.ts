@@ -18,7 +18,7 @@ import type { Runs } from "../api/named/runs.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
-import { threadTelemetry } from "../platform/telemetry.ts";
+import { threadTelemetry } from "../platform/logging/telemetry.ts";
 import { RunAdmin } from "./admin/run-admin.ts";
 import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";

@@ -3,7 +3,7 @@
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { Secret } from "../api/mesh/agent-api.ts";
 import type { BackOff } from "./back-off.ts";
-import { maskLogin } from "./mask-login.ts";
+import { maskLogin } from "./logging/mask-login.ts";
 
 /** RFC 9110, 5.1 and 5.5. */
 const HEADER_NAME = /^[!#$%&'*+.^_`|~\w-]+$/;

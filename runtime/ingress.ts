@@ -23,7 +23,7 @@ import type {
   PipelineOptions,
   PipelineResult,
 } from "../api/mesh/operation-api.ts";
-import type { Span } from "../platform/telemetry.ts";
+import type { Span } from "../platform/logging/telemetry.ts";
 import type { MeshModes, OperationRequest } from "../supervisors/safeguards/modes.ts";
 
 /** Default timeout, ms. The operating mode may extend it. */

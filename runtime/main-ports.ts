@@ -2,10 +2,10 @@ import type { NamedSelections } from "../actors/operations/orchestrator/selectio
 import type { MeshPlan } from "../actors/thread/memory.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { Clock, Log } from "../api/actor/ports.ts";
-import type { ConflictLog } from "../api/mesh/conflict-log.ts";
 import type { Cut } from "../api/mesh/cut.ts";
-import type { OperatorOptions } from "../api/mesh/mode-api.ts";
 import type { Peers } from "../api/mesh/peers.ts";
+import type { ConflictLog } from "../api/services/conflict-log.ts";
+import type { OperatorOptions } from "../api/services/mode-api.ts";
 import type { DeviceConnections } from "../coordination/planning/device-traffic.ts";
 import type { CapabilityTable } from "../coordination/registry/capability.ts";
 import type { BreakerSettings } from "../coordination/safeguards/breaker-tree.ts";

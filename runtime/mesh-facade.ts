@@ -5,14 +5,7 @@ import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { ActorRef, Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
-import type { Circuits } from "../api/mesh/circuit-api.ts";
-import type { Conflicts, HumanInbox, Quarantine } from "../api/mesh/conflict-api.ts";
 import type { Cut, LiveCut } from "../api/mesh/cut.ts";
-import type { FailureReport } from "../api/mesh/failure-api.ts";
-import type { FreezeOptions, FreezeResult, ThawResult } from "../api/mesh/freeze-api.ts";
-import type { HealOptions, HealResult } from "../api/mesh/heal-api.ts";
-import type { Incident } from "../api/mesh/incident-api.ts";
-import type { Live } from "../api/mesh/live-api.ts";
 import type {
   AgentFilter,
   BroadcastOptions,
@@ -22,7 +15,6 @@ import type {
   MeshEvents,
 } from "../api/mesh/mesh-api.ts";
 import type { MeshServices } from "../api/mesh/mesh-services.ts";
-import type { Modes } from "../api/mesh/mode-api.ts";
 import type {
   AskGroups,
   AskSelection,
@@ -39,15 +31,23 @@ import type {
   PipelineResult,
   Routes,
 } from "../api/mesh/operation-api.ts";
-import type { ReloadOptions, ReloadResult } from "../api/mesh/reload-api.ts";
-import type { RestartOptions, RestartResult } from "../api/mesh/restart-api.ts";
-import type { Roles } from "../api/mesh/roles-api.ts";
-import type { Scale } from "../api/mesh/scale-api.ts";
 import type { Tasks } from "../api/mesh/task-api.ts";
-import type { Threats } from "../api/mesh/threat-api.ts";
-import type { Traces } from "../api/mesh/trace-api.ts";
-import type { Why } from "../api/mesh/why-api.ts";
 import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
+import type { Circuits } from "../api/services/circuit-api.ts";
+import type { Conflicts, HumanInbox, Quarantine } from "../api/services/conflict-api.ts";
+import type { FailureReport } from "../api/services/failure-api.ts";
+import type { FreezeOptions, FreezeResult, ThawResult } from "../api/services/freeze-api.ts";
+import type { HealOptions, HealResult } from "../api/services/heal-api.ts";
+import type { Incident } from "../api/services/incident-api.ts";
+import type { Live } from "../api/services/live-api.ts";
+import type { Modes } from "../api/services/mode-api.ts";
+import type { ReloadOptions, ReloadResult } from "../api/services/reload-api.ts";
+import type { RestartOptions, RestartResult } from "../api/services/restart-api.ts";
+import type { Roles } from "../api/services/roles-api.ts";
+import type { Scale } from "../api/services/scale-api.ts";
+import type { Threats } from "../api/services/threat-api.ts";
+import type { Traces } from "../api/services/trace-api.ts";
+import type { Why } from "../api/services/why-api.ts";
 import type { Kpis } from "../coordination/kpis/kpis.ts";
 import type { AgentImpedance } from "../coordination/registry/agent-impedance.ts";
 import { refOf, rowOfRef } from "../coordination/registry/child-ref.ts";

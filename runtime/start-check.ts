@@ -1,6 +1,6 @@
 import { reviveError } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
-import type { Incident } from "../api/mesh/incident-api.ts";
+import type { Incident } from "../api/services/incident-api.ts";
 import { ACTIVE, DEGRADED, isOver, VACANT_SLOT } from "../coordination/registry/agent-state.ts";
 import { type Pause, realPause } from "../platform/scheduler.ts";
 import type { Dispatcher } from "./dispatch/dispatcher.ts";

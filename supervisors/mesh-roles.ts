@@ -3,7 +3,7 @@ import type { Outbox } from "../actors/messaging/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { VACANT } from "../actors/thread/role-table.ts";
 import { MeshError, UnknownActorError } from "../api/actor/errors.ts";
-import type { CoordinatorReport, LeadReport, Roles } from "../api/mesh/roles-api.ts";
+import type { CoordinatorReport, LeadReport, Roles } from "../api/services/roles-api.ts";
 import {
   addressOf,
   clusterAddress,

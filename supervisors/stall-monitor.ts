@@ -1,8 +1,8 @@
 import { takesCalls } from "../actors/messaging/call-targets.ts";
 import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadView } from "../actors/thread/memory.ts";
-import type { BacklogStatus, StalledAgent } from "../api/mesh/backlog-api.ts";
-import type { Incident } from "../api/mesh/incident-api.ts";
+import type { BacklogStatus, StalledAgent } from "../api/services/backlog-api.ts";
+import type { Incident } from "../api/services/incident-api.ts";
 import { ACTIVE, DEGRADED, operationalState } from "../coordination/registry/agent-state.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { rowsInUse } from "../coordination/registry/registry.ts";

@@ -1,4 +1,4 @@
-import type { AgentCounts } from "../../api/mesh/live-api.ts";
+import type { AgentCounts } from "../../api/services/live-api.ts";
 import {
   ACTIVE,
   DEGRADED,

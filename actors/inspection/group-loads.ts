@@ -1,5 +1,5 @@
 import type { Clock } from "../../api/actor/ports.ts";
-import type { GroupLevel, GroupLoad } from "../../api/mesh/live-api.ts";
+import type { GroupLevel, GroupLoad } from "../../api/services/live-api.ts";
 import { CountRates } from "../../coordination/primitives/count-rates.ts";
 import { totalDelayOf } from "../../coordination/registry/agent-impedance.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";

@@ -1,5 +1,5 @@
 import type { Log } from "../../api/actor/ports.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { Incident } from "../../api/services/incident-api.ts";
 
 /** Incidents kept for `inspect`. */
 const KEPT = 5000;

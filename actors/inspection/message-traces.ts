@@ -1,5 +1,5 @@
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import type { Hop, Trace, Traces } from "../../api/mesh/trace-api.ts";
+import type { Hop, Trace, Traces } from "../../api/services/trace-api.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { kindOf } from "../../coordination/topology/topology.ts";
 import type { TracedMessage } from "../../mailbox/message-trace.ts";

@@ -1,7 +1,7 @@
 import type { Clock } from "../../api/actor/ports.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { AgentFilter, Inspection, MeshStatus, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import type { Peers } from "../../api/mesh/peers.ts";
+import type { Incident } from "../../api/services/incident-api.ts";
 import {
   type AgentImpedance,
   readRow,

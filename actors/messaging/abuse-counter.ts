@@ -1,4 +1,4 @@
-import type { FailureClass } from "../../api/mesh/failure-api.ts";
+import type { FailureClass } from "../../api/services/failure-api.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";

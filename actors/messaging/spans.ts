@@ -15,7 +15,7 @@ import {
   type SpanRole,
   type SpanStart,
   type Telemetry,
-} from "../../platform/telemetry.ts";
+} from "../../platform/logging/telemetry.ts";
 import type { AgentCell } from "../cell.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { TurnEnd } from "../turn-end.ts";

@@ -1,7 +1,7 @@
 /** The control requests that threads send each other, and their replies. */
 
-import type { FailureClass } from "../../api/mesh/failure-api.ts";
 import type { AccessRequest } from "../../api/named/kind-context.ts";
+import type { FailureClass } from "../../api/services/failure-api.ts";
 import type { RemoteClockReading } from "../../coordination/clocks/remote-clocks.ts";
 
 /** An ask whose caller has aborted it. Sender, number and time identify a message on every node (`origin-id.ts`). */

@@ -12,9 +12,9 @@ import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import type { OriginId } from "../../mailbox/origin-id.ts";
 import type { Shape } from "../../mailbox/shapes.ts";
 import { MeshError } from "../actor/errors.ts";
+import type { Threat } from "../services/threat-api.ts";
 import type { DeadLetterReason } from "./mesh-api.ts";
 import type { AvoidedRoute } from "./operation-api.ts";
-import type { Threat } from "./threat-api.ts";
 
 /**
  * A consistent snapshot of a whole mesh, as plain data. It holds what replacement workers would recover if all workers

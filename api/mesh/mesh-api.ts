@@ -20,20 +20,34 @@ import type { EventAccess } from "../named/events.ts";
 import type { TickAccess } from "../named/every.ts";
 import type { NamedAccess, UntypedKinds } from "../named/handle.ts";
 import type { NamedAgents, NamedInspection } from "../named/named-agents.ts";
+import type { BacklogStatus } from "../services/backlog-api.ts";
+import type {
+  BreakerOptions,
+  CircuitEvent,
+  Circuits,
+  OpenCircuits,
+} from "../services/circuit-api.ts";
+import type { Conflicts, HumanInbox, Quarantine } from "../services/conflict-api.ts";
+import type { FailureReport } from "../services/failure-api.ts";
+import type { FreezeOptions, FreezeResult, Frozen, ThawResult } from "../services/freeze-api.ts";
+import type { HealOptions, HealResult } from "../services/heal-api.ts";
+import type { Incident } from "../services/incident-api.ts";
+import type { Journal, JournalStatus } from "../services/journal-api.ts";
+import type { AgentCounts, Live } from "../services/live-api.ts";
+import type { LogEntry } from "../services/log-api.ts";
+import type { ModeEvent, Modes, OperatorOptions } from "../services/mode-api.ts";
+import type { ReloadOptions, ReloadResult } from "../services/reload-api.ts";
+import type { RestartOptions, RestartResult } from "../services/restart-api.ts";
+import type { CoordinatorReport, LeadReport, Roles } from "../services/roles-api.ts";
+import type { Scale } from "../services/scale-api.ts";
+import type { AuditStore, StoreOptions, StoreStatus } from "../services/store-api.ts";
+import type { Threat, ThreatStatus, Threats } from "../services/threat-api.ts";
+import type { Traces } from "../services/trace-api.ts";
+import type { Trust, TrustLevel, TrustStatus } from "../services/trust-api.ts";
+import type { Why } from "../services/why-api.ts";
 import type { AgentSource, AgentsByClass } from "./agent-api.ts";
-import type { BacklogStatus } from "./backlog-api.ts";
-import type { BreakerOptions, CircuitEvent, Circuits, OpenCircuits } from "./circuit-api.ts";
-import type { Conflicts, HumanInbox, Quarantine } from "./conflict-api.ts";
 import type { Cut, LiveCut } from "./cut.ts";
-import type { FailureReport } from "./failure-api.ts";
-import type { FreezeOptions, FreezeResult, Frozen, ThawResult } from "./freeze-api.ts";
-import type { HealOptions, HealResult } from "./heal-api.ts";
-import type { Incident } from "./incident-api.ts";
-import type { Journal, JournalStatus } from "./journal-api.ts";
-import type { AgentCounts, Live } from "./live-api.ts";
 import type { LlmAgentOptions } from "./llm-api.ts";
-import type { LogEntry } from "./log-api.ts";
-import type { ModeEvent, Modes, OperatorOptions } from "./mode-api.ts";
 import type { NodeOptions, Nodes, NodesStatus } from "./node-api.ts";
 import type {
   AskGroups,
@@ -53,17 +67,8 @@ import type {
   Routes,
   SkipCounts,
 } from "./operation-api.ts";
-import type { ReloadOptions, ReloadResult } from "./reload-api.ts";
-import type { RestartOptions, RestartResult } from "./restart-api.ts";
-import type { CoordinatorReport, LeadReport, Roles } from "./roles-api.ts";
-import type { Scale } from "./scale-api.ts";
-import type { AuditStore, StoreOptions, StoreStatus } from "./store-api.ts";
 import type { RestartType, SupervisionOptions } from "./supervision.ts";
 import type { Tasks } from "./task-api.ts";
-import type { Threat, ThreatStatus, Threats } from "./threat-api.ts";
-import type { Traces } from "./trace-api.ts";
-import type { Trust, TrustLevel, TrustStatus } from "./trust-api.ts";
-import type { Why } from "./why-api.ts";
 
 /** The status of a mesh, as the `status` command shows it. Read from shared memory, without involving agents. */
 export interface MeshStatus extends BacklogStatus {

@@ -1,12 +1,12 @@
 import type { OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
 import type { TopologySize } from "../../coordination/topology/topology.ts";
-import type { CircuitStatus } from "./circuit-api.ts";
-import type { Frozen } from "./freeze-api.ts";
+import type { CircuitStatus } from "../services/circuit-api.ts";
+import type { Frozen } from "../services/freeze-api.ts";
+import type { Threat } from "../services/threat-api.ts";
+import type { KeyOrder } from "../services/trust-types.ts";
 import type { MeshStatus, WorkerStatus } from "./mesh-api.ts";
 import type { AvoidedRoute } from "./operation-api.ts";
 import type { ToldTasks } from "./task-api.ts";
-import type { Threat } from "./threat-api.ts";
-import type { KeyOrder } from "./trust-types.ts";
 
 /** Options for joining other nodes through a NATS server with JetStream. */
 export interface NodeOptions {

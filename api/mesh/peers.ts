@@ -1,8 +1,8 @@
 import type { OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
-import type { CircuitFailure } from "./circuit-failure.ts";
+import type { CircuitFailure } from "../services/circuit-failure.ts";
+import type { Trace } from "../services/trace-api.ts";
 import type { MeshFreezer } from "./mesh-services.ts";
 import type { ToldTasks } from "./task-api.ts";
-import type { Trace } from "./trace-api.ts";
 
 /** What the local services need from other nodes. A result of `undefined` means that the caller acts locally. */
 export interface Peers {

@@ -6,9 +6,9 @@
  * TRANSIT fails it. While a person is being asked, the task is in the input-required state.
  */
 
-import type { InboxItem } from "../../api/mesh/conflict-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { DelegationResult } from "../../api/mesh/operation-api.ts";
+import type { InboxItem } from "../../api/services/conflict-api.ts";
 import { partsOf, textIn, valueIn } from "../../platform/a2a/a2a-parts.ts";
 import { type ListTasksRequest, type Message, TASK_STATE } from "../../platform/a2a/a2a-sdk.ts";
 import { type Command, type CommandWatch, checkArguments } from "../command/command.ts";

@@ -6,8 +6,8 @@ import type {
   Conflicts,
   RecordedConflict,
   Verification,
-} from "../../api/mesh/conflict-api.ts";
-import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
+} from "../../api/services/conflict-api.ts";
+import type { ConflictLog } from "../../api/services/conflict-log.ts";
 import {
   CONFLICT_TYPES,
   type ConflictPriority,

@@ -1,6 +1,6 @@
 /** `inbox`: lists and decides the approvals and questions that wait for a person. */
 
-import type { HumanInbox, InboxItem } from "../../api/mesh/conflict-api.ts";
+import type { HumanInbox, InboxItem } from "../../api/services/conflict-api.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { choiceArgument } from "../command/parameters.ts";
 import { flag, text } from "../command/values.ts";

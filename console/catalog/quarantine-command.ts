@@ -5,7 +5,7 @@ import type {
   QuarantinedData,
   QuarantinedItem,
   Release,
-} from "../../api/mesh/conflict-api.ts";
+} from "../../api/services/conflict-api.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { choiceArgument, choiceOption, countOption } from "../command/parameters.ts";
 import { text } from "../command/values.ts";

@@ -1,8 +1,8 @@
 /** `tokens`: issues, narrows and shows short-lived capability tokens for calling guarded actions. */
 
 import type { TokenRequest } from "../../api/actor/context.ts";
-import type { ReadToken, Trust } from "../../api/mesh/trust-api.ts";
-import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../api/mesh/trust-types.ts";
+import type { ReadToken, Trust } from "../../api/services/trust-api.ts";
+import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../api/services/trust-types.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import { durationOption } from "../command/parameters.ts";
 import { choice, text, words } from "../command/values.ts";

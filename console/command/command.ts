@@ -10,9 +10,9 @@
  * plus step-up authentication to destroy. operator/gate.ts enforces this for every front end.
  */
 
-import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { maskLogin } from "../../platform/mask-login.ts";
+import type { ConflictLog } from "../../api/services/conflict-log.ts";
+import { maskLogin } from "../../platform/logging/mask-login.ts";
 import { withoutSecrets } from "../operator/audit-entry.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import type { Caller, Need, Role } from "../operator/role.ts";

@@ -1,7 +1,7 @@
 /** Classifies every command for the detection of compromised operators. */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { ActKind, Operator, OperatorAct } from "../../api/mesh/threat-api.ts";
+import type { ActKind, Operator, OperatorAct } from "../../api/services/threat-api.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import { textWithoutSecrets } from "../operator/audit-entry.ts";

@@ -14,8 +14,8 @@ import {
   type SharedStoreKind,
 } from "../../api/mesh/node-api.ts";
 import type { RestartType } from "../../api/mesh/supervision.ts";
-import { TRUST_LEVELS, type TrustLevel } from "../../api/mesh/trust-api.ts";
 import type { RemoteKindOptions } from "../../api/named/devices.ts";
+import { TRUST_LEVELS, type TrustLevel } from "../../api/services/trust-api.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction/prediction.ts";
 import { splitCamelCase } from "../../coordination/primitives/values.ts";
 import type { ClassShares } from "../../coordination/topology/class-mix.ts";

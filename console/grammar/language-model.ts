@@ -7,7 +7,7 @@
  */
 
 import type { LlmMessage } from "../../api/mesh/llm-api.ts";
-import { maskLogin } from "../../platform/mask-login.ts";
+import { maskLogin } from "../../platform/logging/mask-login.ts";
 import {
   argumentsSchema,
   type Command,

@@ -1,7 +1,7 @@
 /** The dashboard's event stream: what the mesh reports, as short lines, with repeats merged. */
 
-import { BY_OPERATOR, type Incident } from "../../api/mesh/incident-api.ts";
 import type { Mesh, MeshEvents } from "../../api/mesh/mesh-api.ts";
+import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
 import { type FeedEvent, KEPT_PER_KIND } from "../dashboard/wire.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 

@@ -1,4 +1,4 @@
-import type { AuditStore, StoredAudit } from "../../api/mesh/store-api.ts";
+import type { AuditStore, StoredAudit } from "../../api/services/store-api.ts";
 import type { AuditEntry } from "./audit-entry.ts";
 
 /** Maximum missing entries copied to the store in a catch-up. */

@@ -6,8 +6,8 @@
  */
 import { randomBytes } from "node:crypto";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { AuditStore } from "../../api/mesh/store-api.ts";
-import type { OperatorSign, Threats } from "../../api/mesh/threat-api.ts";
+import type { AuditStore } from "../../api/services/store-api.ts";
+import type { OperatorSign, Threats } from "../../api/services/threat-api.ts";
 import { onwardClock, wallClock } from "../../platform/clock.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { AuditBacklog } from "./audit-backlog.ts";

@@ -1,7 +1,8 @@
 /** Finds the freezes and circuit breakers that deliberately keep work from a sector, a cluster or a part of one. */
-import type { CircuitStatus } from "../../api/mesh/circuit-api.ts";
-import type { Frozen } from "../../api/mesh/freeze-api.ts";
+
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { CircuitStatus } from "../../api/services/circuit-api.ts";
+import type { Frozen } from "../../api/services/freeze-api.ts";
 import { formatMoment } from "../terminal/format.ts";
 
 /** Maximum breakers reported for one address. */

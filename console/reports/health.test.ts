@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
+import { BY_OPERATOR } from "../../api/services/incident-api.ts";
 import { KpiStats } from "../../coordination/kpis/kpis.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { Host } from "../../test/support/host.ts";

@@ -3,9 +3,9 @@
  * the conflict log and the data directory, and never queries an agent.
  */
 
-import type { RecordedConflict } from "../../api/mesh/conflict-api.ts";
-import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { RecordedConflict } from "../../api/services/conflict-api.ts";
+import { BY_OPERATOR } from "../../api/services/incident-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import type { CheckLine } from "../terminal/check-line.ts";
 import {

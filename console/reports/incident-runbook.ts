@@ -8,9 +8,9 @@
  * A deliberately frozen sector is not a failure, so the runbook reports the freeze and ends.
  */
 
-import type { Frozen } from "../../api/mesh/freeze-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { Why } from "../../api/mesh/why-api.ts";
+import type { Frozen } from "../../api/services/freeze-api.ts";
+import type { Why } from "../../api/services/why-api.ts";
 import {
   clusterFails,
   isWidespread,

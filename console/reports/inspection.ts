@@ -1,9 +1,9 @@
 /** What `inspect` shows of one address. */
 
 import { formatError } from "../../api/actor/error-details.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { Inspection } from "../../api/mesh/mesh-api.ts";
-import type { LeadReport } from "../../api/mesh/roles-api.ts";
+import type { Incident } from "../../api/services/incident-api.ts";
+import type { LeadReport } from "../../api/services/roles-api.ts";
 import {
   formatBytes,
   formatDuration,

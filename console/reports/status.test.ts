@@ -1,5 +1,5 @@
 import { assert, describe, test } from "vitest";
-import type { TrustStatus } from "../../api/mesh/trust-api.ts";
+import type { TrustStatus } from "../../api/services/trust-api.ts";
 import { modeOf } from "../../coordination/safeguards/operating-mode.ts";
 import { REFUSALS } from "../../platform/trust/lanes/trust-plan.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";

@@ -1,5 +1,5 @@
 /** Renders an operation trace: its slowest paths, one per line, with times relative to the start. */
-import type { AgentPath, OperationTrace, PathOutcome } from "../../api/mesh/trace-api.ts";
+import type { AgentPath, OperationTrace, PathOutcome } from "../../api/services/trace-api.ts";
 import { formatCount, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { type Column, table } from "../terminal/table.ts";

@@ -4,7 +4,7 @@
  */
 import { BlockList, isIP } from "node:net";
 import { MeshError } from "../../api/actor/errors.ts";
-import { maskLogin } from "../mask-login.ts";
+import { maskLogin } from "../logging/mask-login.ts";
 import { PROXY_REFUSED } from "./http-retry.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;

@@ -1,6 +1,6 @@
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { createTopology } from "../../coordination/topology/topology.ts";
-import { createLog } from "../log.ts";
+import { createLog } from "../logging/log.ts";
 import { BudgetShares } from "./budget-shares.ts";
 import { BudgetTree, budgetBytes, type Refusal } from "./llm-budget.ts";
 

@@ -1,6 +1,6 @@
 /** Spans of model calls, by OpenTelemetry's conventions for generative AI. Prompts and answers are left out. */
 import type { LlmAnswer } from "../../api/mesh/llm-api.ts";
-import { threadTelemetry } from "../telemetry.ts";
+import { threadTelemetry } from "../logging/telemetry.ts";
 import type { ChatRequest } from "./chat-request.ts";
 import type { ModelSettings } from "./model-settings.ts";
 

@@ -3,9 +3,9 @@ import { resolve as resolvePath } from "node:path";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import type { ReloadOptions } from "../../api/mesh/reload-api.ts";
 import type { RestartType, Supervision } from "../../api/mesh/supervision.ts";
-import { TRUST_LEVELS } from "../../api/mesh/trust-api.ts";
+import type { ReloadOptions } from "../../api/services/reload-api.ts";
+import { TRUST_LEVELS } from "../../api/services/trust-api.ts";
 import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction/prediction.ts";
 import {
   BREAKER_SETTINGS,

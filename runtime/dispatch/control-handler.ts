@@ -7,7 +7,7 @@ import type {
   MoveRequest,
   Request,
 } from "../../actors/thread/control-requests.ts";
-import { BY_OPERATOR } from "../../api/mesh/incident-api.ts";
+import { BY_OPERATOR } from "../../api/services/incident-api.ts";
 import { OFFLINE, staysDown } from "../../coordination/registry/agent-state.ts";
 import { rowOfRef } from "../../coordination/registry/child-ref.ts";
 import { addressOf } from "../../coordination/topology/address.ts";

@@ -5,7 +5,7 @@ import type { AgentHost, AgentModule } from "../../api/mesh/agent-api.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import type { ModelPorts } from "../../named/llm/thread-model.ts";
 import { systemClock } from "../../platform/clock.ts";
-import { createLog } from "../../platform/log.ts";
+import { createLog } from "../../platform/logging/log.ts";
 import { loadErrorText } from "../../platform/modules/load-error.ts";
 import { importUserModule } from "../../platform/modules/user-module.ts";
 import type { AgentModules } from "../config/agent-modules.ts";

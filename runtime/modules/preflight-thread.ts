@@ -4,8 +4,8 @@ import type { Behavior } from "../../api/actor/behavior.ts";
 import { describeError } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
+import { openTelemetry } from "../../platform/logging/telemetry.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
-import { openTelemetry } from "../../platform/telemetry.ts";
 import { readBehavior } from "./behavior-modules.ts";
 import type { ModuleOutline, Trial, TrialAnswer } from "./reload-preflight.ts";
 

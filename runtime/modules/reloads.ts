@@ -5,7 +5,7 @@ import type { SavedState } from "../../actors/thread/control-requests.ts";
 import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
-import type { ReloadOptions, ReloadResult } from "../../api/mesh/reload-api.ts";
+import type { ReloadOptions, ReloadResult } from "../../api/services/reload-api.ts";
 import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
 import { SerialTasks } from "../../platform/promises.ts";
 import { isUsersFile } from "../config/agent-modules.ts";

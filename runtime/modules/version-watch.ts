@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { formatError } from "../../api/actor/error-details.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { Incident } from "../../api/services/incident-api.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { sectorsOfShard } from "../../coordination/topology/placement.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";

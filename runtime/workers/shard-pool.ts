@@ -19,7 +19,7 @@ import {
 } from "../../mailbox/layout.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import { warnOfConversion } from "../../platform/conversion-warning.ts";
-import type { LogOptions } from "../../platform/log.ts";
+import type { LogOptions } from "../../platform/logging/log.ts";
 import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
 import type { PoolListener } from "../../supervisors/worker-host.ts";
 import type { ModuleVersions } from "../modules/module-versions.ts";

@@ -15,10 +15,10 @@ import {
 } from "../../mailbox/layout.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
 import { shrinkHeap } from "../../platform/heap.ts";
-import { createLog, type LogOptions } from "../../platform/log.ts";
+import { createLog, type LogOptions } from "../../platform/logging/log.ts";
+import { openTelemetry } from "../../platform/logging/telemetry.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { catchStrayErrors, crashThread } from "../../platform/stray-errors.ts";
-import { openTelemetry } from "../../platform/telemetry.ts";
 import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
 import type { Death } from "../dispatch/crash-recovery.ts";
 import { Dispatcher } from "../dispatch/dispatcher.ts";

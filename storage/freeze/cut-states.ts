@@ -1,5 +1,5 @@
 import type { Cut } from "../../api/mesh/cut.ts";
-import type { Preserved } from "../../api/mesh/freeze-api.ts";
+import type { Preserved } from "../../api/services/freeze-api.ts";
 import { isOver } from "../../coordination/registry/agent-state.ts";
 import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
 

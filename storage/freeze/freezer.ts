@@ -4,6 +4,8 @@ import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { type Cut, checkCut, type LiveCut } from "../../api/mesh/cut.ts";
+import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
+import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import type {
   FreezeOptions,
   FreezeResult,
@@ -11,10 +13,8 @@ import type {
   LateWorker,
   Preserved,
   ThawResult,
-} from "../../api/mesh/freeze-api.ts";
-import { describeLateWorkers } from "../../api/mesh/freeze-api.ts";
-import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
-import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
+} from "../../api/services/freeze-api.ts";
+import { describeLateWorkers } from "../../api/services/freeze-api.ts";
 import { isOver } from "../../coordination/registry/agent-state.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";

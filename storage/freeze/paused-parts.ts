@@ -1,8 +1,8 @@
 import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
-import type { Frozen, LateWorker, ThawResult } from "../../api/mesh/freeze-api.ts";
 import type { PausedPart } from "../../api/mesh/node-api.ts";
+import type { Frozen, LateWorker, ThawResult } from "../../api/services/freeze-api.ts";
 import { isOver } from "../../coordination/registry/agent-state.ts";
 import { RouteMark, type RouteMarks } from "../../coordination/routing/routes.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";

@@ -1,5 +1,5 @@
 import type { Log } from "../../api/actor/ports.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
+import type { Incident } from "../../api/services/incident-api.ts";
 import { systemClock } from "../../platform/clock.ts";
 
 /** Time without a failure after which the disk counts as recovered, ms. A nearly full disk fails intermittently. */

@@ -2,14 +2,14 @@ import { randomBytes } from "node:crypto";
 import type { Incidents } from "../../actors/inspection/incidents.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
-import type { Conflicts, HumanInbox, Quarantine } from "../../api/mesh/conflict-api.ts";
+import type { Conflicts, HumanInbox, Quarantine } from "../../api/services/conflict-api.ts";
 import {
   type ConflictLog,
   LOG_VERBS,
   promised,
   type RecordedOperation,
-} from "../../api/mesh/conflict-log.ts";
-import type { AuditStore, StoreStatus } from "../../api/mesh/store-api.ts";
+} from "../../api/services/conflict-log.ts";
+import type { AuditStore, StoreStatus } from "../../api/services/store-api.ts";
 import type { OperationEntry } from "../../coordination/conflicts/conflict-entry.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";

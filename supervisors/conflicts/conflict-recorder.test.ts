@@ -1,6 +1,6 @@
 import { assert, describe, test } from "vitest";
 import { MeshError } from "../../api/actor/errors.ts";
-import { type Append, type ConflictLog, promised } from "../../api/mesh/conflict-log.ts";
+import { type Append, type ConflictLog, promised } from "../../api/services/conflict-log.ts";
 import { systemLater } from "../../platform/scheduler.ts";
 import { conflict } from "../../test/support/conflict-log-contract.ts";
 import { until } from "../../test/support/mesh.ts";

@@ -1,5 +1,5 @@
 import { MeshError } from "../../api/actor/errors.ts";
-import type { Append, ConflictLog, HeldSums } from "../../api/mesh/conflict-log.ts";
+import type { Append, ConflictLog, HeldSums } from "../../api/services/conflict-log.ts";
 import { whyUnwritable } from "../../coordination/conflicts/written-value.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";

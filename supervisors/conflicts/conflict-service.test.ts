@@ -2,7 +2,7 @@ import { assert, describe, test } from "vitest";
 import { Incidents } from "../../actors/inspection/incidents.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import { ACCEPTED } from "../../api/actor/receipt.ts";
-import { type ConflictLog, promised } from "../../api/mesh/conflict-log.ts";
+import { type ConflictLog, promised } from "../../api/services/conflict-log.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { systemLater } from "../../platform/scheduler.ts";
 import { conflict, resolved } from "../../test/support/conflict-log-contract.ts";

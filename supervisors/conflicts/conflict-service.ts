@@ -2,6 +2,7 @@ import type { Incidents } from "../../actors/inspection/incidents.ts";
 import { isOutside, messageIdOf } from "../../actors/thread/message-id.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
+import { Listeners } from "../../api/mesh/listeners.ts";
 import {
   type ConflictCounts,
   type ConflictEvents,
@@ -9,15 +10,14 @@ import {
   decidingComment,
   type InboxItem,
   type ResolveOptions,
-} from "../../api/mesh/conflict-api.ts";
+} from "../../api/services/conflict-api.ts";
 import type {
   Conflict,
   ConflictFilter,
   ConflictHistory,
   LogExpectation,
   Verification,
-} from "../../api/mesh/conflict-log.ts";
-import { Listeners } from "../../api/mesh/listeners.ts";
+} from "../../api/services/conflict-log.ts";
 import {
   conflictPriority,
   dueMs,

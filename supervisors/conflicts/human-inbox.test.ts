@@ -1,5 +1,5 @@
 import { assert, describe, test } from "vitest";
-import { promised } from "../../api/mesh/conflict-log.ts";
+import { promised } from "../../api/services/conflict-log.ts";
 import { systemLater } from "../../platform/scheduler.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
 import { QuestionInbox } from "./human-inbox.ts";

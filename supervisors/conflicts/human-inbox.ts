@@ -1,13 +1,13 @@
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import { Listeners } from "../../api/mesh/listeners.ts";
 import type {
   Decision,
   HumanInbox,
   InboxEvents,
   InboxItem,
   Question,
-} from "../../api/mesh/conflict-api.ts";
-import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
-import { Listeners } from "../../api/mesh/listeners.ts";
+} from "../../api/services/conflict-api.ts";
+import type { ConflictLog } from "../../api/services/conflict-log.ts";
 import type { InboxNote } from "../../coordination/conflicts/conflict-entry.ts";
 import type { ConflictRecorder } from "./conflict-recorder.ts";
 

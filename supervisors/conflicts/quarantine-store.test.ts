@@ -1,7 +1,7 @@
 import { assert, test } from "vitest";
 import { MeshError } from "../../api/actor/errors.ts";
 import { ACCEPTED } from "../../api/actor/receipt.ts";
-import { type ConflictLog, promised } from "../../api/mesh/conflict-log.ts";
+import { type ConflictLog, promised } from "../../api/services/conflict-log.ts";
 import { systemLater } from "../../platform/scheduler.ts";
 import { recordOf, resolved } from "../../test/support/conflict-log-contract.ts";
 import { until } from "../../test/support/mesh.ts";

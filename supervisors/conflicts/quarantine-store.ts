@@ -7,8 +7,8 @@ import type {
   QuarantinedData,
   QuarantinedItem,
   Release,
-} from "../../api/mesh/conflict-api.ts";
-import type { ConflictLog } from "../../api/mesh/conflict-log.ts";
+} from "../../api/services/conflict-api.ts";
+import type { ConflictLog } from "../../api/services/conflict-log.ts";
 import type { QuarantineNote } from "../../coordination/conflicts/conflict-entry.ts";
 import {
   readValue,

@@ -2,8 +2,8 @@ import { type AgentRange, selectRange } from "../../actors/operations/orchestrat
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
-import type { HealFinding } from "../../api/mesh/heal-api.ts";
 import type { DeadLetters, WorkerStatus } from "../../api/mesh/mesh-api.ts";
+import type { HealFinding } from "../../api/services/heal-api.ts";
 import {
   ACTIVE,
   DEGRADED,

@@ -1,7 +1,7 @@
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
-import type { HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
+import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";
 import { clusterAddress } from "../../coordination/topology/address.ts";
 import { clusterOf } from "../../coordination/topology/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";

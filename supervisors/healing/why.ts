@@ -2,7 +2,7 @@ import type { StatusReader } from "../../actors/inspection/status.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
 import { UnknownActorError } from "../../api/actor/errors.ts";
-import type { Why } from "../../api/mesh/why-api.ts";
+import type { Why } from "../../api/services/why-api.ts";
 import { operationalState } from "../../coordination/registry/agent-state.ts";
 import { PRESENT, reportedState } from "../../coordination/registry/presence.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";

@@ -6,9 +6,9 @@ import {
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
-import type { ModeEvent, ModeStatus, Modes, OperatorOptions } from "../../api/mesh/mode-api.ts";
 import type { Peers } from "../../api/mesh/peers.ts";
+import type { Incident } from "../../api/services/incident-api.ts";
+import type { ModeEvent, ModeStatus, Modes, OperatorOptions } from "../../api/services/mode-api.ts";
 import { ACTIVE } from "../../coordination/registry/agent-state.ts";
 import { HEALTHY_ACTIVE_RATE } from "../../coordination/registry/summary.ts";
 import { RouteMark, type RouteTable } from "../../coordination/routing/routes.ts";

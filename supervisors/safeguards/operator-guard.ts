@@ -1,6 +1,11 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
-import type { Enrolment, Operator, OperatorAct, OperatorSign } from "../../api/mesh/trust-types.ts";
+import type {
+  Enrolment,
+  Operator,
+  OperatorAct,
+  OperatorSign,
+} from "../../api/services/trust-types.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { type OperatorAlarm, OperatorWatch } from "../../platform/trust/crypto/operator-watch.ts";

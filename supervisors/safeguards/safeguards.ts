@@ -1,7 +1,7 @@
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
+import type { Incident } from "../../api/services/incident-api.ts";
 import type { BreakerSettings } from "../../coordination/safeguards/breaker-tree.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
 import { MeshCircuits } from "./circuits.ts";

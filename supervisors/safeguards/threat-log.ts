@@ -1,6 +1,6 @@
 import type { Log } from "../../api/actor/ports.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
-import type { Threat, ThreatKind } from "../../api/mesh/threat-api.ts";
+import type { Incident } from "../../api/services/incident-api.ts";
+import type { Threat, ThreatKind } from "../../api/services/threat-api.ts";
 
 /** Maximum threats kept. Beyond it the oldest closed threats are dropped first, then rogue agents. */
 const KEPT = 256;

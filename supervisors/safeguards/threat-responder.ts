@@ -1,8 +1,8 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { IsolatedPart } from "../../api/mesh/node-api.ts";
-import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../api/mesh/threat-api.ts";
-import type { Enrolment, OperatorAct, OperatorSign } from "../../api/mesh/trust-types.ts";
+import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../api/services/threat-api.ts";
+import type { Enrolment, OperatorAct, OperatorSign } from "../../api/services/trust-types.ts";
 import { QUARANTINED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import { AnomalyTree, type Escalation } from "../../coordination/safeguards/anomaly-tree.ts";
 import { ImpedanceWatch } from "../../coordination/safeguards/impedance-watch.ts";

@@ -1,6 +1,6 @@
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { ScaleProgress } from "../../api/mesh/scale-api.ts";
+import type { ScaleProgress } from "../../api/services/scale-api.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
 import { CanaryRamp } from "./canary-ramp.ts";
 import { ClassPeers } from "./class-peers.ts";

@@ -16,7 +16,7 @@ import type {
   ScaleStatus,
   ShrinkOptions,
   ShrinkResult,
-} from "../../api/mesh/scale-api.ts";
+} from "../../api/services/scale-api.ts";
 import { NOT_STARTED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import { clusterAddress } from "../../coordination/topology/address.ts";
 import {

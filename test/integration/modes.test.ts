@@ -4,7 +4,7 @@ import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
-import type { ApprovalRequest } from "../../api/mesh/mode-api.ts";
+import type { ApprovalRequest } from "../../api/services/mode-api.ts";
 import { OFFLINE } from "../../coordination/registry/agent-state.ts";
 import type { CascadeStrategy, Envelope, Mesh } from "../../index.ts";
 import { Guarded } from "../support/guarded.ts";

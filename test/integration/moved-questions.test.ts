@@ -3,13 +3,13 @@
 import { assert, beforeEach, describe, test } from "vitest";
 import type { MeshError } from "../../api/actor/errors.ts";
 import type { AdapterService } from "../../api/mesh/agent-api.ts";
-import type { InboxItem } from "../../api/mesh/conflict-api.ts";
-import { promised } from "../../api/mesh/conflict-log.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { InboxItem } from "../../api/services/conflict-api.ts";
+import { promised } from "../../api/services/conflict-log.ts";
 import { attend } from "../../network/adapters/human/human-agent.ts";
 import { DistributedInbox } from "../../network/nodes/services/inbox.ts";
 import { systemClock } from "../../platform/clock.ts";
-import { createLog } from "../../platform/log.ts";
+import { createLog } from "../../platform/logging/log.ts";
 import { systemLater } from "../../platform/scheduler.ts";
 import { ConflictRecorder } from "../../supervisors/conflicts/conflict-recorder.ts";
 import { QuestionInbox } from "../../supervisors/conflicts/human-inbox.ts";

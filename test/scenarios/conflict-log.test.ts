@@ -3,7 +3,11 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, assert, describe, test } from "vitest";
-import { type LogExpectation, promised, type Verification } from "../../api/mesh/conflict-log.ts";
+import {
+  type LogExpectation,
+  promised,
+  type Verification,
+} from "../../api/services/conflict-log.ts";
 import { EMPTY_CHAIN, extendChain } from "../../coordination/conflicts/log-chain.ts";
 import { openSqlite } from "../../platform/databases/sqlite.ts";
 import { logFiles } from "../../platform/files/data-paths.ts";

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect } from "vitest";
-import type { Conflict as RecordedConflict } from "../../api/mesh/conflict-log.ts";
+import type { Conflict as RecordedConflict } from "../../api/services/conflict-log.ts";
 import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { AgentImpedance } from "../../coordination/index.ts";
 import type { CircuitStatus, HealResult, Inspection, MeshStatus, Why } from "../../index.ts";

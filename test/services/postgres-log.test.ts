@@ -8,7 +8,11 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import fc from "fast-check";
 import { afterAll, assert, beforeAll, describe } from "vitest";
-import { type LogExpectation, promised, type Verification } from "../../api/mesh/conflict-log.ts";
+import {
+  type LogExpectation,
+  promised,
+  type Verification,
+} from "../../api/services/conflict-log.ts";
 import { PostgresConnections } from "../../supervisors/conflicts/store/postgres-connections.ts";
 import { PostgresLog } from "../../supervisors/conflicts/store/postgres-log.ts";
 import { SCHEMA_VERSION, schemaSql } from "../../supervisors/conflicts/store/postgres-schema.ts";

@@ -1,6 +1,6 @@
 // The contract tests that every conflict log backend must pass.
 import { assert, describe, test } from "vitest";
-import type { Append, ConflictLog } from "../../api/mesh/conflict-log.ts";
+import type { Append, ConflictLog } from "../../api/services/conflict-log.ts";
 import { suggestStrategy } from "../../coordination/conflicts/conflict.ts";
 import type { ConflictRecord, Resolution } from "../../coordination/conflicts/conflict-entry.ts";
 

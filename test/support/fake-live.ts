@@ -8,7 +8,7 @@ import type {
   GroupLoad,
   Live,
   LiveOperation,
-} from "../../api/mesh/live-api.ts";
+} from "../../api/services/live-api.ts";
 import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 

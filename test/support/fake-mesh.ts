@@ -9,8 +9,6 @@ import {
 } from "../../api/actor/errors.ts";
 import { ACCEPTED } from "../../api/actor/receipt.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import type { Circuits } from "../../api/mesh/circuit-api.ts";
-import type { HealOptions, HealResult } from "../../api/mesh/heal-api.ts";
 import type {
   BroadcastResult,
   DeadLetter,
@@ -22,7 +20,6 @@ import type {
   MeshStatus,
   WorkerStatus,
 } from "../../api/mesh/mesh-api.ts";
-import type { Modes } from "../../api/mesh/mode-api.ts";
 import type {
   AskGroups,
   AskSelection,
@@ -37,9 +34,12 @@ import type {
   PipelineResult,
   Routes,
 } from "../../api/mesh/operation-api.ts";
-import type { ReloadOptions, ReloadResult } from "../../api/mesh/reload-api.ts";
 import type { Tasks } from "../../api/mesh/task-api.ts";
-import type { Threats } from "../../api/mesh/threat-api.ts";
+import type { Circuits } from "../../api/services/circuit-api.ts";
+import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";
+import type { Modes } from "../../api/services/mode-api.ts";
+import type { ReloadOptions, ReloadResult } from "../../api/services/reload-api.ts";
+import type { Threats } from "../../api/services/threat-api.ts";
 import { KpiStats, type Kpis } from "../../coordination/kpis/kpis.ts";
 import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";

@@ -1,8 +1,8 @@
 // Fake circuit breakers and modes, for tests of the console.
 
-import type { CircuitStatus, Circuits } from "../../api/mesh/circuit-api.ts";
-import type { ModeStatus, Modes } from "../../api/mesh/mode-api.ts";
-import type { Threat, Threats } from "../../api/mesh/threat-api.ts";
+import type { CircuitStatus, Circuits } from "../../api/services/circuit-api.ts";
+import type { ModeStatus, Modes } from "../../api/services/mode-api.ts";
+import type { Threat, Threats } from "../../api/services/threat-api.ts";
 import { MODES, type OperatingMode, rankOf } from "../../coordination/safeguards/operating-mode.ts";
 
 const SINCE_MS = 1_700_000_000_000;

@@ -2,12 +2,12 @@
 
 import type { MainSink } from "../../actors/thread/main-sink.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
-import type { CircuitEvent } from "../../api/mesh/circuit-api.ts";
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
-import type { Incident } from "../../api/mesh/incident-api.ts";
 import { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import type { ModeEvent, OperatorOptions } from "../../api/mesh/mode-api.ts";
 import { NO_PEERS } from "../../api/mesh/peers.ts";
+import type { CircuitEvent } from "../../api/services/circuit-api.ts";
+import type { Incident } from "../../api/services/incident-api.ts";
+import type { ModeEvent, OperatorOptions } from "../../api/services/mode-api.ts";
 import { RouteTable } from "../../coordination/routing/routes.ts";
 import type { BreakerSettings } from "../../coordination/safeguards/breaker-tree.ts";
 import { Safeguards } from "../../supervisors/safeguards/safeguards.ts";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Secret, TOTP } from "otpauth";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { OperatorAct, OperatorSign, ThreatStatus } from "../../api/mesh/threat-api.ts";
+import type { OperatorAct, OperatorSign, ThreatStatus } from "../../api/services/threat-api.ts";
 import { AuditLog } from "../../console/cli/audit/audit-log.ts";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { meshCommand } from "../../console/command/command.ts";

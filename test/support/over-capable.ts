@@ -1,7 +1,7 @@
 // Messages that exceed their sender's permissions: widened, stolen, corrupted, expired or misdirected tokens, and
 // messages that need a capability their token lacks.
 import { createHash } from "node:crypto";
-import { TOKEN_LIFETIME_MS } from "../../api/mesh/trust-types.ts";
+import { TOKEN_LIFETIME_MS } from "../../api/services/trust-types.ts";
 import { issueRoot, issueSector } from "../../platform/trust/crypto/identity.ts";
 import { nativeSignatures } from "../../platform/trust/crypto/native-signatures.ts";
 import { NOTHING_REVOKED } from "../../platform/trust/crypto/revocation.ts";

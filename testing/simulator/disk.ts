@@ -1,4 +1,4 @@
-import { type Append, type ConflictLog, promised } from "../../api/mesh/conflict-log.ts";
+import { type Append, type ConflictLog, promised } from "../../api/services/conflict-log.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import { MemoryLog } from "../../supervisors/conflicts/store/memory-log.ts";
 import type { VirtualTime } from "./virtual-time.ts";

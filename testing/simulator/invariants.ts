@@ -1,4 +1,4 @@
-import type { ConflictCounts } from "../../api/mesh/conflict-api.ts";
+import type { ConflictCounts } from "../../api/services/conflict-api.ts";
 import { EMPTY_CHAIN } from "../../coordination/conflicts/log-chain.ts";
 import {
   ACTIVE,

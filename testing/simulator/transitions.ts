@@ -1,5 +1,5 @@
-import type { CircuitEvent } from "../../api/mesh/circuit-api.ts";
-import type { ModeEvent } from "../../api/mesh/mode-api.ts";
+import type { CircuitEvent } from "../../api/services/circuit-api.ts";
+import type { ModeEvent } from "../../api/services/mode-api.ts";
 import { ACTIVE } from "../../coordination/registry/agent-state.ts";
 import { CIRCUIT_MARKS } from "../../coordination/routing/routes.ts";
 import { MODES, type OperatingMode, rankOf } from "../../coordination/safeguards/operating-mode.ts";

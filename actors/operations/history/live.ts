@@ -9,7 +9,7 @@ import type {
   Live,
   LiveOperation,
   OperationCounts,
-} from "../../../api/mesh/live-api.ts";
+} from "../../../api/services/live-api.ts";
 import type { ArrivalErrorCounts } from "../../../coordination/kpis/kpis.ts";
 import { ACTIVE, DEGRADED, VACANT_SLOT } from "../../../coordination/registry/agent-state.ts";
 import {

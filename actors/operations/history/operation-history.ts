@@ -1,7 +1,7 @@
 import { checkWholeNumber, MeshError } from "../../../api/actor/errors.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
-import type { EndedOperation } from "../../../api/mesh/live-api.ts";
-import type { OperationTrace, OperationTraceOptions } from "../../../api/mesh/trace-api.ts";
+import type { EndedOperation } from "../../../api/services/live-api.ts";
+import type { OperationTrace, OperationTraceOptions } from "../../../api/services/trace-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { Gather, GatherEnd } from "../orchestrator/gather.ts";

@@ -1,7 +1,7 @@
-import type { AgentPath, ClusterHop, SectorHop } from "../../../api/mesh/trace-api.ts";
+import type { AgentPath, ClusterHop, SectorHop } from "../../../api/services/trace-api.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";
-import type { Attributes, Context, Span, Telemetry } from "../../../platform/telemetry.ts";
+import type { Attributes, Context, Span, Telemetry } from "../../../platform/logging/telemetry.ts";
 import type { Spans } from "../../messaging/spans.ts";
 import type { Gather, GatherEnd } from "../orchestrator/gather.ts";
 import type { GatherWatcher } from "../orchestrator/scatter-gather.ts";

@@ -6,7 +6,12 @@
  *   arrived at main ◀─ reported by the sector ◀─ folded: a cluster's last answer ◀─┘
  */
 
-import type { AgentPath, ClusterHop, PathOutcome, SectorHop } from "../../../api/mesh/trace-api.ts";
+import type {
+  AgentPath,
+  ClusterHop,
+  PathOutcome,
+  SectorHop,
+} from "../../../api/services/trace-api.ts";
 import {
   MARK_ACTED,
   MARK_CONFLICT,

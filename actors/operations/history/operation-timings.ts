@@ -1,4 +1,4 @@
-import type { MomentQuantiles, OperationMoments } from "../../../api/mesh/live-api.ts";
+import type { MomentQuantiles, OperationMoments } from "../../../api/services/live-api.ts";
 import { Histogram } from "../../../coordination/primitives/histogram.ts";
 import {
   ROW_ACT_ERROR,

@@ -1,6 +1,6 @@
 import { checkWholeNumber } from "../../../api/actor/errors.ts";
-import type { EndedOperation, Live } from "../../../api/mesh/live-api.ts";
-import type { RecordedOperation } from "../../../api/mesh/trace-api.ts";
+import type { EndedOperation, Live } from "../../../api/services/live-api.ts";
+import type { RecordedOperation } from "../../../api/services/trace-api.ts";
 import type { OperationEntry } from "../../../coordination/conflicts/conflict-entry.ts";
 import type { Gather } from "../orchestrator/gather.ts";
 import type { GatherWatcher } from "../orchestrator/scatter-gather.ts";

@@ -1,4 +1,4 @@
-import type { LiveOperation } from "../../../api/mesh/live-api.ts";
+import type { LiveOperation } from "../../../api/services/live-api.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import type { GatherPlan } from "./gather.ts";
 

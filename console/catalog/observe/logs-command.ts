@@ -1,8 +1,8 @@
 /** `logs`: the newest lines of the mesh's log. */
 
-import type { LogEntry, LogEntryLevel } from "../../../api/mesh/log-api.ts";
+import type { LogEntry, LogEntryLevel } from "../../../api/services/log-api.ts";
 import { systemClock } from "../../../platform/clock.ts";
-import { RECENT_LINES } from "../../../platform/recent-log.ts";
+import { RECENT_LINES } from "../../../platform/logging/recent-log.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { DAY_MS } from "../../command/message.ts";
 import { choiceOption, countOption, durationOption } from "../../command/parameters.ts";

@@ -1,6 +1,6 @@
 /** `trace`: shows a message's causal chain or an operation's paths, hop by hop with timings. */
 
-import type { Hop, OperationTrace, Trace } from "../../../api/mesh/trace-api.ts";
+import type { Hop, OperationTrace, Trace } from "../../../api/services/trace-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { countOption } from "../../command/parameters.ts";

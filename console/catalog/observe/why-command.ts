@@ -1,7 +1,7 @@
 /** `why`: shows what agents are processing and what is blocking them. */
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { ClassRecord, Misassignment } from "../../../api/mesh/task-api.ts";
-import type { Why } from "../../../api/mesh/why-api.ts";
+import type { Why } from "../../../api/services/why-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addresses } from "../../command/values.ts";
 import { formatCount, formatDuration, formatMoment, formatNumber } from "../../terminal/format.ts";

@@ -1,6 +1,6 @@
 /** `circuits`: lists, trips and resets circuit breakers. */
 
-import type { CircuitStatus } from "../../../api/mesh/circuit-api.ts";
+import type { CircuitStatus } from "../../../api/services/circuit-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceArgument } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";

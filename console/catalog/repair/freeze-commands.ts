@@ -1,8 +1,8 @@
 /** `freeze` and `thaw`: pause and resume a mesh. */
 import { resolve } from "node:path";
-import type { FreezeResult, ThawResult } from "../../../api/mesh/freeze-api.ts";
-import { describeLateWorkers } from "../../../api/mesh/freeze-api.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { FreezeResult, ThawResult } from "../../../api/services/freeze-api.ts";
+import { describeLateWorkers } from "../../../api/services/freeze-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { flag, text } from "../../command/values.ts";
 import { UsageError } from "../../terminal/exit.ts";

@@ -1,5 +1,5 @@
 /** `heal`: finds problems, reports its plan, repairs them, and checks the result. */
-import type { HealFinding, HealRemedy, HealResult } from "../../../api/mesh/heal-api.ts";
+import type { HealFinding, HealRemedy, HealResult } from "../../../api/services/heal-api.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { flag, text } from "../../command/values.ts";

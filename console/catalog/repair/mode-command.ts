@@ -1,6 +1,6 @@
 /** `mode`: shows or overrides the operating mode and its restrictions. */
 
-import type { ModeStatus } from "../../../api/mesh/mode-api.ts";
+import type { ModeStatus } from "../../../api/services/mode-api.ts";
 import { MODES } from "../../../coordination/safeguards/operating-mode.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceArgument } from "../../command/parameters.ts";

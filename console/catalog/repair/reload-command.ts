@@ -1,7 +1,7 @@
 /** `reload`: switches agents to the current version of their module. */
 
 import { resolve } from "node:path";
-import type { ReloadResult } from "../../../api/mesh/reload-api.ts";
+import type { ReloadResult } from "../../../api/services/reload-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { durationOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";

@@ -8,7 +8,7 @@ import type {
   ScaleStatus,
   ShrinkOptions,
   ShrinkResult,
-} from "../../../api/mesh/scale-api.ts";
+} from "../../../api/services/scale-api.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceArgument, countOption, durationOption } from "../../command/parameters.ts";

@@ -1,7 +1,7 @@
 /** `audit`: lists, shows and verifies the audit log. */
 
-import type { ConflictLog } from "../../../api/mesh/conflict-log.ts";
-import type { AuditStore } from "../../../api/mesh/store-api.ts";
+import type { ConflictLog } from "../../../api/services/conflict-log.ts";
+import type { AuditStore } from "../../../api/services/store-api.ts";
 import type { ChainHead } from "../../../coordination/conflicts/log-chain.ts";
 import { authorizerOf } from "../../catalog/operators-command.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";

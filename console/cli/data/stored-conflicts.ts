@@ -1,7 +1,7 @@
 /** Offline access to a stopped mesh's conflict log. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type ConflictLog, promised } from "../../../api/mesh/conflict-log.ts";
+import { type ConflictLog, promised } from "../../../api/services/conflict-log.ts";
 import { logFiles, neverLogged } from "../../../platform/files/data-paths.ts";
 import { JOURNAL_DIRECTORY } from "../../../storage/journal/journal-files.ts";
 import { MemoryLog } from "../../../supervisors/conflicts/store/memory-log.ts";

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { MeshError } from "../../../api/actor/errors.ts";
-import type { Evidence } from "../../../api/mesh/trust-types.ts";
+import type { Evidence } from "../../../api/services/trust-types.ts";
 import { parseJson } from "../../../coordination/primitives/values.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
 import { createTopology } from "../../../coordination/topology/topology.ts";

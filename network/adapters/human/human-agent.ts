@@ -11,8 +11,8 @@ import type {
   AgentHost,
   HumanAgentOptions,
 } from "../../../api/mesh/agent-api.ts";
-import type { InboxItem } from "../../../api/mesh/conflict-api.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
+import type { InboxItem } from "../../../api/services/conflict-api.ts";
 import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { seededRandom, systemClock, systemSeed } from "../../../platform/clock.ts";

@@ -1,7 +1,11 @@
 /** Questions to human agents, and their decisions. */
 import type { ActorContext } from "../../../api/actor/context.ts";
 import type { HumanDecision, HumanQuestion } from "../../../api/mesh/agent-api.ts";
-import { decidingComment, type InboxItem, type Question } from "../../../api/mesh/conflict-api.ts";
+import {
+  decidingComment,
+  type InboxItem,
+  type Question,
+} from "../../../api/services/conflict-api.ts";
 import { messageKey } from "../shared/message-key.ts";
 
 /** A question with the id of its inbox item, by which it is found again after a restart. */

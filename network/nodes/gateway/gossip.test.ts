@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
 import { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts";
 import { Incidents } from "../../../actors/inspection/incidents.ts";
-import type { Incident } from "../../../api/mesh/incident-api.ts";
 import type { NodeCounts } from "../../../api/mesh/node-api.ts";
+import type { Incident } from "../../../api/services/incident-api.ts";
 import { KpiStats } from "../../../coordination/kpis/kpis.ts";
 import { createTopology } from "../../../coordination/topology/topology.ts";
 import { Gossip } from "./gossip.ts";

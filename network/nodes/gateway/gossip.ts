@@ -1,11 +1,11 @@
 import type { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts";
 import type { Incidents } from "../../../actors/inspection/incidents.ts";
-import type { CircuitStatus } from "../../../api/mesh/circuit-api.ts";
-import type { Incident } from "../../../api/mesh/incident-api.ts";
 import type { DeadLetter, DeadLetters, MeshStatus } from "../../../api/mesh/mesh-api.ts";
 import type { NodeCounts } from "../../../api/mesh/node-api.ts";
 import type { ToldTasks } from "../../../api/mesh/task-api.ts";
-import type { Threat, ThreatStatus } from "../../../api/mesh/threat-api.ts";
+import type { CircuitStatus } from "../../../api/services/circuit-api.ts";
+import type { Incident } from "../../../api/services/incident-api.ts";
+import type { Threat, ThreatStatus } from "../../../api/services/threat-api.ts";
 import { type KpiChanges, KpiShares } from "../../../coordination/kpis/kpi-shares.ts";
 import type { Kpis } from "../../../coordination/kpis/kpis.ts";
 import { PayloadCodec } from "../../../mailbox/payload.ts";

@@ -7,19 +7,19 @@ import type { AskOptions, TellOptions } from "../../../api/actor/context.ts";
 import type { ReceiptStatus } from "../../../api/actor/receipt.ts";
 import type { RefusalReason } from "../../../api/actor/refusal.ts";
 import type { Answer } from "../../../api/actor/result.ts";
-import type { CircuitFailure } from "../../../api/mesh/circuit-failure.ts";
-import type { Decision, InboxItem } from "../../../api/mesh/conflict-api.ts";
-import type { FreezeResult, Frozen, ThawResult } from "../../../api/mesh/freeze-api.ts";
-import type { HealResult } from "../../../api/mesh/heal-api.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { ReloadOptions, ReloadResult } from "../../../api/mesh/reload-api.ts";
+import type { CircuitFailure } from "../../../api/services/circuit-failure.ts";
+import type { Decision, InboxItem } from "../../../api/services/conflict-api.ts";
+import type { FreezeResult, Frozen, ThawResult } from "../../../api/services/freeze-api.ts";
+import type { HealResult } from "../../../api/services/heal-api.ts";
+import type { ReloadOptions, ReloadResult } from "../../../api/services/reload-api.ts";
 import type {
   GrowOptions,
   GrowResult,
   ShrinkOptions,
   ShrinkResult,
-} from "../../../api/mesh/scale-api.ts";
-import type { Hop, RecordedOperation, Trace } from "../../../api/mesh/trace-api.ts";
+} from "../../../api/services/scale-api.ts";
+import type { Hop, RecordedOperation, Trace } from "../../../api/services/trace-api.ts";
 import type { Posted } from "../../../named/events/notices.ts";
 import type { KnownOperation } from "../gateway/operation-records.ts";
 import type { FromDevice, SessionFacts, ToDevice } from "../transport/device-relay.ts";

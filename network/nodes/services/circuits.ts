@@ -1,5 +1,5 @@
-import type { CircuitStatus, Circuits } from "../../../api/mesh/circuit-api.ts";
-import type { CircuitFailure } from "../../../api/mesh/circuit-failure.ts";
+import type { CircuitStatus, Circuits } from "../../../api/services/circuit-api.ts";
+import type { CircuitFailure } from "../../../api/services/circuit-failure.ts";
 import { sectorAddress } from "../../../coordination/topology/address.ts";
 import type { MeshCircuits } from "../../../supervisors/safeguards/circuits.ts";
 import type { Gossip } from "../gateway/gossip.ts";

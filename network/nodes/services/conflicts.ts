@@ -8,7 +8,7 @@ import type {
   Resolution,
   ResolveOptions,
   Verification,
-} from "../../../api/mesh/conflict-api.ts";
+} from "../../../api/services/conflict-api.ts";
 import type { NodeClient } from "./node-client.ts";
 
 /** Default list limit. */

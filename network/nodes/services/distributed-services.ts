@@ -1,5 +1,5 @@
 import type { MeshReports, MeshServices } from "../../../api/mesh/mesh-services.ts";
-import type { Roles } from "../../../api/mesh/roles-api.ts";
+import type { Roles } from "../../../api/services/roles-api.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import { DistributedActors, localRoles } from "./actors.ts";
 import { DistributedCircuits } from "./circuits.ts";

@@ -1,15 +1,15 @@
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Log } from "../../../api/actor/ports.ts";
 import type { Cut, LiveCut } from "../../../api/mesh/cut.ts";
+import type { MeshFreezer } from "../../../api/mesh/mesh-services.ts";
+import type { SharedConfig } from "../../../api/mesh/node-api.ts";
 import type {
   FreezeOptions,
   FreezeResult,
   LateWorker,
   ThawResult,
-} from "../../../api/mesh/freeze-api.ts";
-import { describeLateWorkers } from "../../../api/mesh/freeze-api.ts";
-import type { MeshFreezer } from "../../../api/mesh/mesh-services.ts";
-import type { SharedConfig } from "../../../api/mesh/node-api.ts";
+} from "../../../api/services/freeze-api.ts";
+import { describeLateWorkers } from "../../../api/services/freeze-api.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import { decodeCut, encodeCut } from "../../../storage/freeze/cut-codec.ts";
 import { assertReplaceable, frozenFile, writeCut } from "../../../storage/freeze/cut-file.ts";

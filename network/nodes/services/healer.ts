@@ -1,5 +1,5 @@
-import type { HealFinding, HealOptions, HealResult } from "../../../api/mesh/heal-api.ts";
 import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
+import type { HealFinding, HealOptions, HealResult } from "../../../api/services/heal-api.ts";
 import { WHOLE_MESH } from "../../../supervisors/healing/diagnostics.ts";
 import { MAX_LISTED } from "../../../supervisors/healing/healer.ts";
 import type { NodeClient } from "./node-client.ts";

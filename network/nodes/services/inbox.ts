@@ -5,7 +5,7 @@ import {
   type InboxEvents,
   type InboxItem,
   type Question,
-} from "../../../api/mesh/conflict-api.ts";
+} from "../../../api/services/conflict-api.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { InboxEnding } from "./calls.ts";
 import type { NodeClient } from "./node-client.ts";

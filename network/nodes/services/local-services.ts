@@ -10,7 +10,7 @@ import type { Cut } from "../../../api/mesh/cut.ts";
 import type { MeshStatus } from "../../../api/mesh/mesh-api.ts";
 import type { MeshListeners } from "../../../api/mesh/mesh-listeners.ts";
 import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
-import type { ReloadOptions, ReloadResult } from "../../../api/mesh/reload-api.ts";
+import type { ReloadOptions, ReloadResult } from "../../../api/services/reload-api.ts";
 import type { Freezer } from "../../../storage/freeze/freezer.ts";
 import type { UnfinishedOperations } from "../../../storage/unfinished-operations.ts";
 import type { AdminActions } from "../../../supervisors/healing/admin-actions.ts";

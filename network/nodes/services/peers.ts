@@ -1,8 +1,8 @@
-import type { CircuitFailure } from "../../../api/mesh/circuit-failure.ts";
 import type { MeshFreezer } from "../../../api/mesh/mesh-services.ts";
 import type { Peers } from "../../../api/mesh/peers.ts";
 import type { ToldTasks } from "../../../api/mesh/task-api.ts";
-import type { Trace } from "../../../api/mesh/trace-api.ts";
+import type { CircuitFailure } from "../../../api/services/circuit-failure.ts";
+import type { Trace } from "../../../api/services/trace-api.ts";
 import type { OperatingMode } from "../../../coordination/safeguards/operating-mode.ts";
 import { sectorAddress } from "../../../coordination/topology/address.ts";
 import type { DistributedServices } from "./distributed-services.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { MeshError } from "../../../api/actor/errors.ts";
-import type { Quarantine, QuarantinedData } from "../../../api/mesh/conflict-api.ts";
+import type { Quarantine, QuarantinedData } from "../../../api/services/conflict-api.ts";
 import { LinkedNodes } from "../../../test/support/linked-nodes.ts";
 import { DistributedQuarantine } from "./quarantine.ts";
 

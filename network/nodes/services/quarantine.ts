@@ -3,7 +3,7 @@ import type {
   QuarantinedData,
   QuarantinedItem,
   Release,
-} from "../../../api/mesh/conflict-api.ts";
+} from "../../../api/services/conflict-api.ts";
 import type { NodeClient } from "./node-client.ts";
 
 /** Default list limit. */

@@ -1,5 +1,5 @@
 import { basename } from "node:path";
-import type { ReloadOptions, ReloadResult } from "../../../api/mesh/reload-api.ts";
+import type { ReloadOptions, ReloadResult } from "../../../api/services/reload-api.ts";
 import { Deferred } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { TrialResult } from "./calls.ts";

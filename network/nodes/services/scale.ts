@@ -6,7 +6,7 @@ import type {
   ScaleStatus,
   ShrinkOptions,
   ShrinkResult,
-} from "../../../api/mesh/scale-api.ts";
+} from "../../../api/services/scale-api.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";

@@ -1,5 +1,10 @@
 import { MeshError } from "../../../api/actor/errors.ts";
-import type { LiftOptions, Threat, ThreatStatus, Threats } from "../../../api/mesh/threat-api.ts";
+import type {
+  LiftOptions,
+  Threat,
+  ThreatStatus,
+  Threats,
+} from "../../../api/services/threat-api.ts";
 import type { ThreatResponder } from "../../../supervisors/safeguards/threat-responder.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import type { NodeClient } from "./node-client.ts";

@@ -7,7 +7,7 @@ import type {
   RecordedOperation,
   Trace,
   Traces,
-} from "../../../api/mesh/trace-api.ts";
+} from "../../../api/services/trace-api.ts";
 import type { InboundMessages } from "../gateway/inbound-messages.ts";
 import type { NodeHistory, TracePart } from "./calls.ts";
 import type { LocalServices } from "./local-services.ts";

@@ -1,5 +1,5 @@
 import type { Clock } from "../../../api/actor/ports.ts";
-import type { Refusal } from "../../../api/mesh/trust-api.ts";
+import type { Refusal } from "../../../api/services/trust-api.ts";
 
 /** Minimum interval between incidents for one reason, ms, so that a flood of forgeries is not a flood of incidents. */
 const QUIET_MS = 60_000;

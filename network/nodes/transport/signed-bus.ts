@@ -1,5 +1,5 @@
 import type { Clock } from "../../../api/actor/ports.ts";
-import type { Refusal } from "../../../api/mesh/trust-api.ts";
+import type { Refusal } from "../../../api/services/trust-api.ts";
 import type { BelievedKey, NodeTrust } from "../../../platform/trust/authority/node-trust.ts";
 import { ReplayWindow } from "../../../platform/trust/crypto/replay-window.ts";
 import {

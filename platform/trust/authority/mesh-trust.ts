@@ -1,8 +1,12 @@
 import type { TokenRequest } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Log } from "../../../api/actor/ports.ts";
-import type { ReadToken, TrustStatus } from "../../../api/mesh/trust-api.ts";
-import { EVIDENCE_FORMAT, type Evidence, type KeyOrder } from "../../../api/mesh/trust-types.ts";
+import type { ReadToken, TrustStatus } from "../../../api/services/trust-api.ts";
+import {
+  EVIDENCE_FORMAT,
+  type Evidence,
+  type KeyOrder,
+} from "../../../api/services/trust-types.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";
 import { FRAME_BYTES } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";

@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
-import type { KeyOrder } from "../../../api/mesh/trust-types.ts";
+import type { KeyOrder } from "../../../api/services/trust-types.ts";
 import { createTopology } from "../../../coordination/topology/topology.ts";
 import { systemClock } from "../../clock.ts";
 import { keyPaths } from "../keys/key-files.ts";

@@ -1,4 +1,4 @@
-import type { KeyOrder } from "../../../api/mesh/trust-types.ts";
+import type { KeyOrder } from "../../../api/services/trust-types.ts";
 import type { RouteMarks } from "../../../coordination/routing/routes.ts";
 import { hasKeyOrders, joinKeyOrders, trustedFromMs } from "../crypto/key-orders.ts";
 import type { TrustMemory } from "../lanes/trust-plan.ts";

@@ -1,7 +1,7 @@
 import type { TokenRequest } from "../../../api/actor/context.ts";
 import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
-import type { ReadToken } from "../../../api/mesh/trust-api.ts";
-import { TOKEN_LIFETIME_MS } from "../../../api/mesh/trust-types.ts";
+import type { ReadToken } from "../../../api/services/trust-api.ts";
+import { TOKEN_LIFETIME_MS } from "../../../api/services/trust-types.ts";
 import {
   addressOf,
   agentsInScope,

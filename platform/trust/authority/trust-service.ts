@@ -1,7 +1,7 @@
 import type { Clock, Log } from "../../../api/actor/ports.ts";
 import type { ActorRef } from "../../../api/actor/ref.ts";
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
-import type { Trust } from "../../../api/mesh/trust-api.ts";
+import type { Trust } from "../../../api/services/trust-api.ts";
 import { startTicker } from "../../ticker.ts";
 import type { Session, TrustPlan } from "../lanes/trust-plan.ts";
 import type { Accused } from "./forgery-detector.ts";

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { MAX_TOKEN_NAMES } from "../../../api/mesh/trust-types.ts";
+import { MAX_TOKEN_NAMES } from "../../../api/services/trust-types.ts";
 import { wholeNumber } from "../../../coordination/primitives/check.ts";
 import { KEY_ID_BYTES, keyIdOf, MESH_ID_BYTES, sized } from "./certificate.ts";
 import { PUBLIC_KEY_BYTES, SIGNATURE_BYTES, type Signer } from "./signatures.ts";

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { assert, beforeAll, describe, test } from "vitest";
-import { EVIDENCE_FORMAT, type Evidence } from "../../../api/mesh/trust-types.ts";
+import { EVIDENCE_FORMAT, type Evidence } from "../../../api/services/trust-types.ts";
 import { EvidenceTap, NOW_MS, TrustLanes } from "../../../test/support/trust-lanes.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { verifyEvidence } from "./evidence.ts";

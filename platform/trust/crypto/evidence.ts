@@ -8,8 +8,8 @@
  */
 
 import { createHash } from "node:crypto";
-import type { Evidence } from "../../../api/mesh/trust-types.ts";
-import { EVIDENCE_FORMAT } from "../../../api/mesh/trust-types.ts";
+import type { Evidence } from "../../../api/services/trust-types.ts";
+import { EVIDENCE_FORMAT } from "../../../api/services/trust-types.ts";
 import {
   BATCH_BYTES,
   BATCH_COUNT,

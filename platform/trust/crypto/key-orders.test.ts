@@ -1,5 +1,5 @@
 import { assert, describe, test } from "vitest";
-import type { KeyOrder } from "../../../api/mesh/trust-types.ts";
+import type { KeyOrder } from "../../../api/services/trust-types.ts";
 import { hasKeyOrders, joinKeyOrders, nextOrderMs, trustedFromMs } from "./key-orders.ts";
 
 /** Two sectors of four rows. */

@@ -1,4 +1,4 @@
-import type { KeyOrder } from "../../../api/mesh/trust-types.ts";
+import type { KeyOrder } from "../../../api/services/trust-types.ts";
 
 /** Merges two lists into one entry per range, narrowest first. */
 export function joinKeyOrders(

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import type { ActKind, Operator, OperatorAct } from "../../../api/mesh/trust-types.ts";
+import type { ActKind, Operator, OperatorAct } from "../../../api/services/trust-types.ts";
 import { OPERATOR_LIMITS, OperatorWatch } from "./operator-watch.ts";
 
 const ADA: Operator = { name: "ada", origin: "http 10.0.0.7", local: false };

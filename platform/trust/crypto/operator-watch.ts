@@ -14,7 +14,7 @@ import type {
   OperatorAct,
   OperatorRule,
   OperatorSign,
-} from "../../../api/mesh/trust-types.ts";
+} from "../../../api/services/trust-types.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { ActBaseline, type KeptBaseline } from "./act-baseline.ts";
 import { ActWindow } from "./act-window.ts";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import fc from "fast-check";
 import { assert, describe, test } from "vitest";
-import { TOKEN_LIFETIME_MS } from "../../../api/mesh/trust-types.ts";
+import { TOKEN_LIFETIME_MS } from "../../../api/services/trust-types.ts";
 import { portableSignatures } from "../../../test/support/portable-signatures.ts";
 import { MAX_TOKEN_LINKS } from "./capability-token.ts";
 import { issueRoot, issueSector } from "./identity.ts";

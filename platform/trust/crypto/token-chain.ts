@@ -1,4 +1,4 @@
-import { TOKEN_LIFETIME_MS } from "../../../api/mesh/trust-types.ts";
+import { TOKEN_LIFETIME_MS } from "../../../api/services/trust-types.ts";
 import {
   MAX_TOKEN_LINKS,
   readTokenLink,

@@ -1,7 +1,7 @@
 /** A node's on-disk record of key revocations and renewals, so that it enforces them even as the last node left. */
 import { existsSync } from "node:fs";
 import { MeshError } from "../../../api/actor/errors.ts";
-import type { KeyOrder } from "../../../api/mesh/trust-types.ts";
+import type { KeyOrder } from "../../../api/services/trust-types.ts";
 import { replaceFile } from "../../files/atomic-write.ts";
 import { lockFolder } from "../../files/directory-lock.ts";
 import { type Certificate, readCertificate } from "../crypto/certificate.ts";

@@ -1,4 +1,4 @@
-import type { Refusal, TrustLevel } from "../../../api/mesh/trust-api.ts";
+import type { Refusal, TrustLevel } from "../../../api/services/trust-api.ts";
 import { CERTIFICATE_BYTES } from "../crypto/certificate.ts";
 
 export type { Refusal, TrustLevel };

@@ -4,7 +4,7 @@ import {
   type ConflictLog,
   LOG_VERBS,
   promised,
-} from "../../../api/mesh/conflict-log.ts";
+} from "../../../api/services/conflict-log.ts";
 import { DatabaseThread } from "../../../platform/databases/database-thread.ts";
 import { hasSqlite } from "../../../platform/databases/sqlite.ts";
 import { neverLogged } from "../../../platform/files/data-paths.ts";

@@ -1,7 +1,7 @@
 /** The thread that owns the conflict log, so that no other thread waits for a disk or server. See `log-client.ts`. */
 
 import { parentPort, workerData } from "node:worker_threads";
-import { type ConflictLog, promised } from "../../../api/mesh/conflict-log.ts";
+import { type ConflictLog, promised } from "../../../api/services/conflict-log.ts";
 import type {
   DatabaseReply,
   DatabaseRequest,

@@ -15,8 +15,8 @@ import {
   type RecordedOperation,
   surplusOf,
   type Verification,
-} from "../../../api/mesh/conflict-log.ts";
-import type { StoredAudit } from "../../../api/mesh/store-api.ts";
+} from "../../../api/services/conflict-log.ts";
+import type { StoredAudit } from "../../../api/services/store-api.ts";
 import type {
   ConflictRecord,
   EntryKind,

@@ -10,7 +10,7 @@ import {
   heldBy,
   type LogExpectation,
   type Verification,
-} from "../../../api/mesh/conflict-log.ts";
+} from "../../../api/services/conflict-log.ts";
 import { type ChainHead, EMPTY_CHAIN } from "../../../coordination/conflicts/log-chain.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import type { PgClient, PgRow, PgValue } from "../../../platform/databases/postgres.ts";

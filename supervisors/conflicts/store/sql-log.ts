@@ -12,8 +12,8 @@ import {
   historyOf,
   type RecordedOperation,
   surplusOf,
-} from "../../../api/mesh/conflict-log.ts";
-import type { StoredAudit } from "../../../api/mesh/store-api.ts";
+} from "../../../api/services/conflict-log.ts";
+import type { StoredAudit } from "../../../api/services/store-api.ts";
 import type {
   EntryKind,
   InboxNote,

@@ -9,7 +9,7 @@ import {
   heldBy,
   type LogExpectation,
   type Verification,
-} from "../../../api/mesh/conflict-log.ts";
+} from "../../../api/services/conflict-log.ts";
 import {
   ChainCheck,
   type ChainHead,

@@ -1,5 +1,5 @@
 import { checkWholeNumber, InvalidOptionError } from "../../../api/actor/errors.ts";
-import type { StoreOptions } from "../../../api/mesh/store-api.ts";
+import type { StoreOptions } from "../../../api/services/store-api.ts";
 import { type PgTls, takeTls } from "../../../platform/databases/postgres-tls.ts";
 
 /** The environment variable that supplies the store's password when the options do not. */

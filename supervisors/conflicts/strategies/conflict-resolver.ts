@@ -5,9 +5,9 @@ import type { Priority } from "../../../api/actor/context.ts";
 import type { Log } from "../../../api/actor/ports.ts";
 import type { Receipt } from "../../../api/actor/receipt.ts";
 import type { Signal } from "../../../api/actor/signal.ts";
-import type { ConflictLog } from "../../../api/mesh/conflict-log.ts";
 import type { DelegateOptions, DelegationResult } from "../../../api/mesh/operation-api.ts";
-import type { Trace } from "../../../api/mesh/trace-api.ts";
+import type { ConflictLog } from "../../../api/services/conflict-log.ts";
+import type { Trace } from "../../../api/services/trace-api.ts";
 import type { ResolutionMethod } from "../../../coordination/conflicts/conflict.ts";
 import type {
   ConflictRecord,

@@ -4,7 +4,7 @@
  */
 
 import type { Attributes, Context, Span, SpanKind, TimeInput } from "@opentelemetry/api";
-import { describeError } from "../api/actor/error-details.ts";
+import { describeError } from "../../api/actor/error-details.ts";
 
 export type { Attributes, Context, Span } from "@opentelemetry/api";
 

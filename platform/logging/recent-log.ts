@@ -5,7 +5,7 @@
  * A writer takes a ticket, clears its slot's stamp, writes, then stamps the slot with the ticket. A reader accepts a
  * slot whose stamp is the expected one before and after the copy. No thread ever waits.
  */
-import type { LogEntry, LogEntryLevel } from "../api/mesh/log-api.ts";
+import type { LogEntry, LogEntryLevel } from "../../api/services/log-api.ts";
 
 /** Lines that are kept. A power of two, so that tickets may wrap. */
 export const RECENT_LINES = 1_024;

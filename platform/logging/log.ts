@@ -1,8 +1,8 @@
 /** A thread's log: NDJSON, or human-readable lines when it is written to a terminal. */
 import { createRequire } from "node:module";
 import { isatty } from "node:tty";
-import { describeError, type ErrorDetails, formatError } from "../api/actor/error-details.ts";
-import type { Log } from "../api/actor/ports.ts";
+import { describeError, type ErrorDetails, formatError } from "../../api/actor/error-details.ts";
+import type { Log } from "../../api/actor/ports.ts";
 import { LogDestination } from "./log-destination.ts";
 import { RecentLog } from "./recent-log.ts";
 import { harmlessJson } from "./terminal-safe-json.ts";

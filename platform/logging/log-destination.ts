@@ -1,6 +1,6 @@
 /** Where log lines go. A destination that cannot be written loses lines, and never ends the thread. */
 import { openSync, writeSync } from "node:fs";
-import { isDiskFull } from "./files/disk-full.ts";
+import { isDiskFull } from "../files/disk-full.ts";
 
 const STDERR = 2;
 const NEWLINE = 10;
