@@ -58,7 +58,9 @@ async function run(program: string): Promise<{ cwd: string; threads: Record<stri
 
 const distinct = (paths: string[], pattern: RegExp): string[] =>
   [...new Set(paths.flatMap((path) => pattern.exec(path)?.[1] ?? []))].sort();
-const chunksIn = (paths: string[]): string[] => distinct(paths, /dist\/chunks\/(.+)-.{8}\.js$/);
+/** Without the bundler's own helpers. */
+const chunksIn = (paths: string[]): string[] =>
+  distinct(paths, /dist\/chunks\/(?!rolldown)(.+)-.{8}\.js$/);
 const packagesIn = (paths: string[]): string[] => distinct(paths, /node_modules\/([^/]+)\//);
 const classesIn = (paths: string[]): string[] =>
   paths.flatMap((path) =>
