@@ -14,12 +14,14 @@ const QUESTIONS = [
 ];
 const dataDir = mkdtempSync(join(tmpdir(), "mesh-people-"));
 
+let notices = 0;
 /** A chat, a pager: whatever takes a webhook. */
 const pager = createServer(async (request, response) => {
   let body = "";
   for await (const chunk of request) body += chunk;
   const { event, item } = JSON.parse(body);
   console.log(`told by the webhook: ${event} "${item.text}"`);
+  notices++;
   response.writeHead(204).end();
 });
 await new Promise((resolve) => pager.listen(0, "127.0.0.1", resolve));
@@ -50,7 +52,7 @@ const first = await start();
 // Nobody decides before the process ends; the questions outlive it.
 for (const question of QUESTIONS) ask(first, question).catch(() => {});
 await open(first);
-await new Promise((resolve) => setTimeout(resolve, 200));
+while (notices < QUESTIONS.length) await new Promise((resolve) => setTimeout(resolve, 10));
 await first.stop({ deadlineMs: 0 });
 
 const second = await start();

@@ -93,7 +93,8 @@ export function calling(
 
   const start = (wait: Wait): unknown => {
     const { entry } = wait;
-    if (type !== "call" || !run.isRun) return ask(wait, call, 0);
+    if (type !== "call" || !run.isRun)
+      return ask(wait, call, type === "read" ? UNCERTAIN_RETRIES : 0);
     const { id, attempts, isUnchanged, startedMs } = entry as Entry;
     const isKeyed = hasOwnKey || (header !== undefined && id !== undefined);
     const nowMs = wallNowMs(cell.clock);

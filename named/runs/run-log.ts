@@ -1,3 +1,4 @@
+import { coordinatorOf, sectorOf } from "../../coordination/topology/topology.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { EventRequest } from "../events/notices.ts";
 import type { ScheduleTable } from "../schedules/schedule-table.ts";
@@ -89,19 +90,28 @@ export class RunLog {
       for (const entry of this.#writing) this.#changed.add(entry);
       throw error;
     }
-    for (let failures = 0; ; failures++) {
-      try {
-        await committed(thread);
-        // Main answers once the next node would have it too. One that is cut off must begin no effect.
-        if (thread.plan.hasNodes) await this.#parts.callMain({ notices: [] });
-        this.#written ??= this.record;
-        return;
-      } catch {
-        // The action would take the disk's error for that of its step.
-        transaction.checkOpen();
-        await pause(thread, retryDelayMs(failures));
-      }
+    // The action would take the disk's error for that of its step.
+    for (let failures = 0; !(await this.#isSafe().catch(() => false)); failures++) {
+      transaction.checkOpen();
+      await pause(thread, retryDelayMs(failures));
     }
+    transaction.checkOpen();
+    this.#written ??= this.record;
+  }
+
+  /** Resolves when the writes so far are on disk, with whether the agent's next node would have them too. */
+  async #isSafe(): Promise<boolean> {
+    const { thread, callMain } = this.#parts;
+    await committed(thread);
+    if (!thread.plan.hasNodes) return true;
+    await callMain({ notices: [] });
+    // The last states of a sector that is leaving may have been read already.
+    const { placement, topology } = thread.view;
+    const coordinator = coordinatorOf(
+      topology,
+      sectorOf(topology, this.#transaction.activation.row),
+    );
+    return placement[coordinator] === thread.view.thread;
   }
 
   #fill(write: Transaction): void {

@@ -313,14 +313,18 @@ export class Membership {
         this.#states.outdated.add(leaseId);
         this.#states.journal?.onLeaseLost();
         endpoint.losses++;
+        endpoint.losing++;
         endpoint.store?.release(leaseId);
         this.#enqueueMove(leaseId, async () => {
-          // Wait for the seal, so that the next holder does not find these agents stopped in the journal.
-          await this.#onDeclaredDead;
-          const chunks = await endpoint.giveUp(leaseId, 0);
-          // Again, for the calls that began while its agents were still running here.
-          endpoint.losses++;
-          this.#states.reconcile(leaseId, chunks);
+          try {
+            // Wait for the seal, so that the next holder does not find these agents stopped in the journal.
+            await this.#onDeclaredDead;
+            this.#states.reconcile(leaseId, await endpoint.giveUp(leaseId, 0));
+          } finally {
+            // Again, for the calls that began while its agents were still running here.
+            endpoint.losses++;
+            endpoint.losing--;
+          }
         });
         break;
       }

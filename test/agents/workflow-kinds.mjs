@@ -6,7 +6,9 @@ import { defineKind, table } from "../../dist/index.js";
 export const world = { effects: [], random: Math.random, isCalm: false };
 const file = process.env.WORKFLOW_EFFECTS;
 const note = (effect) =>
-  file ? appendFileSync(file, `${JSON.stringify(effect)}\n`) : world.effects.push(effect);
+  file
+    ? appendFileSync(file, `${JSON.stringify({ ...effect, pid: process.pid, atMs: Date.now() })}\n`)
+    : world.effects.push(effect);
 const happens = (chance) =>
   world.random() < chance && !(file ? existsSync(`${file}.calm`) : world.isCalm);
 

@@ -89,7 +89,12 @@ async function runWorkflows(faults: number, random: () => number, tell): Promise
         results: await ask("call", name, "results"),
       };
       violation = name;
-      checkOnePath(found);
+      try {
+        checkOnePath(found);
+      } catch (error) {
+        tell(JSON.stringify({ name, way, ...found }));
+        throw error;
+      }
       const isKnown = found.results.length > 0 || runs.some(({ agent }) => agent === name);
       assert.ok(isKnown || isCancelled || !(isAccepted || way === "keyed"), "it is lost");
       violation = undefined;

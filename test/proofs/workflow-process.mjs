@@ -10,7 +10,7 @@ const actions = {
   call: (name, action, args, options) => mesh.named.call(name, action, args, options),
   runs: () => mesh.named.runs.list({ limit: 10_000 }),
   replay: () => mesh.deadLetters.replayAll({ reason: "refused" }),
-  sectors: () => mesh.nodes.status().nodes.find(({ here }) => here).sectors,
+  sectors: () => mesh.nodes.status().nodes.find(({ here }) => here)?.sectors,
 };
 
 process.on("message", async ({ id, action, args }) => {

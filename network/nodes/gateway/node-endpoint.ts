@@ -63,6 +63,8 @@ export class NodeEndpoint {
   readonly store: SharedStore | undefined;
   /** Grows when another node has taken a sector from this one, and when that sector has stopped here. */
   losses = 0;
+  /** Sectors that it has lost, and whose agents still run here. */
+  losing = 0;
   readonly rpc: NodeRpc;
   /** By link key. */
   readonly #offsets = new Map<string, number>();

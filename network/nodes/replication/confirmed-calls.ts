@@ -12,7 +12,7 @@ const POLL_MS = 20;
  * with MESH_CALL_UNCERTAIN if that happens, or once `timeoutMs` have passed.
  */
 export function callConfirmer(
-  endpoint: Pick<NodeEndpoint, "isCopied" | "losses">,
+  endpoint: Pick<NodeEndpoint, "isCopied" | "losses" | "losing">,
   clock: Clock,
   later: Scheduler,
 ): <T>(result: Promise<T>, timeoutMs: number) => Promise<T> {
@@ -21,7 +21,7 @@ export function callConfirmer(
     const endMs = clock.nowMs() + timeoutMs;
     const value = await result;
     while (endpoint.losses === losses) {
-      if (endpoint.isCopied()) return value;
+      if (endpoint.losing === 0 && endpoint.isCopied()) return value;
       if (clock.nowMs() >= endMs)
         throw uncertain("the shared store has not confirmed this node's journal");
       await new Promise<void>((resolve) => void later(POLL_MS, resolve));
