@@ -366,7 +366,8 @@ function endedError(cell: AgentCell): MeshError {
   return new MeshError("MESH_INCARNATION_ENDED", `this incarnation of ${cell.address} has ended`);
 }
 
-function namedLog(log: Log, actor: string): Log {
+/** `log`, with an agent's name in every entry. */
+export function namedLog(log: Log, actor: string): Log {
   return {
     debug: (fields, text) => log.debug({ actor, ...fields }, text),
     info: (fields, text) => log.info({ actor, ...fields }, text),

@@ -12,7 +12,6 @@ import type { ArrivalPlanner } from "../actors/operations/sector/arrival-planner
 import type { SectorCoordinator } from "../actors/operations/sector/sector-coordinator.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { TurnRunner } from "../actors/turn-runner.ts";
-import type { Log } from "../api/actor/ports.ts";
 import type { GrowingCapabilityTable } from "../coordination/registry/capability.ts";
 import { backOffMs } from "../platform/back-off.ts";
 import { wallOffsetMs } from "../platform/clock.ts";
@@ -123,14 +122,4 @@ export function within<T>(
     context.nudge();
     work.then(resolve, reject).finally(() => timer !== 0 && wheel.cancel(timer));
   });
-}
-
-/** The thread's log, with an agent's name in every entry. */
-export function agentLog({ ports: { log } }: NamedThread, actor: string): Log {
-  return {
-    debug: (fields, text) => log.debug({ actor, ...fields }, text),
-    info: (fields, text) => log.info({ actor, ...fields }, text),
-    warn: (fields, text) => log.warn({ actor, ...fields }, text),
-    error: (fields, text) => log.error({ actor, ...fields }, text),
-  };
 }

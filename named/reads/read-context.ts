@@ -1,3 +1,4 @@
+import { namedLog } from "../../actors/cell.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { CallOrigin, ReadContext } from "../../api/named/kind-context.ts";
@@ -6,7 +7,7 @@ import { type CallHeader, fieldsOf } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { stateAt } from "../state/record.ts";
 import { openTables, type TableParts, type TableScope } from "../tables/agent-table.ts";
-import { agentLog, type NamedThread } from "../thread.ts";
+import type { NamedThread } from "../thread.ts";
 
 /** V8's errors for a change of a frozen object. */
 const FROZEN = /read only property|not extensible|Cannot delete property/;
@@ -81,7 +82,7 @@ export class CommittedContext implements ReadContext {
   }
 
   get log(): Log {
-    return agentLog(this.#parts.thread, this.address);
+    return namedLog(this.#parts.thread.ports.log, this.address);
   }
 
   #committedState(): unknown {

@@ -1,7 +1,6 @@
-import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { kindOfName } from "../../api/named/name.ts";
-import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
 import type { Catalog } from "../catalog.ts";
@@ -150,7 +149,7 @@ export class Wakeups implements TimerTarget {
   #wake(name: string): void {
     const { outbox, view } = this.#thread;
     const { topology, placement, thread } = view;
-    const coordinator = coordinatorOf(topology, sectorOfHash(hashOf(name), topology.sectors));
+    const coordinator = coordinatorOfName(topology, name);
     if (this.#isStopped || placement[coordinator] !== thread) return;
     outbox.tell(coordinator, coordinator, [name], undefined, undefined);
     this.#thread.context.nudge();

@@ -1,12 +1,11 @@
 import type { AgentCell } from "../../actors/cell.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { FRAME_TYPE, FrameKind, frameKind } from "../../mailbox/frame.ts";
-import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { FrameKind } from "../../mailbox/frame.ts";
 import { type NamedThread, pause, retryDelayMs } from "../thread.ts";
 
 /** Whether the agent's present turn is that of a one-way or scheduled call. */
 export function isOneWay({ view }: NamedThread, { slot }: AgentCell): boolean {
-  return frameKind(view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]) === FrameKind.TELL;
+  return view.custody.kindOf(slot) === FrameKind.TELL;
 }
 
 /** Whether the agent's present turn waits while the store or the disk fails: it has no caller, or is a run. */

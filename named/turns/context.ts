@@ -1,3 +1,4 @@
+import { namedLog } from "../../actors/cell.ts";
 import type { PendingSend } from "../../actors/commit.ts";
 import { DEFAULT_PRIORITY } from "../../actors/messaging/fast-sender.ts";
 import { checkTellOptions } from "../../actors/messaging/send-options.ts";
@@ -34,7 +35,7 @@ import type { StateCodec } from "../state/state-codec.ts";
 import type { StoreAccess } from "../stores/store.ts";
 import { ActionScope } from "../tables/action-scope.ts";
 import { openTables } from "../tables/agent-table.ts";
-import { agentLog, type NamedThread } from "../thread.ts";
+import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 
 /** What all contexts of a thread share. */
@@ -176,7 +177,7 @@ export class ActionContext implements KindContext {
   }
 
   get log(): Log {
-    return agentLog(this.#parts.thread, this.address);
+    return namedLog(this.#parts.thread.ports.log, this.address);
   }
 
   get(kind: unknown, key: string, options?: GetOptions): never {
