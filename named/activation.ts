@@ -133,14 +133,6 @@ export class Activation {
     this.#state = state;
   }
 
-  /** Reads from each object that an action will use, and its commit if it `commits` at once. The result has no meaning. */
-  prefetch(commits: boolean): number {
-    const { record } = this;
-    const state = this.#state;
-    const byte = commits && record !== undefined ? record[record.length - 1] : 0;
-    return byte + Number(typeof state === "object") + Number(this.usedMs > this.boundMs);
-  }
-
   /** Whether `value` is the live state itself. */
   isLiveState(value: unknown): boolean {
     return this.#state === value;

@@ -2,7 +2,7 @@ import { confirmCycle, type Wait } from "../actors/messaging/ask-cycles.ts";
 import { DeadLetterCode } from "../actors/messaging/dead-letter-code.ts";
 import { chargeProducer } from "../actors/messaging/producer-pacing.ts";
 import type { NameTable } from "../actors/thread/name-table.ts";
-import { hashOf, MAX_NAME_BYTES, sectorOfHash } from "../actors/thread/names.ts";
+import { MAX_NAME_BYTES, sectorOfName } from "../actors/thread/names.ts";
 import { AskCycleError } from "../api/actor/errors.ts";
 import { ready } from "../api/actor/result.ts";
 import { isCall } from "../api/named/call.ts";
@@ -15,15 +15,8 @@ import {
   namedRowsOf,
   sectorOf,
 } from "../coordination/topology/topology.ts";
-import {
-  FRAME_HASH,
-  FRAME_SEQUENCE_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameKind,
-  frameKind,
-} from "../mailbox/frame.ts";
+import { FrameKind } from "../mailbox/frame.ts";
+import * as Frame from "../mailbox/frame-fields.ts";
 import { Count, SLOT_FRAME } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
 import { isOverflowed, type MessageEntry } from "../mailbox/overflow-store.ts";
@@ -201,7 +194,7 @@ export class Directory {
   /** Addresses a call in a row to its sector's coordinator again. */
   toCoordinator(slot: number): void {
     const { custody, topology } = this.#thread.view;
-    const row = custody.words[slot + SLOT_FRAME + FRAME_TARGET];
+    const row = custody.targetOf(slot);
     if (isNamedRow(topology, row) && this.#nameIn(slot)?.includes(":") === true)
       this.#retarget(slot, coordinatorOf(topology, sectorOf(topology, row)));
   }
@@ -241,7 +234,7 @@ export class Directory {
   readdress(messages: readonly number[]): void {
     const { custody, topology } = this.#thread.view;
     for (const slot of messages) {
-      const row = custody.words[slot + SLOT_FRAME + FRAME_TARGET];
+      const row = custody.targetOf(slot);
       const name = isNamedRow(topology, row) ? this.#nameIn(slot) : undefined;
       if (name?.includes(":") === true && this.#rows.get(name) !== row)
         this.#retarget(slot, coordinatorOf(topology, sectorOf(topology, row)));
@@ -262,14 +255,14 @@ export class Directory {
       if (activation === undefined) return this.#routeToNew(slot, name);
     }
     // Only if the row's agent has left with its sector, which `close` is about to follow.
-    if (words[at + FRAME_TARGET] === activation.row) return false;
+    if (Frame.target(words, at) === activation.row) return false;
     this.#deliver(slot, activation);
     return true;
   }
 
   #routeToNew(slot: number, name: string): boolean {
     const { view, lifecycle, deadLetterRouter } = this.#thread;
-    const sector = sectorOfHash(hashOf(name), view.topology.sectors);
+    const sector = sectorOfName(name, view.topology.sectors);
     const rows = this.#sectors.get(sector);
     const isName =
       name.includes(":") && name.isWellFormed() && Buffer.byteLength(name) <= MAX_NAME_BYTES;
@@ -292,9 +285,9 @@ export class Directory {
   #waitForRow({ sector, waiting, awaited }: SectorRows, name: string, slot: number): void {
     const { view, inbox } = this.#thread;
     const { words } = view.custody;
-    const source = words[slot + SLOT_FRAME + FRAME_SOURCE];
+    const source = Frame.source(words, slot + SLOT_FRAME);
     // Only an agent's ask has an edge in the wait graph, which has to follow it to its row.
-    const isAwaited = words[slot + SLOT_FRAME + FRAME_HASH] > 0;
+    const isAwaited = Frame.hash(words, slot + SLOT_FRAME) > 0;
     const entry = isAwaited || inbox.overflow.mayStay(slot) ? slot : inbox.overflow.put(slot);
     if (entry !== slot)
       chargeProducer(this.#thread.context, source, coordinatorOf(view.topology, sector), 0);
@@ -312,7 +305,7 @@ export class Directory {
   /** Gives an agent a row without a call, if its sector runs here. Returns the sector's rows if none is free. */
   ensure(name: string): SectorRows | undefined {
     const { view, lifecycle } = this.#thread;
-    const rows = this.#sectors.get(sectorOfHash(hashOf(name), view.topology.sectors));
+    const rows = this.#sectors.get(sectorOfName(name, view.topology.sectors));
     if (rows === undefined || !this.#isHere(rows.sector) || this.#rows.has(name)) return undefined;
     if (lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return undefined;
     if (rows.free.length === 0) return rows;
@@ -346,14 +339,14 @@ export class Directory {
     const { view, inbox } = this.#thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
-    const sequence = doubles[(at >>> 1) + FRAME_SEQUENCE_F64];
-    view.traces.noteCall(words[at + FRAME_SOURCE], sequence, hash);
+    const sequence = Frame.sequence(doubles, at);
+    view.traces.noteCall(Frame.source(words, at), sequence, hash);
     const asker = this.#retarget(slot, row);
     const { kind, awaiting } = activation;
     const mayPass = kind?.reads ?? kind?.interrupts ?? kind?.outline.events ?? awaiting;
     if (mayPass !== undefined && this.#parts.offer(slot, activation)) return;
     if (asker >= 0 && view.waits.findCycle(asker, row) !== undefined)
-      this.#refuseCycle(slot, { asker, target: row, edge: words[at + FRAME_HASH] - 1 });
+      this.#refuseCycle(slot, { asker, target: row, edge: Frame.hash(words, at) - 1 });
     inbox.deliver(slot);
   }
 
@@ -390,11 +383,11 @@ export class Directory {
     const { custody, waits } = this.#thread.view;
     const { words } = custody;
     const at = slot + SLOT_FRAME;
-    const previous = words[at + FRAME_TARGET];
-    words[at + FRAME_TARGET] = target;
-    const edge = words[at + FRAME_HASH] - 1;
-    if (edge < 0 || frameKind(words[at + FRAME_TYPE]) !== FrameKind.ASK) return -1;
-    const asker = words[at + FRAME_SOURCE];
+    const previous = Frame.target(words, at);
+    Frame.setTarget(words, at, target);
+    const edge = Frame.hash(words, at) - 1;
+    if (edge < 0 || Frame.kind(words, at) !== FrameKind.ASK) return -1;
+    const asker = Frame.source(words, at);
     if (!waits.retarget(asker, edge, previous, target)) return -1;
     // For `why`. The asker's thread may be ending the wait at this moment.
     Atomics.compareExchange(this.#thread.view.registry.waitsOn, asker, previous, target);
@@ -404,7 +397,7 @@ export class Directory {
   #nameIn(slot: number): string | undefined {
     const { view, payloadReader } = this.#thread;
     const { words } = view.custody;
-    const kind = frameKind(words[slot + SLOT_FRAME + FRAME_TYPE]);
+    const kind = Frame.kind(words, slot + SLOT_FRAME);
     if (kind !== FrameKind.ASK && kind !== FrameKind.TELL) return undefined;
     const name = peekName(words, this.#bytes, slot + SLOT_FRAME);
     if (name !== undefined) return name;

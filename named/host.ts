@@ -8,7 +8,7 @@ import type {
   SyncIndexRequest,
 } from "../actors/thread/control-requests.ts";
 import { NameTable } from "../actors/thread/name-table.ts";
-import { hashOf, sectorOfHash } from "../actors/thread/names.ts";
+import { sectorOfName } from "../actors/thread/names.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import { thrownMessage } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
@@ -149,7 +149,7 @@ export class NamedHost implements NamedRouter {
     });
     const loader = new Loader(store, codec, profiles);
     const onUnknownKind = (name: string): void => {
-      const sector = sectorOfHash(hashOf(name), topology.sectors);
+      const sector = sectorOfName(name, topology.sectors);
       if (plan.hasNodes) callMain({ sector, feature: kindOfName(name) }).catch(() => {});
     };
     const wakeups = new Wakeups({ thread, store, catalog, directory, onUnknownKind });

@@ -15,7 +15,7 @@ const CLASSES = new Set(
   SendDeduplicator PackedResponses AckBatcher CapacityCache MailboxOverflow LoadShedder StagedReplies Spans
   PreparedMessage UnsentMessages Dispatcher ThreadJournal BatchBuilder
   SectorCoordinator SectorOperation SectorProgress OutcomeRecorder OperationSlots ArrivalPlanner LeadTimes ActBatch
-  NamedHost Directory ActionRunner ActionOutcomes OperationTurns Committer StateCodec Transaction RowPrefetch
+  NamedHost Directory ActionRunner ActionOutcomes OperationTurns Committer StateCodec Transaction
   DeferredCommit WriteBehind Stubs`.split(/\s+/),
 );
 

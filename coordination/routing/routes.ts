@@ -174,13 +174,6 @@ export class RouteMarks {
     return (this.marks[row] & RouteMark.REVOKED) !== 0;
   }
 
-  /** Whether traffic is routed around this row's agent for a reason other than a breaker or revoked keys. */
-  isAvoided(row: number): boolean {
-    return (
-      (this.marks[row] & ~SKIP_MARKS) !== 0 || (this.words[0] & (1 << this.#classes[row])) !== 0
-    );
-  }
-
   /** Marks a row as revoked or reinstated. Its earlier messages stay void after reinstatement. Main only. */
   setRevoked(row: number, on: boolean): void {
     this.noteAvoiding();

@@ -1,5 +1,7 @@
 /** A kind's `allow`. Every way to an agent ends in {@link RuleScope.allows}. */
+
 import { isThenable } from "../../actors/awaiting-turns.ts";
+import { namedLog } from "../../actors/cell.ts";
 import type { MeshError } from "../../api/actor/errors.ts";
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import { actionOf, agentOf, argumentsOf, type Call } from "../../api/named/call.ts";
@@ -8,7 +10,7 @@ import type { Activation } from "../activation.ts";
 import type { CallHeader } from "../calls/call-header.ts";
 import { Verb } from "../calls/protocol.ts";
 import type { StateCodec } from "../state/state-codec.ts";
-import { agentLog, type NamedThread } from "../thread.ts";
+import type { NamedThread } from "../thread.ts";
 import { forbidden, hasUser } from "../users.ts";
 import { ErrorLog } from "./error-log.ts";
 import { ReadOnlyView } from "./read-only-view.ts";
@@ -64,7 +66,7 @@ export class RuleScope implements RuleContext {
   }
 
   get log(): Log {
-    return agentLog(this.#thread, this.address);
+    return namedLog(this.#thread.ports.log, this.address);
   }
 
   /** Whether the rule returns `true` for this user. What it throws is logged, and refuses. */

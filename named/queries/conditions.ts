@@ -1,8 +1,10 @@
 /** A `where` as ranges of encoded values, which serve both to scan the index and to test an agent's fields. */
+
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { isPlainObject } from "../../coordination/primitives/values.ts";
 import { fieldPrefix } from "../stores/index-entries.ts";
 import { type ByteString, encodeScalar, HIGHEST, type KeyRange } from "../stores/ordered-keys.ts";
-import { checkedField, type Fields, isPlainObject, scalarOf } from "./fields.ts";
+import { checkedField, type Fields, scalarOf } from "./fields.ts";
 
 const MAX_VALUES = 1000;
 const MAX_CONDITIONS = 16;

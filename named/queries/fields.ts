@@ -1,8 +1,10 @@
 /** An agent's index fields, which a store keeps as JSON. */
+
 import { createHash } from "node:crypto";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Kind } from "../../api/named/kind.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
+import { isPlainObject } from "../../coordination/primitives/values.ts";
 import type { Scalar } from "../stores/ordered-keys.ts";
 import { RESERVED_PREFIX } from "../stores/store.ts";
 
@@ -81,9 +83,4 @@ export function scalarOf(label: string, given: unknown): Scalar {
     given,
     `a finite number, a Date, a boolean, null, or text of at most ${MAX_TEXT_BYTES} bytes`,
   );
-}
-
-/** False for arrays, dates, maps and promises too. */
-export function isPlainObject(value: unknown): value is Record<string, unknown> {
-  return Object.prototype.toString.call(value) === "[object Object]";
 }

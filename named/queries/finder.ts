@@ -3,6 +3,7 @@ import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { GroupOrigin } from "../../api/named/client-port.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import type { FindOptions } from "../../api/named/queries.ts";
+import { isPlainObject } from "../../coordination/primitives/values.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
@@ -12,7 +13,7 @@ import type { NamedMain } from "../main.ts";
 import type { AgentStore } from "../stores/store.ts";
 import { hasUser, userOf } from "../users.ts";
 import { anyValueOf, meets, parseWhere, rangesOf } from "./conditions.ts";
-import { checkedField, decodeFields, indexedKind, isPlainObject, scalarOf } from "./fields.ts";
+import { checkedField, decodeFields, indexedKind, scalarOf } from "./fields.ts";
 import { type Found, inOrder, positionOf, type Query, scanIndex } from "./index-scan.ts";
 
 /** The longest that one request waits for a build, and the time that it gets beyond that, ms. */

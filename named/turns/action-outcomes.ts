@@ -7,8 +7,7 @@ import { PayloadTooLargeError } from "../../api/actor/errors.ts";
 import { isRefusal, RefusalError } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
 import { type Call, isWake } from "../../api/named/call.ts";
-import { FRAME_TYPE, FrameKind, frameKind } from "../../mailbox/frame.ts";
-import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { FrameKind } from "../../mailbox/frame.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
@@ -281,7 +280,7 @@ export class ActionOutcomes {
 
   /** The `FrameKind` of the turn's message. */
   frameKind({ slot }: AgentCell): number {
-    return frameKind(this.#thread.view.custody.words[slot + SLOT_FRAME + FRAME_TYPE]);
+    return this.#thread.view.custody.kindOf(slot);
   }
 
   /** Logs a call's error as a warning. */

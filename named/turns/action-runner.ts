@@ -1,5 +1,5 @@
 import type { AgentCell } from "../../actors/cell.ts";
-import { hashOf, sectorOfHash } from "../../actors/thread/names.ts";
+import { sectorOfName } from "../../actors/thread/names.ts";
 import type { TurnEnd } from "../../actors/turn-end.ts";
 import { refuse } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
@@ -149,7 +149,7 @@ export class ActionRunner implements TurnSteps {
       return refuse("MESH_WRONG_AGENT", `the call is for ${wanted}, and its row has ${name}`);
     const { coordinatorBase, sectors } = this.#thread.view.topology;
     const durable = this.#thread.journal !== undefined;
-    cell.tell(coordinatorBase + sectorOfHash(hashOf(wanted), sectors), call, { durable });
+    cell.tell(coordinatorBase + sectorOfName(wanted, sectors), call, { durable });
     return undefined;
   }
 

@@ -12,7 +12,6 @@ import { DESTROYED, UNLOADED, Verb } from "../calls/protocol.ts";
 import type { KindEntry } from "../catalog.ts";
 import { Transaction } from "../transaction.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
-import { RowPrefetch } from "./row-prefetch.ts";
 import { hasUnloadedRuns } from "./run-turns.ts";
 import type { TurnResult, TurnSteps } from "./turn-result.ts";
 
@@ -42,12 +41,10 @@ export class OperationTurns {
   readonly #parts: ContextParts;
   /** What `prepare` returned, by row. After a worker's death it runs again, at T. */
   readonly #prepared = new WeakMap<SectorOperation, Map<number, unknown>>();
-  readonly #prefetch: RowPrefetch;
   #latest: SharedCall | undefined;
 
   constructor(parts: ContextParts) {
     this.#parts = parts;
-    this.#prefetch = new RowPrefetch(parts.thread.cells);
     parts.thread.sectorCoordinator.isPrepared = (part, state) =>
       this.#prepareAtOnce(part, state as Activation);
   }
@@ -132,7 +129,6 @@ export class OperationTurns {
     }
     const bit = activation.row - part.firstAgent;
     const isActing = part.isActing(bit);
-    if (isActing || !part.holds) this.#prefetch.after(part, bit);
     if (!part.holds) return steps.runAction(transaction, shared.call);
     const plain = kind.phases.has(shared.action) ? undefined : kind.actions.get(shared.action);
     if (plain === undefined) return this.#runPhase(steps, transaction, shared, part, isActing);

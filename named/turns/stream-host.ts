@@ -3,7 +3,8 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Call } from "../../api/named/call.ts";
 import { isOver } from "../../coordination/registry/agent-state.ts";
 import { coordinatorOf, sectorOf } from "../../coordination/topology/topology.ts";
-import { FRAME_TYPE, FrameKind, frameKind, framePriority } from "../../mailbox/frame.ts";
+import { FrameKind, frameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
@@ -196,7 +197,7 @@ export class StreamHost {
     if (!cell.alive || cell.slot === 0) return;
     const { mailboxes, view } = this.#thread;
     const { words, bytes } = view.custody;
-    const priority = framePriority(words[cell.slot + SLOT_FRAME + FRAME_TYPE]);
+    const priority = Frame.priority(words, cell.slot + SLOT_FRAME);
     const calls: number[] = [];
     const steps: number[] = [];
     for (let seen = 0; seen < MAX_REORDERED; seen++) {

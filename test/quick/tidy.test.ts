@@ -245,6 +245,19 @@ describe("imports", () => {
     );
   });
 
+  test("only mailbox/ and the fast sender know the offsets of a frame's header", () => {
+    const offset = /\bFRAME_(LENGTH|TYPE|TARGET|SOURCE|PAYLOAD|HASH|DATA|[A-Z]+_F64)\b/g;
+    assertNone(
+      product
+        .filter(({ path }) => !/^mailbox\/|\/fast-sender\.ts$/.test(path))
+        .flatMap(({ path, text }) =>
+          [...text.matchAll(offset)].map(
+            ({ index }) => `${path}:${lineAt(text, index)}: use mailbox/frame-fields.ts`,
+          ),
+        ),
+    );
+  });
+
   test("each npm package is imported by one file", () => {
     const importers = new Map();
     for (const { path, imports } of product) {

@@ -108,8 +108,6 @@ export class SectorOperation {
   /** T has come, or there is none, so READY agents act. */
   arrived: boolean;
   hedgeTimer: TimerId = NO_TIMER;
-  /** The first agent that has not been read ahead (`named/turns/row-prefetch.ts`). */
-  prefetchedBit = 0;
   /** The close time has passed; the part waits only for agents that were READY by then to act. */
   isOverdue = false;
   readonly #words: Int32Array;
