@@ -186,7 +186,7 @@ export type { Kpis } from "./coordination/kpis/kpis.ts";
 export type { ArrivalTime } from "./coordination/planning/arrival-time.ts";
 export type { QuorumDecision, QuorumOf } from "./coordination/planning/quorum.ts";
 export type { ActorResource, Belonging } from "./mailbox/actor-resource.ts";
-export type { ValueMode } from "./mailbox/value-modes.ts";
+export type { ValueMode } from "./mailbox/values/value-modes.ts";
 export type * from "./network/web/api.ts";
 export { attachMesh } from "./network/web/attach-mesh.ts";
 export { notifyReady } from "./platform/deploys.ts";

@@ -13,9 +13,9 @@ import type { Hooks } from "./hooks.ts";
 import type { AskSender } from "./messaging/ask-sender.ts";
 import type { CapabilityGuard } from "./messaging/capability-guard.ts";
 import { bytesOfToken, isEnclosing } from "./messaging/capability-guard.ts";
-import type { Outbox } from "./messaging/outbox.ts";
 import type { ReplyRouter } from "./messaging/reply-router.ts";
 import { resolve, resolveRef } from "./resolve.ts";
+import type { Outbox } from "./sending/outbox.ts";
 import type { Stashes } from "./stashes.ts";
 import type { ThreadContext } from "./thread/context.ts";
 

@@ -27,7 +27,7 @@ import { CellRemote } from "./cell-remote.ts";
 import { CellTimers } from "./cell-timers.ts";
 import { ChildContext } from "./child-context.ts";
 import { deadlineOf } from "./current-message.ts";
-import type { TurnSends } from "./messaging/turn-sends.ts";
+import type { TurnSends } from "./sending/turn-sends.ts";
 import type { ThreadContext } from "./thread/context.ts";
 
 /** Fields that few agents need; allocated on first use. A class, so that compiled turns see only one shape. */

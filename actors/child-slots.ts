@@ -3,7 +3,7 @@ import { NOT_STARTED, STOPPED } from "../coordination/registry/agent-state.ts";
 import { firstTag, nextTag } from "../coordination/registry/child-ref.ts";
 import { FLAG_LOST, useRows } from "../coordination/registry/registry.ts";
 import { seededRandom } from "../platform/clock.ts";
-import type { Outbox } from "./messaging/outbox.ts";
+import type { Outbox } from "./sending/outbox.ts";
 import type { ThreadContext } from "./thread/context.ts";
 import type { ThreadView } from "./thread/memory.ts";
 

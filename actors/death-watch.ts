@@ -8,7 +8,7 @@ import {
 import { refOf, rowOfRef, tagOf } from "../coordination/registry/child-ref.ts";
 import { FLAG_LOST } from "../coordination/registry/registry.ts";
 import type { EndReason } from "./actor-lifecycle.ts";
-import type { Outbox } from "./messaging/outbox.ts";
+import type { Outbox } from "./sending/outbox.ts";
 import type { ThreadContext } from "./thread/context.ts";
 
 /**

@@ -11,13 +11,13 @@ import type { Incident } from "../api/services/incident-api.ts";
 import type { Header } from "../mailbox/header.ts";
 import type { DeadMark, MessageName } from "../mailbox/journal-entry.ts";
 import type { InLane } from "../mailbox/lanes.ts";
-import type { PayloadCodec } from "../mailbox/payload.ts";
 import type { FrameMemory } from "../mailbox/ring.ts";
+import type { PayloadCodec } from "../mailbox/values/payload.ts";
 import type { AgentCell, CellHost } from "./cell.ts";
 import type { Gateway } from "./messaging/gateway.ts";
 import type { NamedRouter } from "./messaging/named-router.ts";
-import type { WriteAhead } from "./messaging/write-ahead.ts";
 import type { OriginWaits } from "./origin-waits.ts";
+import type { WriteAhead } from "./sending/write-ahead.ts";
 
 /**
  * A thread's hooks. Each is bound once, after all parts are built, so a part must not read them in its constructor. A

@@ -16,7 +16,7 @@ import type { AgentCell } from "./cell.ts";
 import type { CellTable } from "./cell-table.ts";
 import { CellTimers } from "./cell-timers.ts";
 import type { DeathWatch } from "./death-watch.ts";
-import type { SendDeduplicator } from "./messaging/send-deduplicator.ts";
+import type { SendDeduplicator } from "./sending/send-deduplicator.ts";
 import type { ThreadContext } from "./thread/context.ts";
 
 /** Locates a behavior in another process: the index of an agent module, and the name of its export. */

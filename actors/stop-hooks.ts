@@ -1,8 +1,8 @@
 import type { Behavior, CleanupReason } from "../api/actor/behavior.ts";
 import { describeError, summaryOf } from "../api/actor/error-details.ts";
-import { isThenable } from "./awaiting-turns.ts";
 import type { AgentCell } from "./cell.ts";
 import type { ThreadContext } from "./thread/context.ts";
+import { isThenable } from "./turns/awaiting-turns.ts";
 
 /** How long an asynchronous `stopped` or `cleanup` holds up what follows it, ms. */
 const HOOK_MS = 5_000;

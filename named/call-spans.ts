@@ -1,5 +1,5 @@
 /** OpenTelemetry spans of calls, steps and tools. A key is only an attribute, so that spans have few distinct names. */
-import { agentAttributes } from "../actors/messaging/spans.ts";
+import { agentAttributes } from "../actors/sending/spans.ts";
 import type { Answer } from "../api/actor/result.ts";
 import { type Call, resultOf } from "../api/named/call.ts";
 import { kindOfName } from "../api/named/name.ts";

@@ -1,6 +1,6 @@
 import { confirmCycle, type Wait } from "../actors/messaging/ask-cycles.ts";
-import { DeadLetterCode } from "../actors/messaging/dead-letter-code.ts";
-import { chargeProducer } from "../actors/messaging/producer-pacing.ts";
+import { DeadLetterCode } from "../actors/sending/dead-letter-code.ts";
+import { chargeProducer } from "../actors/sending/producer-pacing.ts";
 import type { NameTable } from "../actors/thread/name-table.ts";
 import { MAX_NAME_BYTES, sectorOfName } from "../actors/thread/names.ts";
 import { AskCycleError } from "../api/actor/errors.ts";

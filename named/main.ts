@@ -1,8 +1,8 @@
 import type { ControlSender } from "../actors/messaging/control-sender.ts";
-import type { Outbox } from "../actors/messaging/outbox.ts";
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
 import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
 import type { TaskOptions } from "../actors/operations/tasks/delegations.ts";
+import type { Outbox } from "../actors/sending/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import type { Receipt } from "../api/actor/receipt.ts";

@@ -1,4 +1,3 @@
-import type { Spans } from "../actors/messaging/spans.ts";
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
 import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
 import type { Selection, Selector } from "../actors/operations/orchestrator/selection.ts";
@@ -8,6 +7,7 @@ import {
   SAMPLE,
   type TaskOptions,
 } from "../actors/operations/tasks/delegations.ts";
+import type { Spans } from "../actors/sending/spans.ts";
 import type { AskOptions } from "../api/actor/context.ts";
 import type { Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";

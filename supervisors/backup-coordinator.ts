@@ -1,10 +1,10 @@
 import type { CellTable } from "../actors/cell-table.ts";
 import type { Hooks } from "../actors/hooks.ts";
-import type { Outbox } from "../actors/messaging/outbox.ts";
 import { CustodyReader } from "../actors/operations/sector/custody-reader.ts";
 import { PendingActs } from "../actors/operations/sector/pending-acts.ts";
 import type { SectorOperation } from "../actors/operations/sector/sector-operation.ts";
 import { SectorReports } from "../actors/operations/sector/sector-reports.ts";
+import type { Outbox } from "../actors/sending/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { ReportFlag } from "../mailbox/operation-frame.ts";
 

@@ -1,4 +1,4 @@
-import type { Outbox } from "../actors/messaging/outbox.ts";
+import type { Outbox } from "../actors/sending/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { foldCluster, foldSector } from "../coordination/registry/aggregate.ts";
 import { controlOf } from "../mailbox/lanes.ts";

@@ -1,5 +1,5 @@
 import { type ControlSender, REQUEST_MS } from "../actors/messaging/control-sender.ts";
-import type { Outbox } from "../actors/messaging/outbox.ts";
+import type { Outbox } from "../actors/sending/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { VACANT } from "../actors/thread/role-table.ts";
 import { MeshError, UnknownActorError } from "../api/actor/errors.ts";

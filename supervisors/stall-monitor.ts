@@ -1,4 +1,4 @@
-import { takesCalls } from "../actors/messaging/call-targets.ts";
+import { takesCalls } from "../actors/sending/call-targets.ts";
 import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadView } from "../actors/thread/memory.ts";
 import type { BacklogStatus, StalledAgent } from "../api/services/backlog-api.ts";

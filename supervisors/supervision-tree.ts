@@ -3,7 +3,7 @@ import type { AgentCell } from "../actors/cell.ts";
 import type { CellTable } from "../actors/cell-table.ts";
 import type { Checkpoints } from "../actors/checkpoints.ts";
 import type { DetectedFault, Hooks, SupervisorHooks } from "../actors/hooks.ts";
-import type { Outbox } from "../actors/messaging/outbox.ts";
+import type { Outbox } from "../actors/sending/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { describeError, type ErrorDetails, summaryOf } from "../api/actor/error-details.ts";
 import type { Supervision } from "../api/mesh/supervision.ts";

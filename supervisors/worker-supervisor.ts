@@ -1,5 +1,5 @@
 import type { Incidents } from "../actors/inspection/incidents.ts";
-import type { Outbox } from "../actors/messaging/outbox.ts";
+import type { Outbox } from "../actors/sending/outbox.ts";
 import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { MeshError } from "../api/actor/errors.ts";

@@ -1,5 +1,5 @@
 /** The object that a test holds. It forwards to the current process, and tells the driver of each call. */
-import { isThenable } from "../actors/awaiting-turns.ts";
+import { isThenable } from "../actors/turns/awaiting-turns.ts";
 import { isHandle as isAgentHandle } from "../api/named/handle-display.ts";
 import type { OpenCalls } from "./open-calls.ts";
 

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import { isThenable } from "../actors/awaiting-turns.ts";
+import { isThenable } from "../actors/turns/awaiting-turns.ts";
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { Link } from "../client/api.ts";
 import { joinOne, type Runtime } from "../client/gateway.ts";

@@ -5,7 +5,7 @@ import { refWithTag } from "../../coordination/registry/child-ref.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
 import { childStampAt } from "../messaging/child-stamp.ts";
-import { STORED_LETTER } from "../messaging/dead-letter-code.ts";
+import { STORED_LETTER } from "../sending/dead-letter-code.ts";
 import {
   type AddressView,
   addressIn,

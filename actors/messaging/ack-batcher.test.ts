@@ -5,8 +5,8 @@ import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { recoverThread } from "../../runtime/dispatch/crash-recovery.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { twoThreads } from "../../test/support/two-threads.ts";
+import { FrameRouter } from "../sending/frame-router.ts";
 import { viewMemory } from "../thread/memory.ts";
-import { FrameRouter } from "./frame-router.ts";
 
 const RECEIPTS = [1, 2, 3];
 

@@ -3,9 +3,9 @@ import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { Hooks } from "../hooks.ts";
+import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { Gateway } from "./gateway.ts";
-import type { Outbox } from "./outbox.ts";
 
 /** Receipts per frame; a commit may have several frames. */
 const RECEIPTS_PER_FRAME = 128;

@@ -5,16 +5,16 @@ import { NO_EDGE } from "../../coordination/deadlocks/wait-edges.ts";
 import { STARTING } from "../../coordination/registry/agent-state.ts";
 import type { AgentCell } from "../cell.ts";
 import { isAtMessage } from "../current-message.ts";
+import { DEFAULT_PRIORITY } from "../sending/fast-sender.ts";
+import type { Outbox } from "../sending/outbox.ts";
+import { checkAskOptions, deadlineAfter } from "../sending/send-options.ts";
 import { type AddressView, addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { Aborts } from "./aborts.ts";
 import { confirmCycle, type Wait } from "./ask-cycles.ts";
 import type { CapabilityGuard } from "./capability-guard.ts";
 import { isEnclosing } from "./capability-guard.ts";
-import { DEFAULT_PRIORITY } from "./fast-sender.ts";
-import type { Outbox } from "./outbox.ts";
 import type { PendingAsks } from "./pending-asks.ts";
-import { checkAskOptions, deadlineAfter } from "./send-options.ts";
 
 /** Default of `ask`'s timeout, ms. */
 export const DEFAULT_ASK_MS = 5000;

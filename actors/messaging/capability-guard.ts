@@ -9,8 +9,8 @@ import {
   MAX_CAPABILITIES,
 } from "../../coordination/registry/capability.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
-import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
 import {
   MAX_TOKEN_BYTES,
   type TrustedToken,
@@ -20,9 +20,9 @@ import { isForged } from "../../platform/trust/lanes/token-checks.ts";
 import type { AgentCell } from "../cell.ts";
 import type { CellTable } from "../cell-table.ts";
 import type { Hooks } from "../hooks.ts";
+import { AbuseCounter } from "../sending/abuse-counter.ts";
+import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { AbuseCounter } from "./abuse-counter.ts";
-import type { Outbox } from "./outbox.ts";
 import type { PayloadReader } from "./payload-reader.ts";
 
 const NOTHING: readonly string[] = Object.freeze([]);

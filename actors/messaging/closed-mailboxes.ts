@@ -3,13 +3,13 @@ import { Count } from "../../mailbox/layout.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import type { Hooks } from "../hooks.ts";
+import { DeadLetterCode } from "../sending/dead-letter-code.ts";
+import type { MailboxOverflow } from "../sending/mailbox-overflow.ts";
+import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
-import { DeadLetterCode } from "./dead-letter-code.ts";
 import type { DeadLetterRouter } from "./dead-letter-router.ts";
 import { sendOn } from "./forward.ts";
-import type { MailboxOverflow } from "./mailbox-overflow.ts";
-import type { SendDeduplicator } from "./send-deduplicator.ts";
 
 /** Messages of each sort that are dealt with per millisecond, so that a long backlog does not block the thread. */
 const MESSAGES_A_STEP = 1024;

@@ -1,9 +1,9 @@
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
+import type { Outbox } from "../sending/outbox.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { Request } from "../thread/control-requests.ts";
-import type { Outbox } from "./outbox.ts";
 import type { PendingAsks } from "./pending-asks.ts";
 
 /** Timeout of a control request, ms. */

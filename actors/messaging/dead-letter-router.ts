@@ -5,10 +5,10 @@ import { type DeadMark, entryMemory, entryRoom } from "../../mailbox/journal-ent
 import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
 import type { DeadLetterSink, Hooks } from "../hooks.ts";
+import { DeadLetterCode, STORED_LETTER } from "../sending/dead-letter-code.ts";
+import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import { DeadLetterCode, STORED_LETTER } from "./dead-letter-code.ts";
 import { GATEWAY_IDS } from "./gateway.ts";
-import type { Outbox } from "./outbox.ts";
 import type { PayloadReader } from "./payload-reader.ts";
 import type { ReplyRouter } from "./reply-router.ts";
 

@@ -5,8 +5,8 @@ import { bytesOfFirstName, firstNameAt } from "../../mailbox/origin-id.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { bytesOfSends } from "../../mailbox/sent-digests.ts";
 import type { Hooks } from "../hooks.ts";
+import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { SendDeduplicator } from "./send-deduplicator.ts";
 
 const TRACED = FrameFlag.TRACED << 16;
 

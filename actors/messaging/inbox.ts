@@ -13,16 +13,16 @@ import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
 import type { CellTable } from "../cell-table.ts";
 import type { Hooks, LocalDelivery } from "../hooks.ts";
+import { DeadLetterCode } from "../sending/dead-letter-code.ts";
+import type { MailboxOverflow } from "../sending/mailbox-overflow.ts";
+import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import type { Aborts } from "./aborts.ts";
 import { childStampAt } from "./child-stamp.ts";
 import { ClosedMailboxes } from "./closed-mailboxes.ts";
-import { DeadLetterCode } from "./dead-letter-code.ts";
 import type { DeadLetterRouter } from "./dead-letter-router.ts";
 import type { DepartureQueue } from "./gateway.ts";
-import type { MailboxOverflow } from "./mailbox-overflow.ts";
-import type { SendDeduplicator } from "./send-deduplicator.ts";
 
 /** How long an ask that was withdrawn before it arrived is remembered, ms. */
 const ON_LANE_MS = 10_000;

@@ -1,10 +1,10 @@
-import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { inlineNumberAt } from "../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
+import type { SharedPayloads } from "../sending/shared-payloads.ts";
 import type { ThreadContext } from "../thread/context.ts";
-import type { SharedPayloads } from "./shared-payloads.ts";
 
 /** Decodes the messages of frames, on a lane or in custody. */
 export class PayloadReader {

@@ -6,16 +6,16 @@ import * as Frame from "../../mailbox/frame-fields.ts";
 import { CONTROL_RESUMED, SLOT_FRAME } from "../../mailbox/layout.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import type { Hooks, JournalHooks } from "../hooks.ts";
+import type { Outbox } from "../sending/outbox.ts";
+import type { Spans } from "../sending/spans.ts";
 import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { extendedDeadline } from "../thread/debugger-pauses.ts";
 import { failureError } from "./failure-text.ts";
-import type { Outbox } from "./outbox.ts";
 import type { PayloadReader } from "./payload-reader.ts";
 import type { AskEnd } from "./pending-asks.ts";
 import { PendingAsks } from "./pending-asks.ts";
 import { isSilent, isTooLong } from "./silent-agents.ts";
-import type { Spans } from "./spans.ts";
 
 type ReplyRouterHooks = Pick<Hooks, "freezeGate" | "gateway" | "journal" | "supervisor">;
 

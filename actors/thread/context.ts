@@ -10,9 +10,9 @@ import {
   SLOT_FRAME,
 } from "../../mailbox/layout.ts";
 import { Mailboxes } from "../../mailbox/mailboxes.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { RunQueue } from "../../mailbox/run-queue.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { ThreadTrust } from "../../platform/trust/lanes/thread-trust.ts";
 import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
 import type { MainSink } from "./main-sink.ts";

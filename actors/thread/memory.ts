@@ -56,8 +56,8 @@ import {
   type OverflowOptions,
 } from "../../mailbox/overflow-memory.ts";
 import { OverflowStore } from "../../mailbox/overflow-store.ts";
-import { ShapeTable, shapesBytes } from "../../mailbox/shapes.ts";
-import type { ValueMode } from "../../mailbox/value-modes.ts";
+import { ShapeTable, shapesBytes } from "../../mailbox/values/shapes.ts";
+import type { ValueMode } from "../../mailbox/values/value-modes.ts";
 import { scratchFile } from "../../platform/files/scratch-file.ts";
 import type { TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
 import { NameTable } from "./name-table.ts";

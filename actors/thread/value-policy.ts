@@ -1,6 +1,6 @@
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
-import type { ValueMode } from "../../mailbox/value-modes.ts";
-import type { ValuePolicy } from "../../mailbox/value-rewriter.ts";
+import type { ValueMode } from "../../mailbox/values/value-modes.ts";
+import type { ValuePolicy } from "../../mailbox/values/value-rewriter.ts";
 
 /** How a thread encodes users' values. `warn` gets the text of the thread's first lossy conversion. */
 export function valuePolicy(

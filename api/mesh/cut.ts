@@ -10,7 +10,7 @@ import {
 } from "../../coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import type { OriginId } from "../../mailbox/origin-id.ts";
-import type { Shape } from "../../mailbox/shapes.ts";
+import type { Shape } from "../../mailbox/values/shapes.ts";
 import { MeshError } from "../actor/errors.ts";
 import type { Threat } from "../services/threat-api.ts";
 import type { DeadLetterReason } from "./mesh-api.ts";
@@ -43,7 +43,7 @@ export interface Cut {
    * Highest epoch of any thread. A mesh that starts from the mesh snapshot continues from it, so that ids stay unique.
    */
   readonly epoch: number;
-  /** The shapes (`mailbox/shapes.ts`) of all payloads in the mesh snapshot, by number. */
+  /** The shapes (`mailbox/values/shapes.ts`) of all payloads in the mesh snapshot, by number. */
   readonly shapes: readonly Shape[];
   /** States of the agents that save them, by index. */
   readonly snapshots: readonly CutSnapshot[];

@@ -9,7 +9,7 @@ import type {
 } from "../../coordination/registry/summary.ts";
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
-import type { ValueMode } from "../../mailbox/value-modes.ts";
+import type { ValueMode } from "../../mailbox/values/value-modes.ts";
 import type { AskOptions, SendOptions, TellOptions } from "../actor/context.ts";
 import type { Receipt } from "../actor/receipt.ts";
 import type { ActorRef, Target } from "../actor/ref.ts";

@@ -20,7 +20,7 @@ import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/predicti
 import { splitCamelCase } from "../../coordination/primitives/values.ts";
 import type { ClassShares } from "../../coordination/topology/class-mix.ts";
 import { MAX_AGENTS } from "../../coordination/topology/shape.ts";
-import { VALUE_MODES, type ValueMode } from "../../mailbox/value-modes.ts";
+import { VALUE_MODES, type ValueMode } from "../../mailbox/values/value-modes.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 import type { ListenAddress } from "../process/listen-address.ts";
 import {

@@ -1,7 +1,7 @@
 /** A kind's `allow`. Every way to an agent ends in {@link RuleScope.allows}. */
 
-import { isThenable } from "../../actors/awaiting-turns.ts";
 import { namedLog } from "../../actors/cell.ts";
+import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import type { MeshError } from "../../api/actor/errors.ts";
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import { actionOf, agentOf, argumentsOf, type Call } from "../../api/named/call.ts";

@@ -15,7 +15,7 @@ import type { CallOptions, OneWayOptions } from "../../api/named/handle.ts";
 import { displayAs, NOT_ACTIONS } from "../../api/named/handle-display.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
-import { declareTuple } from "../../mailbox/small-writer.ts";
+import { declareTuple } from "../../mailbox/values/small-writer.ts";
 import {
   type CallHeader,
   callOf,

@@ -1,5 +1,5 @@
 import { encodeValue } from "../../api/protocol/json-values.ts";
-import { MAX_DEPTH } from "../../mailbox/value-modes.ts";
+import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
 import { hasUser } from "../users.ts";
 import type { EventNotice, Notice, Posted } from "./notices.ts";
 

@@ -1,5 +1,5 @@
 /** Calls that a client may send again after a reconnect. Their results are rows of the agent until the client has them. */
-import { isThenable } from "../../actors/awaiting-turns.ts";
+import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import type { CallTicket } from "../../api/named/client-port.ts";

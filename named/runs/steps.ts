@@ -1,6 +1,6 @@
 /** Steps and tools: operations that run the program's own code, which may await more through `ctx`. */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { isThenable } from "../../actors/awaiting-turns.ts";
+import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { RunningStep, StepContext, StepOptions } from "../../api/named/steps.ts";

@@ -1,4 +1,4 @@
-import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
+import { DeadLetterCode } from "../../actors/sending/dead-letter-code.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import type { Call } from "../../api/named/call.ts";
 import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";

@@ -1,6 +1,6 @@
 import { valuePolicy } from "../../actors/thread/value-policy.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
-import { NOT_SMALL, SmallWriter } from "../../mailbox/small-writer.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
+import { NOT_SMALL, SmallWriter } from "../../mailbox/values/small-writer.ts";
 import { type ClassWarning, instanceCheck } from "./stored-classes.ts";
 
 /** Below this many bytes, a loop is faster than a native call with its views. */

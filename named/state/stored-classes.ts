@@ -1,7 +1,7 @@
 /** Decides what happens to an instance of a class in a state, which is stored without its class. */
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
 import { isHandle } from "../../api/named/handle-display.ts";
-import type { ValuePolicy } from "../../mailbox/value-rewriter.ts";
+import type { ValuePolicy } from "../../mailbox/values/value-rewriter.ts";
 import { emitConversionWarning } from "../../platform/conversion-warning.ts";
 
 /** Classes that a mesh warns of. A program may make new ones without end. */

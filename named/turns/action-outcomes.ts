@@ -1,7 +1,7 @@
-import { isThenable } from "../../actors/awaiting-turns.ts";
 import type { AgentCell } from "../../actors/cell.ts";
 import type { NameTable } from "../../actors/thread/name-table.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
+import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
 import { PayloadTooLargeError } from "../../api/actor/errors.ts";
 import { isRefusal, RefusalError } from "../../api/actor/refusal.ts";

@@ -1,7 +1,7 @@
 import { namedLog } from "../../actors/cell.ts";
 import type { PendingSend } from "../../actors/commit.ts";
-import { DEFAULT_PRIORITY } from "../../actors/messaging/fast-sender.ts";
-import { checkTellOptions } from "../../actors/messaging/send-options.ts";
+import { DEFAULT_PRIORITY } from "../../actors/sending/fast-sender.ts";
+import { checkTellOptions } from "../../actors/sending/send-options.ts";
 import type { AskOptions, Envelope, TellOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError, PayloadTooLargeError } from "../../api/actor/errors.ts";
 import type { Clock, Log, Random } from "../../api/actor/ports.ts";

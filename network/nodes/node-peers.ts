@@ -1,6 +1,6 @@
 import type { Clock } from "../../api/actor/ports.ts";
 import type { FrameTransport } from "../../api/mesh/node-api.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import { BufferPool, behind } from "./transport/buffer-pool.ts";

@@ -1,4 +1,4 @@
-import { PayloadCodec } from "../../mailbox/payload.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import { changedRows, isFullSector, type SectorRows } from "./gateway/remote-rows.ts";
 import type { LeaseHolder } from "./leases/lease-records.ts";

@@ -1,6 +1,7 @@
 /** Decides whether a client's request may reach the mesh, over WebSocket and POST alike. */
-import { isThenable } from "../../actors/awaiting-turns.ts";
+
 import { checkKey } from "../../actors/thread/names.ts";
+import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";

@@ -21,7 +21,7 @@ import {
   MAX_DISK_OVERFLOW_BYTES,
   MAX_MEMORY_OVERFLOW_BYTES,
 } from "../../mailbox/overflow-memory.ts";
-import { VALUE_MODES, type ValueMode } from "../../mailbox/value-modes.ts";
+import { VALUE_MODES, type ValueMode } from "../../mailbox/values/value-modes.ts";
 import { systemSeed } from "../../platform/clock.ts";
 import { defaultDataWaitMs } from "../../platform/deploys.ts";
 import type { TrustLevel } from "../../platform/trust/lanes/trust-plan.ts";

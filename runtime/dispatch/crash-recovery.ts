@@ -1,4 +1,4 @@
-import { DeadLetterCode } from "../../actors/messaging/dead-letter-code.ts";
+import { DeadLetterCode } from "../../actors/sending/dead-letter-code.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import { isOver, NOT_STARTED, OFFLINE, STOPPED } from "../../coordination/registry/agent-state.ts";
 import { FLAG_LOST, rowsInUse } from "../../coordination/registry/registry.ts";

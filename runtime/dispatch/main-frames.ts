@@ -1,5 +1,5 @@
 import { readReceipts } from "../../actors/messaging/ack-batcher.ts";
-import { readResponses } from "../../actors/messaging/packed-responses.ts";
+import { readResponses } from "../../actors/sending/packed-responses.ts";
 import { FrameKind, frameTrinary } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";

@@ -6,8 +6,8 @@ import { addressOf } from "../../coordination/topology/address.ts";
 import { withSpawnCapacity } from "../../coordination/topology/spawn-capacity.ts";
 import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { Shape } from "../../mailbox/shapes.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
+import type { Shape } from "../../mailbox/values/shapes.ts";
 
 /** The differences from one cut to another. Lists are in index order and have at most `limit` items each. */
 export interface CutDiff {

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { Shape } from "../../mailbox/shapes.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
+import type { Shape } from "../../mailbox/values/shapes.ts";
 import { cutOf, messageTo, snapshotOf } from "../../test/support/cut.ts";
 import { SMALL } from "../../test/support/mesh.ts";
 import { joinCuts } from "./cut-join.ts";

@@ -4,8 +4,8 @@ import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
 import { runsOf } from "../../coordination/topology/growth-plan.ts";
 import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
-import type { Shape } from "../../mailbox/shapes.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
+import type { Shape } from "../../mailbox/values/shapes.ts";
 import { withChildRows } from "./cut-rows.ts";
 
 /** Initial size of the buffer for decoding payloads, bytes; it grows as needed. */

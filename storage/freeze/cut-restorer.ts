@@ -32,7 +32,7 @@ import {
 } from "../../mailbox/layout.ts";
 import { bytesOfFirstName, FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
 import { FULL } from "../../mailbox/ring.ts";
-import { ShapeTable } from "../../mailbox/shapes.ts";
+import { ShapeTable } from "../../mailbox/values/shapes.ts";
 import { carriedOperations } from "./carried-operations.ts";
 import { spawnRowsNeeded } from "./cut-rows.ts";
 

@@ -1,6 +1,6 @@
 import type { FreezeGate, Hooks } from "../../actors/hooks.ts";
-import type { Outbox } from "../../actors/messaging/outbox.ts";
 import type { ResourceSnapshots } from "../../actors/resource-snapshots.ts";
+import type { Outbox } from "../../actors/sending/outbox.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { ttlPausesWhenFrozen } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";

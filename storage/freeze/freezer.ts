@@ -1,5 +1,5 @@
 import type { Hooks } from "../../actors/hooks.ts";
-import type { Outbox } from "../../actors/messaging/outbox.ts";
+import type { Outbox } from "../../actors/sending/outbox.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";

@@ -17,7 +17,7 @@ import {
   operationTurnOf,
 } from "../../mailbox/journal-entry.ts";
 import { broughtNameAt } from "../../mailbox/origin-id.ts";
-import type { Shape } from "../../mailbox/shapes.ts";
+import type { Shape } from "../../mailbox/values/shapes.ts";
 import { withChildRows } from "../freeze/cut-rows.ts";
 import { FinishedMessages } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";

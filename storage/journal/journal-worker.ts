@@ -13,7 +13,7 @@ import {
   JOURNAL_COPIED,
   JOURNAL_ERRNO,
 } from "../../mailbox/layout.ts";
-import { ShapeTable } from "../../mailbox/shapes.ts";
+import { ShapeTable } from "../../mailbox/values/shapes.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { openJournalFiles } from "./journal-files.ts";
 import { LiveEntries, type LiveParts } from "./journal-live.ts";

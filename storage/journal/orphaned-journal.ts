@@ -9,9 +9,9 @@ import {
   EntryKind,
   HANDED_OVER,
 } from "../../mailbox/journal-entry.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
 import { broughtSendsAt } from "../../mailbox/sent-digests.ts";
-import type { Shape } from "../../mailbox/shapes.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
+import type { Shape } from "../../mailbox/values/shapes.ts";
 import type { MessageNames } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
 import {

@@ -1,8 +1,8 @@
 import type { Checkpoints } from "../../actors/checkpoints.ts";
 import type { Hooks, JournalHooks } from "../../actors/hooks.ts";
-import type { SendDeduplicator } from "../../actors/messaging/send-deduplicator.ts";
-import { WriteAhead } from "../../actors/messaging/write-ahead.ts";
 import { OriginWaits } from "../../actors/origin-waits.ts";
+import type { SendDeduplicator } from "../../actors/sending/send-deduplicator.ts";
+import { WriteAhead } from "../../actors/sending/write-ahead.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { diskError } from "../../actors/thread/journal-error.ts";
 import { journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
@@ -47,8 +47,8 @@ import {
   SLOT_AUX,
   SLOT_FRAME,
 } from "../../mailbox/layout.ts";
-import type { PayloadCodec } from "../../mailbox/payload.ts";
 import { FULL, type Ring } from "../../mailbox/ring.ts";
+import type { PayloadCodec } from "../../mailbox/values/payload.ts";
 
 /** A callback for when the ring is on disk up to a position. */
 interface Waiting {

@@ -1,9 +1,9 @@
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import { ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
-import type { Outbox } from "../../actors/messaging/outbox.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import { selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import { resolve } from "../../actors/resolve.ts";
+import type { Outbox } from "../../actors/sending/outbox.ts";
 import type { InspectReply, Request } from "../../actors/thread/control-requests.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { Inspection } from "../../api/mesh/mesh-api.ts";

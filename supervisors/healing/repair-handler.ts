@@ -6,7 +6,7 @@ import type { CellTable } from "../../actors/cell-table.ts";
 import type { Checkpoints } from "../../actors/checkpoints.ts";
 import type { ContextIntegrity } from "../../actors/context-integrity.ts";
 import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
-import { digestOf } from "../../actors/messaging/shared-payloads.ts";
+import { digestOf } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { HealRequest, SharedContext } from "../../actors/thread/control-requests.ts";
 import {

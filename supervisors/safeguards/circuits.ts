@@ -1,6 +1,6 @@
-import type { Outbox } from "../../actors/messaging/outbox.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import { isSilent } from "../../actors/messaging/silent-agents.ts";
+import type { Outbox } from "../../actors/sending/outbox.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { CircuitBreakerMessage } from "../../api/actor/message.ts";

@@ -1,6 +1,6 @@
-import type { Outbox } from "../../actors/messaging/outbox.ts";
 import type { Gather } from "../../actors/operations/orchestrator/gather.ts";
 import { ProgressMap } from "../../actors/operations/sector/sector-progress.ts";
+import type { Outbox } from "../../actors/sending/outbox.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { Log } from "../../api/actor/ports.ts";

@@ -2,8 +2,8 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
-import { PayloadCodec } from "../../mailbox/payload.ts";
-import { ShapeTable, shapesBytes } from "../../mailbox/shapes.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
+import { ShapeTable, shapesBytes } from "../../mailbox/values/shapes.ts";
 
 setFlagsFromString("--expose-gc");
 const collect: () => void = runInNewContext("gc");

@@ -279,7 +279,7 @@ function same(value: unknown): unknown {
   return value;
 }
 
-/** The end of a turn: its effect, its reply, its snapshot, and its message is done. See `actors/turn-outcomes.ts`. */
+/** The end of a turn: its effect, its reply, its snapshot, and its message is done. See `actors/turns/turn-outcomes.ts`. */
 function complete(parts: Parts, dispatcher: Module, slot: number): void {
   const { code, stepper } = parts;
   const { thread, cell, checkpoints, inbox } = dispatcher;

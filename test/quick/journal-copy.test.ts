@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { JOURNAL_BATCHES, JOURNAL_CONTROL_WORDS, JOURNAL_COPIED } from "../../mailbox/layout.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts";
 import type { SectorLeases } from "../../network/nodes/leases/sector-leases.ts";
 import {

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import type { Conflict } from "../../api/services/conflict-log.ts";
 import type { Mesh } from "../../index.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { startMesh, until } from "../support/mesh.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";

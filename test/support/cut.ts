@@ -2,7 +2,7 @@
 
 import { CUT_VERSION, type Cut, type CutMessage, type CutSnapshot } from "../../api/mesh/cut.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { SMALL } from "./mesh.ts";
 
 const codec = new PayloadCodec();

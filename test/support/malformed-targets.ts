@@ -18,7 +18,7 @@ import { argumentsInBody, argumentsInQuery } from "../../console/http/http-argum
 import { isToken, refusalOf, tokenOf } from "../../console/http/http-guard.ts";
 import { exitCodeOf } from "../../console/terminal/exit.ts";
 import { FRAME_BYTES, frameFault } from "../../mailbox/frame.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { readTokenLink } from "../../platform/trust/crypto/capability-token.ts";
 import { readCertificate } from "../../platform/trust/crypto/certificate.ts";
 import { checkChain } from "../../platform/trust/crypto/certificate-chain.ts";

@@ -2,7 +2,7 @@ import type { AgentPath, ClusterHop, SectorHop } from "../../../api/services/tra
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";
 import type { Attributes, Context, Span, Telemetry } from "../../../platform/logging/telemetry.ts";
-import type { Spans } from "../../messaging/spans.ts";
+import type { Spans } from "../../sending/spans.ts";
 import type { Gather, GatherEnd } from "../orchestrator/gather.ts";
 import type { GatherWatcher } from "../orchestrator/scatter-gather.ts";
 import { slowestPaths, type TierRecord, tiersOf } from "./operation-tiers.ts";

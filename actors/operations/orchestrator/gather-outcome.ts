@@ -22,7 +22,7 @@ import {
   ROW_RELEASE_ERROR,
   rowFloats,
 } from "../../../mailbox/operation-frame.ts";
-import { hexOf } from "../../messaging/shared-payloads.ts";
+import { hexOf } from "../../sending/shared-payloads.ts";
 import { type AddressView, addressIn } from "../../thread/addresses.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import { quantiles, summarizeErrors } from "./error-summary.ts";

@@ -18,7 +18,7 @@ import {
   rowFloats,
 } from "../../../mailbox/operation-frame.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
-import type { OperationFacts } from "../../messaging/shared-payloads.ts";
+import type { OperationFacts } from "../../sending/shared-payloads.ts";
 import type { SectorOperation } from "../sector/sector-operation.ts";
 import { PROGRESS_MAPS, ProgressMap, type Tally } from "../sector/sector-progress.ts";
 import type { AgentValues } from "./agent-values.ts";

@@ -1,7 +1,7 @@
 import { PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import type { CutClasses } from "../../../api/mesh/cut.ts";
 import { HELD } from "../../../mailbox/journal-entry.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import type { Hooks, JournalHooks } from "../../hooks.ts";
 import type { ThreadContext } from "../../thread/context.ts";

@@ -8,8 +8,8 @@ import {
 } from "../../../coordination/planning/arrival-time.ts";
 import { QUORUM_BASES } from "../../../coordination/planning/quorum.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
-import { checkSendOptions } from "../../messaging/send-options.ts";
-import type { OperationFacts } from "../../messaging/shared-payloads.ts";
+import { checkSendOptions } from "../../sending/send-options.ts";
+import type { OperationFacts } from "../../sending/shared-payloads.ts";
 import type { Gather } from "./gather.ts";
 import type { Selection } from "./selection.ts";
 import type { Skip } from "./skips.ts";

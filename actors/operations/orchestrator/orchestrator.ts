@@ -21,7 +21,7 @@ import { deviceTrafficMs } from "../../../coordination/planning/device-traffic.t
 import { contradicting } from "../../../coordination/safeguards/disagreement.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
-import type { Spans } from "../../messaging/spans.ts";
+import type { Spans } from "../../sending/spans.ts";
 import { cascadeOutcome } from "./cascade-outcome.ts";
 import { conclude, type Ended } from "./ended.ts";
 import { type Forecasts, questionOf } from "./forecasts.ts";

@@ -1,6 +1,6 @@
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
-import { digestOf, hexOf } from "../../messaging/shared-payloads.ts";
+import { digestOf, hexOf } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { Gather, GatherPlan, SectorShare } from "./gather.ts";
 import type { ScatterGather } from "./scatter-gather.ts";

@@ -1,7 +1,7 @@
 import type { CutGather } from "../../../api/mesh/cut.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
-import type { PayloadCodec } from "../../../mailbox/payload.ts";
-import type { OperationFacts } from "../../messaging/shared-payloads.ts";
+import type { PayloadCodec } from "../../../mailbox/values/payload.ts";
+import type { OperationFacts } from "../../sending/shared-payloads.ts";
 import type { Gather, GatherPlan, SectorShare } from "./gather.ts";
 import type { Attempt } from "./operation-attempt.ts";
 import { planGather } from "./operation-plan.ts";

@@ -20,8 +20,8 @@ import {
 } from "../../../mailbox/operation-frame.ts";
 import { type FrameMemory, FULL } from "../../../mailbox/ring.ts";
 import type { CellTable } from "../../cell-table.ts";
-import type { Outbox } from "../../messaging/outbox.ts";
-import { digestOf } from "../../messaging/shared-payloads.ts";
+import type { Outbox } from "../../sending/outbox.ts";
+import { digestOf } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { GateState, type OperationTimes } from "../../thread/wave-gate.ts";
 import { CustodyReader } from "../sector/custody-reader.ts";

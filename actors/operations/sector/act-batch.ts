@@ -1,7 +1,7 @@
 import type { Cycle } from "../../hooks.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { DeferredEnd } from "../../turn-end.ts";
-import type { TurnRunner } from "../../turn-runner.ts";
+import type { TurnRunner } from "../../turns/turn-runner.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
 /** The longest time for which a batch runs actions, ms. Nothing else runs meanwhile; later agents take ordinary turns. */

@@ -26,10 +26,10 @@ import {
 import type { CellTable } from "../../cell-table.ts";
 import type { TurnTimings } from "../../hooks.ts";
 import type { PayloadReader } from "../../messaging/payload-reader.ts";
-import type { SharedPayloads } from "../../messaging/shared-payloads.ts";
+import type { SharedPayloads } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import { longestStallMs } from "../../thread/stalls.ts";
-import type { TurnRunner } from "../../turn-runner.ts";
+import type { TurnRunner } from "../../turns/turn-runner.ts";
 import { KNOWN, LeadTimes, queuedWork, waitsOnlyForWorker } from "./lead-times.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 import { SelfReportedTiming } from "./self-reported-timing.ts";

@@ -1,7 +1,7 @@
 import type { CellTable } from "../../cell-table.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
-import type { TurnRunner } from "../../turn-runner.ts";
+import type { TurnRunner } from "../../turns/turn-runner.ts";
 import type { SectorCoordinator } from "./sector-coordinator.ts";
 import type { Hedge, SectorOperation } from "./sector-operation.ts";
 

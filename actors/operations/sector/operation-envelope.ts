@@ -10,8 +10,8 @@ import {
   ROW_PROCESSING,
 } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
-import type { SharedPayloads } from "../../messaging/shared-payloads.ts";
-import { hexOf } from "../../messaging/shared-payloads.ts";
+import type { SharedPayloads } from "../../sending/shared-payloads.ts";
+import { hexOf } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 

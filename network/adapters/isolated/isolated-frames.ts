@@ -1,7 +1,7 @@
 // Framing on the pipe between an isolated process and its worker: length-prefixed msgpack, with a size limit set by the
 // reader.
-import { PayloadCodec } from "../../../mailbox/payload.ts";
-import type { ValueMode } from "../../../mailbox/value-modes.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
+import type { ValueMode } from "../../../mailbox/values/value-modes.ts";
 
 /** Maximum size of a written frame, bytes. The reader of an untrusted process uses a lower limit. */
 const MAX_FRAME_BYTES = 17 * 1024 * 1024;

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import type { Duplex } from "node:stream";
 import { describeError, reviveError, withoutInternals } from "../../../api/actor/error-details.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
-import type { ValueMode } from "../../../mailbox/value-modes.ts";
+import type { ValueMode } from "../../../mailbox/values/value-modes.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
 import { PendingRequests } from "../../../platform/pending-requests.ts";
 import { reportStrayError, STRAYS_PER_WINDOW } from "../../../platform/stray-errors.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { checkExpansion, checkValues } from "./isolated-values.ts";
 
 const codec = new PayloadCodec();

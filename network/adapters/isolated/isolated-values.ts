@@ -1,6 +1,6 @@
 // Validates msgpack from an untrusted process before it is decoded. One byte can decode to a hundred bytes of heap, and
 // references can expand a few bytes without limit.
-import { TAGGED_EXTENSION } from "../../../mailbox/tagged-values.ts";
+import { TAGGED_EXTENSION } from "../../../mailbox/values/tagged-values.ts";
 
 /** Maximum values per frame, including those nested in arrays and objects. */
 const MAX_VALUES = 1 << 18;

@@ -3,7 +3,7 @@ import { type ControlSender, REQUEST_MS } from "../../../actors/messaging/contro
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { SavedState } from "../../../actors/thread/control-requests.ts";
 import { clusterOf, isNamedRow, leadOf } from "../../../coordination/topology/topology.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { readHead } from "../../../named/state/record.ts";
 import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";

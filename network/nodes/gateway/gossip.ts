@@ -8,7 +8,7 @@ import type { Incident } from "../../../api/services/incident-api.ts";
 import type { Threat, ThreatStatus } from "../../../api/services/threat-api.ts";
 import { type KpiChanges, KpiShares } from "../../../coordination/kpis/kpi-shares.ts";
 import type { Kpis } from "../../../coordination/kpis/kpis.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { nameOf } from "../transport/node-message.ts";
 import type { ForwardedEvent, RecentNodeEvents } from "./recent-events.ts";
 

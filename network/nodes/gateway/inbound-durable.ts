@@ -1,5 +1,5 @@
 import type { Hooks, JournalHooks } from "../../../actors/hooks.ts";
-import { FrameRouter } from "../../../actors/messaging/frame-router.ts";
+import { FrameRouter } from "../../../actors/sending/frame-router.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";

@@ -1,8 +1,8 @@
 import type { Hooks } from "../../../actors/hooks.ts";
-import { DeadLetterCode } from "../../../actors/messaging/dead-letter-code.ts";
 import type { DeadLetterRouter } from "../../../actors/messaging/dead-letter-router.ts";
-import { FrameRouter } from "../../../actors/messaging/frame-router.ts";
-import type { Outbox } from "../../../actors/messaging/outbox.ts";
+import { DeadLetterCode } from "../../../actors/sending/dead-letter-code.ts";
+import { FrameRouter } from "../../../actors/sending/frame-router.ts";
+import type { Outbox } from "../../../actors/sending/outbox.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";

@@ -1,4 +1,3 @@
-import type { OperationFacts } from "../../../actors/messaging/shared-payloads.ts";
 import {
   type Gather,
   type GatherPlan,
@@ -6,13 +5,14 @@ import {
 } from "../../../actors/operations/orchestrator/gather.ts";
 import { laterClasses } from "../../../actors/operations/orchestrator/operation-times.ts";
 import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
+import type { OperationFacts } from "../../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { GateState, type OperationTimes } from "../../../actors/thread/wave-gate.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import {
   MAX_MESSAGE_BYTES,
   NodeKind,

@@ -1,7 +1,7 @@
 import type { Hooks } from "../../../actors/hooks.ts";
-import { FrameRouter } from "../../../actors/messaging/frame-router.ts";
-import type { Outbox } from "../../../actors/messaging/outbox.ts";
 import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
+import { FrameRouter } from "../../../actors/sending/frame-router.ts";
+import type { Outbox } from "../../../actors/sending/outbox.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { FrameFlag, frameFlags } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";

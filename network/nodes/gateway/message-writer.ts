@@ -1,5 +1,5 @@
-import { DeadLetterCode } from "../../../actors/messaging/dead-letter-code.ts";
 import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
+import { DeadLetterCode } from "../../../actors/sending/dead-letter-code.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import {
   FrameFlag,
@@ -11,8 +11,8 @@ import {
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../../mailbox/layout.ts";
 import { bytesOfOwnName } from "../../../mailbox/origin-id.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { MessageBlock } from "../transport/message-block.ts";
 import { CARRIED, MAX_MESSAGE_BYTES } from "../transport/node-message.ts";
 

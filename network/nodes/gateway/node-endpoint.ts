@@ -8,7 +8,7 @@ import type { SavedState } from "../../../actors/thread/control-requests.ts";
 import type { Cut, CutMessage } from "../../../api/mesh/cut.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { sectorOf, type Topology } from "../../../coordination/topology/topology.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { SharedStore } from "../../../named/stores/store.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { RunningJournal } from "../../../storage/journal/journal.ts";

@@ -1,8 +1,8 @@
 import type { Hooks } from "../../../actors/hooks.ts";
-import { DeadLetterCode } from "../../../actors/messaging/dead-letter-code.ts";
 import type { DeadLetterRouter } from "../../../actors/messaging/dead-letter-router.ts";
 import type { Gateway } from "../../../actors/messaging/gateway.ts";
 import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
+import { DeadLetterCode } from "../../../actors/sending/dead-letter-code.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { isCall } from "../../../api/named/call.ts";

@@ -1,5 +1,5 @@
 import type { DepartureQueue } from "../../../actors/messaging/gateway.ts";
-import { MAX_WAITING_BYTES } from "../../../actors/messaging/send-backlog.ts";
+import { MAX_WAITING_BYTES } from "../../../actors/sending/send-backlog.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";

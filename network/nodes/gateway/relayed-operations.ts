@@ -17,8 +17,8 @@ import {
   REPORT_PLANNED_F64,
   REPORT_TAKEN_F64,
 } from "../../../mailbox/operation-frame.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import {
   MAX_MESSAGE_BYTES,
   NodeKind,

@@ -1,8 +1,8 @@
 import { GATEWAY_IDS } from "../../../actors/messaging/gateway.ts";
-import type { Outbox } from "../../../actors/messaging/outbox.ts";
 import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
 import type { PendingAsks } from "../../../actors/messaging/pending-asks.ts";
 import type { ReplyRouter } from "../../../actors/messaging/reply-router.ts";
+import type { Outbox } from "../../../actors/sending/outbox.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
@@ -15,8 +15,8 @@ import {
 } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../../mailbox/layout.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
 import { type FrameMemory, FULL } from "../../../mailbox/ring.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { errorReply } from "../../../named/calls/calls.ts";
 import { MAX_MESSAGE_BYTES, NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import type { PendingAcks } from "./pending-acks.ts";

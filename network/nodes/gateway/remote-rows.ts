@@ -1,4 +1,4 @@
-import { queueRowOf, takesCalls } from "../../../actors/messaging/call-targets.ts";
+import { queueRowOf, takesCalls } from "../../../actors/sending/call-targets.ts";
 import type { MeshPlan, ThreadView } from "../../../actors/thread/memory.ts";
 import { hashOf } from "../../../actors/thread/names.ts";
 import { decodeShort, encodeShort } from "../../../coordination/primitives/short-float.ts";

@@ -1,6 +1,6 @@
 import { isSameSize } from "../../../coordination/topology/spawn-capacity.ts";
 import type { TopologySize } from "../../../coordination/topology/topology.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { JournalFolder } from "../../../storage/journal/journal-files.ts";
 import type { Handoff } from "./handoff-state.ts";

@@ -1,4 +1,4 @@
-import type { PayloadCodec } from "../../../mailbox/payload.ts";
+import type { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
 import type { StateChunk } from "../gateway/sector-migration.ts";
 import type { NodeBus } from "../transport/node-bus.ts";

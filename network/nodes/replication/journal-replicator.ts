@@ -1,5 +1,5 @@
 import type { Clock, Log } from "../../../api/actor/ports.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { JournalPart, JournalTail } from "../../../storage/journal/journal-tail.ts";

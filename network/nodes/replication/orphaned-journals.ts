@@ -1,6 +1,6 @@
 import type { Clock } from "../../../api/actor/ports.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { JournalReader } from "../../../storage/journal/journal-files.ts";
 import { segmentName } from "../../../storage/journal/journal-segments.ts";

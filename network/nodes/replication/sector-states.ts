@@ -1,6 +1,6 @@
 import type { Clock, Log } from "../../../api/actor/ports.ts";
 import { coordinatorOf } from "../../../coordination/topology/topology.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { MessageNames } from "../../../storage/journal/finished-messages.ts";

@@ -13,7 +13,7 @@ import {
   NOBODY,
 } from "../../../mailbox/frame.ts";
 import { bytesOfFirstName, FIRST_NAME_BYTES, firstNameOf } from "../../../mailbox/origin-id.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { MessageBlock } from "./message-block.ts";
 
 const ROWS = 100;

@@ -1,4 +1,4 @@
-import type { FrameBody } from "../../../actors/messaging/frame-router.ts";
+import type { FrameBody } from "../../../actors/sending/frame-router.ts";
 import { copyBytes, copyWords, type WordMemory } from "../../../mailbox/copy.ts";
 import {
   FRAME_BYTES,
@@ -13,7 +13,7 @@ import type { Header } from "../../../mailbox/header.ts";
 import { entryRoom } from "../../../mailbox/journal-entry.ts";
 import { FIRST_NAME_BYTES } from "../../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
-import { wordsOfShapes } from "../../../mailbox/self-describing-codec.ts";
+import { wordsOfShapes } from "../../../mailbox/values/self-describing-codec.ts";
 import { CARRIED } from "./node-message.ts";
 
 /**
@@ -28,7 +28,7 @@ import { CARRIED } from "./node-message.ts";
  * - first name (24 bytes): see `mailbox/origin-id.ts`
  * - zero padding to a multiple of 8 bytes
  *
- * Shapes (`mailbox/self-describing-codec.ts`) can be a third of a payload, so a block stores them once. A payload that starts with
+ * Shapes (`mailbox/values/self-describing-codec.ts`) can be a third of a payload, so a block stores them once. A payload that starts with
  * the same shapes as an earlier one omits them, and the hash field of its header holds that payload's word offset. Its
  * length fields still describe the full payload.
  */

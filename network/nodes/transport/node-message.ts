@@ -1,6 +1,6 @@
 /**
  * The protocol between nodes. Messages are tuples, without field names. Times are in ms of the sender's clock, and are
- * converted on arrival. Payloads are self-describing msgpack: see `mailbox/self-describing-codec.ts`.
+ * converted on arrival. Payloads are self-describing msgpack: see `mailbox/values/self-describing-codec.ts`.
  */
 
 import type { GatherAbout } from "../../../actors/operations/orchestrator/scatter-gather.ts";

@@ -1,5 +1,5 @@
 import { MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
-import { PayloadCodec } from "../../../mailbox/payload.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { PendingRequests, type Waiter } from "../../../platform/pending-requests.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import { MAX_MESSAGE_BYTES, NodeKind, type NodeMessage, nameOf } from "./node-message.ts";

@@ -1,6 +1,5 @@
 import { PayloadTooLargeError } from "../../api/actor/errors.ts";
 import { sectorOf } from "../../coordination/topology/topology.ts";
-import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import type { WordMemory } from "../../mailbox/copy.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind, MAX_FRAME_KIND } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
@@ -9,6 +8,7 @@ import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { bytesOfFirstName, type OriginId } from "../../mailbox/origin-id.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { bytesOfSends } from "../../mailbox/sent-digests.ts";
+import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
 

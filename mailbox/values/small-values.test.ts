@@ -203,7 +203,7 @@ describe("small values", () => {
   });
 
   test("are read where code generation is disallowed", () => {
-    const built = new URL("../dist/mailbox/small-reader.js", import.meta.url);
+    const built = new URL("../../dist/mailbox/values/small-reader.js", import.meta.url);
     const script = `
       const { SmallReader } = await import(${JSON.stringify(built)});
       const reader = new SmallReader();

@@ -1,5 +1,5 @@
 /** The decoder on the per-message path: reads what `small-writer.ts` writes, and leaves anything else to msgpackr. */
-import { copyWords } from "./copy.ts";
+import { copyWords } from "../copy.ts";
 import type { Shape } from "./shapes.ts";
 import { FIRST_SHAPE, LONG_TEXT, SMALL_BYTES } from "./small-writer.ts";
 

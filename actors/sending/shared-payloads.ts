@@ -4,9 +4,9 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { RoutingStrategy, Verb } from "../../api/actor/message.ts";
 import type { Trinary } from "../../api/actor/result.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
-import { interned } from "../../mailbox/interned.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { DIGEST_WORDS, OPERATION_DIGEST } from "../../mailbox/operation-frame.ts";
+import { interned } from "../../mailbox/values/interned.ts";
 import type { ThreadContext } from "../thread/context.ts";
 
 /** An operation's metadata, sent with its payload; the same for all its agents. */

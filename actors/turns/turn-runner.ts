@@ -1,14 +1,13 @@
-import { ready } from "../api/actor/result.ts";
-import type { Signal } from "../api/actor/signal.ts";
-import { isOver } from "../coordination/registry/agent-state.ts";
-import { observeOutcome } from "../coordination/registry/profile.ts";
-import type { Registry } from "../coordination/registry/registry.ts";
-import { RouteMark, type RouteMarks } from "../coordination/routing/routes.ts";
-import { isNamedRow } from "../coordination/topology/topology.ts";
-import { AuthorizedMessage } from "../mailbox/authorized-message.ts";
-import type { Custody } from "../mailbox/custody.ts";
-import { FrameFlag, FrameKind, frameKind, frameType } from "../mailbox/frame.ts";
-import * as Frame from "../mailbox/frame-fields.ts";
+import { ready } from "../../api/actor/result.ts";
+import type { Signal } from "../../api/actor/signal.ts";
+import { isOver } from "../../coordination/registry/agent-state.ts";
+import { observeOutcome } from "../../coordination/registry/profile.ts";
+import type { Registry } from "../../coordination/registry/registry.ts";
+import { RouteMark, type RouteMarks } from "../../coordination/routing/routes.ts";
+import { isNamedRow } from "../../coordination/topology/topology.ts";
+import type { Custody } from "../../mailbox/custody.ts";
+import { FrameFlag, FrameKind, frameKind, frameType } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   CONTROL_CURRENT,
   CONTROL_CURRENT_SLOT,
@@ -16,26 +15,27 @@ import {
   CONTROL_TURNS,
   Count,
   SLOT_FRAME,
-} from "../mailbox/layout.ts";
-import { EMPTY } from "../mailbox/mailboxes.ts";
-import { FULL } from "../mailbox/ring.ts";
+} from "../../mailbox/layout.ts";
+import { EMPTY } from "../../mailbox/mailboxes.ts";
+import { FULL } from "../../mailbox/ring.ts";
+import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
+import type { AgentCell } from "../cell.ts";
+import type { CellTable } from "../cell-table.ts";
+import type { DeathWatch } from "../death-watch.ts";
+import type { Hooks, TurnHooks } from "../hooks.ts";
+import type { CapabilityGuard } from "../messaging/capability-guard.ts";
+import type { DeadLetterRouter } from "../messaging/dead-letter-router.ts";
+import type { PayloadReader } from "../messaging/payload-reader.ts";
+import { DeadLetterCode } from "../sending/dead-letter-code.ts";
+import { ProducerPacing } from "../sending/producer-pacing.ts";
+import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
+import type { Spans } from "../sending/spans.ts";
+import { isTraced } from "../sending/spans.ts";
+import { turnsMsPerCommit } from "../thread/commit-size.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import { DeferredEnd } from "../turn-end.ts";
 import { isThenable } from "./awaiting-turns.ts";
-import type { AgentCell } from "./cell.ts";
-import type { CellTable } from "./cell-table.ts";
-import type { DeathWatch } from "./death-watch.ts";
-import type { Hooks, TurnHooks } from "./hooks.ts";
-import type { CapabilityGuard } from "./messaging/capability-guard.ts";
-import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
-import type { DeadLetterRouter } from "./messaging/dead-letter-router.ts";
-import type { PayloadReader } from "./messaging/payload-reader.ts";
-import { ProducerPacing } from "./messaging/producer-pacing.ts";
-import type { SendDeduplicator } from "./messaging/send-deduplicator.ts";
-import type { Spans } from "./messaging/spans.ts";
-import { isTraced } from "./messaging/spans.ts";
 import { OpenTurns } from "./open-turns.ts";
-import { turnsMsPerCommit } from "./thread/commit-size.ts";
-import type { ThreadContext } from "./thread/context.ts";
-import { DeferredEnd } from "./turn-end.ts";
 import { isRevoked, NO_BAR, PROBE, skipReason } from "./turn-guards.ts";
 import { TurnOutcomes, type TurnOutcomesParts, UNMEASURED } from "./turn-outcomes.ts";
 import { TurnTimes } from "./turn-times.ts";

@@ -1,4 +1,4 @@
-import { copyBytes, copyWords, type WordMemory } from "./copy.ts";
+import { copyBytes, copyWords, type WordMemory } from "../copy.ts";
 import {
   createPackr,
   forgetKeys,

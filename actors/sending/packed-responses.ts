@@ -1,9 +1,9 @@
-import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { Header } from "../../mailbox/header.ts";
-import type { PayloadCodec } from "../../mailbox/payload.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
+import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
+import type { PayloadCodec } from "../../mailbox/values/payload.ts";
 
 /** Longest payload of a packed frame, bytes. */
 const MAX_BYTES = 8192;

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import type { AgentCell } from "../cell.ts";
 import { AwaitingTurns } from "./awaiting-turns.ts";
-import type { AgentCell } from "./cell.ts";
 
 const cell = (name: string): AgentCell => ({ name }) as unknown as AgentCell;
 

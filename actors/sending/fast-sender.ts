@@ -22,8 +22,8 @@ import {
 } from "../../mailbox/frame.ts";
 import type { OutLane } from "../../mailbox/lanes.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
-import type { PayloadCodec } from "../../mailbox/payload.ts";
 import { FULL } from "../../mailbox/ring.ts";
+import type { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { CellTable } from "../cell-table.ts";
 import type { Hooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";

@@ -1,14 +1,14 @@
 /** Checks that can deny a waiting message its turn. */
 
-import { RouteMark } from "../coordination/routing/routes.ts";
-import { FrameFlag, FrameKind, frameKind } from "../mailbox/frame.ts";
-import * as Frame from "../mailbox/frame-fields.ts";
-import { SLOT_FRAME } from "../mailbox/layout.ts";
-import type { AgentCell } from "./cell.ts";
-import { deadlineOf } from "./current-message.ts";
-import type { Hooks } from "./hooks.ts";
-import { DeadLetterCode } from "./messaging/dead-letter-code.ts";
-import type { ThreadContext } from "./thread/context.ts";
+import { RouteMark } from "../../coordination/routing/routes.ts";
+import { FrameFlag, FrameKind, frameKind } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
+import type { AgentCell } from "../cell.ts";
+import { deadlineOf } from "../current-message.ts";
+import type { Hooks } from "../hooks.ts";
+import { DeadLetterCode } from "../sending/dead-letter-code.ts";
+import type { ThreadContext } from "../thread/context.ts";
 
 /** The flag of a liveness probe, shifted to its position in a frame's type word. */
 export const PROBE: number = FrameFlag.PROBE << 16;

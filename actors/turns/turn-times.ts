@@ -1,6 +1,6 @@
-import { observeProcessingWithin } from "../coordination/registry/profile.ts";
-import type { ThreadContext } from "./thread/context.ts";
-import { longestStallMs, MIN_PAUSE_MS, stalledMs } from "./thread/stalls.ts";
+import { observeProcessingWithin } from "../../coordination/registry/profile.ts";
+import type { ThreadContext } from "../thread/context.ts";
+import { longestStallMs, MIN_PAUSE_MS, stalledMs } from "../thread/stalls.ts";
 
 /** A turn of up to this length is brief, ms. */
 const BRIEF_MS = 0.02;

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { AuthorizedMessage } from "../../mailbox/authorized-message.ts";
 import { FrameFlag } from "../../mailbox/frame.ts";
 import { emptyHeader } from "../../mailbox/header.ts";
-import { PayloadCodec } from "../../mailbox/payload.ts";
+import { AuthorizedMessage } from "../../mailbox/values/authorized-message.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { twoThreads } from "../../test/support/two-threads.ts";
 import { FrameRouter } from "./frame-router.ts";
 
