@@ -30,8 +30,8 @@ export const custodyMutants: readonly Mutant[] = [
     edits: [
       {
         file: "actors/messaging/inbox.js",
-        from: "SlotState.QUEUED, counters.cycle)",
-        to: "SlotState.QUEUED, 0)",
+        from: "view.custody.stamp(slot, SlotState.QUEUED, counters.cycle)",
+        to: "view.custody.stamp(slot, SlotState.QUEUED, 0)",
       },
     ],
   },

@@ -45,6 +45,7 @@ const SMALLER: readonly Edit[] = [
 const LOADED = [
   "mailbox/layout.js",
   "mailbox/frame.js",
+  "mailbox/frame-fields.js",
   "mailbox/ring.js",
   "mailbox/batch.js",
   "mailbox/doorbell.js",

@@ -159,6 +159,7 @@ function asFunction(text: string): { body: string; names: string[] } {
       const taken = list.replace(/\s+as\s+/g, ": ");
       return from.startsWith(".") ? `const {${taken}} = __import("${from}");` : "";
     })
+    .replace(/^import \* as (\w+) from ("\.[^"]+");/gm, "const $1 = __import($2);")
     .replace(/^import\s+.*;$/gm, "")
     .replace(/^export\s*\{([^}]*)\}\s*;/gm, (_all, list: string) => {
       names.push(
