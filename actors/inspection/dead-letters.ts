@@ -1,4 +1,4 @@
-import type { CutDeadLetter } from "../../api/mesh/cut.ts";
+import type { CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
 import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/mesh-api.ts";
 import { refWithTag } from "../../coordination/registry/child-ref.ts";
@@ -68,7 +68,7 @@ export class DeadLetterStore implements DeadLetters {
   #window: Counts = noCounts();
   #windowSinceMs: number;
   #nextId = 1;
-  /** Ids of the most recently replayed letters. */
+  /** Ids of the most recently replayed or dropped letters. */
   readonly replayed: number[] = [];
 
   constructor(host: DeadLetterHost) {
@@ -121,6 +121,22 @@ export class DeadLetterStore implements DeadLetters {
       const isOrphan = record.target >= this.#host.topology.spawnBase;
       this.#stored.add({ letter: this.#letterOf(record, message, true), record, isOrphan });
     }
+  }
+
+  /** Deletes the stored letters of these messages. */
+  drop(messages: readonly CutMessage[]): void {
+    if (messages.length === 0) return;
+    const names = new Set(messages.map(({ origin, sequence }) => `${origin} ${sequence}`));
+    for (const { letter, record } of this.#stored.all()) {
+      if (!names.has(`${record.origin} ${record.sequence}`)) continue;
+      this.#stored.delete(letter.id);
+      this.#host.erase(record);
+      this.#unlist(letter.id);
+    }
+  }
+
+  #unlist(id: number): void {
+    if (this.replayed.push(id) > REPLAYED) this.replayed.shift();
   }
 
   /** The stored letters, oldest first, for a cut. */
@@ -237,7 +253,7 @@ export class DeadLetterStore implements DeadLetters {
     }
     if (stored !== undefined) this.#stored.delete(id);
     else this.#letters = this.#letters.filter((each) => each.id !== id);
-    if (this.replayed.push(id) > REPLAYED) this.replayed.shift();
+    this.#unlist(id);
     return true;
   }
 

@@ -73,6 +73,11 @@ export class OrphanedJournal {
     return this.#journal.live.messages.get(origin)?.has(sequence) === true;
   }
 
+  /** Whether the journal has a message as a dead letter. */
+  isDead(origin: number, sequence: number): boolean {
+    return this.#journal.live.letters.get(origin)?.has(sequence) === true;
+  }
+
   /** The stored states of the agents from `from` up to `to`. */
   statesOf(from: number, to: number): SavedState[] {
     const { states } = this.#journal.live;
@@ -107,7 +112,7 @@ export class OrphanedJournal {
       .map((message) => this.#withValue(message));
   }
 
-  /** The messages that are unfinished in `files`, a later version of the same journal. */
+  /** The messages that are unfinished or dead letters in `files`, a later version of the same journal. */
   openSince(files: JournalReader): LaterMessage[] {
     const { entries } = this.#readLater(files);
     return entries.filter(({ end }) => end === "open").map(({ message }) => message);

@@ -41,6 +41,11 @@ export const order = defineKind({
       ctx.state.results.push({ ...seen });
       return ctx.state.results.length;
     },
+    /** It is no run, so its dead letter is its message. */
+    async failLater() {
+      while (!existsSync(`${file}.fail`)) await new Promise((resolve) => setTimeout(resolve, 20));
+      throw new Bug("a bug");
+    },
     cancel: { interrupts: true, run: (ctx) => ctx.state.results.length },
     results: { read: (ctx) => ctx.state.results },
   },

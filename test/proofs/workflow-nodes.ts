@@ -69,13 +69,27 @@ async function runWorkflows(faults: number, random: () => number, tell): Promise
     isOver = true;
     await load;
     writeFileSync(`${effects}.calm`, "");
+    // On a busy machine a node can lose its lease without any fault.
+    const insist = async (...args) => {
+      for (let tries = 1; ; tries++, await pause(1000))
+        try {
+          return await ask(...args);
+        } catch (error) {
+          if (tries === 30) throw error;
+        }
+    };
     const keyed = orders.filter(({ way }) => way === "keyed");
-    await Promise.all([ask("replay"), ...keyed.map((order) => send(order, 60_000))]);
+    await Promise.all([insist("replay"), ...keyed.map((order) => send(order, 60_000))]);
     const isRunning = ({ status }) => status === "open" || status === "retrying";
     // One that only sleeps or reads so far is not listed, and is retried for up to 31 s.
     await pause(35_000);
-    await until("all runs to end", async () => !(await ask("runs")).some(isRunning), PATIENCE_MS);
-    const runs = await ask("runs");
+    await until(
+      "all runs to end",
+      async () => !(await insist("runs")).some(isRunning),
+      PATIENCE_MS,
+    );
+    const runs = await insist("runs");
+    const letters = (await Promise.all(nodes.map((node) => node.process.ask("letters")))).flat();
     assert.ok(!runs.some(({ error }) => /without it/.test(error)), "a run has departed");
     const steps = readFileSync(effects, "utf8")
       .trim()
@@ -85,8 +99,8 @@ async function runWorkflows(faults: number, random: () => number, tell): Promise
       const key = name.slice("order:".length);
       const found = {
         steps: steps.filter(({ order }) => order === key),
-        lines: await ask("call", `ledger:${key}`, "lines"),
-        results: await ask("call", name, "results"),
+        lines: await insist("call", `ledger:${key}`, "lines"),
+        results: await insist("call", name, "results"),
       };
       violation = name;
       try {
@@ -95,7 +109,10 @@ async function runWorkflows(faults: number, random: () => number, tell): Promise
         tell(JSON.stringify({ name, way, ...found }));
         throw error;
       }
-      const isKnown = found.results.length > 0 || runs.some(({ agent }) => agent === name);
+      const isKnown =
+        found.results.length > 0 ||
+        letters.includes(name) ||
+        runs.some(({ agent }) => agent === name);
       assert.ok(isKnown || isCancelled || !(isAccepted || way === "keyed"), "it is lost");
       violation = undefined;
       for (const [what, items] of Object.entries(found)) totals[what] += items.length;

@@ -10,6 +10,11 @@ const actions = {
   call: (name, action, args, options) => mesh.named.call(name, action, args, options),
   runs: () => mesh.named.runs.list({ limit: 10_000 }),
   replay: () => mesh.deadLetters.replayAll({ reason: "refused" }),
+  letters: () =>
+    mesh.deadLetters
+      .list({ limit: 10_000 })
+      .filter(({ node }) => node === options.nodes.name)
+      .map(({ target }) => target),
   sectors: () => mesh.nodes.status().nodes.find(({ here }) => here)?.sectors,
 };
 

@@ -364,6 +364,7 @@ test("a node that was partitioned until its log was gone reports only what it ha
       gateway: {},
       disown() {},
       discard() {},
+      dropLetters() {},
       flushed: async () => {},
       inherit: async (...[handled]: Parameters<NodeEndpoint["inherit"]>) =>
         told.push(...handled.map(({ sequence }) => sequence)) > 0,

@@ -1,55 +1,44 @@
-// Stored dead letters of several nodes go into one frozen file, and come out of it once.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
-import { call, startMesh, until } from "../support/mesh.ts";
+import { Bank } from "../support/bank.ts";
+import { pause, until } from "../support/mesh.ts";
+import { temporaryDirectory } from "../support/named.ts";
+import { inject, startNodes } from "../support/partitioned-bank.ts";
 import { testWith } from "../support/programs.ts";
 
-const test = testWith("nats-server");
-const AGENTS = ["sector-1/cluster-1/agent-1", "sector-2/cluster-1/agent-1"];
-const topology = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 2 };
+const test = testWith("nats-server", "postgresql");
+const PROGRAM = new URL("../proofs/workflow-process.mjs", import.meta.url);
+const NAMES = Array.from({ length: 24 }, (_, i) => `order:o${i}`);
 
-test("nodes that start from a snapshot restore each of its dead letters once", async () => {
-  await using server = await NatsServer.start();
-  const root = mkdtempSync(join(tmpdir(), "nodes-letters-"));
-  onTestFinished(() => rmSync(root, { recursive: true, force: true }));
-  const startNodes = (mesh, options = {}) =>
-    Promise.all(
-      ["a", "b"].map(async (name) => {
-        const nodes = { join: server.url, name, mesh, expected: 2, leaseMs: 10_000 };
-        const dataDir = join(root, `${mesh}-${name}`);
-        return startMesh("bank", {
-          topology,
-          workers: 1,
-          trust: "off",
-          dataDir,
-          nodes,
-          ...options,
-        });
-      }),
+test.each(["postgres cut", "pause"])(
+  "a call that fails on a node that has lost its agent by a %s has one dead letter",
+  { timeout: 240_000 },
+  async (fault) => {
+    const cleanUps = [];
+    onTestFinished(async () => {
+      for (const cleanUp of cleanUps.reverse()) await cleanUp();
+    }, 60_000);
+    const effects = join(temporaryDirectory(), "effects");
+    const processes = new Bank((end) => cleanUps.push(end));
+    const start = (options) => processes.start({ ...options, effects }, PROGRAM);
+    const { nodes, postgres } = await startNodes(cleanUps, start);
+    const ask = (node, ...args) => node.process.ask(...args);
+    const send = (name) => ask(nodes[0], "call", name, "failLater", [], { oneWay: true });
+    await Promise.all(NAMES.map(send));
+    await pause(500);
+    const injected = inject(fault, nodes[1], postgres);
+    await pause(500);
+    writeFileSync(`${effects}.fail`, "");
+    await injected;
+    await until("the node has sectors again", () => ask(nodes[1], "sectors"), 120_000);
+    const letters = async () =>
+      (await Promise.all(nodes.map((node) => ask(node, "letters")))).flat();
+    await until(
+      "every call has failed",
+      async () => new Set(await letters()).size === NAMES.length,
+      60_000,
     );
-  const stopAll = (nodes) => Promise.all(nodes.map((node) => node.stop({ deadlineMs: 1000 })));
-
-  const before = await startNodes("before");
-  onTestFinished(() => stopAll(before));
-  for (const [i, agent] of AGENTS.entries())
-    await before[0].tell(agent, { add: i + 1 }, { durable: true, ttlMs: 0.001 });
-  await until("both letters", () => before[0].deadLetters.list().length === 2);
-  const { cut } = await before[0].liveCut();
-  await stopAll(before);
-
-  const after = await startNodes("after", { from: cut });
-  try {
-    await until("both letters", () => after.every((node) => node.deadLetters.list().length >= 2));
-    const letters = after[0].deadLetters.list();
-    expect(letters.map(({ message }) => message.add).sort()).toEqual([1, 2]);
-    for (const { id, node } of letters)
-      expect(await after[0].deadLetters.replay(id, node)).toBe(true);
-    for (const [i, agent] of AGENTS.entries())
-      await until("the replay", async () => (await call(after[0], agent, {})) === i + 1);
-  } finally {
-    await stopAll(after);
-  }
-}, 120_000);
+    expect((await letters()).sort()).toEqual(NAMES.toSorted());
+  },
+);

@@ -54,6 +54,8 @@ export class NodeEndpoint {
   onAcksPending: (node: string) => void = () => {};
   /** Whether the server's copy of the journal has all that is on disk. */
   isCopied: () => boolean = () => true;
+  /** Deletes the dead letters of these messages, if they have any. */
+  dropLetters: (messages: readonly CutMessage[]) => void = () => {};
   /** Whether named agents' answers to other nodes wait for {@link isCopied}. */
   confirmsAnswers = false;
   /** The status gossip. Set when the mesh is created. */

@@ -116,7 +116,9 @@ export class FencedTurns {
     endpoint.discard(inherited().filter(({ target }) => isLost(target)));
     for (let check = 0; check < CHECKS; check++) {
       await endpoint.flushed();
-      const discarded = before.openSince(tail.files).filter(
+      const open = before.openSince(tail.files);
+      endpoint.dropLetters(handledAgain(before, open, isLost, inboundIsResent));
+      const discarded = open.filter(
         (message) =>
           isSentAgain(message, isLost, inboundIsResent) ||
           // Its next turn would skip the sends that are discarded here. `SplitBrainRepair` delivers it again.
@@ -137,6 +139,20 @@ export function lostAgents(
   sectors: ReadonlySet<number>,
 ): (agent: number) => boolean {
   return (agent) => agent >= topology.orchestrator || sectors.has(sectorOf(topology, agent));
+}
+
+/** Those of the `later` messages that another node handles again, so that their dead letters here would be repeats. */
+export function handledAgain(
+  before: OrphanedJournal,
+  later: readonly LaterMessage[],
+  isLost: (agent: number) => boolean,
+  inboundIsResent: boolean,
+): LaterMessage[] {
+  return later.filter((message) => {
+    const name = [message.origin as number, message.sequence] as const;
+    if (before.isOpen(...name)) return isLost(message.target);
+    return !before.isDead(...name) && isSentAgain(message, isLost, inboundIsResent);
+  });
 }
 
 /** Whether a repeated turn or another node sends this message again, so that this node must not. */

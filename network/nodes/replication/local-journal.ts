@@ -8,7 +8,7 @@ import {
 } from "../../../storage/journal/orphaned-journal.ts";
 import type { StateChunk } from "../gateway/sector-migration.ts";
 import { DiskSectors } from "./disk-sectors.ts";
-import { type Fence, FencedTurns, isSentAgain, lostAgents } from "./fenced-turns.ts";
+import { type Fence, FencedTurns, handledAgain, isSentAgain, lostAgents } from "./fenced-turns.ts";
 import { JournalRegister, type JournalRegisterPorts } from "./journal-register.ts";
 import { isBefore, JournalReplicator, type JournalReplicatorPorts } from "./journal-replicator.ts";
 import { LocalFinished } from "./local-finished.ts";
@@ -241,6 +241,7 @@ export class LocalJournal {
       ({ origin, sequence }) => !orphan.isOpen(origin as number, sequence),
     );
     endpoint.disown([...inherited(), ...unpromised]);
+    endpoint.dropLetters(handledAgain(orphan, orphan.openSince(tail.files), () => true, true));
   }
 
   /** The server has lost the log, and any seal on it. `at` is the position that it had reached, if known. */

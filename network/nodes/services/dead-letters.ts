@@ -15,11 +15,18 @@ export class DistributedDeadLetters implements DeadLetters {
   readonly #local: DeadLetterStore;
   readonly #gossip: Gossip;
 
-  constructor(local: DeadLetterStore, nodes: NodeClient, gossip: Gossip) {
+  /** `isConfirmed` resolves with whether no takeover can undo this node's turns so far. */
+  constructor(
+    local: DeadLetterStore,
+    nodes: NodeClient,
+    gossip: Gossip,
+    isConfirmed: () => Promise<boolean>,
+  ) {
     this.#nodes = nodes;
     this.#local = local;
     this.#gossip = gossip;
-    nodes.handle({ replay: (id) => local.replay(id) });
+    // The message of an unconfirmed letter may still be handled by its agent's next node.
+    nodes.handle({ replay: async (id) => (await isConfirmed()) && local.replay(id) });
   }
 
   list(options: Parameters<DeadLetters["list"]>[0] = {}): readonly DeadLetter[] {

@@ -1,6 +1,7 @@
 import type { MeshReports, MeshServices } from "../../../api/mesh/mesh-services.ts";
 import type { Roles } from "../../../api/services/roles-api.ts";
 import type { Gossip } from "../gateway/gossip.ts";
+import { callConfirmer } from "../replication/confirmed-calls.ts";
 import { DistributedActors, localRoles } from "./actors.ts";
 import { DistributedCircuits } from "./circuits.ts";
 import { DistributedConflicts } from "./conflicts.ts";
@@ -21,6 +22,9 @@ import { DistributedScale } from "./scale.ts";
 import { DistributedTasks } from "./tasks.ts";
 import { DistributedThreats } from "./threats.ts";
 import { DistributedTraces } from "./traces.ts";
+
+/** How long a replay waits for the shared store to confirm this node's journal, ms. */
+const CONFIRM_MS = 2000;
 
 /** Dependencies of {@link DistributedServices}. */
 export interface DistributedPorts
@@ -66,7 +70,11 @@ export class DistributedServices implements MeshServices {
       meshStatus: (status) =>
         nodes.member ? { ...gossip.status(status), nodes: nodes.member.status() } : status,
     };
-    this.deadLetters = new DistributedDeadLetters(local.deadLetters, nodes, gossip);
+    const confirm = callConfirmer(endpoint, ports.clock, later);
+    const isConfirmed = (): Promise<boolean> =>
+      confirm(Promise.resolve(true), CONFIRM_MS).catch(() => false);
+    this.deadLetters = new DistributedDeadLetters(local.deadLetters, nodes, gossip, isConfirmed);
+    endpoint.dropLetters = (messages) => local.deadLetters.drop(messages);
     this.conflicts = new DistributedConflicts(local.conflicts, nodes, local.hasSharedStore());
     this.quarantine = new DistributedQuarantine(local.quarantine, nodes);
     this.inbox = new DistributedInbox(local.inbox, nodes, later);
