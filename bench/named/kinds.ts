@@ -1,4 +1,5 @@
 import { defineKind, type Kind, type KindContext } from "../../index.ts";
+import { type SampleState, STATES } from "./states.ts";
 
 const ONE_WAY = { oneWay: true } as const;
 
@@ -51,3 +52,15 @@ export const unit: Kind<Unit, UnitActions> = defineKind({
     look: ({ state }: KindContext<Unit>): Unit => state,
   },
 });
+
+type Sample = Kind<object, { change(ctx: KindContext<object>): number }>;
+
+function kindOf({ make, change }: SampleState): Sample {
+  const actions = { change: (ctx: KindContext<object>): number => change(ctx.state as never) };
+  return defineKind({ state: make, actions });
+}
+
+/** The kinds of {@link STATES}. */
+export const board: Sample = kindOf(STATES.board);
+export const bigBoard: Sample = kindOf(STATES.bigBoard);
+export const chat: Sample = kindOf(STATES.chat);

@@ -10,6 +10,7 @@ import {
   rate,
 } from "../workloads/contestants.ts";
 import type { NamedWorkload, Workload } from "../workloads/workload.ts";
+import type { StateName } from "./states.ts";
 
 const size = (name: string, smoke: number, full: number): number =>
   parameter(`named.${name}`, { smoke, full });
@@ -21,6 +22,9 @@ const EACH = size("calls each", 5, 100);
 const NEW_KEYS = size("create-disk keys", 100, 20_000);
 const RING = size("hops agents", 20, 1_000);
 const HOPS = size("hops hops", 200, 50_000);
+const TOKENS = size("chains-disk tokens", 4, 100);
+const CHAIN = size("chains-disk hops", 20, 1_000);
+const [CHANGING, CHANGES] = [size("changes agents", 4, 50), size("changes each", 5, 50)];
 const AGENTS = size("all agents", 200, 29_000);
 const ROUNDS = size("all rounds", 2, 5);
 /** Of 300 actors each. */
@@ -42,6 +46,18 @@ const calls: NamedWorkload = { kind: "calls", agents: OUTSTANDING, each: EACH };
 const asks: Workload = { kind: "asks", actors: OUTSTANDING, each: EACH };
 const all: NamedWorkload = { kind: "all", agents: AGENTS, rounds: ROUNDS };
 const cascade: Workload = { kind: "cascade", sectors: ERLANG_SECTORS, rounds: ROUNDS };
+
+function changes(name: string, state: StateName, what: string): Bench {
+  const workload = { kind: "changes", state, agents: CHANGING, each: CHANGES } as const;
+  const reading = rate(CHANGING * CHANGES);
+  return {
+    name: `named.${name}`,
+    question: `How many calls a second ${what}?`,
+    metrics: metricsOf(reading),
+    ours: (name.endsWith("-disk") ? onDisk : inMemory)(workload, reading),
+    peers: { "a JSON round trip": inNode({ runtime: "JSON", workload }, reading) },
+  };
+}
 
 /** Workloads of named agents, through the public API with default options. Every call changes its agent's state. */
 export const NAMED_WORKLOADS: readonly Bench[] = [
@@ -78,6 +94,16 @@ export const NAMED_WORKLOADS: readonly Bench[] = [
       Erlang: inErlang(asks, callRate),
     },
   },
+  changes("board", "board", "change one number in a state of 8 kB"),
+  changes("big-board-disk", "bigBoard", "change one number in a state of 40 kB, on disk"),
+  changes("chat-disk", "chat", "move a window of 100 lines on, on disk"),
+  {
+    name: "named.chains-disk",
+    question: "How many one-way calls a second take many tokens round a ring, on disk?",
+    metrics: metricsOf(callRate),
+    ours: onDisk({ kind: "hops", agents: RING, tokens: TOKENS, hops: CHAIN }, rate(TOKENS * CHAIN)),
+    peers: { "calls from outside": onDisk(calls, callRate) },
+  },
   {
     name: "named.create-disk",
     question: "How many first calls of new keys a second are on disk when they resolve?",
@@ -89,7 +115,7 @@ export const NAMED_WORKLOADS: readonly Bench[] = [
     name: "named.hops",
     question: "How many one-way calls a second take a token round a ring of named agents?",
     metrics: metricsOf(rate(HOPS)),
-    ours: inMemory({ kind: "hops", agents: RING, hops: HOPS }, rate(HOPS)),
+    ours: inMemory({ kind: "hops", agents: RING, tokens: 1, hops: HOPS }, rate(HOPS)),
     peers: { Erlang: inErlang({ kind: "ring", actors: RING, threads: 2, hops: HOPS }, rate(HOPS)) },
   },
   {

@@ -57,16 +57,31 @@ async function run(workload: NamedWorkload, mesh: Mesh, earlier: number): Promis
     case "create":
       await createUnits(mesh, earlier * workload.agents, workload.agents);
       return nowMs() - startMs;
+    case "changes": {
+      const { state, agents, each } = workload;
+      await inParallel(agents, async (index) => {
+        for (let count = earlier * each + 1; count <= (earlier + 1) * each; count++)
+          assert.equal(await mesh.get(state, String(index)).change(), count);
+      });
+      return nowMs() - startMs;
+    }
     case "hops": {
-      const { agents, hops } = workload;
-      await mesh.get("unit", "0").pass(hops, agents);
-      const last = mesh.get("unit", String(hops % agents));
-      while ((await last.look()).doneMs < startMs) await sleep(POLL_MS);
+      const { agents, tokens, hops } = workload;
+      const unit = (index: number) => mesh.get("unit", String(index % agents));
+      const starts = Array.from(
+        { length: tokens },
+        (_, token) => token * Math.floor(agents / tokens),
+      );
+      await Promise.all(starts.map((start) => unit(start).pass(hops, agents)));
+      let endMs = 0;
+      for (const start of starts) {
+        while ((await unit(start + hops).look()).doneMs < startMs) await sleep(POLL_MS);
+        endMs = Math.max(endMs, (await unit(start + hops).look()).doneMs);
+      }
       let moves = 0;
-      for (let index = 0; index < agents; index++)
-        moves += (await mesh.get("unit", String(index)).look()).moves;
-      assert.equal(moves, (earlier + 1) * (hops + 1));
-      return (await last.look()).doneMs - startMs;
+      for (let index = 0; index < agents; index++) moves += (await unit(index).look()).moves;
+      assert.equal(moves, (earlier + 1) * tokens * (hops + 1));
+      return endMs - startMs;
     }
     case "all": {
       const { agents, rounds } = workload;

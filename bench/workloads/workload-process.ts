@@ -10,11 +10,13 @@ export type WorkloadQuestion =
       readonly runtime: "mesh" | "unsigned mesh" | "nact" | "bare loop";
       readonly workload: Workload;
     }
-  | { readonly runtime: "named"; readonly workload: NamedWorkload; readonly dataDir?: string };
+  | { readonly runtime: "named"; readonly workload: NamedWorkload; readonly dataDir?: string }
+  | { readonly runtime: "JSON"; readonly workload: NamedWorkload & { kind: "changes" } };
 
 async function prepare(asked: WorkloadQuestion): Promise<Prepared> {
   if (asked.runtime === "named")
     return (await import("./on-named.ts")).onNamed(asked.workload, asked.dataDir);
+  if (asked.runtime === "JSON") return (await import("./on-json.ts")).onJson(asked.workload);
   const { workload, runtime } = asked;
   if (runtime === "bare loop") return (await import("./on-bare-loop.ts")).onBareLoop(workload);
   if (runtime === "nact") return (await import("./on-nact.ts")).onNact(workload);

@@ -1,3 +1,5 @@
+import type { StateName } from "../named/states.ts";
+
 /** The classic actor workloads, as sizes. Every runtime implements each of them. */
 export type Workload =
   /** A token passes `hops` times round a ring of actors, spread over `threads` threads. */
@@ -26,8 +28,20 @@ export type NamedWorkload =
   | { readonly kind: "calls"; readonly agents: number; readonly each: number }
   /** Each run makes the first call of that many new keys. */
   | { readonly kind: "create"; readonly agents: number }
-  /** A token passes `hops` times round a ring of agents, by one-way calls. */
-  | { readonly kind: "hops"; readonly agents: number; readonly hops: number }
+  /** Like `calls`, on a state of `named/states.ts`. */
+  | {
+      readonly kind: "changes";
+      readonly state: StateName;
+      readonly agents: number;
+      readonly each: number;
+    }
+  /** Each of `tokens` passes `hops` times round a ring of agents, by one-way calls. */
+  | {
+      readonly kind: "hops";
+      readonly agents: number;
+      readonly tokens: number;
+      readonly hops: number;
+    }
   /** `mesh.all` calls every agent, and all answer. */
   | { readonly kind: "all"; readonly agents: number; readonly rounds: number };
 
