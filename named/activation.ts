@@ -7,9 +7,11 @@ import type { Subscribers } from "./events/subscribers.ts";
 import type { TicketBook } from "./idempotency/ticket-book.ts";
 import type { KeptRuns } from "./runs/kept-runs.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "./schedules/schedule-table.ts";
-import { copyFlat } from "./state/flat-states.ts";
 import { hasSchedule, readHead, scheduleIn, stateAt } from "./state/record.ts";
+import { copyFlat } from "./state/shapes.ts";
 import type { StateCodec } from "./state/state-codec.ts";
+import { TRACKED_FROM_BYTES, TrackedState } from "./state/tracked-state.ts";
+import type { TreeCache } from "./state/tree-cache.ts";
 import type { PendingRows } from "./tables/pending-rows.ts";
 
 /** Marks a state that has not been decoded from the record. A state may be any value, undefined included. */
@@ -35,13 +37,18 @@ export class Activation {
   /** Undefined if the module no longer exports it; the agent is then only saved and unloaded. */
   readonly kind: KindEntry | undefined;
   readonly #codec: StateCodec;
+  readonly #trees: TreeCache;
   /** The fields below are valid. Until then the agent's latest record is its snapshot, or else in the store. */
   isLoaded = false;
-  /** The whole record as of the last action; undefined for an agent that is new or destroyed. */
+  /** The record as of the last action, with its body; undefined for an agent that is new or destroyed. */
   record: Buffer | undefined = undefined;
   /** What the row's snapshot is or would be: `record`, or its header if the body is in the store. */
   snapshot: Buffer | undefined = undefined;
   revision = 0;
+  /** The revision whose state the store has, in the kind's version; −1 if it is not known. */
+  storedRevision = -1;
+  /** The committed state, if it is large and has been used. A patched {@link record} always has it. */
+  tracked: TrackedState | undefined = undefined;
   /** Undefined if it has never had a row in any table. */
   rows: PendingRows | undefined = undefined;
   /** The JSON of its committed index fields, if it is known. */
@@ -87,7 +94,7 @@ export class Activation {
     row: number,
     name: string,
     kind: KindEntry | undefined,
-    codec: StateCodec,
+    { codec, trees }: { readonly codec: StateCodec; readonly trees: TreeCache },
     nowMs: number,
   ) {
     this.row = row;
@@ -96,6 +103,7 @@ export class Activation {
     this.hash = hashOf(name) | 0;
     this.kind = kind;
     this.#codec = codec;
+    this.#trees = trees;
     this.usedMs = nowMs;
   }
 
@@ -122,15 +130,40 @@ export class Activation {
 
   /** The live state, which the running action may have changed. Needs a `record`. */
   get state(): unknown {
-    if (this.#state === UNDECODED) {
-      const record = this.record as Buffer;
-      this.#state = this.#codec.decode(record.subarray(stateAt(record)));
-    }
+    if (this.#state === UNDECODED)
+      this.#state = this.track() === undefined ? this.committedState() : this.tracked?.copy();
     return this.#state;
   }
 
   set state(state: unknown) {
     this.#state = state;
+  }
+
+  /** A copy of the committed state. Needs a `record`. */
+  committedState(): unknown {
+    if (this.tracked !== undefined) return this.tracked.decode();
+    const record = this.record as Buffer;
+    return this.#codec.decode(record.subarray(stateAt(record)));
+  }
+
+  /** Whether its state is better copied and compared than decoded and encoded. Needs a `record`. */
+  get isLarge(): boolean {
+    const record = this.record as Buffer;
+    return record.length - stateAt(record) > TRACKED_FROM_BYTES;
+  }
+
+  /** {@link tracked}, made if the state is large. One that has to be committed has no revision yet. Needs a `record`. */
+  track(): TrackedState | undefined {
+    if (this.tracked !== undefined || this.mustCommit || !this.isLarge) return this.tracked;
+    const { record, revision, storedRevision } = this;
+    this.tracked = new TrackedState(
+      this.#codec,
+      this.#trees,
+      record as Buffer,
+      revision,
+      storedRevision,
+    );
+    return this.tracked;
   }
 
   /** Whether `value` is the live state itself. */
@@ -140,15 +173,15 @@ export class Activation {
 
   /**
    * Replaces the live state by an equal one, so that the references that a finished action has kept change nothing.
-   * `next` is the record that is about to be committed, if it is not {@link record} yet.
+   * `isPending` if its commit has to wait, so that {@link record} does not have it yet.
    */
-  detachState(next: Buffer | undefined): void {
+  detachState(isPending: boolean): void {
     const state = this.#state;
     if (typeof state !== "object" || state === null) return;
-    const copy = copyFlat(state);
+    const copy = this.tracked === undefined ? copyFlat(state) : undefined;
     if (copy !== undefined) this.#state = copy;
-    else if (next === undefined) this.#state = UNDECODED;
-    else this.#state = this.#codec.decode(next.subarray(stateAt(next)));
+    else if (isPending) this.#state = this.#codec.clone(state);
+    else this.rollBack();
   }
 
   /** The committed schedule. Needs a `record`. */
@@ -177,8 +210,9 @@ export class Activation {
   }
 
   /** Replaces the record. The live state is kept: see {@link rollBack}. */
-  setRecord(record: Buffer | undefined): void {
+  setRecord(record: Buffer | undefined, tracked?: TrackedState): void {
     this.record = record;
+    this.tracked = tracked;
     this.#schedule = undefined;
     if (record !== undefined) return;
     this.tickets = undefined;
@@ -189,6 +223,7 @@ export class Activation {
   /** Drops the live state; it is decoded from the record when it is next needed. */
   rollBack(): void {
     this.#state = UNDECODED;
+    this.tracked?.detach();
   }
 }
 

@@ -27,6 +27,7 @@ import type { Catalog } from "./catalog.ts";
 import type { Profiles } from "./loading/profiles.ts";
 import { readHead } from "./state/record.ts";
 import type { StateCodec } from "./state/state-codec.ts";
+import type { TreeCache } from "./state/tree-cache.ts";
 import type { NamedThread } from "./thread.ts";
 
 /** Share of a sector's rows in its reserve. */
@@ -54,6 +55,7 @@ export interface DirectoryParts {
   readonly catalog: Catalog;
   readonly table: NameTable;
   readonly codec: StateCodec;
+  readonly trees: TreeCache;
   readonly profiles: Profiles;
   /** Offers a call that may not have to wait for its busy agent; true if it needs no turn. */
   readonly offer: (slot: number, activation: Activation) => boolean;
@@ -215,10 +217,10 @@ export class Directory {
 
   /** Replaces the activation of a bound row with one that is not loaded, for a new incarnation. */
   begin(row: number): Activation {
-    const { table, catalog, codec } = this.#parts;
+    const { table, catalog } = this.#parts;
     const name = table.nameOf(row) as string;
     const kind = catalog.find(kindOfName(name));
-    const activation = new Activation(row, name, kind, codec, this.#thread.context.nowMs);
+    const activation = new Activation(row, name, kind, this.#parts, this.#thread.context.nowMs);
     const previous = this.at(row);
     if (previous !== undefined) {
       activation.continueFrom(previous);

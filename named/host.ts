@@ -45,6 +45,7 @@ import { StoredErrors } from "./runs/stored-errors.ts";
 import { Wakeups } from "./schedules/wakeups.ts";
 import { StateCodec } from "./state/state-codec.ts";
 import type { ClassWarning } from "./state/stored-classes.ts";
+import { TreeCache } from "./state/tree-cache.ts";
 import { StoredContents } from "./stored-contents.ts";
 import type { StoreAccess } from "./stores/store.ts";
 import { type NamedThread, namedThread, pause, type ThreadParts } from "./thread.ts";
@@ -142,6 +143,7 @@ export class NamedHost implements NamedRouter {
       catalog,
       table,
       codec,
+      trees: new TreeCache(thread.context),
       profiles,
       onDemand,
       onEnd,

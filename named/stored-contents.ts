@@ -2,9 +2,10 @@ import { thrownMessage } from "../api/actor/error-details.ts";
 import type { Log } from "../api/actor/ports.ts";
 import type { KindEntry } from "./catalog.ts";
 import { currentState } from "./loading/loader.ts";
+import { completed } from "./loading/whole-record.ts";
 import { encodeFields, type KindIndex, RUNS_FIELD } from "./queries/fields.ts";
 import type { ScheduleTable } from "./schedules/schedule-table.ts";
-import { hasSchedule, readHead, rowsIn, scheduleIn, withBody, withRows } from "./state/record.ts";
+import { hasSchedule, readHead, rowsIn, scheduleIn, withRows } from "./state/record.ts";
 import type { StateCodec } from "./state/state-codec.ts";
 import { KEEP_ROWS } from "./stores/row-writes.ts";
 import type { StoreAccess, StoredAgent } from "./stores/store.ts";
@@ -25,16 +26,20 @@ export class StoredContents {
     this.#log = log;
   }
 
-  /** An agent that has a record, with its row writes and index fields. Rejects with the store's error. */
+  /** An agent that has a record, with its whole state, row writes and index fields. Rejects with the store's error. */
   async of(agent: StoredAgent, kind: KindEntry | undefined): Promise<StoredAgent> {
     const bytes = agent.record as Uint8Array;
-    const { isBodyInStore, name, revision } = readHead(bytes);
-    const body = isBodyInStore ? await this.#store.loadBody(name, revision) : undefined;
-    // The agent's next load reports the missing body.
-    if (isBodyInStore && body === undefined) return agent;
-    const whole = body === undefined ? Buffer.from(bytes) : withBody(bytes, body);
+    const { isBodyInStore, name } = readHead(bytes);
+    const complete = await completed(this.#store, this.#codec, bytes);
+    let whole: Buffer;
+    try {
+      whole = complete();
+    } catch {
+      // The agent's next load reports what is missing.
+      return agent;
+    }
     const rows = rowsIn(whole);
-    const record = rows && !isBodyInStore ? withRows(whole, KEEP_ROWS) : bytes;
+    const record = isBodyInStore ? bytes : rows ? withRows(whole, KEEP_ROWS) : whole;
     let fields = kind?.fields && this.#fieldsOf(name, whole, kind, kind.fields);
     const schedule = rows && hasSchedule(whole) && this.#codec.decode(scheduleIn(whole));
     if (schedule && (schedule as ScheduleTable).hasRuns)

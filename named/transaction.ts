@@ -16,6 +16,7 @@ import {
 } from "./schedules/schedule-table.ts";
 import { stateAt } from "./state/record.ts";
 import type { StateCodec } from "./state/state-codec.ts";
+import type { StateChange, TrackedState } from "./state/tracked-state.ts";
 import type { ByteString } from "./stores/ordered-keys.ts";
 import { sizeOfWrite } from "./stores/row-writes.ts";
 import type { RowWrites } from "./tables/pending-rows.ts";
@@ -51,6 +52,9 @@ export class Transaction {
   header: CallHeader | undefined = undefined;
   /** The action has had access to the state, and so may have changed it. */
   hasState = false;
+  /** Set by the commit of a large state: what its record was made from. */
+  tracked: TrackedState | undefined = undefined;
+  stateChange: StateChange | undefined = undefined;
   isDestroying = false;
   /** Undefined while it is the committed one. */
   newSchedule: ScheduleTable | undefined = undefined;
@@ -180,6 +184,8 @@ export class Transaction {
   reopen(): void {
     this.isOver = false;
     this.isDestroying = false;
+    this.tracked = undefined;
+    this.stateChange = undefined;
     this.newSchedule = undefined;
     this.sends = undefined;
     this.events = undefined;
@@ -207,11 +213,13 @@ export class Transaction {
 
   /** Whether the live state differs from the committed one. */
   hasChangedState(codec: StateCodec): boolean {
-    const { record } = this.activation;
+    const { record, tracked, revision } = this.activation;
     if (!this.hasState) return false;
     if (record === undefined) return true;
     try {
-      return !codec.equals(codec.encode(this.activation.state, "state"), record, stateAt(record));
+      const { state } = this.activation;
+      if (tracked !== undefined) return tracked.compare(state, revision) !== undefined;
+      return !codec.equals(codec.encode(state, "state"), record, stateAt(record));
     } catch {
       return true;
     }

@@ -3,7 +3,8 @@ import type { Activation } from "./activation.ts";
 import type { KindEntry } from "./catalog.ts";
 import type { Directory } from "./directory.ts";
 import type { Profiles } from "./loading/profiles.ts";
-import { hasRows, readHead } from "./state/record.ts";
+import { withState } from "./state/patches.ts";
+import { hasRows, isPatched, readHead } from "./state/record.ts";
 import type { StoredContents } from "./stored-contents.ts";
 import type { StoreAccess, StoredAgent } from "./stores/store.ts";
 import { committed, type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
@@ -161,9 +162,14 @@ export class WriteBehind {
     }
     if (batch.size > 0) {
       await committed(this.#thread);
-      for (const [activation, stored] of batch)
-        if (stored.record !== undefined && (hasRows(stored.record) || activation.kind?.fields))
-          batch.set(activation, await this.#parts.contents.of(stored, activation.kind));
+      for (const [activation, stored] of batch) {
+        const { record } = stored;
+        if (!record || !(hasRows(record) || isPatched(record) || activation.kind?.fields)) continue;
+        const contents = await this.#parts.contents.of(stored, activation.kind);
+        // Patches without their state stay where they are. The agent's next load reports them.
+        if (isPatched(contents.record as Uint8Array)) batch.delete(activation);
+        else batch.set(activation, contents);
+      }
       await thawed(this.#thread);
       // Their sector has left meanwhile, and its next holder may not have these changes.
       for (const activation of batch.keys())
@@ -181,12 +187,14 @@ export class WriteBehind {
 
   #storedOf(activation: Activation): StoredAgent {
     const { checkpoints, codec } = this.#thread;
-    const { row, name, snapshot, record } = activation;
+    const { row, name, snapshot, record, tracked } = activation;
     // A copy, because the next action changes the record in place.
-    const bytes = checkpoints.has(row)
+    let bytes = checkpoints.has(row)
       ? (codec.decodeBytes(checkpoints.bytesOf(row)) as Uint8Array)
       : Buffer.from((snapshot ?? record) as Buffer);
     const { revision, dueMs, isDestroyed } = readHead(bytes);
+    if (isPatched(bytes) && tracked !== undefined && revision === activation.revision)
+      bytes = withState(Buffer.from(bytes), tracked.bytes);
     return {
       name,
       hash: activation.hash >>> 0,
@@ -206,6 +214,8 @@ export class WriteBehind {
       if (this.#parts.directory.at(activation.row) !== activation) continue;
       activation.profile = profile;
       activation.rows?.trim(revision);
+      activation.storedRevision = record === undefined ? -1 : revision;
+      if (record !== undefined) activation.tracked?.onStored(revision);
       if (activation.revision !== revision) continue;
       activation.snapshot ??= record && activation.record;
       activation.isUnsaved = false;

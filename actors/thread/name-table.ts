@@ -53,13 +53,20 @@ export class NameTable {
     return JSON.parse(this.#bytes.toString("utf8", this.#outlineAt, end) || "[]");
   }
 
-  /** Whether a node of version 0.1.0 has joined, which cannot read the header of a call. It is the last word. */
+  /** Whether a node of version 0.1.0 has joined, which cannot read the header of a call. */
   get hasOldPeers(): boolean {
     return this.#words[this.#words.length - 1] === 1;
   }
 
-  setOldPeers(hasAny: boolean): void {
-    this.#words[this.#words.length - 1] = Number(hasAny);
+  /** False while a node of version 0.2.0 or earlier has joined, which could not take over a patched record. */
+  get peersReadPatches(): boolean {
+    const protocol = this.#words[this.#words.length - 1];
+    return protocol === 0 || protocol > 2;
+  }
+
+  /** Sets the lowest `protocol` among the nodes. It is the last word, and 0 without nodes. */
+  setPeerProtocol(protocol: number): void {
+    this.#words[this.#words.length - 1] = protocol;
   }
 
   /** Every worker publishes the same outline. Throws MESH_KINDS_MODULE if it is too large. */

@@ -6,18 +6,19 @@ import { NewerStateError } from "../calls/code-features.ts";
 import type { KindEntry } from "../catalog.ts";
 import {
   createRecord,
+  isPatched,
   ownCopy,
   type RecordHead,
   readHead,
   rowsIn,
   scheduleIn,
-  withBody,
 } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { NameFilter } from "../stores/name-filter.ts";
 import type { StoreAccess, StoredAgent } from "../stores/store.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 import type { Profiles } from "./profiles.ts";
+import { completed } from "./whole-record.ts";
 
 /** Loads that find nothing before the store is asked for its filter, which costs it a scan of all names. */
 const MISSES_FOR_FILTER = 256;
@@ -46,10 +47,11 @@ export class Loader {
     this.#profiles = profiles;
   }
 
-  /** Takes over the row's snapshot. The agent is loaded later if it has a body in the store or needs a migration. */
+  /** Takes over the row's snapshot. The agent is loaded later if it needs the store or a migration. */
   restore(activation: Activation, snapshot: Uint8Array): void {
     const head = this.#adopt(activation, snapshot);
-    if (head.isBodyInStore || head.version !== activation.kind?.version) return;
+    if (head.isBodyInStore || isPatched(snapshot) || head.version !== activation.kind?.version)
+      return;
     activation.setRecord(head.isDestroyed ? undefined : activation.snapshot);
     activation.isLoaded = true;
   }
@@ -88,19 +90,9 @@ export class Loader {
     const { snapshot } = activation;
     const head = snapshot && readHead(snapshot);
     if (snapshot !== undefined && head?.isDestroyed === false) {
-      const body = head.isBodyInStore
-        ? await this.#store.loadBody(name, head.revision).catch(failed)
-        : NOTHING;
-      readable(name, () => {
-        if (body === undefined)
-          throw new Error(`the store has no body of revision ${head.revision}`);
-        this.#open(
-          activation,
-          kind,
-          head,
-          head.isBodyInStore ? withBody(snapshot, body) : snapshot,
-        );
-      });
+      const whole = await completed(this.#store, this.#codec, snapshot).catch(failed);
+      readable(name, () => this.#open(activation, kind, head, whole()));
+      if (isStored && !activation.mustCommit) activation.storedRevision = head.revision;
       if (isStored) activation.rows?.trim(head.revision);
     }
     activation.isLoaded = true;
@@ -134,7 +126,8 @@ export class Loader {
     const state = currentState(this.#codec, kind, record);
     if (head.version === version) {
       activation.setRecord(record);
-      activation.state = state;
+      if (activation.isLarge) activation.rollBack();
+      else activation.state = state;
       return;
     }
     const bytes = this.#codec.view(this.#codec.encode(state, "state"));

@@ -5,8 +5,9 @@ import { fittingNames } from "../calls/name-batches.ts";
 import type { KindEntry } from "../catalog.ts";
 import type { Directory } from "../directory.ts";
 import { currentState } from "../loading/loader.ts";
+import { completed } from "../loading/whole-record.ts";
 import type { ReadParts } from "../reads/read-context.ts";
-import { readHead, withBody } from "../state/record.ts";
+import { readHead } from "../state/record.ts";
 
 type Parts = ReadParts & { readonly directory: Directory };
 
@@ -18,12 +19,13 @@ export async function checkKeys(
 ): Promise<AllowedKeys> {
   const { thread, codec, directory } = parts;
   const names = keys.map((key) => `${kind.name}:${key}`);
-  const verdictOf = (i: number, stored?: Buffer): string | null | undefined => {
+  const verdictOf = (i: number, stored?: () => Buffer): string | null | undefined => {
     const active = directory.find(names[i]);
-    const record = active?.isLoaded ? active.exists && active.record : stored;
-    if (!record) return active?.isLoaded ? null : undefined;
+    if (active?.isLoaded ? !active.exists : !stored) return active?.isLoaded ? null : undefined;
     try {
-      const state = currentState(codec, kind, record);
+      const state = active?.isLoaded
+        ? active.committedState()
+        : currentState(codec, kind, (stored as () => Buffer)());
       const fields = request.action === undefined ? kind.fields?.encode(state) : undefined;
       const scope = new RuleScope(thread, { kind, key: keys[i], name: names[i] }, state);
       return kind.definition.allow === undefined || scope.allows(user, request)
@@ -50,9 +52,9 @@ export async function checkKeys(
 
 /** The whole records of agents that are not loaded, by name. One that does not exist has none. */
 async function recordsOf(
-  { store, directory }: Parts,
+  { store, codec, directory }: Parts,
   names: readonly string[],
-): Promise<Map<string, Buffer>> {
+): Promise<Map<string, () => Buffer>> {
   const snapshots: (Uint8Array | undefined)[] = [];
   const stored: string[] = [];
   for (const name of names) {
@@ -62,13 +64,11 @@ async function recordsOf(
   }
   if (stored.length > 0)
     for (const agent of await store.load(stored)) snapshots.push(agent?.record);
-  const records = new Map<string, Buffer>();
+  const records = new Map<string, () => Buffer>();
   for (const snapshot of snapshots) {
     if (snapshot === undefined) continue;
-    const { name, revision, isDestroyed, isBodyInStore } = readHead(snapshot);
-    const body = isBodyInStore ? await store.loadBody(name, revision) : undefined;
-    if (isDestroyed || (isBodyInStore && body === undefined)) continue;
-    records.set(name, body === undefined ? Buffer.from(snapshot) : withBody(snapshot, body));
+    const { name, isDestroyed } = readHead(snapshot);
+    if (!isDestroyed) records.set(name, await completed(store, codec, snapshot));
   }
   return records;
 }

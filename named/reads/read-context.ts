@@ -5,7 +5,6 @@ import type { CallOrigin, ReadContext } from "../../api/named/kind-context.ts";
 import type { Activation } from "../activation.ts";
 import { type CallHeader, fieldsOf } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
-import { stateAt } from "../state/record.ts";
 import { openTables, type TableParts, type TableScope } from "../tables/agent-table.ts";
 import type { NamedThread } from "../thread.ts";
 
@@ -88,12 +87,15 @@ export class CommittedContext implements ReadContext {
   #committedState(): unknown {
     const { record, revision, kind, key } = this.#activation;
     const { codec } = this.#parts;
+    const frozen = record && this.#activation.track()?.frozen;
+    if (frozen !== undefined) return frozen;
     const known = record && frozenStates.get(record);
     if (known?.revision === revision) return known.state;
     const state = record
-      ? codec.decode(record.subarray(stateAt(record)))
+      ? this.#activation.committedState()
       : codec.clone(kind?.definition.state(key));
-    if (freeze(state) && record) frozenStates.set(record, { revision, state });
+    if (freeze(state) && record && !this.#activation.tracked)
+      frozenStates.set(record, { revision, state });
     return state;
   }
 }

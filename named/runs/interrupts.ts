@@ -7,7 +7,6 @@ import { admits } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import { fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
 import { hasResult } from "../idempotency/keyed-calls.ts";
-import { stateAt } from "../state/record.ts";
 import { keyOf, originOf } from "./kept-runs.ts";
 import { CANCEL } from "./records.ts";
 import type { Run } from "./run.ts";
@@ -70,11 +69,9 @@ export class Interrupts {
     const { idempotencyKey, ticket, run: id } = fieldsOf(header);
     if (action === CANCEL ? id !== run.id : id !== undefined || !kind.interrupts?.has(action))
       return false;
-    const { codec } = this.#parts;
-    const record = activation.record as Buffer;
     const committed = {
       get state(): unknown {
-        return codec.decode(record.subarray(stateAt(record)));
+        return activation.committedState();
       },
     };
     if (!admits(this.#parts, activation, header, withoutHeader(message), committed)) return false;

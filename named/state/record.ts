@@ -11,9 +11,13 @@
  *
  * An agent that has had rows in a table has format 2. Its body begins with a u32 length and the writes that the store
  * may lack (`stores/row-writes.ts`), and `schedule bytes` includes both.
+ *
+ * Formats 3 and 4 are those two with patches in place of the state (`patches.ts`). The store never has them.
  */
 const FORMAT = 1;
-const FORMAT_WITH_ROWS = 2;
+/** What rows and patches add to the format's number. */
+const [WITH_ROWS, PATCHED] = [1, 2];
+const LAST_FORMAT = FORMAT + WITH_ROWS + PATCHED;
 const ROWS_LENGTH_BYTES = 4;
 const FLAGS_AT = 1;
 const NAME_BYTES_AT = 2;
@@ -52,7 +56,7 @@ export interface RecordHead {
 
 /** Whether this release can read the header of a record. */
 export function isKnownFormat(record: Uint8Array): boolean {
-  return record.length >= HEADER_BYTES && (record[0] === FORMAT || hasRows(record));
+  return record.length >= HEADER_BYTES && record[0] >= FORMAT && record[0] <= LAST_FORMAT;
 }
 
 /** Reads a header. Throws if the bytes are not a record of this format. */
@@ -60,7 +64,7 @@ export function readHead(bytes: Uint8Array): RecordHead {
   const record = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   if (!isKnownFormat(record))
     throw new Error(
-      `the record has format ${record[0]}, and this release reads up to ${FORMAT_WITH_ROWS}`,
+      `the record has format ${record[0]}, and this release reads up to ${LAST_FORMAT}`,
     );
   const bodyAt = HEADER_BYTES + record.readUInt16LE(NAME_BYTES_AT);
   return {
@@ -81,13 +85,14 @@ export function createRecord(
   schedule: Uint8Array,
   state: Uint8Array | undefined,
   rows?: Uint8Array,
+  isPatches = false,
 ): Buffer {
   const nameBytes = Buffer.byteLength(name);
   const rowsBytes = rows === undefined ? 0 : ROWS_LENGTH_BYTES + rows.length;
   const stateAt = HEADER_BYTES + nameBytes + rowsBytes + schedule.length;
   // Not from the pool: a record that lives long would keep a whole slab alive.
   const record = Buffer.allocUnsafeSlow(stateAt + (state?.length ?? 0));
-  record[0] = rows === undefined ? FORMAT : FORMAT_WITH_ROWS;
+  record[0] = FORMAT + (rows === undefined ? 0 : WITH_ROWS) + (isPatches ? PATCHED : 0);
   record[FLAGS_AT] = state === undefined ? DESTROYED : 0;
   record.writeUInt16LE(nameBytes, NAME_BYTES_AT);
   record.writeUInt32LE(version, VERSION_AT);
@@ -139,7 +144,12 @@ export function stateAt(record: Buffer): number {
 
 /** Whether the agent of a record has ever had rows. */
 export function hasRows(record: Uint8Array): boolean {
-  return record[0] === FORMAT_WITH_ROWS;
+  return ((record[0] - FORMAT) & WITH_ROWS) !== 0;
+}
+
+/** Whether a record has patches in place of its state. */
+export function isPatched(record: Uint8Array): boolean {
+  return record[0] >= FORMAT + PATCHED;
 }
 
 /** A view of the row writes in a whole record; undefined unless it {@link hasRows}. */

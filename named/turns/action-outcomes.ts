@@ -112,10 +112,9 @@ export class ActionOutcomes {
       this.#parts.events.revokeForbidden(transaction);
       transaction.answer = this.resultOutcome(transaction, result);
       const commit = this.#parts.committer.commit(transaction);
-      const pending = commit instanceof PendingCommit ? commit : undefined;
       if (activation.record === undefined) this.setListed(activation, false);
       else if (transaction.hasState && !transaction.isDestroying)
-        this.#detachState(transaction, pending?.record);
+        this.#detachState(transaction, commit instanceof PendingCommit);
       return commit instanceof PendingCommit ? this.#commitLater(commit, message) : commit;
     } catch (error) {
       return this.fail(transaction, message, error);
@@ -123,14 +122,14 @@ export class ActionOutcomes {
   }
 
   /** A generator or a prepared `act` continues with its references to the state. Any other action has lost them. */
-  #detachState({ activation, kind }: Transaction, next: Buffer | undefined): void {
+  #detachState({ activation, kind }: Transaction, isPending: boolean): void {
     const { streams, inspectState } = this.#parts;
     const { sectorCoordinator, supervisor } = this.#thread;
     const problem = inspectState?.(activation.name, kind.name, activation.state);
     if (problem !== undefined)
       supervisor.reportIncident({ agent: activation.row, text: problem, decision: "watch" });
     activation.isPrepared &&= sectorCoordinator.isAddressed(activation.row);
-    if (!activation.isPrepared && !streams.usesState(activation)) activation.detachState(next);
+    if (!activation.isPrepared && !streams.usesState(activation)) activation.detachState(isPending);
   }
 
   #commitLater(pending: PendingCommit, message: Call): TurnEnd {

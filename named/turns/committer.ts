@@ -6,10 +6,12 @@ import type { Activation } from "../activation.ts";
 import type { EventHost } from "../events/event-host.ts";
 import { dueOf, NO_SCHEDULE } from "../schedules/schedule-table.ts";
 import type { Wakeups } from "../schedules/wakeups.ts";
+import { withState } from "../state/patches.ts";
 import {
   bodyAt,
   createRecord,
   hasRows,
+  isPatched,
   MAX_STATE_BYTES,
   overwriteRows,
   resized,
@@ -31,6 +33,8 @@ import type { TurnAnswer } from "./turn-result.ts";
 const BINARY_HEADER_BYTES = 5;
 /** Records up to this size use slots so small that custody's reserve always has one, bytes. */
 const SMALL_RECORD_BYTES = 256;
+/** The most that a record has besides its rows, schedule and state, bytes. */
+const MAX_HEAD_BYTES = 1024;
 const NOTHING = new Uint8Array(0);
 
 /** A commit that has to wait for the store or the disk. */
@@ -130,7 +134,13 @@ export class Committer implements SnapshotListener {
       activation.mustCommit ||
       transaction.rowWrites !== undefined;
     let isChanged = isRewritten;
-    if (hasState && !isRewritten) {
+    const tracked = !isDestroying && (hasState || isRewritten) ? activation.track() : undefined;
+    if (tracked !== undefined) {
+      if (hasState)
+        transaction.stateChange = tracked.compare(activation.state, activation.revision + 1);
+      if (isRewritten || transaction.stateChange !== undefined)
+        return this.#commitRecord(transaction, this.#recordWith(transaction));
+    } else if (hasState && !isRewritten) {
       const at = stateAt(before);
       const length = this.#codec.encode(activation.state, "state");
       isChanged = !this.#codec.equals(length, before, at);
@@ -223,9 +233,33 @@ export class Committer implements SnapshotListener {
       length === undefined ? length : this.#codec.view(length),
       rows,
     );
+    return this.#commitRecord(transaction, record);
+  }
+
+  /** The record of a transaction whose state is the committed one, with its `stateChange`. */
+  #recordWith(transaction: Transaction): Buffer {
+    const { activation, kind, newSchedule, stateChange } = transaction;
+    const { name, revision } = activation;
+    const tracked = activation.track();
+    const before = activation.record as Buffer;
+    const schedule = this.#scheduleOf(transaction);
+    const rows = nextRows(transaction);
+    const room = this.#maxSnapshotBytes - MAX_HEAD_BYTES - schedule.length - (rows?.length ?? 0);
+    const mayPatch = this.#thread.view.names?.peersReadPatches !== false;
+    const patches = mayPatch ? tracked?.patched(stateChange, room) : undefined;
+    const state = patches ?? tracked?.whole(stateChange) ?? before.subarray(stateAt(before));
+    checkSize(name, "state", state.length);
+    checkSize(name, "schedule", schedule.length);
+    transaction.tracked = tracked;
+    const dueMs = dueAfter(activation, newSchedule);
+    const head = { name, version: kind.version, revision: revision + 1, dueMs };
+    return createRecord(head, schedule, state, rows, patches !== undefined);
+  }
+
+  #commitRecord(transaction: Transaction, record: Buffer): CommitResult {
     if (this.#fits(transaction, record.length)) return this.#apply(transaction, record, record);
-    const snapshot = this.#fitsCustody(record.length) ? record : withoutBody(record);
-    return new PendingCommit(transaction, record, snapshot);
+    if (this.#fitsCustody(record.length)) return new PendingCommit(transaction, record, record);
+    return withBodyInStore(transaction, record);
   }
 
   /**
@@ -248,13 +282,7 @@ export class Committer implements SnapshotListener {
     change(rows);
     if (rows.rowWrites === undefined) return;
     rows.fields = activation.fields;
-    const before = activation.record as Buffer;
-    const head = {
-      ...{ name: activation.name, version: kind.version, revision: activation.revision + 1 },
-      dueMs: dueAfter(activation, rows.newSchedule),
-    };
-    const state = before.subarray(stateAt(before));
-    const record = createRecord(head, this.#scheduleOf(rows), state, nextRows(rows));
+    const record = this.#recordWith(rows);
     let pending = new PendingCommit(rows, record, record);
     for (
       let next = this.retry(pending);
@@ -302,7 +330,7 @@ export class Committer implements SnapshotListener {
   retry(pending: PendingCommit): CommitResult {
     const { transaction, record, snapshot } = pending;
     if (record !== undefined && snapshot === record && !this.#fitsCustody(record.length))
-      return new PendingCommit(transaction, record, withoutBody(record));
+      return withBodyInStore(transaction, record);
     if (!this.#fits(transaction, snapshot?.length ?? 0)) return pending;
     return this.#apply(transaction, record, snapshot);
   }
@@ -345,13 +373,19 @@ export class Committer implements SnapshotListener {
   }
 
   #adopt(transaction: Transaction, record: Buffer, snapshot: Buffer | undefined): void {
-    const { activation, newSchedule, isDestroying } = transaction;
+    const { activation, newSchedule, isDestroying, tracked, stateChange } = transaction;
     const { writeBehind, wakeups } = this.#parts;
-    if (record !== activation.record) activation.setRecord(isDestroying ? undefined : record);
+    if (record !== activation.record)
+      activation.setRecord(isDestroying ? undefined : record, tracked);
     activation.snapshot = snapshot;
     activation.revision++;
     activation.mustCommit = false;
     activation.isUnsaved = false;
+    if (tracked !== undefined) {
+      if (tracked.adopt(stateChange, record, activation.revision, this.#isDurable))
+        writeBehind.save(activation);
+      if (!isPatched(record) && !activation.isLarge) activation.tracked = undefined;
+    }
     if (hasRows(record) && adoptWrites(transaction, record)) writeBehind.save(activation);
     if (isDestroying || newSchedule !== undefined) {
       activation.dueMs = isDestroying
@@ -364,6 +398,14 @@ export class Committer implements SnapshotListener {
     if (isDestroying) activation.isLeaving = true;
     writeBehind.checkPressure();
   }
+}
+
+/** The store takes no patches. */
+function withBodyInStore(transaction: Transaction, record: Buffer): PendingCommit {
+  const { tracked, stateChange } = transaction;
+  const whole =
+    tracked && isPatched(record) ? withState(record, tracked.whole(stateChange)) : record;
+  return new PendingCommit(transaction, whole, withoutBody(whole));
 }
 
 function dueAfter(activation: Activation, schedule: Transaction["newSchedule"]): number {

@@ -3,6 +3,7 @@ import type { KindContext } from "../../api/named/kind-context.ts";
 import type { Table } from "../../api/named/tables.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-table.ts";
+import { withState } from "../state/patches.ts";
 import { ownCopy, scheduleIn, stateAt } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { Transaction } from "../transaction.ts";
@@ -59,7 +60,9 @@ export class StateResets {
       throw new MeshError("MESH_TABLE_LIMIT", text);
     }
     const copies = this.#copies.get(id) ?? new Map<string, Copy>();
-    const record = ownCopy(activation.record as Buffer);
+    const { tracked } = activation;
+    const own = activation.record as Buffer;
+    const record = tracked === undefined ? ownCopy(own) : withState(own, tracked.bytes);
     this.#copies.set(id, copies.set(activation.name, { record, rows }));
     this.#bytes += record.length + rows.length;
     for (const [oldId, old] of this.#copies) {

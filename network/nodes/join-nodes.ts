@@ -50,7 +50,7 @@ type PassedPorts = Pick<
   | "onConfig"
   | "cut"
   | "isFresh"
-  | "onOldPeers"
+  | "onPeerProtocol"
 >;
 
 /** The ports that the mesh provides to {@link openNode}. */

@@ -15,7 +15,7 @@ import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import { discoverNodes, refuseUntrusted } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
 import type { LeaseRecord, LeaseWrite, NodeRecord } from "./leases/lease-records.ts";
-import { CONFIG_KEY, keyOf, nodeKey, ORCHESTRATOR } from "./leases/lease-records.ts";
+import { CONFIG_KEY, keyOf, NODE_PROTOCOL, nodeKey, ORCHESTRATOR } from "./leases/lease-records.ts";
 import { SectorLeases } from "./leases/sector-leases.ts";
 import { beginMesh, shapeOf } from "./mesh-start.ts";
 import { NodePeers, type Peer } from "./node-peers.ts";
@@ -70,8 +70,8 @@ export interface MembershipPorts {
   readonly onLoss: (subject: string, text: string) => void;
   /** Called when the shared configuration changes. */
   readonly onConfig: (config: SharedConfig) => void;
-  /** Called regularly, with whether any live node is of version 0.1.0. */
-  readonly onOldPeers?: (hasAny: boolean) => void;
+  /** Called regularly, with the lowest `protocol` among the live nodes. */
+  readonly onPeerProtocol?: (lowest: number) => void;
   /** The cut that the mesh starts from. */
   readonly cut: CutStart | undefined;
   /** Start fresh, ignoring the state of any earlier run. */
@@ -431,7 +431,9 @@ export class Membership {
     const { name, clock } = this.#ports;
     const alive = new Set<string>();
     const { nodes } = this.#leases;
-    this.#ports.onOldPeers?.(nodes.some(({ protocol }) => protocol === undefined));
+    this.#ports.onPeerProtocol?.(
+      Math.min(NODE_PROTOCOL, ...nodes.map(({ protocol = 1 }) => protocol)),
+    );
     for (const node of nodes) {
       if (node.name === name) continue;
       const key = keyOf({ node: node.name, incarnation: node.incarnation });

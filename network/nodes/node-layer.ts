@@ -103,7 +103,7 @@ export class NodeLayer implements Nodes {
       onConfig: (config: SharedConfig) => this.#applyConfig(config),
       cut: local.sharedCut && cutStartOf(local.sharedCut),
       isFresh: this.#ports.isFresh,
-      onOldPeers: (hasAny: boolean) => this.#ports.named?.table.setOldPeers(hasAny),
+      onPeerProtocol: (lowest: number) => this.#ports.named?.table.setPeerProtocol(lowest),
       onLoss: (subject: string, error: string) =>
         local.incidents.add({
           atMs: clock.nowMs(),

@@ -9,6 +9,9 @@
  */
 import type { SharedConfig } from "../../../api/mesh/node-api.ts";
 
+/** What a node can read: from 2 the headers of calls, from 3 patched records. */
+export const NODE_PROTOCOL = 3;
+
 /** A node's heartbeat record. `dead` is written by another node, or by the node itself when it leaves. */
 export interface NodeRecord {
   readonly incarnation: string;
@@ -16,7 +19,7 @@ export interface NodeRecord {
   readonly state: "alive" | "draining" | "dead";
   /** This node's lease duration, ms. Other nodes use it instead of their own when judging this node. */
   readonly leaseMs: number;
-  /** 2 for a node that reads the headers of calls; absent for one of version 0.1.0. */
+  /** See {@link NODE_PROTOCOL}. Absent for a node of version 0.1.0. */
   readonly protocol?: number;
 }
 

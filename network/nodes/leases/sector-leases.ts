@@ -20,6 +20,7 @@ import {
   leaseIdOf,
   leaseKey,
   MARGIN,
+  NODE_PROTOCOL,
   type NodeRecord,
   nodeKey,
   nodeOf,
@@ -335,7 +336,7 @@ export class SectorLeases {
       beat,
       state,
       leaseMs: this.#options.leaseMs,
-      protocol: 2,
+      protocol: NODE_PROTOCOL,
     };
   }
 

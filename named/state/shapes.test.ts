@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { copyFlat } from "./flat-states.ts";
+import { copyFlat } from "./shapes.ts";
 
 test("copies any keys in their order, before and after its trie is full", () => {
   const key = fc.oneof(

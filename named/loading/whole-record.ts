@@ -1,0 +1,45 @@
+import { patchedState, withState } from "../state/patches.ts";
+import { isPatched, readHead, withBody } from "../state/record.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+import type { StoreAccess } from "../stores/store.ts";
+
+/**
+ * Reads what the store has of a record: its body, or the state that its patches are for. Rejects with the store's
+ * error. Resolves to a function that gives the whole record, and throws if the store has too little.
+ */
+export async function completed(
+  store: StoreAccess,
+  codec: StateCodec,
+  record: Uint8Array,
+): Promise<() => Buffer> {
+  const { name, revision, isBodyInStore, stateAt } = readHead(record);
+  const own = Buffer.from(record.buffer, record.byteOffset, record.length);
+  const lacks = (): never => {
+    throw new Error(`the store has no body of revision ${revision}`);
+  };
+  if (isBodyInStore) {
+    const body = await store.loadBody(name, revision);
+    return () => (body === undefined ? lacks() : withBody(own, body));
+  }
+  if (!isPatched(record)) return () => own;
+  const stored = await storedRecord(store, name);
+  return () => {
+    const base = readHead(stored ?? lacks());
+    const state = (stored as Uint8Array).subarray(base.stateAt);
+    const patched = patchedState(codec, state, base.revision, own.subarray(stateAt));
+    return withState(own, codec.view(codec.encode(patched, "state")));
+  };
+}
+
+/** The store's whole record of an agent. A save deletes the earlier body, so a missing one is read again. */
+async function storedRecord(store: StoreAccess, name: string): Promise<Uint8Array | undefined> {
+  for (let missing = -1; ; ) {
+    const record = (await store.load([name]))[0]?.record;
+    const head = record && readHead(record);
+    if (!record || !head?.isBodyInStore) return record;
+    if (head.revision === missing) return undefined;
+    const body = await store.loadBody(name, head.revision);
+    if (body !== undefined) return withBody(record, body);
+    missing = head.revision;
+  }
+}

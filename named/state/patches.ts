@@ -1,0 +1,44 @@
+/**
+ * The state of a patched record: the changes since a revision that the store has. The store has only whole states, so
+ * patches occur in snapshots alone. They are one MessagePack array: that revision, and then for each commit its
+ * revision and its edits (`state-diff.ts`).
+ */
+import { createRecord, readHead, rowsIn, scheduleIn } from "./record.ts";
+import type { StateCodec } from "./state-codec.ts";
+import { applyEdits, type Edit } from "./state-diff.ts";
+
+/** MessagePack's markers, and the bytes of both with their values. */
+const [ARRAY_32, FLOAT_64] = [0xdd, 0xcb];
+const HEAD_BYTES = 14;
+
+/** Joins encoded patches. `count` is the number of them in all `parts`. */
+export function joinPatches(since: number, count: number, ...parts: Uint8Array[]): Buffer {
+  const bytes = Buffer.allocUnsafe(parts.reduce((sum, { length }) => sum + length, HEAD_BYTES));
+  bytes[0] = ARRAY_32;
+  bytes[bytes.writeUInt32BE(count + 1, 1)] = FLOAT_64;
+  let at = bytes.writeDoubleBE(since, 6);
+  for (const part of parts) {
+    bytes.set(part, at);
+    at += part.length;
+  }
+  return bytes;
+}
+
+/** Decodes the state of `revision`, and applies the later patches. Throws if they begin after it. */
+export function patchedState(
+  codec: StateCodec,
+  state: Uint8Array,
+  revision: number,
+  patches: Uint8Array,
+): unknown {
+  const [since, ...commits] = codec.decode(patches) as [number, ...[number, ...Edit[]][]];
+  if (revision < since)
+    throw new Error(`the store has revision ${revision}, and the changes begin after ${since}`);
+  const edits = commits.flatMap(([each, ...own]) => (each > revision ? own : []));
+  return applyEdits(codec.decode(state), edits);
+}
+
+/** A patched record with its whole state instead. */
+export function withState(record: Buffer, state: Uint8Array): Buffer {
+  return createRecord(readHead(record), scheduleIn(record), state, rowsIn(record));
+}

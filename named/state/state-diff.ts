@@ -1,0 +1,323 @@
+/** Finds what an action has changed in its copy of a state, as edits that {@link applyEdits} repeats. */
+import {
+  checkDense,
+  isObject,
+  keysOf,
+  MAX_TREE_DEPTH,
+  NOT_A_TREE,
+  NodeType,
+  nodeTypeOf,
+  StateNode,
+  sizeOf,
+  treeOf,
+} from "./state-tree.ts";
+
+/** `[SET, ...path, value]`, `[DELETE, ...path]` or `[SPLICE, ...path, index, deleted, items]`. They are stored. */
+export type Edit = readonly unknown[];
+const [SET, DELETE, SPLICE] = [0, 1, 2];
+
+/** Up to this many new objects, searching the copies for each is faster than looking each copy up. */
+const FEW_OBJECTS = 16;
+/** Comparisons for each item of a list that may go into finding where the others have moved. */
+const SEARCHES_AN_ITEM = 4;
+
+/** A changed state. The edits refer to the action's objects, so encode them at once. */
+export interface Difference {
+  readonly tree: StateNode;
+  readonly edits: readonly Edit[];
+}
+
+// The state of one comparison. Walking a tree is the cost of a call, and fields of an object would add to it.
+let copies: readonly object[] = [];
+/** For each copy that is still in its place, the number of this comparison. */
+let inPlace = new Int32Array(1024);
+let comparison = 0;
+/** The objects that are new, or are somewhere else. */
+const moved = new Set<object>();
+const path: unknown[] = [];
+/** The index of the next copy that {@link isUntouched} expects. */
+let cursor = 0;
+let edits: Edit[] = [];
+
+/**
+ * The difference between a tree and `state`; undefined if there is none. `made` are the objects of `copyTree`, by which
+ * it knows moved items. Throws {@link NOT_A_TREE}.
+ */
+export function diffTree(
+  root: StateNode,
+  state: unknown,
+  made: readonly object[],
+): Difference | undefined {
+  if (inPlace.length < root.size) inPlace = new Int32Array(2 * root.size);
+  comparison = (comparison + 1) | 0;
+  copies = made;
+  edits = [];
+  try {
+    const tree = compare(root, state, 0, 0);
+    if (!isObject(tree) || (moved.size > 0 && hasSharedObject())) throw NOT_A_TREE;
+    return tree === root ? undefined : { tree: tree as StateNode, edits };
+  } finally {
+    copies = [];
+    if (moved.size > 0) moved.clear();
+  }
+}
+
+function hasSharedObject(): boolean {
+  if (moved.size > FEW_OBJECTS)
+    return copies.some((copy, index) => inPlace[index] === comparison && moved.has(copy));
+  for (const object of moved) {
+    const index = copies.indexOf(object);
+    if (index >= 0 && inPlace[index] === comparison) return true;
+  }
+  return false;
+}
+
+/** The value for the tree: `old` itself if nothing differs. `at` is the index of its first copy; `path` has `depth` steps. */
+function compare(old: unknown, value: unknown, at: number, depth: number): unknown {
+  if (!isObject(old) || !isObject(value))
+    return Object.is(old, value) ? old : replace(value, depth);
+  const node = old as StateNode;
+  const index = at + node.size - 1;
+  cursor = at;
+  if (node.size <= FEW_OBJECTS && isUntouched(node, value)) {
+    for (let i = at; i < cursor; i++) inPlace[i] = comparison;
+    return node;
+  }
+  if (copies[index] === value) inPlace[index] = comparison;
+  else if (nodeTypeOf(value) !== node.type) return replace(value, depth);
+  else if (moved.size === moved.add(value).size) throw NOT_A_TREE;
+  if (node.type === NodeType.OBJECT) return compareObject(node, value, at, depth);
+  if (node.type === NodeType.ARRAY) return compareList(node, value as unknown[], at, depth);
+  if (node.type === NodeType.MAP) return compareByKey(node, value, at, depth, node.values, 0);
+  if (isSameLeaf(node.values[0] as object, value)) return node;
+  edits.push([SET, ...path.slice(0, depth), value]);
+  return treeOf(value, new Set(), depth);
+}
+
+/** The quick test for most parts of a state: they are still the copies, with the same contents. */
+function isUntouched(old: object, value: unknown): boolean {
+  const { type, shape, values, size } = old as StateNode;
+  if (copies[cursor + size - 1] !== value || value === undefined) return false;
+  if (shape !== undefined) {
+    if (!shape.has(value as object, values, isUntouched)) return false;
+  } else {
+    const list = value as unknown[];
+    if (type !== NodeType.ARRAY || list.length !== values.length) return false;
+    for (let i = 0; i < values.length; i++) {
+      const item = values[i];
+      // It could be a hole.
+      if (item === undefined) return false;
+      if (!(isObject(item) ? isUntouched(item, list[i]) : Object.is(item, list[i]))) return false;
+    }
+    if (Object.keys(list).length !== list.length) return false;
+  }
+  cursor++;
+  return true;
+}
+
+function replace(value: unknown, depth: number): unknown {
+  edits.push([SET, ...path.slice(0, depth), value]);
+  return treeOf(value, moved, depth);
+}
+
+function isSameLeaf(old: object, value: object): boolean {
+  if (Object.getPrototypeOf(old) !== Object.getPrototypeOf(value)) return false;
+  if (old instanceof Date) return Object.is(old.getTime(), (value as Date).getTime());
+  if (old instanceof Set) {
+    const items = (value as Set<unknown>).values();
+    for (const item of old) if (!Object.is(item, items.next().value)) return false;
+    return old.size === (value as Set<unknown>).size;
+  }
+  return bytesOf(old as Uint8Array).equals(bytesOf(value as Uint8Array));
+}
+
+function bytesOf({ buffer, byteOffset, byteLength }: ArrayBufferView): Buffer {
+  return Buffer.from(buffer, byteOffset, byteLength);
+}
+
+function compareObject(node: StateNode, object: object, from: number, depth: number): StateNode {
+  const { keys, values } = node;
+  let next: unknown[] | undefined;
+  let at = from;
+  let i = 0;
+  for (const key in object) {
+    if (keys[i] !== key) return compareByKey(node, object, at, depth, next ?? values, i);
+    const old = values[i];
+    const value: unknown = object[key as keyof object];
+    // Only a zero can differ from what it equals.
+    if (old !== value || (value === 0 && !Object.is(old, value))) {
+      path[depth] = key;
+      const result = compare(old, value, at, depth + 1);
+      if (!Object.is(result, old)) {
+        next ??= values.slice();
+        next[i] = result;
+      }
+      at += sizeOf(old);
+    }
+    i++;
+  }
+  if (i < keys.length) return compareByKey(node, object, at, depth, next ?? values, i);
+  return next === undefined ? node : new StateNode(node.type, next, keys, node.shape);
+}
+
+/** Compares a Map, or an object whose keys differ after the first `done`, which are compared and have `values`. */
+function compareByKey(
+  node: StateNode,
+  object: object,
+  from: number,
+  depth: number,
+  values: readonly unknown[],
+  done: number,
+): StateNode {
+  const isMap = object instanceof Map;
+  const keys = keysOf(object);
+  const has = (key: unknown): boolean =>
+    isMap ? object.has(key) : Object.prototype.propertyIsEnumerable.call(object, key as string);
+  const get = (key: unknown): unknown =>
+    isMap ? object.get(key) : Reflect.get(object, key as string);
+  const next = values.slice(0, done);
+  let isChanged = values !== node.values;
+  let at = from;
+  let old = done;
+  const skipDeleted = (): void => {
+    for (; old < node.keys.length && !has(node.keys[old]); at += sizeOf(values[old++])) {
+      edits.push([DELETE, ...path.slice(0, depth), node.keys[old]]);
+      isChanged = true;
+    }
+  };
+  let known: Set<unknown> | undefined;
+  for (let i = done; i < keys.length; i++) {
+    const key = keys[i];
+    if (!Object.is(node.keys[old], key)) skipDeleted();
+    path[depth] = key;
+    if (old < node.keys.length && Object.is(node.keys[old], key)) {
+      next.push(compare(values[old], get(key), at, depth + 1));
+      isChanged ||= !Object.is(next[i], values[old]);
+      at += sizeOf(values[old++]);
+      continue;
+    }
+    // A new key goes to the end, except that an object sorts its indices. Any other order is beyond edits.
+    if (old < node.keys.length) {
+      known ??= new Set(node.keys);
+      if (isMap || known.has(key) || !isIndex(key as string)) throw NOT_A_TREE;
+    }
+    next.push(replace(get(key), depth + 1));
+    isChanged = true;
+  }
+  skipDeleted();
+  return isChanged ? new StateNode(node.type, next, keys) : node;
+}
+
+function isIndex(key: string): boolean {
+  return String(Number(key) >>> 0) === key && key !== "4294967295";
+}
+
+function compareList(node: StateNode, list: unknown[], from: number, depth: number): StateNode {
+  const { values } = node;
+  if (depth > MAX_TREE_DEPTH) throw NOT_A_TREE;
+  checkDense(list);
+  let next: unknown[] | undefined;
+  let searches = SEARCHES_AN_ITEM * (list.length + values.length);
+  let at = from;
+  let i = 0;
+  let old = 0;
+  while (i < list.length && old < values.length) {
+    const before = values[old];
+    const item = list[i];
+    cursor = at;
+    if (before === item && item !== 0) {
+      next?.push(before);
+    } else if (isObject(before) && sizeOf(before) <= FEW_OBJECTS && isUntouched(before, item)) {
+      next?.push(before);
+      while (at < cursor) inPlace[at++] = comparison;
+    } else {
+      const shift =
+        searches > 0 && !isCopyOf(before, item, at) ? shiftOf(values, old, at, list, i) : 0;
+      if (shift !== 0) {
+        next ??= values.slice(0, old);
+        const [deleted, inserted] = shift > 0 ? [shift, 0] : [0, -shift];
+        splice(next, depth, i, deleted, list.slice(i, i + inserted));
+        for (const end = old + deleted; old < end; old++) at += sizeOf(values[old]);
+        i += inserted;
+        continue;
+      }
+      if (!isCopyOf(before, item, at)) searches -= list.length - i + values.length - old;
+      path[depth] = i;
+      const result = compare(before, item, at, depth + 1);
+      if (!Object.is(result, before)) next ??= values.slice(0, old);
+      next?.push(result);
+      at += sizeOf(before);
+    }
+    i++;
+    old++;
+  }
+  if (i < list.length || old < values.length) {
+    next ??= values.slice(0, old);
+    splice(next, depth, i, values.length - old, list.slice(i));
+  }
+  return next === undefined ? node : new StateNode(node.type, next);
+}
+
+function isCopyOf(old: unknown, item: unknown, at: number): boolean {
+  return isObject(old)
+    ? copies[at + (old as StateNode).size - 1] === item && isObject(item)
+    : Object.is(old, item);
+}
+
+/** How many old items were deleted before `list[i]`, or if negative how many new ones precede `values[old]`; 0 if unknown. */
+function shiftOf(
+  values: readonly unknown[],
+  old: number,
+  from: number,
+  list: readonly unknown[],
+  i: number,
+): number {
+  const count = Math.max(values.length - old, list.length - i);
+  for (let k = 1, at = from + sizeOf(values[old]); k < count; at += sizeOf(values[old + k++])) {
+    // One item was replaced, which among equal primitives would look like a shift.
+    if (
+      k === 1 &&
+      values.length - old === list.length - i &&
+      isCopyOf(values[old + 1], list[i + 1], at)
+    )
+      return 0;
+    if (old + k < values.length && isCopyOf(values[old + k], list[i], at)) return k;
+    if (i + k < list.length && isCopyOf(values[old], list[i + k], from)) return -k;
+  }
+  return 0;
+}
+
+function splice(
+  next: unknown[],
+  depth: number,
+  index: number,
+  deleted: number,
+  items: unknown[],
+): void {
+  edits.push([SPLICE, ...path.slice(0, depth), index, deleted, items]);
+  for (const item of items) next.push(treeOf(item, moved, depth + 1));
+}
+
+/** Repeats edits on a decoded state, which it changes. Returns the state. */
+export function applyEdits(state: unknown, stored: readonly Edit[]): unknown {
+  const root = new Map([[0, state]]);
+  const childOf = (parent: unknown, key: unknown): unknown =>
+    parent instanceof Map ? parent.get(key) : Reflect.get(parent as object, key as string);
+  for (const [type, ...rest] of stored) {
+    if (type === SPLICE) {
+      const [index, deleted, items] = rest.splice(-3) as [number, number, unknown[]];
+      const list = [0, ...rest].reduce(childOf, root) as unknown[];
+      const tail = list.splice(index).slice(deleted);
+      for (const item of [...items, ...tail]) list.push(item);
+      continue;
+    }
+    const value = type === SET ? rest.pop() : undefined;
+    const steps = [0, ...rest];
+    const key = steps.pop();
+    const parent = steps.reduce(childOf, root);
+    if (parent instanceof Map) type === SET ? parent.set(key, value) : parent.delete(key);
+    else if (type === SET) Reflect.set(parent as object, key as string, value);
+    else Reflect.deleteProperty(parent as object, key as string);
+  }
+  return root.get(0);
+}
