@@ -1,5 +1,8 @@
 import type { TellOptions } from "../api/actor/context.ts";
 
+/** The options of a durable call that may take the fast path, which knows them by identity. */
+export const DURABLE_CALL: TellOptions = { durable: true };
+
 /** A message that leaves if its turn commits. Nothing else refers to `message`. */
 export interface PendingSend {
   readonly target: number;
@@ -38,6 +41,8 @@ export class Commit {
   readonly snapshot: Uint8Array | undefined;
   /** Undefined once they have been sent. */
   sends: readonly PendingSend[] | undefined;
+  /** Those that were sent without a record against repeats, which they need only if the turn stays open. */
+  unrecorded: readonly PendingSend[] | undefined = undefined;
   /** The journal gets the snapshot at once, and the answer waits until everything so far is on disk. */
   readonly isDurable: boolean;
   readonly listener: SnapshotListener | undefined;

@@ -8,6 +8,7 @@ import type { Receipt, WaitingReceipt } from "../api/actor/receipt.ts";
 import type { ConflictDetail, Result } from "../api/actor/result.ts";
 import type { FailureClass } from "../api/services/failure-api.ts";
 import type { Incident } from "../api/services/incident-api.ts";
+import type { WordMemory } from "../mailbox/copy.ts";
 import type { Header } from "../mailbox/header.ts";
 import type { DeadMark, MessageName } from "../mailbox/journal-entry.ts";
 import type { InLane } from "../mailbox/lanes.ts";
@@ -340,8 +341,8 @@ export interface JournalHooks {
   /** Journals the start of an operation; false if there is no space. */
   opened(operation: number, plan: Uint8Array): boolean;
   closed(operation: number): boolean;
-  /** Journals a message directly from custody; false if there is no space. */
-  acceptAt(slot: number): boolean;
+  /** Journals a message from its frame at `word`; false if there is no space. */
+  acceptAt(memory: WordMemory, word: number): boolean;
   /** Voids the record of messages finished here for the sector that begins with `agent`; false if there is no space. */
   voided(agent: number): boolean;
   /** Records messages that the sector finished on another node (origin, sequence, …), removing those that fit. */

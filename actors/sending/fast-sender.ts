@@ -20,12 +20,13 @@ import {
   FrameFlag,
   frameType,
 } from "../../mailbox/frame.ts";
+import { addFlags } from "../../mailbox/frame-fields.ts";
 import type { OutLane } from "../../mailbox/lanes.ts";
 import { Count, SLOT_FRAME, SlotState } from "../../mailbox/layout.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import type { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { CellTable } from "../cell-table.ts";
-import type { Hooks } from "../hooks.ts";
+import type { Hooks, JournalHooks } from "../hooks.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { takesCalls } from "./call-targets.ts";
 import type { CapacityCache } from "./capacity-cache.ts";
@@ -47,7 +48,7 @@ export interface FastSenderParts {
 }
 
 /**
- * The fast path of a send: a tell or ask of default priority that is neither durable nor traced, for a mailbox on this
+ * The fast path of a send: a tell or ask of default priority that is not traced, for a mailbox on this
  * node that has capacity. It writes the same frame as the general path in `outbox.ts`. For any other message, and for
  * one that does not fit, it changes nothing and returns false, so every refusal and every wait is decided there.
  */
@@ -96,8 +97,8 @@ export class FastSender {
 
   /**
    * Sends a message and returns true, or leaves it to the general path. `cause` is the slot of the sender's current
-   * message, or 0. The last three arguments are an ask's fields of the frame header, and 0 for a tell. Throws what
-   * encoding the message throws.
+   * message, or 0. `operation`, `deadlineMs` and `edge` are fields of the frame header, 0 for a plain tell. With a
+   * `journal` the message is durable. Throws what encoding the message throws.
    */
   send(
     kind: number,
@@ -106,9 +107,10 @@ export class FastSender {
     message: unknown,
     cause: number,
     tag: number | undefined,
-    askId: number,
+    operation: number,
     deadlineMs: number,
     edge: number,
+    journal?: JournalHooks,
   ): boolean {
     const host = this.#placement[target];
     // Agents of other nodes are placed on main.
@@ -122,14 +124,16 @@ export class FastSender {
     const bytes = FRAME_BYTES + length;
     if (
       length > this.#maxPayloadBytes ||
-      !this.#capacityCache.has(target, bytes, this.#thread.nowMs | 0)
+      !this.#capacityCache.has(target, bytes, this.#thread.nowMs | 0) ||
+      journal?.hasRoomFor([length]) === false
     )
       return false;
 
     const lane = this.#lanes[host];
     const place = lane === undefined ? this.#custody.allocate(bytes, false) : lane.tryClaim(bytes);
     if (place === FULL) return false;
-    const { words, doubles } = lane === undefined ? this.#custody : lane.draft;
+    const memory = lane === undefined ? this.#custody : lane.draft;
+    const { words, doubles } = memory;
     const word = lane === undefined ? place + SLOT_FRAME : place;
     const double = word >> 1;
     const release = isChild ? 1 + (tag ?? this.#registry.childTag[target]) : 0;
@@ -137,7 +141,7 @@ export class FastSender {
     words[word + FRAME_TYPE] = frameType(kind, DEFAULT_PRIORITY, flags);
     words[word + FRAME_TARGET] = target;
     words[word + FRAME_SOURCE] = source;
-    doubles[double + FRAME_OPERATION_F64] = askId;
+    doubles[double + FRAME_OPERATION_F64] = operation;
     doubles[double + FRAME_SEQUENCE_F64] = ++this.#thread.sequence;
     doubles[double + FRAME_CREATED_F64] = this.#thread.nowMs;
     doubles[double + FRAME_DEADLINE_F64] = deadlineMs;
@@ -145,6 +149,11 @@ export class FastSender {
     words[word + FRAME_PAYLOAD] = length;
     words[word + FRAME_HASH] = edge;
     copyWords(this.#codec.words, 0, words, word + FRAME_DATA, (length + 3) >> 2);
+    if (journal !== undefined) {
+      addFlags(words, word, FrameFlag.DURABLE);
+      journal.acceptAt(memory, word);
+      journal.expectSent();
+    }
 
     traceSend(this.#thread, source, target, cause);
     this.sent++;

@@ -3,6 +3,7 @@ import { ACCEPTED, DROPPED, REJECTED, type Receipt } from "../../api/actor/recei
 import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import type { AgentCell } from "../cell.ts";
 import type { CellTable } from "../cell-table.ts";
+import type { PendingSend } from "../commit.ts";
 import type { Hooks } from "../hooks.ts";
 import { framesPerCommit } from "../thread/commit-size.ts";
 import type { ThreadContext } from "../thread/context.ts";
@@ -23,6 +24,7 @@ import type { SendDeduplicator } from "./send-deduplicator.ts";
 import { deadlineAfter } from "./send-options.ts";
 import { traceSend } from "./send-trace.ts";
 import type { Spans } from "./spans.ts";
+import type { TurnSends } from "./turn-sends.ts";
 import { UnsentMessages } from "./unsent-messages.ts";
 
 /** Sends since the last commit from which on a handler's tells share one reading of the clock. */
@@ -62,6 +64,7 @@ export class Outbox {
   readonly #backlog: SendBacklog;
   readonly #shedder: LoadShedder;
   readonly #deliveryMode: DeliveryMode;
+  readonly #deduplicator: SendDeduplicator;
   readonly #fast: FastSender;
   readonly #outgoing: OutgoingQueues;
   readonly #prepared: PreparedMessage;
@@ -87,6 +90,7 @@ export class Outbox {
     this.#backlog = backlog;
     this.#shedder = shedder;
     this.#deliveryMode = deliveryMode;
+    this.#deduplicator = deduplicator;
     this.#fast = fast;
     this.#outgoing = outgoing;
     this.#prepared = prepared;
@@ -114,6 +118,31 @@ export class Outbox {
       return this.#tell(source, target, message, options, cell, tag);
     this.#countSent();
     return ACCEPTED;
+  }
+
+  /**
+   * Sends a durable call of a turn's commit on the fast path, or returns false. It gets no record against repeats, so
+   * the turn must end in the open cycle or else call {@link record}. Frames that may move to another node need more.
+   */
+  tellUnrecorded(cell: AgentCell, { target, message }: PendingSend): boolean {
+    const { journal } = this.#hooks;
+    if (journal === undefined || journal.fault !== undefined) return false;
+    if (this.#thread.plan.hasNodes === true || !this.#deduplicator.isBlank(cell)) return false;
+    this.#thread.readClock();
+    const { self, slot } = cell;
+    const { origin } = journal;
+    if (!this.#fast.send(FrameKind.TELL, self, target, message, slot, 0, origin, 0, 0, journal))
+      return false;
+    this.#countSent();
+    return true;
+  }
+
+  /** Records a call that {@link tellUnrecorded} has sent in the open cycle, as the general path would have. */
+  record(cell: AgentCell, { target, message }: PendingSend): void {
+    const deduplicator = this.#deduplicator;
+    const length = this.#thread.codec.encode(message, "message");
+    const header = { target, priority: DEFAULT_PRIORITY, flags: 0, release: 0 };
+    deduplicator.note(deduplicator.of(cell) as TurnSends, deduplicator.digest(header, length));
   }
 
   #tell(

@@ -1,5 +1,5 @@
 // Durable messages are sent exactly once, even if the thread or process dies while their turn is open.
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import { CONTROL_EPOCH, Count } from "../../mailbox/layout.ts";
@@ -15,16 +15,28 @@ import {
 import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { MemoryJournal } from "../../test/support/memory-journal.ts";
 import { planThreads } from "../../test/support/two-threads.ts";
+import { Commit, DURABLE_CALL } from "../commit.ts";
 import { journalBytes, journalControl, journalRing } from "../thread/journal-memory.ts";
 import { type JournalPlan, viewMemory } from "../thread/memory.ts";
+import { SendDeduplicator } from "./send-deduplicator.ts";
 
 const TOPOLOGY = { sectors: 2, clustersPerSector: 2, agentsPerCluster: 2, spawnCapacity: 0 };
 const RING_BYTES = 1024 * 1024;
+const CALL_BYTES = RING_BYTES / 32;
 const SENDER = 1;
 const TARGET = 2;
 const FULL = 3;
 const WORDS = ["first", "first", "second"].map((word) => ({ word }));
 const silent = { debug() {}, info() {}, warn() {}, error() {} };
+
+/** What a named agent's turn returns when it has made `count` one-way calls. */
+function commitOf(count: number): Commit {
+  const sends = Array.from({ length: count }, (_, id) => {
+    const message = [id, "x".repeat(CALL_BYTES)];
+    return { target: TARGET, message, options: DURABLE_CALL, bytes: CALL_BYTES, isTuple: true };
+  });
+  return new Commit(undefined, undefined, sends, true, undefined);
+}
 
 /** Main and a shard with an in-memory journal. Each restart recovers from the journal's contents. */
 class Process {
@@ -42,7 +54,9 @@ class Process {
   /** The sender sends the target three messages and awaits after each. The full agent never finishes a turn. */
   readonly #behavior = defineAgent({
     init: () => ({}),
-    receive: (_state, message: { do?: string; ttlMs?: number }, ctx) => {
+    receive: (_state, message: { do?: string; ttlMs?: number; calls?: number }, ctx) => {
+      if (message.do === "commit") return commitOf(message.calls as number);
+      if (message.do === "commit later") return Promise.resolve(commitOf(message.calls as number));
       if (message.do === "tell") return this.#tell(ctx);
       if (message.do === "tell full") {
         const { ttlMs = 1e6 } = message;
@@ -144,6 +158,15 @@ class Process {
     }
   }
 
+  /** Runs the shard with a disk that takes nothing, and then writes one batch. */
+  async step(): Promise<void> {
+    for (let cycle = 0; cycle < 3; cycle++) {
+      this.shard.cycle();
+      for (let i = 0; i < 4; i++) await null;
+    }
+    this.#writer.pump();
+  }
+
   /** Resumes the waiting turns for one step. */
   async go(): Promise<void> {
     for (const resolve of this.#waiting.splice(0)) resolve();
@@ -206,6 +229,42 @@ describe("durable messages that a turn sent before it awaited", () => {
     await process.go();
     expect([process.found().live.sends.size, custody()]).toEqual([0, 0]);
   });
+});
+
+describe.each(["commit", "commit later"])("the calls of a turn that returns a %s", (how) => {
+  const idsOf = ({ heard }: Process) => heard.map((call) => (call as number[])[0]);
+
+  test("need no digest if they all leave with it", async () => {
+    const digest = vi.spyOn(SendDeduplicator.prototype, "digest");
+    onTestFinished(() => digest.mockRestore());
+    const process = await begun();
+    process.tell(SENDER, { do: how, calls: 3 });
+    await process.settle();
+    await process.kill();
+    await process.settle();
+    expect(idsOf(process)).toEqual([0, 1, 2]);
+    expect(digest).not.toHaveBeenCalled();
+  });
+
+  test.each(["killWorker", "kill"] as const)(
+    "arrive once after %s, if the last of them wait for the journal",
+    async (kill) => {
+      const calls = 40;
+      const process = await begun();
+      process.tell(SENDER, { do: how, calls });
+      while (process.heard.length === 0) {
+        process.main.cycle();
+        await process.step();
+      }
+      expect(process.heard.length).toBeLessThan(calls);
+      expect(process.found().live.sends.size).toBe(1);
+      await process[kill]();
+      for (let i = 0; i < 4; i++) await process.later();
+      expect(idsOf(process)).toEqual(Array.from({ length: calls }, (_, id) => id));
+      const { live } = process.found();
+      expect([live.sends.size, live.messageCount]).toEqual([0, 0]);
+    },
+  );
 });
 
 describe("a turn whose durable sends overflow", () => {

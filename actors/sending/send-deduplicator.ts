@@ -22,6 +22,8 @@ interface Left {
   readonly note: SentResource;
 }
 
+type Digested = Pick<Header, "target" | "priority" | "flags" | "release">;
+
 type SendDeduplicatorHooks = Pick<Hooks, "journal" | "operations">;
 
 /**
@@ -44,7 +46,7 @@ export class SendDeduplicator {
   }
 
   /** Digest of the prepared message, of which `length` bytes are the payload. */
-  digest({ target, priority, flags, release }: Header, length: number): number {
+  digest({ target, priority, flags, release }: Digested, length: number): number {
     const shape = flags & (FrameFlag.NOTHING | FrameFlag.NUMBER);
     // Treat priority 3 as 2: the rate limit may lower it in one try and not in the next.
     const said = Math.min(priority, 2);
@@ -80,6 +82,12 @@ export class SendDeduplicator {
     turn.fresh.push(digest);
     this.#fresh.add(turn);
     this.#hooks.journal?.expectSent();
+  }
+
+  /** Whether the agent's open turn has no records, neither its own nor those of an earlier try. */
+  isBlank(cell: AgentCell): boolean {
+    const type = this.#thread.view.custody.typeOf(cell.slot);
+    return cell.extras?.sends === undefined && !this.mayBeOpen(type);
   }
 
   /** Before the commit: saves the send records of turns that are still open. */

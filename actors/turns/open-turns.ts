@@ -67,7 +67,7 @@ export class OpenTurns {
       return;
     }
     if (cell.sendsWaiting > 0) {
-      this.#outcomes.discard(cell, snapshot);
+      this.#outcomes.keepOpen(cell, result, snapshot);
       this.hold(cell);
       this.#whenSent(cell, result);
     } else {
@@ -135,13 +135,13 @@ export class OpenTurns {
       return;
     }
     if (error === undefined && cell.sendsWaiting > 0) {
-      this.#outcomes.discard(cell, snapshot);
+      this.#outcomes.keepOpen(cell, value, snapshot);
       this.#whenSent(cell, value);
       return;
     }
     const { journal } = this.#hooks;
     if (journal !== undefined && this.#isJournaled(cell, value) && !journal.hasRoom) {
-      this.#outcomes.discard(cell, snapshot);
+      this.#outcomes.keepOpen(cell, value, snapshot);
       journal.whenRoom(() => this.#resume(cell, slot, value, error));
       return;
     }

@@ -12,7 +12,7 @@ import type { BehaviorSwap } from "../behavior-swap.ts";
 import { type AgentCell, forgetTurn } from "../cell.ts";
 import type { Checkpoints } from "../checkpoints.ts";
 import { SnapshotError } from "../checkpoints.ts";
-import { Commit, type PendingSend, Postponed } from "../commit.ts";
+import { Commit, DURABLE_CALL, type PendingSend, Postponed } from "../commit.ts";
 import type { Hooks } from "../hooks.ts";
 import type { DeadLetterRouter } from "../messaging/dead-letter-router.ts";
 import { failureText, MAX_REASON } from "../messaging/failure-text.ts";
@@ -80,22 +80,30 @@ export class TurnOutcomes {
 
   /**
    * Sends what the turn has held back until its handler `returned`, after taking its snapshot, which may throw. Returns
-   * the snapshot's slot, for {@link complete} or {@link discard}; 0 if none was taken.
+   * the snapshot's slot, for {@link complete} or {@link keepOpen}; 0 if none was taken.
    */
   prepare(cell: AgentCell, returned: unknown): number {
     if (!(returned instanceof Commit))
       return cell.extras?.sends === undefined ? 0 : this.#rollback.confirm(cell, returned);
     const { snapshot, sends } = returned;
     const slot = snapshot === undefined ? 0 : this.#checkpoints.prepareBinary(cell.self, snapshot);
+    if (sends === undefined) return slot;
     // A turn whose sends have to wait is prepared again.
     returned.sends = undefined;
-    if (sends !== undefined) for (const send of sends) this.#send(cell, send);
+    const unrecorded: PendingSend[] = [];
+    for (const send of sends) this.#send(cell, send, unrecorded);
+    returned.unrecorded = unrecorded;
     return slot;
   }
 
-  #send(cell: AgentCell, { target, message, options, isTuple }: PendingSend): void {
+  #send(cell: AgentCell, send: PendingSend, unrecorded: PendingSend[]): void {
+    const { target, message, options, isTuple } = send;
     try {
       if (isTuple) declareTuple(message as unknown[]);
+      if (options === DURABLE_CALL && this.#outbox.tellUnrecorded(cell, send)) {
+        unrecorded.push(send);
+        return;
+      }
       if (cell.tell(target, message, options).status === "rejected")
         throw new Error("it was rejected");
     } catch (error) {
@@ -109,8 +117,16 @@ export class TurnOutcomes {
     }
   }
 
-  /** Frees a prepared snapshot, if there is one: its turn has failed, or will take another when it ends. */
-  discard(cell: AgentCell, snapshot: number): void {
+  /** A prepared turn stays open beyond this cycle, so a crash may repeat it. It takes another snapshot when it ends. */
+  keepOpen(cell: AgentCell, returned: unknown, snapshot: number): void {
+    this.#discard(cell, snapshot);
+    if (!(returned instanceof Commit)) return;
+    for (const send of returned.unrecorded ?? []) this.#outbox.record(cell, send);
+    returned.unrecorded = undefined;
+  }
+
+  /** Frees a prepared snapshot, if there is one. */
+  #discard(cell: AgentCell, snapshot: number): void {
     if (snapshot !== 0) this.#checkpoints.discard(cell.self, snapshot);
   }
 
@@ -138,7 +154,7 @@ export class TurnOutcomes {
       return;
     }
     if (isRevoked(this.#marks, cell, type)) {
-      this.discard(cell, prepared);
+      this.#discard(cell, prepared);
       this.spend(cell, "its keys were revoked while it worked");
       if (extras?.stopping === true) supervisor.ended(cell);
       return;
@@ -159,7 +175,7 @@ export class TurnOutcomes {
         else if (kind === FrameKind.OPERATION) operations.respond(slot, cell.self, result);
       }
     } catch (error) {
-      this.discard(cell, snapshot);
+      this.#discard(cell, snapshot);
       this.fail(cell, error);
       return;
     }

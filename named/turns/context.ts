@@ -1,5 +1,5 @@
 import { namedLog } from "../../actors/cell.ts";
-import type { PendingSend } from "../../actors/commit.ts";
+import { DURABLE_CALL, type PendingSend } from "../../actors/commit.ts";
 import { DEFAULT_PRIORITY } from "../../actors/sending/fast-sender.ts";
 import { checkTellOptions } from "../../actors/sending/send-options.ts";
 import type { AskOptions, Envelope, TellOptions } from "../../api/actor/context.ts";
@@ -339,10 +339,8 @@ class ActionCaller implements Caller {
     const durable = thread.journal !== undefined;
     // The fast path does not look at the agent's own mailbox, which any other overflow policy must.
     const isPlain =
-      priority === DEFAULT_PRIORITY &&
-      !durable &&
-      thread.plan.bounds.overflow[priority] === "block";
-    const options = isPlain ? undefined : { durable, priority };
+      priority === DEFAULT_PRIORITY && thread.plan.bounds.overflow[priority] === "block";
+    const options = !isPlain ? { durable, priority } : durable ? DURABLE_CALL : undefined;
     checkTellOptions(options);
     this.#transaction.addSend(pendingSend(thread, target, call, options, true));
   }

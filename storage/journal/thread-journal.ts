@@ -17,7 +17,7 @@ import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
 import { WaitingReceipt } from "../../api/actor/receipt.ts";
-import { copyBytes } from "../../mailbox/copy.ts";
+import { copyBytes, type WordMemory } from "../../mailbox/copy.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { FRAME_BYTES, FrameFlag } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
@@ -231,14 +231,12 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     return true;
   }
 
-  /** Journals a message directly from custody; false if there is no space. */
-  acceptAt(slot: number): boolean {
-    const { words, bytes } = this.#thread.view.custody;
-    const at = slot + SLOT_FRAME;
-    const length = Frame.length(words, at);
+  /** Journals a message from its frame at `at`; false if there is no space. */
+  acceptAt(memory: WordMemory, at: number): boolean {
+    const length = Frame.length(memory.words, at);
     const word = this.#ring.tryClaim(length);
     if (word === FULL) return false;
-    this.#ring.bytes.set(bytes.subarray(at * 4, at * 4 + length), word * 4);
+    copyBytes(memory, at, this.#ring, word, length);
     return true;
   }
 

@@ -161,7 +161,7 @@ export class InboundDurable {
     // If the journal has failed, do not wait: the sector starts anyway.
     if (!journal.hasRoomFor(lengths)) return this.isFailing;
     Frame.clearFlags(custody.words, at, FrameFlag.SHARED);
-    journal.acceptAt(slot);
+    journal.acceptAt(custody, at);
     for (const [place, digest] of sent.entries()) journal.sent(name, place, digest);
     return true;
   }
