@@ -1,3 +1,4 @@
+import { copyBytes, type WordMemory } from "../../mailbox/copy.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { JOURNAL_BATCH_BYTES, sealBatch } from "../../mailbox/journal-batch.ts";
 import {
@@ -34,10 +35,12 @@ export class BatchBuilder {
   }
 
   /** Copies the entry at `word` of other memory. */
-  add({ words, bytes }: Pick<EntryMemory, "words" | "bytes">, word: number): void {
-    const length = Frame.length(words, word);
+  add(from: WordMemory, word: number): void {
+    const length = Frame.length(from.words, word);
     const at = this.#claim(length);
-    this.#memory.bytes.set(bytes.subarray(word * 4, word * 4 + length), at);
+    copyBytes(from, word, this.#memory, at >>> 2, length);
+    // The copy is of whole words.
+    for (let end = at + length; end % 4 !== 0; end++) this.#memory.bytes[end] = 0;
   }
 
   /** Adds a text entry. */
@@ -98,7 +101,7 @@ export class BatchBuilder {
     const end = at + entryRoom(length);
     if (end > this.#memory.bytes.length) this.#grow(end);
     // The checksum covers the padding too, so clear what an earlier batch left there.
-    this.#memory.bytes.fill(0, end - 8, end);
+    this.#memory.doubles[end / 8 - 1] = 0;
     this.#end = end;
     this.#count++;
     return at;

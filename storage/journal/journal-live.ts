@@ -181,7 +181,7 @@ export class LiveEntries<Value> {
 
   /** Drops the send records of a turn that has ended. */
   #dropSendRecords(origin: number, sequence: number): void {
-    const turns = this.sends.get(origin);
+    const turns = this.sends.size === 0 ? undefined : this.sends.get(origin);
     if (turns?.delete(sequence) === true && turns.size === 0) this.sends.delete(origin);
   }
 
@@ -199,7 +199,7 @@ export class LiveEntries<Value> {
   }
 
   #dropLetter(origin: number, sequence: number): void {
-    const letters = this.letters.get(origin);
+    const letters = this.letters.size === 0 ? undefined : this.letters.get(origin);
     if (letters?.delete(sequence) === true && letters.size === 0) this.letters.delete(origin);
   }
 
