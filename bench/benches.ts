@@ -15,6 +15,7 @@ import { durable } from "./messages/durable.ts";
 import { flood } from "./messages/flood.ts";
 import { overload } from "./messages/overload.ts";
 import { trust } from "./messages/trust.ts";
+import { values } from "./messages/values.ts";
 import { NAMED } from "./named/index.ts";
 import { NODE_BENCHES } from "./nodes/index.ts";
 import { linkTell } from "./nodes/link-tell.ts";
@@ -34,6 +35,7 @@ export const BENCHES: readonly Bench[] = [
   durable,
   linkTell,
   trust,
+  values,
   release,
   punctuality,
   actAtT,

@@ -109,13 +109,13 @@ export class PayloadCodec {
    * an unsupported value; the path in the error begins with `root`.
    */
   encode(value: unknown, root: string = "value"): number {
-    const length = this.#encodeSmall(value);
+    const length = this.#shown(this.#smallWriter.write(value));
     return length === NOT_SMALL ? this.#encode(this.#packr, this.#packable(value, root)) : length;
   }
 
-  #encodeSmall(value: unknown): number {
+  /** Makes what the small writer has written the output, unless `length` is NOT_SMALL. */
+  #shown(length: number): number {
     const small = this.#smallWriter;
-    const length = small.write(value);
     if (length !== NOT_SMALL && this.bytes !== small.bytes) this.#show(small);
     return length;
   }
@@ -129,7 +129,7 @@ export class PayloadCodec {
 
   /** Like {@link encode}, for the runtime's own records and the decoded values in them, which no mode may convert. */
   encodeForwarded(value: unknown): number {
-    const length = this.#encodeSmall(value);
+    const length = this.#shown(this.#smallWriter.write(value));
     if (length !== NOT_SMALL) return length;
     const isPlain = this.#plain.accepts(value);
     return this.#encode(this.#packr, isPlain ? value : this.#forwarder.rewrite(value, "value"));
@@ -146,7 +146,8 @@ export class PayloadCodec {
 
   /** Like {@link encode}, with inline keys: any codec can decode it, and equal values give equal bytes. */
   encodeKeyed(value: unknown, root: string = "value"): number {
-    return this.#encode(this.#keyed, this.#packable(value, root));
+    const length = this.#shown(this.#smallWriter.writeKeyed(value));
+    return length === NOT_SMALL ? this.#encode(this.#keyed, this.#packable(value, root)) : length;
   }
 
   /** Like {@link encode}, but self-describing where possible: any codec can decode it, faster than inline keys. */

@@ -11,7 +11,7 @@ export const OBJECT_PARTS = 8;
 export const MAX_KEYS = 0xffff;
 
 /** Up to this many objects, searching a list is faster than filling a set. */
-const FEW_OBJECTS = 24;
+const FEW_OBJECTS = 512;
 
 const OBJECT_PROTOTYPE = Object.prototype;
 const BYTE_ORDER_MARK = 0xfeff;
@@ -35,17 +35,17 @@ export function isPlainBigInt(value: bigint): boolean {
 export class MetObjects {
   readonly #few: (object | undefined)[] = new Array(FEW_OBJECTS).fill(undefined);
   #count = 0;
-  #many: Set<object> | undefined;
+  #many: Set<unknown> | undefined;
 
   /** False if the object was seen before. */
   add(value: object): boolean {
     const few = this.#few;
-    for (let i = 0; i < this.#count; i++) if (few[i] === value) return false;
     if (this.#count < FEW_OBJECTS) {
-      few[this.#count++] = value;
-      return true;
+      few[this.#count] = value;
+      // V8 compares several items at a time here, and stops at the one just added.
+      return few.indexOf(value) === this.#count++;
     }
-    this.#many ??= new Set();
+    this.#many ??= new Set(few);
     const { size } = this.#many;
     return this.#many.add(value).size > size;
   }

@@ -1,16 +1,19 @@
-/** The decoder on the per-message path: reads what `small-writer.ts` writes, and leaves anything else to msgpackr. */
+/** The decoder on the per-message path: reads short values with ASCII text, and leaves anything else to msgpackr. */
 import { copyWords } from "../copy.ts";
 import type { Shape } from "./shapes.ts";
-import { FIRST_SHAPE, LONG_TEXT, SMALL_BYTES } from "./small-writer.ts";
+import { FIRST_SHAPE, LONG_TEXT } from "./small-writer.ts";
 
-/** Returned for bytes that are malformed, have an unknown shape, or hold more than a small value. */
+/** Returned for bytes that are malformed, have an unknown shape, are too long or hold other values. */
 export const UNREAD: unique symbol = Symbol("unread");
+
+/** Longest encoding that is read here, bytes. msgpackr is as fast on longer ones. */
+const READ_BYTES = 512;
 
 /** Builds the object of one shape from the values that follow. */
 type RecordReader = () => object;
 
 // Module variables, as in the writer. A read calls no code of a user, so no other read can begin during it.
-const memory = new ArrayBuffer(SMALL_BYTES + 2 * LONG_TEXT);
+const memory = new ArrayBuffer(READ_BYTES + 2 * LONG_TEXT);
 const words = new Int32Array(memory);
 const bytes = new Uint8Array(memory);
 const view = new DataView(memory);
@@ -20,7 +23,7 @@ let end = 0;
 let records: readonly (RecordReader | undefined)[] = [];
 
 /** A position beyond every value, so that a read that has given up does not end where its bytes do. */
-const GIVEN_UP = 2 * SMALL_BYTES;
+const GIVEN_UP = 2 * READ_BYTES;
 
 /** Reads small values with a function compiled for each shape. */
 export class SmallReader {
@@ -40,7 +43,7 @@ export class SmallReader {
 
   /** Decodes the `length` bytes at `word` of `source`, or returns {@link UNREAD}. */
   read(source: Int32Array, word: number, length: number): unknown {
-    if (length > SMALL_BYTES) return UNREAD;
+    if (length > READ_BYTES) return UNREAD;
     copyWords(source, word, words, 0, (length + 3) >> 2);
     at = 0;
     end = length;

@@ -1,12 +1,12 @@
 import { execFileSync } from "node:child_process";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { createPackr } from "./msgpack.ts";
+import { createPackr, NO_SHAPES } from "./msgpack.ts";
 import { PayloadCodec } from "./payload.ts";
 import { isPlainKey } from "./plain-values.ts";
 import { type Shape, ShapeTable, shapesBytes } from "./shapes.ts";
 import { SmallReader, UNREAD } from "./small-reader.ts";
-import { declareTuple, NOT_SMALL, SmallWriter } from "./small-writer.ts";
+import { declareTuple, NOT_SMALL, SMALL_BYTES, SmallWriter } from "./small-writer.ts";
 
 const SHAPES: Shape[] = [["t"], ["t", "n"], ["n", "t"], [], ["0", "7", "a b"], ["t", "n", "more"]];
 
@@ -83,6 +83,48 @@ describe("small values", () => {
     expect(read(packr.pack("é".repeat(40)))).toBe(UNREAD);
   });
 
+  test("may be long, and have any well-formed text and dates", () => {
+    const { writer, packr } = parts(SHAPES);
+    const keyed = createPackr(NO_SHAPES);
+    const text = fc
+      .tuple(
+        fc.constantFrom("", "é", "€", "😀"),
+        fc.constantFrom(0, 12, 28, 250, 20_000),
+        fc.string({ unit: fc.constantFrom(..."a\x7f\x80\u07ff\u0800\uffff😀"), maxLength: 12 }),
+      )
+      .map(([first, pad, rest]) => first + "x".repeat(pad) + rest);
+    const ms = fc.oneof(
+      fc.nat({ max: 2 ** 32 * 1000 - 1 }),
+      fc.nat(9).map((s) => s * 1000),
+    );
+    const item = fc.oneof(
+      small,
+      text,
+      ms.map((time) => new Date(time)),
+    );
+    fc.assert(
+      fc.property(fc.array(item, { maxLength: 10 }), text, (t, key) => {
+        const bytes = writer.bytes.slice(0, writer.write({ t }));
+        expect(Buffer.compare(bytes, packr.pack({ t }))).toBe(0);
+        const inline = writer.bytes.slice(0, writer.writeKeyed({ [key]: t }));
+        expect(Buffer.compare(inline, keyed.pack({ [key]: t }))).toBe(0);
+      }),
+      { numRuns: 500 },
+    );
+  });
+
+  test("are whole or not small, whatever stands at the limit", () => {
+    const { writer, packr } = parts(SHAPES);
+    for (const last of ["é".repeat(15), "€".repeat(31), "😀".repeat(40), new Date(1)])
+      for (let free = 0; free < 180; free += 7) {
+        const value = [...[0, 0, 0, 0, 3 + free].map((less) => "x".repeat(52_425 - less)), last];
+        const expected = packr.pack(value);
+        const length = writer.write(value);
+        expect(length).toBe(expected.length > SMALL_BYTES ? NOT_SMALL : expected.length);
+        if (length > 0) expect(Buffer.compare(writer.bytes.subarray(0, length), expected)).toBe(0);
+      }
+  });
+
   test("may be a short Buffer, a declared tuple, or an object with inline keys", () => {
     const { writer, packr } = parts(SHAPES, true);
     const written = (length: number) => packr.unpack(Buffer.from(writer.bytes.slice(0, length)));
@@ -122,12 +164,17 @@ describe("small values", () => {
     const others = [
       -0,
       1n,
-      "é",
-      "x".repeat(513),
-      `${"x".repeat(99)}é`,
+      "\ud800",
+      "\ufeffa",
+      `${"x".repeat(99)}\udc00`,
+      "x".repeat(0x10000),
+      "é".repeat(0x8000),
+      new Array(0x10000).fill(0),
       () => 1,
       Symbol(),
-      new Date(),
+      new Date(-1),
+      new Date(2 ** 32 * 1000),
+      new Date(Number.NaN),
       new Map(),
     ];
     const objects = [
@@ -139,7 +186,7 @@ describe("small values", () => {
       new Array(2),
       [].values(),
     ];
-    for (const other of [...others, ...objects, new Array(20).fill("x".repeat(30))]) {
+    for (const other of [...others, ...objects, new Array(SMALL_BYTES / 32).fill("é".repeat(16))]) {
       expect(writer.write(other)).toBe(NOT_SMALL);
       expect(writer.write({ t: other })).toBe(NOT_SMALL);
     }
@@ -160,6 +207,11 @@ describe("small values", () => {
     copied(pair, { t: { t: 1 }, n: { t: 2 } });
     const copy = copied(pair, { t: twice, n: twice }) as { t: object; n: object };
     expect(copy.t).toBe(copy.n);
+    const many = Array.from({ length: 600 }, (_, t) => ({ t }));
+    for (const at of [0, 510, 511, 512, 599]) {
+      const copies = copied(pair, [...many, many[at]]) as object[];
+      expect(copies[600]).toBe(copies[at]);
+    }
   });
 
   test("are read from any bytes as msgpackr reads them, or not at all", () => {
@@ -218,7 +270,7 @@ describe("small values", () => {
 
 test("nested states have msgpackr's bytes, so that an unchanged stored state stays unchanged", () => {
   const writer = new SmallWriter(true);
-  const general = new PayloadCodec(undefined, { mode: "exact" });
+  const general = createPackr(NO_SHAPES);
   let small = 0;
   fc.assert(
     fc.property(fc.json({ maxDepth: 3 }), fc.nat(300), (text, n) => {
@@ -227,8 +279,7 @@ test("nested states have msgpackr's bytes, so that an unchanged stored state sta
       if (length === NOT_SMALL) return;
       small++;
       const written = [...writer.bytes.subarray(0, length)];
-      const expected = general.encodeKeyed(state);
-      expect(written).toEqual([...general.bytes.subarray(0, expected)]);
+      expect(written).toEqual([...general.pack(state)]);
     }),
   );
   expect(small).toBeGreaterThan(20);

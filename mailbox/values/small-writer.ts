@@ -1,13 +1,13 @@
 /**
- * The encoder on the per-message path. Most messages are a few numbers and short strings in a known shape. For those,
+ * The encoder on the per-message path. Most values are numbers, strings and lists in known shapes. For those,
  * one pass checks the value and writes the same bytes as msgpackr would. Anything else is left to msgpackr.
  */
 import { interned } from "./interned.ts";
-import { isPlainKey, MetObjects } from "./plain-values.ts";
+import { isPlainKey, isPlainText, MetObjects } from "./plain-values.ts";
 import type { Shape } from "./shapes.ts";
 
 /** Longest encoding of a small value, bytes. A larger one wastes the work done up to here. */
-export const SMALL_BYTES = 512;
+export const SMALL_BYTES: number = 256 * 1024;
 /** Strings from this length on have it in separate bytes, and are copied by Node instead of by a loop. */
 export const LONG_TEXT = 32;
 /** msgpackr's byte for the first shape of the table. */
@@ -16,7 +16,9 @@ export const FIRST_SHAPE = 0x40;
 export const NOT_SMALL = -1;
 
 /** Deepest nesting in a small value. It also ends the walk of a circular one. */
-const SMALL_DEPTH = 8;
+const SMALL_DEPTH = 16;
+/** Most items of an array, and bytes of a string. No object with more keys fits in SMALL_BYTES. */
+const MAX_LENGTH = 0xffff;
 
 // Module constants, because V8 compiles their addresses and lengths into the code. The space beyond SMALL_BYTES lets
 // the last string or number be written without a check.
@@ -66,7 +68,7 @@ class KeyNode {
   }
 }
 
-/** Writes small values: numbers, ASCII strings, booleans, null and undefined, and arrays and objects of them. */
+/** Writes small values: numbers, strings, dates, booleans, null and undefined, and arrays and objects of them. */
 export class SmallWriter {
   /** The output, until the next call of any writer on this thread. */
   readonly bytes: Uint8Array = bytes;
@@ -133,7 +135,7 @@ function writeObject(value: object, at: number, depth: number, shapes: Shapes): 
 
 function writeRecord(record: object, at: number, depth: number, shapes: KeyNode): number {
   // `Object.getPrototypeOf` is a call into C++, which would cost as much as all the rest.
-  if (record.constructor !== Object) return NOT_SMALL;
+  if (record.constructor !== Object) return writeDate(record, at);
   let node: KeyNode | undefined = shapes;
   let end = at + 1;
   // In `for…in`, V8 reads fields by index and drops the test of ownership, however many shapes pass here.
@@ -151,7 +153,7 @@ function writeRecord(record: object, at: number, depth: number, shapes: KeyNode)
 
 function writeArray(array: readonly unknown[], at: number, depth: number, shapes: Shapes): number {
   const { length } = array;
-  if (at + length > SMALL_BYTES || array.constructor !== Array) return NOT_SMALL;
+  if (length > MAX_LENGTH || array.constructor !== Array) return NOT_SMALL;
   let end = length < 16 ? write8(0x90 | length, at) : write16(0xdc, length, at);
   for (let i = 0; i < length && end !== NOT_SMALL; i++) {
     const item = array[i];
@@ -163,7 +165,7 @@ function writeArray(array: readonly unknown[], at: number, depth: number, shapes
 }
 
 function writeKeyedRecord(record: object, at: number, depth: number): number {
-  if (record.constructor !== Object) return NOT_SMALL;
+  if (record.constructor !== Object) return writeDate(record, at);
   let end = at + 3;
   let count = 0;
   for (const key in record) {
@@ -178,6 +180,19 @@ function writeKeyedRecord(record: object, at: number, depth: number): number {
   write16(0xde, count, at);
   // An iterator also has no keys.
   return count === 0 && Object.getPrototypeOf(record) !== Object.prototype ? NOT_SMALL : end;
+}
+
+/** msgpack's timestamp of 32 or 64 bits, for a date from 1970 to 2106. Any other instance is not small. */
+function writeDate(date: object, at: number): number {
+  if (Object.getPrototypeOf(date) !== Date.prototype) return NOT_SMALL;
+  const ms = (date as Date).getTime();
+  if (!(ms >= 0 && ms < 2 ** 32 * 1000)) return NOT_SMALL;
+  const part = ms % 1000;
+  const start = write8(part === 0 ? 0xd6 : 0xd7, at);
+  const end = write32(0xff, part === 0 ? ms / 1000 : part * 4e6, start);
+  if (part === 0) return end;
+  view.setUint32(end, ms / 1000);
+  return end + 4;
 }
 
 function writeBinary(binary: object): number {
@@ -217,22 +232,35 @@ function writeOtherNumber(value: number, at: number): number {
 function writeText(text: string, at: number): number {
   const { length } = text;
   if (length >= LONG_TEXT) return writeLongText(text, at);
-  const start = write8(0xa0 | length, at);
-  let bits = 0;
+  let end = at + 1;
   for (let i = 0; i < length; i++) {
     const code = text.charCodeAt(i);
-    bits |= code;
-    bytes[start + i] = code;
+    if (code < 0x80) bytes[end++] = code;
+    else if (code < 0x800) end = write8(0x80 | (code & 0x3f), write8(0xc0 | (code >> 6), end));
+    else return writeLongText(text, at);
   }
-  return bits < 0x80 ? start + length : NOT_SMALL;
+  if (end - at > LONG_TEXT) return writeLongText(text, at);
+  bytes[at] = 0xa0 | (end - at - 1);
+  return end;
 }
 
 function writeLongText(text: string, at: number): number {
   const { length } = text;
-  if (at + length > SMALL_BYTES) return NOT_SMALL;
-  const start = length < 0x100 ? write8(length, write8(0xd9, at)) : write16(0xda, length, at);
+  if (length > MAX_LENGTH || at + length > SMALL_BYTES) return NOT_SMALL;
+  const start = at + textHeadBytes(length);
+  const size = buffer.write(text, start);
   // Any character beyond ASCII makes it longer.
-  return buffer.write(text, start) === length ? start + length : NOT_SMALL;
+  if (size !== length) {
+    if (size > MAX_LENGTH || at + size > SMALL_BYTES || !isPlainText(text)) return NOT_SMALL;
+    const moved = at + textHeadBytes(size);
+    if (moved !== start) bytes.copyWithin(moved, start, start + size);
+  }
+  if (size < LONG_TEXT) return write8(0xa0 | size, at) + size;
+  return (size < 0x100 ? write8(size, write8(0xd9, at)) : write16(0xda, size, at)) + size;
+}
+
+function textHeadBytes(size: number): number {
+  return size < LONG_TEXT ? 1 : size < 0x100 ? 2 : 3;
 }
 
 function write8(byte: number, at: number): number {
