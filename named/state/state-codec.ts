@@ -1,6 +1,5 @@
 import { valuePolicy } from "../../actors/thread/value-policy.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
-import { NOT_SMALL, SmallWriter } from "../../mailbox/values/small-writer.ts";
 import { type ClassWarning, instanceCheck } from "./stored-classes.ts";
 
 /** Below this many bytes, a loop is faster than a native call with its views. */
@@ -9,8 +8,6 @@ const SHORT_BYTES = 128;
 /** Encodes states and schedules exactly and without the mesh's shape table, so that any later mesh can read them. */
 export class StateCodec {
   readonly #codec: PayloadCodec;
-  readonly #small = new SmallWriter(true);
-  #bytes = this.#small.bytes;
 
   /** `warn` is called for the first instance of each class, which is stored without it. */
   constructor(warn?: (warning: ClassWarning) => void) {
@@ -20,15 +17,12 @@ export class StateCodec {
 
   /** Encodes into a scratch buffer that the thread's next encoding overwrites; returns the length, bytes. */
   encode(value: unknown, root: string): number {
-    const small = this.#small.writeKeyed(value);
-    const length = small === NOT_SMALL ? this.#codec.encodeKeyed(value, root) : small;
-    this.#bytes = small === NOT_SMALL ? this.#codec.bytes : this.#small.bytes;
-    return length;
+    return this.#codec.encodeKeyed(value, root);
   }
 
   /** A view of the scratch buffer. */
   view(length: number): Uint8Array {
-    return this.#bytes.subarray(0, length);
+    return this.#codec.bytes.subarray(0, length);
   }
 
   /** The encoding of a value in memory of its own. */
@@ -40,14 +34,14 @@ export class StateCodec {
   equals(length: number, other: Uint8Array, at: number): boolean {
     if (other.length - at !== length) return false;
     if (length > SHORT_BYTES) return Buffer.compare(this.view(length), other.subarray(at)) === 0;
-    const bytes = this.#bytes;
+    const { bytes } = this.#codec;
     for (let i = 0; i < length; i++) if (bytes[i] !== other[at + i]) return false;
     return true;
   }
 
   /** Copies the scratch buffer into `target` at `at`. */
   copyTo(length: number, target: Uint8Array, at: number): void {
-    const bytes = this.#bytes;
+    const { bytes } = this.#codec;
     if (length > SHORT_BYTES) target.set(this.view(length), at);
     else for (let i = 0; i < length; i++) target[at + i] = bytes[i];
   }
