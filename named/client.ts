@@ -28,14 +28,14 @@ import { Verb } from "./calls/protocol.ts";
 import { callIds, streamNeedsReader } from "./calls/stream-reader.ts";
 import { type Caller, type GetOptions, Stubs, unknownAction, unknownKind } from "./calls/stubs.ts";
 import { type MainEvents, openEvents } from "./events/main-events.ts";
-import type { EventRequest } from "./events/notices.ts";
 import { type GroupCall, groupHandle } from "./groups/group-calls.ts";
-import { type GroupRequest, GroupServer } from "./groups/group-rpc.ts";
+import { GroupServer } from "./groups/group-rpc.ts";
 import { GroupRunner } from "./groups/group-runner.ts";
 import { type EnrolmentSource, KindSelections } from "./groups/kind-selections.ts";
 import { everyHandle } from "./groups/ticker.ts";
 import { ActivityReader } from "./kind-activity.ts";
 import type { NamedMain } from "./main.ts";
+import type { ClientRequest } from "./main-requests.ts";
 import { RUNS_FIELD } from "./queries/fields.ts";
 import { Finder } from "./queries/finder.ts";
 import { type AgentStore, RESERVED_PREFIX } from "./stores/store.ts";
@@ -212,11 +212,11 @@ export class NamedClient implements NamedAgents {
   }
 
   /** Carries out a worker's `ctx.all` or `ctx.delegate`, or passes on its events. */
-  async serve(request: GroupRequest | EventRequest | FeatureRequest): Promise<unknown> {
-    if ("feature" in request) return this.#onFeature(request);
-    if (!("notices" in request || "hubs" in request)) return this.#server.serve(request);
+  async serve(request: ClientRequest): Promise<unknown> {
+    if (request.type === "missing feature") return this.#onFeature(request);
+    if (request.type === "group") return this.#server.serve(request);
     await this.#confirm(Promise.resolve(), CALL_TIMEOUT_MS);
-    return this.events.relay.serve(request);
+    return request.type === "confirm" ? undefined : this.events.relay.serve(request);
   }
 
   /** On several nodes: `handler` says whether a call that this node's code cannot run should wait. */

@@ -5,7 +5,7 @@ import type { NameTable } from "../actors/thread/name-table.ts";
 import { MAX_NAME_BYTES, sectorOfName } from "../actors/thread/names.ts";
 import { AskCycleError } from "../api/actor/errors.ts";
 import { ready } from "../api/actor/result.ts";
-import { isCall } from "../api/named/call.ts";
+import { agentOf, isCall } from "../api/named/call.ts";
 import { kindOfName } from "../api/named/name.ts";
 import { NOT_STARTED, STOPPED, VACANT_SLOT } from "../coordination/registry/agent-state.ts";
 import { addressOf } from "../coordination/topology/address.ts";
@@ -405,7 +405,7 @@ export class Directory {
     if (name !== undefined) return name;
     try {
       const message = payloadReader.decodeSlot(slot);
-      return isCall(message) ? message[0] : undefined;
+      return isCall(message) ? agentOf(message) : undefined;
     } catch {
       return undefined;
     }

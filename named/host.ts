@@ -17,15 +17,12 @@ import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology/topology.ts";
 import type { Activation } from "./activation.ts";
 import { detailsOf } from "./admin/agent-details.ts";
-import type { FeatureRequest } from "./calls/code-features.ts";
 import { callIds } from "./calls/stream-reader.ts";
 import { Stubs } from "./calls/stubs.ts";
 import { Catalog } from "./catalog.ts";
 import { Directory } from "./directory.ts";
 import { EventHost } from "./events/event-host.ts";
-import type { EventRequest } from "./events/notices.ts";
 import { SubscriptionActions } from "./events/subscription-actions.ts";
-import type { GroupRequest } from "./groups/group-rpc.ts";
 import { KindLeases } from "./groups/listing.ts";
 import type { WorkerReport } from "./kind-activity.ts";
 import type { ThreadModel } from "./llm/thread-model.ts";
@@ -33,6 +30,7 @@ import { LoadHooks } from "./loading/load-hooks.ts";
 import { Loader } from "./loading/loader.ts";
 import { Profiles } from "./loading/profiles.ts";
 import { Unloader } from "./loading/unloader.ts";
+import type { MainRequest } from "./main-requests.ts";
 import { RUNS_FIELD } from "./queries/fields.ts";
 import { IndexBuilder } from "./queries/index-builder.ts";
 import { checkKeys } from "./queries/key-checks.ts";
@@ -44,7 +42,6 @@ import type { Run } from "./runs/run.ts";
 import { StoredErrors } from "./runs/stored-errors.ts";
 import { Wakeups } from "./schedules/wakeups.ts";
 import { StateCodec } from "./state/state-codec.ts";
-import type { ClassWarning } from "./state/stored-classes.ts";
 import { TreeCache } from "./state/tree-cache.ts";
 import { StoredContents } from "./stored-contents.ts";
 import type { StoreAccess } from "./stores/store.ts";
@@ -66,10 +63,8 @@ export interface NamedHostOptions {
   readonly store: StoreAccess;
   /** The mesh's `NameTable`: `nameTableBytes` long, zeroed at first, and the same for all threads. */
   readonly table: SharedArrayBuffer;
-  /** Reaches `NamedClient.serve`, for `ctx.all` and `ctx.delegate`. Without it they reject. */
-  readonly callMain?: (
-    request: GroupRequest | EventRequest | FeatureRequest | DeviceRequest | ClassWarning,
-  ) => Promise<unknown>;
+  /** Without it, `ctx.all` and `ctx.delegate` reject. */
+  readonly callMain?: (request: MainRequest) => Promise<unknown>;
   readonly inspectState?: StateInspector | undefined;
 }
 
@@ -152,7 +147,8 @@ export class NamedHost implements NamedRouter {
     const loader = new Loader(store, codec, profiles);
     const onUnknownKind = (name: string): void => {
       const sector = sectorOfName(name, topology.sectors);
-      if (plan.hasNodes) callMain({ sector, feature: kindOfName(name) }).catch(() => {});
+      if (plan.hasNodes)
+        callMain({ type: "missing feature", sector, feature: kindOfName(name) }).catch(() => {});
     };
     const wakeups = new Wakeups({ thread, store, catalog, directory, onUnknownKind });
     const contents = new StoredContents(store, codec, thread.ports.log);

@@ -2,14 +2,11 @@
 
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import { NamedClient } from "../named/client.ts";
-import type { GroupRequest } from "../named/groups/group-rpc.ts";
+import { mainServer } from "../named/main-requests.ts";
 import type { NamedModuleOptions } from "../named/module-options.ts";
-import { isDeviceRequest } from "../named/remote/protocol.ts";
-import { withClassWarnings } from "../named/state/stored-classes.ts";
 import { countNamed } from "../named/stores/cut-counts.ts";
 import type { PostgresStore } from "../named/stores/postgres-store.ts";
 import type { AgentStore } from "../named/stores/store.ts";
-import { serveStore } from "../named/stores/store-rpc.ts";
 import { callConfirmer } from "../network/nodes/replication/confirmed-calls.ts";
 import { systemClock } from "../platform/clock.ts";
 import { systemLater } from "../platform/scheduler.ts";
@@ -52,10 +49,10 @@ export async function openNamed(
     });
   const sharedStore = options.nodes && (store as PostgresStore);
   let client: NamedClient;
-  const call = withClassWarnings(async (request) => {
-    if (Array.isArray(request)) return serveStore(store, request);
-    if (isDeviceRequest(request)) return devices?.serve(request);
-    return client.serve(request as GroupRequest);
+  const call = mainServer({
+    store,
+    client: (request) => client.serve(request),
+    devices: (request) => devices?.serve(request),
   });
   const attend = model?.attendWithModel(call) ?? (() => ({ call }));
   return {

@@ -2,11 +2,10 @@ import { MeshError } from "../api/actor/errors.ts";
 import type { Clock, Log } from "../api/actor/ports.ts";
 import type { AgentModule } from "../api/mesh/agent-api.ts";
 import * as model from "../named/llm/thread-model.ts";
+import { type MainServers, mainServer } from "../named/main-requests.ts";
 import { type NamedModuleOptions, namedBytes } from "../named/module-options.ts";
 import { namedBehavior } from "../named/named-agent.ts";
-import { withClassWarnings } from "../named/state/stored-classes.ts";
 import type { AgentStore } from "../named/stores/store.ts";
-import { serveStore } from "../named/stores/store-rpc.ts";
 import type { Settings } from "../runtime/config/options.ts";
 import { behaviorOf, type MainModule } from "../runtime/modules/behavior-modules.ts";
 import type { Code } from "./options.ts";
@@ -20,14 +19,14 @@ interface ModulePorts {
   readonly store: AgentStore;
 }
 
-/** The user's definitions as the modules of a mesh, in the order of `settings.modules`. `serve` answers named agents. */
+/** The user's definitions as the modules of a mesh, in the order of `settings.modules`. `servers` answer named agents. */
 export function mainModules(
   { agent, kinds }: Code,
   { settings, time: clock, log, store }: ModulePorts,
-  serve: (request: unknown) => Promise<unknown>,
+  servers: Omit<MainServers, "store">,
 ): readonly MainModule[] {
   const { topology, workers, moduleOptions } = settings;
-  const modules = [agent, kinds && namedModule(kinds, store, serve)].filter(
+  const modules = [agent, kinds && namedModule(kinds, store, servers)].filter(
     (each) => each !== undefined,
   );
   const call = (): Promise<never> =>
@@ -43,16 +42,14 @@ export function mainModules(
 function namedModule(
   kinds: object,
   store: AgentStore,
-  serve: (request: unknown) => Promise<unknown>,
+  servers: Omit<MainServers, "store">,
 ): AgentModule {
-  const call = (request: unknown): Promise<unknown> =>
-    Array.isArray(request) ? serveStore(store, request) : serve(request);
   const check = sharedObjectCheck();
   return {
     sharedBytes: (options, topology, threads) =>
       namedBytes(options as NamedModuleOptions, topology, threads, model),
     createAgent: (options, host) =>
       namedBehavior(kinds, host, options as NamedModuleOptions, model, check),
-    attend: model.attendWithModel(withClassWarnings(call)),
+    attend: model.attendWithModel(mainServer({ ...servers, store })),
   };
 }

@@ -13,8 +13,6 @@ import { rowOfRef } from "../coordination/registry/child-ref.ts";
 import { addressOf } from "../coordination/topology/address.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
 import { NamedClient } from "../named/client.ts";
-import type { GroupRequest } from "../named/groups/group-rpc.ts";
-import { isDeviceRequest } from "../named/remote/protocol.ts";
 import type { AgentStore } from "../named/stores/store.ts";
 import type { HubParts, LocalDevices } from "../network/devices/hub/hub.ts";
 import type { Pause, Scheduler } from "../platform/scheduler.ts";
@@ -117,11 +115,10 @@ export class VirtualProcess
     this.topology = settings.topology;
     this.modules = settings.modules;
     this.agentOptions = machine.options.agentOptions;
-    const modules = mainModules(code, machine, (request) =>
-      isDeviceRequest(request) && this.#devices !== undefined
-        ? this.#devices.hub.serve(request)
-        : (this.named as NamedClient).serve(request as GroupRequest),
-    );
+    const modules = mainModules(code, machine, {
+      client: (request) => (this.named as NamedClient).serve(request),
+      devices: (request) => this.#devices?.hub.serve(request),
+    });
     this.#modules = modules;
     const behaviors = modules.map(({ behavior }) => behavior);
     const capabilities = createCapabilityTable(

@@ -7,7 +7,7 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { type Answer, ready } from "../../api/actor/result.ts";
 import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
 import type { AskGroups } from "../../api/mesh/operation-api.ts";
-import { type Call, isCall, resultOf } from "../../api/named/call.ts";
+import { agentOf, type Call, isCall, resultOf } from "../../api/named/call.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import { withName } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
@@ -47,10 +47,14 @@ export function withNames(parts: NamedAdminParts): ActorAccess {
 
   const askOne: ActorAccess["ask"] = async (target, message, options) => {
     const call = callOf(target as string, message);
-    const { timeoutMs } = client.kinds.find(({ name }) => name === kindOfName(call[0])) ?? {};
+    const { timeoutMs } = client.kinds.find(({ name }) => name === kindOfName(agentOf(call))) ?? {};
     const answer = (await rows
-      .ask(targetOf(call[0]), call, timeoutMs === undefined ? options : { timeoutMs, ...options })
-      .catch((error) => Promise.reject(withName(error, call[0])))) as Answer;
+      .ask(
+        targetOf(agentOf(call)),
+        call,
+        timeoutMs === undefined ? options : { timeoutMs, ...options },
+      )
+      .catch((error) => Promise.reject(withName(error, agentOf(call))))) as Answer;
     return answer.state === 1 ? ready(resultOf(answer, call)) : answer;
   };
   const askSample: ActorAccess["ask"] = async (selection, message, options) => {

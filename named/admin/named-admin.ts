@@ -9,7 +9,7 @@ import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/acto
 import type { Answer } from "../../api/actor/result.ts";
 import type { Inspection } from "../../api/mesh/mesh-api.ts";
 import type { ActorAccess } from "../../api/mesh/mesh-services.ts";
-import { type Call, resultOf } from "../../api/named/call.ts";
+import { agentOf, type Call, resultOf } from "../../api/named/call.ts";
 import type { DeviceClock } from "../../api/named/devices.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { AgentDetails, StoredFacts } from "../../api/named/named-agents.ts";
@@ -168,7 +168,7 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
   }
 
   async #send(call: Call): Promise<boolean> {
-    const target = coordinatorOfName(this.#parts.view.topology, call[0]);
+    const target = coordinatorOfName(this.#parts.view.topology, agentOf(call));
     const options = { timeoutMs: CALL_TIMEOUT_MS, priority: 2 } as const;
     return resultOf((await this.#parts.rows.ask(target, call, options)) as Answer, call) === true;
   }

@@ -3,6 +3,7 @@ import type { NodeCode } from "../../api/mesh/node-api.ts";
 
 /** A worker's report that it cannot run a call. The answer is whether the call should wait for another node. */
 export interface FeatureRequest {
+  readonly type: "missing feature";
   readonly sector: number;
   readonly feature: string;
 }

@@ -1,6 +1,6 @@
 import { MeshStoppedError, UndeliverableError } from "../../api/actor/errors.ts";
 import type { Receipt } from "../../api/actor/receipt.ts";
-import type { Call } from "../../api/named/call.ts";
+import { agentOf, type Call } from "../../api/named/call.ts";
 import type { OneWayOptions } from "../../api/named/handle.ts";
 import type { NamedMain } from "../main.ts";
 
@@ -35,7 +35,7 @@ export class OneWayCalls {
     if (status === "accepted") return;
     if (!this.#main.isRunning) throw new MeshStoppedError();
     throw new UndeliverableError(
-      call[0],
+      agentOf(call),
       status === "dropped" ? "it is a dead letter" : this.#whyRejected(),
     );
   }

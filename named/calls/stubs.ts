@@ -10,7 +10,7 @@ import {
   UndeliverableError,
 } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import { type Call, resultOf } from "../../api/named/call.ts";
+import { actionOf, agentOf, type Call, resultOf } from "../../api/named/call.ts";
 import type { CallOptions, OneWayOptions } from "../../api/named/handle.ts";
 import { displayAs, NOT_ACTIONS } from "../../api/named/handle-display.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
@@ -118,7 +118,7 @@ class Stub {
   }
 
   #send(call: Call): unknown {
-    const header = call[1] === Verb.HEADER ? this.#header : undefined;
+    const header = actionOf(call) === Verb.HEADER ? this.#header : undefined;
     const mayRepeat =
       typeof header === "object" && (header.idempotencyKey ?? header.ticket) !== undefined;
     return mayRepeat ? this.#sendUntilCertain(call, UNCERTAIN_RETRIES) : this.#sendOnce(call);
@@ -153,7 +153,7 @@ class Stub {
       (error) => {
         const isCutOff =
           error instanceof UndeliverableError && this.#caller.isStopping?.() === true;
-        throw isCutOff ? new MeshStoppedError() : withName(error, call[0]);
+        throw isCutOff ? new MeshStoppedError() : withName(error, agentOf(call));
       },
     );
   }

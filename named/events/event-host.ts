@@ -50,7 +50,7 @@ export class EventHost {
     this.#parts = parts;
     this.#queue = new NoticeQueue(BATCH_BYTES, async (notices) => {
       await committed(parts.thread);
-      await parts.callMain({ notices });
+      await parts.callMain({ type: "deliver", notices });
     });
   }
 

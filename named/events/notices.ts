@@ -59,10 +59,11 @@ export interface Posted {
   readonly notice: Notice;
 }
 
-/** What a worker asks of main: to deliver notices, or which of these hubs are gone. */
+/** What a worker asks of main, which first waits until no takeover can undo the node's commits so far. */
 export type EventRequest =
-  | { readonly notices: readonly Posted[] }
-  | { readonly hubs: readonly string[] };
+  | { readonly type: "confirm" }
+  | { readonly type: "deliver"; readonly notices: readonly Posted[] }
+  | { readonly type: "find gone hubs"; readonly hubs: readonly string[] };
 
 /** Whether a transaction failed only because the disk or the store cannot take it now. */
 export function isOutage(error: unknown): boolean {

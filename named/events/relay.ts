@@ -49,11 +49,11 @@ export class EventRelay {
   }
 
   /** Answers a worker. */
-  serve(request: EventRequest): readonly string[] | undefined {
+  serve(request: Exclude<EventRequest, { type: "confirm" }>): readonly string[] | undefined {
     const live = this.#network.hubs();
     for (const hub of this.#queues.keys()) if (!live.includes(hub)) this.#queues.delete(hub);
     for (const hub of live) this.#missedMs.delete(hub);
-    if ("hubs" in request)
+    if (request.type === "find gone hubs")
       return request.hubs.filter((hub) => !live.includes(hub) && this.#isOverdue(hub));
     for (const posted of request.notices)
       if (live.indexOf(posted.hub) > 0) this.#queueOf(posted.hub).add(posted);

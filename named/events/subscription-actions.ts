@@ -139,7 +139,10 @@ export class SubscriptionActions {
   async #sweep(ctx: KindContext, transaction: Transaction): Promise<void> {
     const { byId, hubs, position } = subscribersOf(transaction);
     if (byId.size === 0) return this.#scheduleSweep(transaction, undefined);
-    const gone = (await this.#parts.callMain({ hubs: [...hubs.keys()] })) as readonly string[];
+    const gone = (await this.#parts.callMain({
+      type: "find gone hubs",
+      hubs: [...hubs.keys()],
+    })) as readonly string[];
     const { notices } = this.#events.changesOf(transaction);
     for (const [hub, subscribers] of hubs)
       notices.push([hub, { type: "heartbeat", position, subscribers }]);

@@ -7,6 +7,7 @@ type Reply = { readonly value?: unknown; readonly error?: ErrorDetails };
 
 /** A call under an id, or without `call` the abort of the one with that id. */
 export interface GroupRequest {
+  readonly type: "group";
   readonly id: string;
   readonly call?: Call;
 }
@@ -18,11 +19,15 @@ export async function callMain(
   call: Call,
 ): Promise<unknown> {
   const { signal, ...options } = call.options;
-  const abort = (): unknown => send({ id }).catch(() => {});
+  const abort = (): unknown => send({ type: "group", id }).catch(() => {});
   signal?.throwIfAborted();
   signal?.addEventListener("abort", abort, { once: true });
   try {
-    const { value, error } = (await send({ id, call: { ...call, options } })) as Reply;
+    const { value, error } = (await send({
+      type: "group",
+      id,
+      call: { ...call, options },
+    })) as Reply;
     if (error === undefined) return value;
     signal?.throwIfAborted();
     throw reviveError(error);

@@ -7,7 +7,7 @@ import type { SectorOperation } from "../../actors/operations/sector/sector-oper
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import { isOutside } from "../../actors/thread/message-id.ts";
-import { type Call, isCall } from "../../api/named/call.ts";
+import { actionOf, agentOf, argumentsOf, type Call, isCall } from "../../api/named/call.ts";
 import type { Delivery } from "../../api/named/devices.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -22,8 +22,8 @@ const LEEWAY_MS = 100;
 
 /** Whether a message names the agent or its kind. Its caller then expects the reply of a call. */
 export function isCallOf(message: unknown, { name, kind }: Activation): message is Call {
-  if (!isCall(message) || (message[0] !== kind?.name && message[0] !== name)) return false;
-  const [, verb] = message;
+  if (!isCall(message) || ![kind?.name, name].includes(agentOf(message))) return false;
+  const verb = actionOf(message);
   return typeof verb === "string" || verb === Verb.MESSAGE || verb === Verb.LISTED;
 }
 
@@ -81,8 +81,8 @@ function contentOf(
 ): Pick<Delivery, "action" | "args" | "payload"> {
   const call = message as Call;
   if (!isCalled) return { payload: message };
-  if (call[1] === Verb.MESSAGE) return { payload: call[2] };
-  const actionAt = call[1] === Verb.LISTED ? 3 : 1;
+  if (actionOf(call) === Verb.MESSAGE) return { payload: argumentsOf(call)[0] };
+  const actionAt = actionOf(call) === Verb.LISTED ? 3 : 1;
   return { action: String(call[actionAt]), args: call.slice(actionAt + 1) };
 }
 

@@ -84,7 +84,11 @@ export class DeviceHost {
 
   async #send(messages: Outgoing): Promise<void> {
     try {
-      await this.#parts.callMain({ devices: "send", messages, buffers: buffersIn(messages) });
+      await this.#parts.callMain({
+        type: "send to devices",
+        messages,
+        buffers: buffersIn(messages),
+      });
     } catch (error) {
       // One message that cannot be copied to main must not hold up the others.
       if (messages.length === OUTGOING_ITEMS) this.#unsendable(messages, error);
@@ -104,7 +108,7 @@ export class DeviceHost {
   async #poll(): Promise<void> {
     const { thread, callMain } = this.#parts;
     for (let isFirst = true; ; isFirst = false) {
-      const updates = await callMain({ devices: "poll", thread: thread.view.thread, isFirst });
+      const updates = await callMain({ type: "poll devices", thread: thread.view.thread, isFirst });
       await thawed(thread);
       thread.context.refreshClock();
       this.#apply(updates as Updates, isFirst);

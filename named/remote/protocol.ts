@@ -33,8 +33,12 @@ export const REPORT_ITEMS = 6;
 
 /** A worker's request. A `poll` is answered with {@link Updates} once there are any, and confirms the previous ones. */
 export type DeviceRequest =
-  | { readonly devices: "poll"; readonly thread: number; readonly isFirst: boolean }
-  | { readonly devices: "send"; readonly messages: Outgoing; readonly buffers: Uint8Array[] };
+  | { readonly type: "poll devices"; readonly thread: number; readonly isFirst: boolean }
+  | {
+      readonly type: "send to devices";
+      readonly messages: Outgoing;
+      readonly buffers: Uint8Array[];
+    };
 
 /** What has happened since a worker's last poll. The worker also empties its heartbeat ring. */
 export interface Updates {
@@ -55,9 +59,4 @@ export interface Updates {
 /** Whether a key or action can be one level of an MQTT topic. A broker disconnects a client for control characters. */
 export function isTopicLevel(text: string): boolean {
   return /^[^/+#\p{Cc}\p{Cs}\p{Noncharacter_Code_Point}]{1,512}$/u.test(text);
-}
-
-/** Whether a worker's request to main is about devices. */
-export function isDeviceRequest(request: unknown): request is DeviceRequest {
-  return (request as DeviceRequest).devices !== undefined;
 }

@@ -104,7 +104,7 @@ export class RunLog {
     const { thread, callMain } = this.#parts;
     await committed(thread);
     if (!thread.plan.hasNodes) return true;
-    await callMain({ notices: [] });
+    await callMain({ type: "confirm" });
     // The last states of a sector that is leaving may have been read already.
     const { placement, topology } = thread.view;
     const coordinator = coordinatorOf(

@@ -1,6 +1,6 @@
 import { DeadLetterCode } from "../../actors/sending/dead-letter-code.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
-import type { Call } from "../../api/named/call.ts";
+import { agentOf, type Call } from "../../api/named/call.ts";
 import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import type { NamedThread } from "../thread.ts";
 
@@ -21,7 +21,7 @@ export function deadLetterCall(thread: NamedThread, row: number, call: Call): vo
     kind: FrameKind.TELL,
     priority: 1,
     flags: journal === undefined ? 0 : FrameFlag.DURABLE,
-    target: coordinatorOfName(view.topology, call[0]),
+    target: coordinatorOfName(view.topology, agentOf(call)),
     source: row,
     operation: journal?.origin ?? 0,
     sequence: ++context.sequence,

@@ -14,6 +14,7 @@ const COMPILED_FIELD =
 
 /** A worker's request that main warn of a class. */
 export interface ClassWarning {
+  readonly type: "class warning";
   readonly className: string;
   readonly path: string;
 }
@@ -39,7 +40,7 @@ export function instanceCheck(warn?: (warning: ClassWarning) => void): ValuePoli
       throw new UnsupportedValueError(pathOf(), problem);
     }
     accepted.add(prototype);
-    if (classes.length > 0) warn?.({ className, path: pathOf() });
+    if (classes.length > 0) warn?.({ type: "class warning", className, path: pathOf() });
   };
 }
 
@@ -65,19 +66,13 @@ function hasPrivateField(source: string): boolean {
   return COMPILED_FIELD.test(code);
 }
 
-/** Main's end: answers the workers' {@link ClassWarning}s with one warning for each class, and passes on other requests. */
-export function withClassWarnings(
-  serve: (request: unknown) => Promise<unknown>,
-): (request: unknown) => Promise<unknown> {
+/** Main's end: turns the workers' {@link ClassWarning}s into one warning for each class. */
+export function classWarner(): (warning: ClassWarning) => void {
   const warned = new Set<string>();
-  return (request) => {
-    const { className, path } = Object(request) as Partial<ClassWarning>;
-    if (className === undefined) return serve(request);
-    if (!warned.has(className) && warned.size < MAX_WARNINGS) {
-      warned.add(className);
-      const text = `${path}: an instance of ${className} is stored without its class, so later actions get its own properties and none of its methods. Store plain data.`;
-      emitConversionWarning(text);
-    }
-    return Promise.resolve();
+  return ({ className, path }) => {
+    if (warned.has(className) || warned.size === MAX_WARNINGS) return;
+    warned.add(className);
+    const text = `${path}: an instance of ${className} is stored without its class, so later actions get its own properties and none of its methods. Store plain data.`;
+    emitConversionWarning(text);
   };
 }

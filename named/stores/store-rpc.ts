@@ -4,14 +4,20 @@ import { type PackedAgents, packAgents, unpackAgents } from "./packed-agents.ts"
 import type { StoreAccess } from "./store.ts";
 
 type Method = keyof StoreAccess;
-type StoreRequest = readonly [method: Method, ...args: unknown[]];
+
+/** A call of one of the store's methods. */
+export interface StoreRequest {
+  readonly type: "store";
+  readonly method: Method;
+  readonly args: readonly unknown[];
+}
 
 /** The worker's end, over a function that calls {@link serveStore} on main. */
-export function remoteStore(call: (request: unknown) => Promise<unknown>): StoreAccess {
+export function remoteStore(call: (request: StoreRequest) => Promise<unknown>): StoreAccess {
   const method =
     (name: Method) =>
     (...args: unknown[]): Promise<never> =>
-      call([name, ...args] satisfies StoreRequest) as Promise<never>;
+      call({ type: "store", method: name, args }) as Promise<never>;
   return {
     load: method("load"),
     save: (agents) => method("save")(packAgents(agents)),
@@ -28,8 +34,7 @@ export function remoteStore(call: (request: unknown) => Promise<unknown>): Store
 }
 
 /** Main's end: carries out one request. */
-export function serveStore(store: StoreAccess, request: unknown): Promise<unknown> {
-  const [method, ...args] = request as StoreRequest;
+export function serveStore(store: StoreAccess, { method, args }: StoreRequest): Promise<unknown> {
   if (method === "save") return store.save(unpackAgents(args[0] as PackedAgents));
   const serve = store[method];
   return serve === undefined ? Promise.resolve(undefined) : Reflect.apply(serve, store, args);

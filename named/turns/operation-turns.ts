@@ -238,12 +238,12 @@ function isNewerThanList(
 
 /** The arrays are copied because the payload is frozen, and V8 reads frozen arrays slowly. */
 function sharedCall(payload: Call): SharedCall {
-  const isListed = payload[1] === Verb.LISTED;
+  const isListed = actionOf(payload) === Verb.LISTED;
   const [action, ...args] = payload.slice(isListed ? 3 : 1) as [string, ...unknown[]];
   const listedMs = isListed ? [...(payload[2] as number[])] : undefined;
   const header =
     typeof listedMs?.at(-1) === "number" ? undefined : (listedMs?.pop() as unknown as CallHeader);
-  return { payload, listedMs, header, call: [payload[0], action, ...args], action, args };
+  return { payload, listedMs, header, call: [agentOf(payload), action, ...args], action, args };
 }
 
 /** Decodes the state now, so that the action need not at T. */

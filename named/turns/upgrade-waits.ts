@@ -26,7 +26,9 @@ export class UpgradeWaits {
       const key = `${sector} ${feature}`;
       const report =
         this.#reports.get(key) ??
-        this.#report({ sector, feature }).finally(() => this.#reports.delete(key));
+        this.#report({ type: "missing feature", sector, feature }).finally(() =>
+          this.#reports.delete(key),
+        );
       this.#reports.set(key, report);
       if (mayWait) cell.waitsFor(`a node whose kinds have ${feature}`);
       isWanted = mayWait && (await report);

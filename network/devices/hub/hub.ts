@@ -241,7 +241,8 @@ export class LocalDevices implements DeviceHub {
 
   /** Carries out a worker's request. */
   async serve(request: DeviceRequest): Promise<unknown> {
-    if (request.devices === "poll") return this.#channels[request.thread - 1].poll(request.isFirst);
+    if (request.type === "poll devices")
+      return this.#channels[request.thread - 1].poll(request.isFirst);
     const { messages } = request;
     restoreBuffers(request.buffers);
     for (let at = 0; at < messages.length; at += OUTGOING_ITEMS) {

@@ -14,8 +14,7 @@ import { isOfMain } from "../../../mailbox/journal-entry.ts";
 import { Count, SLOT_FRAME } from "../../../mailbox/layout.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../../mailbox/sent-digests.ts";
-import { type CallHeader, fieldsOf } from "../../../named/calls/call-header.ts";
-import { Verb } from "../../../named/calls/protocol.ts";
+import { fieldsOf, headerOf } from "../../../named/calls/call-header.ts";
 import { NameMap } from "../../../storage/journal/name-map.ts";
 import type { UnfinishedMessage } from "../../../storage/journal/orphaned-journal.ts";
 import { MessageBlock } from "../transport/message-block.ts";
@@ -246,11 +245,7 @@ export class NodeGateway implements Gateway {
     try {
       const at = held.slot + SLOT_FRAME;
       const call = this.#payloadReader.decodeAt(custody.words, custody.bytes, at);
-      return (
-        isCall(call) &&
-        call[1] === Verb.HEADER &&
-        fieldsOf(call[2] as CallHeader).idempotencyKey !== undefined
-      );
+      return isCall(call) && fieldsOf(headerOf(call)).idempotencyKey !== undefined;
     } catch {
       // It becomes a dead letter on its way.
       return false;

@@ -1,0 +1,40 @@
+/** What a worker asks of the main thread. */
+import type { FeatureRequest } from "./calls/code-features.ts";
+import type { EventRequest } from "./events/notices.ts";
+import type { GroupRequest } from "./groups/group-rpc.ts";
+import type { DeviceRequest } from "./remote/protocol.ts";
+import { type ClassWarning, classWarner } from "./state/stored-classes.ts";
+import type { StoreAccess } from "./stores/store.ts";
+import { type StoreRequest, serveStore } from "./stores/store-rpc.ts";
+
+/** The requests that `NamedClient.serve` answers. */
+export type ClientRequest = GroupRequest | EventRequest | FeatureRequest;
+
+/** Every request. */
+export type MainRequest = ClientRequest | StoreRequest | DeviceRequest | ClassWarning;
+
+/** Who answers them. */
+export interface MainServers {
+  readonly store: StoreAccess;
+  client(request: ClientRequest): Promise<unknown>;
+  devices(request: DeviceRequest): unknown;
+}
+
+/** Main's end. Rejects with the error of the server that a request is for. */
+export function mainServer(servers: MainServers): (request: unknown) => Promise<unknown> {
+  const warn = classWarner();
+  return async (given) => {
+    const request = given as MainRequest;
+    switch (request.type) {
+      case "store":
+        return serveStore(servers.store, request);
+      case "poll devices":
+      case "send to devices":
+        return servers.devices(request);
+      case "class warning":
+        return warn(request);
+      default:
+        return servers.client(request);
+    }
+  };
+}
