@@ -1,6 +1,7 @@
 /** Errors in a run's history. A replay must take the same branch on one as the attempt that caught it. */
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import * as meshErrors from "../../api/actor/errors.ts";
+import { LlmError } from "../../api/actor/llm-error.ts";
 import { RefusalError } from "../../api/actor/refusal.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 
@@ -15,7 +16,7 @@ type ErrorClass = abstract new (...args: never[]) => Error;
 
 const BUILT_IN = {
   ...{ Error, TypeError, RangeError, SyntaxError, ReferenceError, URIError, EvalError },
-  ...{ AggregateError, DOMException, RefusalError, ...meshErrors },
+  ...{ AggregateError, DOMException, LlmError, RefusalError, ...meshErrors },
 };
 
 /** Encodes what was thrown, and restores it with its class if that is built in or the kinds' module exports it. */
@@ -75,7 +76,7 @@ export class StoredErrors {
         (key) => key in value && !own.includes(key),
       );
       return {
-        [CLASS]: this.#nameOf(value),
+        [CLASS]: this.#nameOf(value, value === thrown),
         hidden: fields(value, hidden),
         own: fields(value, own),
       };
@@ -89,12 +90,12 @@ export class StoredErrors {
     }
   }
 
-  /** The name of the error's class, or of its nearest ancestor that has one. */
-  #nameOf(error: Error): string {
+  /** The name of the error's class, or of its nearest ancestor that has one. A cause, often a library's, gets no warning. */
+  #nameOf(error: Error, mayWarn: boolean): string {
     const own = Object.getPrototypeOf(error);
     let prototype = own;
     while (!this.#names.has(prototype)) prototype = Object.getPrototypeOf(prototype);
-    if (prototype !== own && !this.#warned.has(own)) {
+    if (mayWarn && prototype !== own && !this.#warned.has(own)) {
       this.#warned.add(own);
       this.#warn(own.constructor?.name || error.name);
     }
