@@ -12,6 +12,8 @@ export interface NamedModuleOptions {
   readonly kinds: string | undefined;
   readonly remoteKinds: readonly RemoteKindSettings[];
   readonly llm: ModelPlan | undefined;
+  /** For the `configure` of the kinds' module. */
+  readonly agentOptions?: unknown;
 }
 
 /** The code of the language model, which only a mesh with `llm` loads. */

@@ -1,7 +1,9 @@
 /** The built-in agent module of named rows. It loads the user's kinds, so the journal never sees their file name. */
 
 import type { Behavior } from "../api/actor/behavior.ts";
+import { MeshError } from "../api/actor/errors.ts";
 import type { AgentHost } from "../api/mesh/agent-api.ts";
+import { loadErrorText } from "../platform/modules/load-error.ts";
 import { importUserModule } from "../platform/modules/user-module.ts";
 import { NamedHost } from "./host.ts";
 import type { ModelPorts } from "./llm/thread-model.ts";
@@ -16,9 +18,21 @@ let importedModel: ModelCode | undefined;
 export async function configure(options: unknown): Promise<void> {
   // Seen by `createMesh`, whichever copy of the package the module imports.
   Reflect.set(globalThis, Symbol.for("mesh-30k.worker"), true);
-  const { kinds, llm } = options as NamedModuleOptions;
+  const { kinds, llm, agentOptions } = options as NamedModuleOptions;
   if (llm !== undefined) importedModel = await import("./llm/thread-model.ts");
   if (kinds !== undefined) imported = await importUserModule(kinds, "kinds");
+  await configureKinds(imported, agentOptions);
+}
+
+/** Gives `agentOptions`, if there are any, to the `configure` export of the kinds. Rejects with MESH_KINDS_MODULE. */
+export async function configureKinds(kinds: object | undefined, options: unknown): Promise<void> {
+  const { configure: own } = Object(kinds);
+  try {
+    if (options !== undefined && typeof own === "function") await own(options);
+  } catch (cause) {
+    const text = `kinds: configure threw: ${loadErrorText(cause)}`;
+    throw new MeshError("MESH_KINDS_MODULE", text, { cause });
+  }
 }
 
 /** The behavior of the imported kinds. */

@@ -2,6 +2,7 @@ import { InvalidOptionError, MeshError, MeshStoppedError } from "../api/actor/er
 import type { ActorRef } from "../api/actor/ref.ts";
 import type { Mesh, MeshEvents } from "../api/mesh/mesh-api.ts";
 import { isOccupiedAtStart } from "../coordination/topology/topology.ts";
+import { configureKinds } from "../named/named-agent.ts";
 import { MemoryStore } from "../named/stores/memory-store.ts";
 import { readOptions } from "../runtime/config/options.ts";
 import { readRemoteKinds } from "../runtime/config/remote-kinds.ts";
@@ -140,6 +141,7 @@ export class TestRun {
   /** Starts the first process, or the next one after a clean stop. */
   async start(): Promise<void> {
     await this.#code.agent?.configure?.(this.machine.options.agentOptions);
+    await configureKinds(this.#code.kinds, this.machine.options.agentOptions);
     await this.#boot();
     await this.#checkStart();
   }

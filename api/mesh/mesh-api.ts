@@ -565,7 +565,7 @@ export interface MeshOptions {
    * the same options. Equal options share their budgets and back-off with those agents.
    */
   readonly llm?: LlmAgentOptions | undefined;
-  /** Passed to the `configure(options)` export of each module that has no options of its own. Must be cloneable. */
+  /** Passed to the `configure(options)` export of `kinds`, and of each module without options of its own. Must be cloneable. */
   readonly agentOptions?: unknown;
   /** Default: that of `from`, or else 100 sectors of 10 clusters of 30 agents. */
   readonly topology?: TopologyOptions;

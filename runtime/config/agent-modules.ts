@@ -60,6 +60,7 @@ export function readModules(
     kinds: options.kinds === undefined ? undefined : moduleUrl(options.kinds, "kinds"),
     remoteKinds: readRemoteKinds(options).map(workerSettingsOf),
     llm: planModel(options.llm, fixed, threads),
+    agentOptions: options.agentOptions,
   };
   if (fixed === undefined)
     return { modules: [namedUrl()], moduleOptions: [named], moduleOf: undefined };
