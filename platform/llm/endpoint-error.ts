@@ -34,6 +34,8 @@ const STATUS_BY_NAME: readonly (readonly [RegExp, number])[] = [
   [/rate_?limit|too_many_requests|resource_exhausted/i, 429],
   [/authentication|invalid_api_key/i, 401],
   [/permission/i, 403],
+  // The Responses API has a code for each fault of an image, one of which ends in `not_found`.
+  [/invalid_prompt|_image|image_|policy/i, 400],
   [/not_?found/i, 404],
   [/invalid_(?:request|argument)|bad_?request|validation|content_filter|tool_use_failed/i, 400],
 ];

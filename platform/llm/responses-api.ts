@@ -88,6 +88,8 @@ export class ResponsesReader {
   /** By item id. */
   readonly #callIds = new Map<unknown, unknown>();
   readonly #items: Fields[] = [];
+  /** Whether the message that is being streamed is a remark on the way to the answer. */
+  #isCommentary = false;
 
   constructor(onChunk: (chunk: Fields) => void) {
     this.#onChunk = onChunk;
@@ -99,9 +101,12 @@ export class ResponsesReader {
     const item = fieldsOf(event.item);
     const field = TEXT_EVENTS.get(type);
     if (field !== undefined) {
-      this.#streamed.add(field);
-      this.#emitDelta({ [field]: delta });
-    } else if (type === "response.output_item.added" && item.type === "function_call") {
+      const part = field === "content" && this.#isCommentary ? "commentary" : field;
+      this.#streamed.add(part);
+      this.#emitText(part, delta);
+    } else if (type === "response.output_item.added" && item.type === "message")
+      this.#isCommentary = item.phase === "commentary";
+    else if (type === "response.output_item.added" && item.type === "function_call") {
       this.#callIds.set(item.id ?? item.call_id, item.call_id);
       this.#emitToolCall(item.call_id, item.name, "");
     } else if (
@@ -155,10 +160,16 @@ export class ResponsesReader {
       ...listOf(item.summary),
       ...listOf(item.content),
     ]) {
-      const field = item.type === "reasoning" ? "reasoning" : refusal ? "refusal" : "content";
+      const own = item.phase === "commentary" ? "commentary" : "content";
+      const field = item.type === "reasoning" ? "reasoning" : refusal ? "refusal" : own;
       this.#emitDelta({ annotations: annotations ?? null });
-      if (!this.#streamed.has(field)) this.#emitDelta({ [field]: textOf(text ?? refusal) });
+      if (!this.#streamed.has(field)) this.#emitText(field, textOf(text ?? refusal));
     }
+  }
+
+  /** Commentary counts as reasoning, so that the text is the final answer alone. */
+  #emitText(part: string, text: unknown): void {
+    this.#emitDelta({ [part === "commentary" ? "reasoning" : part]: text });
   }
 
   #emitToolCall(id: unknown, name: unknown, text: unknown): void {

@@ -188,6 +188,37 @@ describe("the Responses API", () => {
     },
   );
 
+  test.each([true, false])(
+    "keeps commentary out of the answer (streamed: %s)",
+    async (isStreamed) => {
+      const items = [
+        { ...message("Looking."), phase: "commentary" },
+        { ...message("Rain."), phase: "final_answer" },
+      ];
+      const events = items.flatMap((item) => [
+        { type: "response.output_item.added", item: { ...item, content: [] } },
+        { type: "response.output_text.delta", delta: item.content[0].text },
+      ]);
+      const reply = isStreamed
+        ? [...events, { type: "response.completed", response: whole(items) }]
+        : whole(items);
+      const { bot } = await botAt(() => reply, {}, { api: "responses" });
+      expect((await bot.complete()).text).toBe("Rain.");
+    },
+  );
+
+  test.each(["invalid_prompt", "invalid_image", "image_file_not_found"])(
+    "sends a request with %s once",
+    async (code) => {
+      const reply = [
+        { type: "response.failed", response: { error: { code, message: "refused" } } },
+      ];
+      const { bot, requests } = await botAt(() => reply, {}, { api: "responses" });
+      await expect(bot.complete()).rejects.toMatchObject({ code: "MESH_LLM_REJECTED" });
+      expect(requests).toHaveLength(1);
+    },
+  );
+
   test("has output, the limit and errors", async () => {
     const replies = [
       {
