@@ -11,16 +11,41 @@ const OPERATORS: Readonly<Record<string, string>> = {
   ">=": "gte",
 };
 const LITERAL = /^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?)$/;
+const GROUPED = /^-?[1-9]\d{0,2}(?:,\d{3})+(?:\.\d+)?$/;
 const DATE = /^\d{4}-\d\d-\d\d(?:T[\d:.]+(?:Z|[+-]\d\d:\d\d)?)?$/;
 
-/** Reads a line of conditions. Throws UsageError. */
-export function whereOfText(text: string): Where {
-  const line = text.trim();
-  return whereOfWords(line.startsWith("{") ? [line] : wordsOf(line));
+/** Whether some agent has a value of this field that passes a comparison. */
+export type Probe = (field: string, comparison: Comparison) => Promise<boolean>;
+
+/**
+ * Reads a line or the words of conditions. A range matches values of one type, so a bound such as `2026-01-01` or `10115`
+ * gets the type that its field has. Rejects with UsageError, also if the field has both.
+ */
+export async function whereOf(given: string | readonly string[], has: Probe): Promise<Where> {
+  const line = typeof given === "string" ? given.trim() : "";
+  const words = typeof given !== "string" ? given : line.startsWith("{") ? [line] : wordsOf(line);
+  const texts = new Set<string>();
+  for (const field of ambiguousFields(words)) {
+    if (!(await has(field, { gte: "" }))) continue;
+    if (await has(field, { gte: -Number.MAX_VALUE })) {
+      const text = `find: where: ${field} has both text and numbers; give the range as JSON, such as {"${field}":{"gte":"1"}}`;
+      throw new UsageError(text, "find", "where");
+    }
+    texts.add(field);
+  }
+  return whereOfWords(words, texts);
 }
 
-/** Reads one condition from each word. Throws UsageError. */
-export function whereOfWords(words: readonly string[]): Where {
+/** The fields with a bound that can be a number or a text. */
+export function ambiguousFields(words: readonly string[]): string[] {
+  return (words[0]?.startsWith("{") ? [] : words).flatMap((word) => {
+    const [, field, sign, text] = CONDITION.exec(word) ?? [];
+    return OPERATORS[sign] && typeof typed(text) === "number" ? [field] : [];
+  });
+}
+
+/** Reads one condition from each word. The bounds of `texts` stay text. Throws UsageError. */
+export function whereOfWords(words: readonly string[], texts?: ReadonlySet<string>): Where {
   if (words[0]?.startsWith("{")) return fromJson(words.join(" "));
   const where = new Map<string, Comparison>();
   for (const word of words) {
@@ -32,7 +57,7 @@ export function whereOfWords(words: readonly string[]): Where {
     const test =
       operator === undefined
         ? { in: [...new Set([...(before?.in ?? []), typed(text), text])] }
-        : { [operator]: typed(text) };
+        : { [operator]: texts?.has(field) ? text : typed(text) };
     where.set(field, { ...before, ...test });
   }
   return Object.fromEntries(where);
@@ -40,6 +65,7 @@ export function whereOfWords(words: readonly string[]): Where {
 
 function typed(text: string): IndexValue {
   if (LITERAL.test(text)) return JSON.parse(text);
+  if (GROUPED.test(text)) return Number(text.replaceAll(",", ""));
   const ms = DATE.test(text) ? Date.parse(text) : Number.NaN;
   return Number.isNaN(ms) ? text : ms;
 }

@@ -70,6 +70,8 @@ test("find reads conditions, and inspect shows the details; both escape users' t
   expect(await keys("label=10115 'label=two words'")).toBe("ab");
   expect(await keys('label="two words"')).toBe("b");
   expect(await keys("total>2026-01-01")).toBe("c");
+  expect(await keys("total>=1,000")).toBe("c");
+  expect(await keys("label>=10000 label<2026-01-01")).toBe("a");
   expect(await keys(`'{"label": 10115}'`)).toBe("");
   expect((await type("find order --limit 2")).page).toContain("more agents match");
   expect((await type("find order")).page).not.toContain("\u001b");

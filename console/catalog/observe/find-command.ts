@@ -5,7 +5,7 @@ import type { Match, Where } from "../../../api/named/queries.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { countOption } from "../../command/parameters.ts";
 import { anything, flag, text } from "../../command/values.ts";
-import { whereOfText, whereOfWords } from "../../command/where.ts";
+import { ambiguousFields, type Probe, whereOf, whereOfWords } from "../../command/where.ts";
 import type { Style } from "../../terminal/style.ts";
 import { table } from "../../terminal/table.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
@@ -32,7 +32,11 @@ export const findCommand: MeshCommand = meshCommand({
       schema: anything("conditions such as status=open").optional(),
       help: "conditions such as status=open, or the JSON object that mesh.find takes",
       place: "rest",
-      fromWords: (words) => (words.length === 0 ? undefined : whereOfWords(words)),
+      fromWords: (words) => {
+        const where = words.length === 0 ? undefined : whereOfWords(words);
+        // Only the mesh knows the type of such a field.
+        return ambiguousFields(words).length > 0 ? [...words] : where;
+      },
     },
     orderBy: {
       schema: text("the name of a field").optional(),
@@ -56,7 +60,14 @@ export const findCommand: MeshCommand = meshCommand({
         "MESH_UNKNOWN_KIND",
         "this mesh has no kinds; start it with --kinds, or use `agents`",
       );
-    const conditions = typeof where === "string" ? whereOfText(where) : (where as Where);
+    const { named } = mesh;
+    const has: Probe = async (field, comparison) => {
+      for await (const _ of named.find(kind, { [field]: comparison }, { limit: 1, signal }))
+        return true;
+      return false;
+    };
+    const isWritten = typeof where === "string" || Array.isArray(where);
+    const conditions = isWritten ? await whereOf(where, has) : (where as Where);
     const options = {
       ...(orderBy !== undefined && { orderBy }),
       reverse,
