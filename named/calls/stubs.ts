@@ -4,6 +4,7 @@ import type { NameTable } from "../../actors/thread/name-table.ts";
 import { checkKey, hashOf, hashPrefix, sectorOfHash } from "../../actors/thread/names.ts";
 import type { AskOptions } from "../../api/actor/context.ts";
 import {
+  AgentFailedError,
   InvalidOptionError,
   MeshError,
   MeshStoppedError,
@@ -151,8 +152,9 @@ class Stub {
     return this.#caller.ask(this.#target, call, this.#options).then(
       (answer) => this.#resultOf(answer, call),
       (error) => {
-        const isCutOff =
-          error instanceof UndeliverableError && this.#caller.isStopping?.() === true;
+        // An action's own errors are answers, so these are the runtime's.
+        const isEnded = error instanceof UndeliverableError || error instanceof AgentFailedError;
+        const isCutOff = isEnded && this.#caller.isStopping?.() === true;
         throw isCutOff ? new MeshStoppedError() : withName(error, agentOf(call));
       },
     );

@@ -66,7 +66,7 @@ export function checkedField(label: string, name: unknown): string {
   );
 }
 
-/** A value as the index has it. Throws InvalidOptionError. */
+/** A value as the index has it, with U+FFFD for half a character, which `slice` can leave. Throws InvalidOptionError. */
 export function scalarOf(label: string, given: unknown): Scalar {
   const value = given instanceof Date ? given.getTime() : given;
   if (value === null || typeof value === "boolean" || Number.isFinite(value))
@@ -74,10 +74,9 @@ export function scalarOf(label: string, given: unknown): Scalar {
   // NUL takes two bytes in an entry, and PostgreSQL limits an entry's size.
   if (
     typeof value === "string" &&
-    value.isWellFormed() &&
     Buffer.byteLength(value.replaceAll("\0", "00")) <= MAX_TEXT_BYTES
   )
-    return value;
+    return value.toWellFormed();
   throw new InvalidOptionError(
     label,
     given,

@@ -19,7 +19,10 @@ export function nextCronMs(
 ): number | undefined {
   // Loaded on first use: every worker would otherwise pay for it at its start.
   const { Cron } = require("croner") as typeof import("croner");
-  return new Cron(expression, { timezone: timeZone }).nextRun(new Date(afterMs))?.getTime();
+  // Without the rule, a list of hours would count as an interval when the clocks change.
+  return new Cron(expression, { timezone: timeZone, fixedTimeRule: "no-wildcard" })
+    .nextRun(new Date(afterMs))
+    ?.getTime();
 }
 
 /** Like {@link nextCronMs}, for a user's input. Throws InvalidOptionError, also if no time matches. */

@@ -350,3 +350,32 @@ describe("mistakes", () => {
     );
   });
 });
+
+test("the kinds are configured with agentOptions before their first action", async () => {
+  const kinds = kindsModule(`let sender;
+    export async function configure(options) {
+      await new Promise((resolve) => setTimeout(resolve, 20));
+      sender = options.sender.trim();
+    }
+    export const mailer = defineKind({ state: () => ({}), actions: { sender: () => sender } });`);
+  await using mesh = await startNamed({ kinds, workers: 1, agentOptions: { sender: "noreply" } });
+  expect(await mesh.get("mailer", "m").sender()).toBe("noreply");
+  await expect(startNamed({ kinds, workers: 1, agentOptions: {} })).rejects.toMatchObject({
+    code: "MESH_KINDS_MODULE",
+    message: expect.stringMatching(/configure threw.*trim/),
+  });
+});
+
+test("a running call that a stop cuts off rejects with MESH_STOPPED", async () => {
+  const kinds = kindsModule(`export const report = defineKind({ state: () => ({}), actions: {
+    build(ctx) { ctx.local.isBusy = true; return new Promise(() => {}); },
+    isBusy: { read: (ctx) => ctx.local.isBusy } } });`);
+  const mesh = await startNamed({ kinds, workers: 1 });
+  const call = mesh
+    .get("report", "r")
+    .build()
+    .catch((error) => error.code);
+  await until("it runs", () => mesh.get("report", "r").isBusy());
+  await mesh.stop({ deadlineMs: 100 });
+  expect(await call).toBe("MESH_STOPPED");
+});

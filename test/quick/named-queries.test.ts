@@ -25,6 +25,13 @@ const fill = (mesh, length) =>
     Array.from({ length }, (_, n) => mesh.get("order", `k${n}`).set(n % 2 ? "paid" : "open", n)),
   );
 
+test("an index value may end in half a character", async () => {
+  await using mesh = await startNamed({ kinds: orders(), workers: 1 });
+  const status = "cake 🎂".slice(0, 6);
+  await mesh.get("order", "k").set(status, 1);
+  expect(await keysOf(mesh, { status })).toEqual(["k"]);
+});
+
 test("find sees every answered call, of active and stored agents", async () => {
   await using mesh = await startNamed({ kinds: orders() });
   await fill(mesh, 1100);
