@@ -136,9 +136,10 @@ export class Run implements Recorder {
   /** Continues a stored run. */
   resume({ record, entries }: StoredRun): void {
     this.#openLog();
+    // First, because the call that has cancelled it is in the mailbox again.
+    this.isCancelled = record.isCancelled === true;
     this.#becomeRun();
     if (!record.isCancelled) return;
-    this.isCancelled = true;
     const isDelivered = entries.some(({ type, seen }) => type === "cancel" && seen !== undefined);
     if (!isDelivered) this.history.interrupt(this.#cancelled(), true);
   }

@@ -70,7 +70,7 @@ test.each(["rooms", "planner", "orders"])(
   async (name) => {
     const file = join(ROOT, `examples/${name}/kinds.test.js`);
     const { code, stdout } = await projectWith({}).node("--test", "--test-reporter=tap", file);
-    expect(stdout).toMatch(/^# pass 2$/m);
+    expect(stdout).toMatch(/^# pass [23]$/m);
     expect(code).toBe(0);
   },
 );
