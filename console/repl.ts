@@ -275,9 +275,9 @@ export class Repl {
       return await perform(configured, { command, invocation, words, form, signal, reach, onData });
     } catch (error) {
       // The address or kind is unknown, so nothing ran. The line may be a sentence instead.
-      const isUnknown = ["MESH_UNKNOWN_ACTOR", "MESH_UNKNOWN_KIND"].some(
-        (code) => codeOf(error) === code,
-      );
+      const isUnknown =
+        codeOf(error) === "MESH_UNKNOWN_ACTOR" ||
+        (codeOf(error) === "MESH_UNKNOWN_KIND" && !namesAction(this.#frontEnd.commands, line));
       if (!isUnknown || form !== "page" || !this.#dialogue.saysElse(line)) throw error;
       return this.#dialogue.take(line);
     }
