@@ -4,6 +4,7 @@ import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_ARRIVAL_F64, CONTROL_TURNS } from "../../mailbox/layout.ts";
 import { barePlan } from "../config/bare-plan.ts";
 import { warmUp, yieldToWorkers } from "./jit-warmup.ts";
+import { warmUpNamed } from "./named-warmup.ts";
 
 const plan = barePlan({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 }, 1, 65_536);
 
@@ -75,4 +76,8 @@ test("the spare thread pauses around a T, and not long before it", async () => {
   nowMs = 1700;
   await between();
   expect(nowMs).toBe(2100);
+});
+
+test("every named agent of the warm-up acts in each operation", async () => {
+  expect(await warmUpNamed({ ...plan, values: "exact" }, async () => false)).toBe(40 * 270);
 });

@@ -1,4 +1,4 @@
-import type { MeshPlan } from "../../actors/thread/memory.ts";
+import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_ARRIVAL_F64, CONTROL_TURNS } from "../../mailbox/layout.ts";
@@ -52,14 +52,7 @@ export async function warmUp(
   takesOver = false,
   betweenSlices: () => Promise<void> = turnOfEventLoop,
 ): Promise<number> {
-  let sinceMs = systemClock.nowMs();
-  /** Yields the thread when the time slice is used up; true when the warm-up should end. */
-  const pause = async (): Promise<boolean> => {
-    if (systemClock.nowMs() - sinceMs < SLICE_MS) return false;
-    await betweenSlices();
-    sinceMs = systemClock.nowMs();
-    return isOver();
-  };
+  const pause = inSlices(isOver, betweenSlices);
   if (takesOver) {
     const few = new WarmUpMesh(plan, 1, pause);
     for (let i = 0; i < WALKS; i++)
@@ -86,12 +79,36 @@ export async function warmUp(
   return mesh.readyCount;
 }
 
+/** A function that yields the thread when the time slice is used up. It resolves to true when the warm-up should end. */
+export function inSlices(
+  isOver: () => boolean,
+  between: () => Promise<void>,
+): () => Promise<boolean> {
+  let sinceMs = systemClock.nowMs();
+  return async () => {
+    if (systemClock.nowMs() - sinceMs < SLICE_MS) return false;
+    await between();
+    sinceMs = systemClock.nowMs();
+    return isOver();
+  };
+}
+
+/** Whether the T of one of this thread's operations is near, or has passed. */
+export function hasReachedT({ controlDoubles }: ThreadView): boolean {
+  const arrivalMs = controlDoubles[CONTROL_ARRIVAL_F64];
+  return arrivalMs > 0 && arrivalMs - systemClock.nowMs() < BEFORE_T_MS;
+}
+
 /**
  * What a thread awaits between the slices of its warm-up: up to 100 ms while a worker is busy. At full speed,
  * the warm-up and its compiler threads take a whole core for seconds. Under a moderate load it does not wait, so that
  * the spare is soon ready for a crash. It also waits around an operation's T, when the workers need every core.
  */
-export function yieldToWorkers(plan: MeshPlan, clock: Clock = systemClock): () => Promise<void> {
+export function yieldToWorkers(
+  plan: MeshPlan,
+  clock: Clock = systemClock,
+  beforeMs: number = BEFORE_T_MS,
+): () => Promise<void> {
   const controls = Array.from({ length: plan.threads - 1 }, (_, worker) =>
     controlOf(plan.memory.control, worker + 1),
   );
@@ -112,7 +129,7 @@ export function yieldToWorkers(plan: MeshPlan, clock: Clock = systemClock): () =
   const isNearT = (): boolean =>
     doubles.some((control) => {
       const inMs = control[CONTROL_ARRIVAL_F64] - last.atMs;
-      return control[CONTROL_ARRIVAL_F64] > 0 && inMs < BEFORE_T_MS && inMs > -AFTER_T_MS;
+      return control[CONTROL_ARRIVAL_F64] > 0 && inMs < beforeMs && inMs > -AFTER_T_MS;
     });
   const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, BUSY_PAUSE_MS));
   let leftMs = MAX_FOR_OPERATIONS_MS;

@@ -30,13 +30,15 @@ import {
 } from "../modules/behavior-modules.ts";
 import { type Changed, serveVersions, type VersionOrder } from "../modules/reload-channel.ts";
 import { runDuty } from "./duty.ts";
-import { warmUp, yieldToWorkers } from "./jit-warmup.ts";
+import { hasReachedT, inSlices, warmUp, yieldToWorkers } from "./jit-warmup.ts";
 import { MAIN_SERVICE, MainThreadRpc } from "./main-thread-rpc.ts";
 import { bootShard, stopShard } from "./shard-boot.ts";
 import { isOpen, untilOpen, type WarmUpGate } from "./warmup-gate.ts";
 
 /** A successor delays its warm-up this long, ms: by then it has cleared its backlog and repeated crashes are over. */
 const SETTLED_MS = 3_000;
+/** For this long before a T of named agents, the spare leaves the cores to the workers' own warm-up, ms. */
+const WORKERS_FIRST_MS = 3000;
 /** A thread without a turn for this long after its warm-up counts as idle, ms. */
 const IDLE_MS = 1_000;
 
@@ -110,7 +112,12 @@ function practise(plan: MeshPlan): void {
     if (!isNeeded) await shrinkHeap();
   };
   // A failed warm-up is retried when the thread gets its shard, and is logged then.
-  warmUp(plan, () => isNeeded, true, yieldToWorkers(plan)).then(done, () => {});
+  const between = yieldToWorkers(
+    plan,
+    systemClock,
+    plan.topology.named ? WORKERS_FIRST_MS : undefined,
+  );
+  warmUp(plan, () => isNeeded, true, between).then(done, () => {});
 }
 
 /**
@@ -189,8 +196,15 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
       // Not awaited, because the gate may open meanwhile.
       if (!isOpen(gate)) shrinkHeapIfIdle(dispatcher, () => isOver() || isOpen(gate));
       await untilOpen(gate);
+      const { named, startingClusters } = view.topology;
+      if (named > 0) {
+        // It goes on while an operation waits for its T, which is often the only idle time before the first.
+        const isLate = (): boolean => hasReachedT(view) || isStopped();
+        const { warmUpNamed } = await import("./named-warmup.ts");
+        if (!isLate()) await warmUpNamed(plan, inSlices(isLate, yieldToWorkers(plan)));
+      }
       if (isOver()) return;
-      await warmUp(plan, isOver, false, yieldToWorkers(plan));
+      if (startingClusters > 0) await warmUp(plan, isOver, false, yieldToWorkers(plan));
       await shrinkHeapIfIdle(dispatcher, isOver);
     };
     const warn = (error: unknown): void => log.warn({ error }, "JIT warm-up failed");

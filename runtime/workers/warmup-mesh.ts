@@ -4,9 +4,11 @@ import { CustodyReader } from "../../actors/operations/sector/custody-reader.ts"
 import { journalBytes, journalRing } from "../../actors/thread/journal-memory.ts";
 import type { MainSink } from "../../actors/thread/main-sink.ts";
 import { type MeshPlan, viewMemory } from "../../actors/thread/memory.ts";
+import { nameTableBytes } from "../../actors/thread/name-table.ts";
 import type { TimerId, TimerTarget, TimerWheel } from "../../actors/thread/timer-wheel.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import type { Clock } from "../../api/actor/ports.ts";
+import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
 import { lieDown } from "../../mailbox/doorbell.ts";
 import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
@@ -67,7 +69,7 @@ const deaf: MainSink = {
 };
 
 /**
- * The meshes of this thread's warm-ups, three at most. They stay reachable for two reasons. V8 discards optimized code
+ * The meshes of this thread's warm-ups, four at most. They stay reachable for two reasons. V8 discards optimized code
  * when the last object of a shape that it has seen is collected. And once glibc has freed a buffer of several MiB, it
  * serves all smaller ones from pools that it does not give back.
  */
@@ -79,6 +81,11 @@ export class WarmUpMesh {
   readonly clock: { ms: number } = { ms: Math.floor(systemClock.nowMs()) + 0.5 };
   /** READY answers, summed over all operations. */
   readyCount = 0;
+  /** The number of sectors whose agents run, which are the first. */
+  readonly sectors: number = SECTORS;
+  readonly topology: Topology;
+  /** The `NameTable` of a mesh of named agents. */
+  readonly table: SharedArrayBuffer;
   readonly #plan: MeshPlan;
   readonly #gathers: ScatterGather;
   readonly #pause: () => Promise<boolean>;
@@ -89,10 +96,16 @@ export class WarmUpMesh {
   #shard: Dispatcher | undefined;
   #epoch = 0;
 
-  constructor(like: MeshPlan, agentsPerCluster: number, pause: () => Promise<boolean>) {
+  constructor(
+    like: MeshPlan,
+    agentsPerCluster: number,
+    pause: () => Promise<boolean>,
+    isNamed = false,
+  ) {
     const topology = {
       sectors: SECTORS * WORKERS,
-      clustersPerSector: CLUSTERS,
+      clustersPerSector: isNamed ? 0 : CLUSTERS,
+      ...(isNamed && { named: SECTORS * WORKERS * CLUSTERS * agentsPerCluster }),
       agentsPerCluster,
       spawnCapacity: SPAWNS,
       classes: { CLASS_A_EDGE: 1 },
@@ -107,7 +120,10 @@ export class WarmUpMesh {
       overflowFiles: [],
       memory: new SharedArrayBuffer(journalBytes(WORKERS + 1, JOURNAL_RING_BYTES)),
     };
-    const plan = { ...barePlan(topology, WORKERS, CUSTODY_BYTES), cores: WORKERS };
+    this.topology = createTopology(topology);
+    this.table = new SharedArrayBuffer(isNamed ? nameTableBytes(this.topology) : 0);
+    const named = isNamed && { moduleMemory: [this.table], values: like.values };
+    const plan = { ...barePlan(topology, WORKERS, CUSTODY_BYTES), cores: WORKERS, ...named };
     this.#plan = laidOutLike(like, journal ? { ...plan, journal } : plan);
     this.#journalRings = journal ? [journalRing(journal, 0), journalRing(journal, 1)] : [];
     const onReport: MainSink["onReport"] = (ring, word) => this.#gathers.onReport(ring, word);
@@ -186,10 +202,14 @@ export class WarmUpMesh {
   }
 
   /** Asks all agents to be READY in `inMs`, or as soon as possible for 0. True when the warm-up should end. */
-  async ask(inMs: number, agents: Int32Array = this.#allAgents): Promise<boolean> {
+  async ask(
+    inMs: number,
+    agents: Int32Array = this.#allAgents,
+    changes?: Partial<GatherPlan>,
+  ): Promise<boolean> {
     let isDone = false;
     const gathers = this.#gathers;
-    const plan = planAt(this.clock.ms, inMs);
+    const plan = Object.assign(planAt(this.clock.ms, inMs), changes);
     gathers.scatter(gathers.nextOperation(), plan, gathers.sharesOf(agents), {
       onEnd: (gather) => {
         isDone = true;
@@ -201,6 +221,13 @@ export class WarmUpMesh {
       if (await this.#pause()) return true;
     }
     return false;
+  }
+
+  /** Sends one message from main, and lets a step pass. True when the warm-up should end. */
+  async tell(target: number, message: unknown): Promise<boolean> {
+    this.#main.outbox.tell(this.topology.orchestrator, target, message, undefined, undefined);
+    await this.#step();
+    return this.#pause();
   }
 
   /** Sends `sent` messages from main to each agent. */
