@@ -119,10 +119,10 @@ test("--help names every bench, its question and its sizes", async () => {
 });
 
 test("--markdown prints the machine and a table of the figures", async () => {
-  const { status, stdout, stderr } = await bench("codec", "--smoke", "--markdown");
+  const { status, stdout, stderr } = await bench("named.call", "--smoke", "--markdown");
   expect(status, stderr).toBe(0);
   const lines = stdout.split("\n");
   expect(lines[0]).toContain(`Node ${process.version}`);
   expect(lines[2]).toMatch(/^\| bench \| metric \| median \|/);
-  expect(lines[4]).toMatch(/^\| codec \| encode \| [\d.]+ ns \|/);
+  expect(lines[4]).toMatch(/^\| named\.call \| \w+ \| [\d.]+ µs \|/);
 });
