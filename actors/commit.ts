@@ -15,7 +15,7 @@ export interface PendingSend {
   readonly isTuple: boolean;
 }
 
-/** What a turn returns to put its message back at the front of the mailbox, behind a new tell of the agent to itself. */
+/** What a turn returns to requeue its message. The agent first handles `first`, which it sends to itself. */
 export class Postponed {
   readonly first: unknown;
 

@@ -94,7 +94,7 @@ export interface DeadLetterSink {
 export interface LocalDelivery {
   /** Counts and delivers a message that an agent of this thread has just put into custody. */
   acceptLocal(slot: number): void;
-  /** Puts a tell of an agent to itself at the front of its mailbox, if custody has space. */
+  /** Puts a message from an agent to itself at the front of its mailbox, if custody has space. */
   acceptFirst(agent: number, message: unknown): void;
   /** Puts a message in custody into its agent's mailbox, or dead-letters or forwards it. */
   deliver(slot: number): void;

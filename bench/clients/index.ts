@@ -58,7 +58,7 @@ export const CLIENTS: readonly Bench[] = [
   },
   {
     name: "allow.event",
-    question: "How much does it delay an event for 10,000 users, about each of whom it is asked?",
+    question: "How much does it delay an event for 10,000 users, when it checks each one?",
     metrics: { time: { unit: "ms", better: "less" } },
     ours: on("mesh", "event", "guarded"),
     peers: { "no rule": on("mesh", "event", "open") },

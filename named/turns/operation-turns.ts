@@ -116,7 +116,7 @@ export class OperationTurns {
       return refuse(UNLOADED, "the agent was unloaded after it was selected");
     // It may have been listed while it was loaded for a call that was then refused.
     const isAbsent = activation.record === undefined && view.names?.kindOf(activation.row) === -1;
-    // For a user whom it refuses, an agent does not exist.
+    // An agent that refuses a user looks absent to that user.
     if (
       activation.isDestroyed ||
       isAbsent ||

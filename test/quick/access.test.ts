@@ -176,19 +176,16 @@ describe("a run", () => {
   test.each([
     [bob, "MESH_FORBIDDEN", "booked"],
     [ada, "fulfilled", "cancelled"],
-  ])(
-    "is joined and interrupted only by a user whom the rule admits: %j",
-    async (user, code, status) => {
-      const { mesh, booked } = await booking();
-      const startMs = mesh.nowMs;
-      expect(await codeOf(mesh.subscribe("trip", "a", {}, { user }))).toBe(code);
-      expect(mesh.nowMs - startMs).toBeLessThan(1000);
-      expect([await codeOf(mesh.get("trip", "a", { user }).cancel()), await booked]).toEqual([
-        code,
-        status,
-      ]);
-    },
-  );
+  ])("is joined and interrupted only by an allowed user: %j", async (user, code, status) => {
+    const { mesh, booked } = await booking();
+    const startMs = mesh.nowMs;
+    expect(await codeOf(mesh.subscribe("trip", "a", {}, { user }))).toBe(code);
+    expect(mesh.nowMs - startMs).toBeLessThan(1000);
+    expect([await codeOf(mesh.get("trip", "a", { user }).cancel()), await booked]).toEqual([
+      code,
+      status,
+    ]);
+  });
 
   test.each(["crash", "crashWorker"])("is not refused halfway after a %s", async (crash) => {
     const { mesh, client, booked } = await booking();
