@@ -81,7 +81,9 @@ export class Run implements Recorder {
   /** Operations that have begun, and start in this order once the disk has what they need. */
   #starts: Wait[] = [];
   #flushing: Wait[] = [];
-  #hasUnwrittenOutcome = false;
+  /** How many outcomes this attempt has recorded, and how many of them are on disk. */
+  #outcomes = 0;
+  #writtenOutcomes = 0;
 
   constructor(parts: RunParts, transaction: Transaction, stored?: StoredRun) {
     const { activation, kind, action, signal } = transaction;
@@ -291,8 +293,8 @@ export class Run implements Recorder {
     const isNews = isEffectful && !entry.isRepeated && history.actOn(entry);
     this.touch(entry);
     if (!this.isRun || !(isEffectful || type === "model")) return false;
-    // The id of a step follows from those before it, but that of a call from its arguments.
-    const isKnown = type === "step" && !isNews && !this.#hasUnwrittenOutcome;
+    // The id of a step follows from the order of the outcomes before it, but that of a call from its arguments.
+    const isKnown = type === "step" && !isNews && this.#writtenOutcomes === this.#outcomes;
     return !isKnown || !this.#log?.isOpen || this.#log.legacy !== undefined;
   }
 
@@ -347,7 +349,7 @@ export class Run implements Recorder {
     }
     this.note(entry, isError, value);
     entry.endedMs = this.#wallMs();
-    this.#hasUnwrittenOutcome = true;
+    this.#outcomes++;
     // A called agent remembers its answer, and reads and sleeps cost nothing to repeat.
     const isCheap = type === "call" ? entry.id !== undefined : type === "read" || type === "sleep";
     if (isCheap || this.#log === undefined) return;
@@ -392,9 +394,10 @@ export class Run implements Recorder {
     if (this.#log !== undefined) await this.#flush().catch(() => {});
   }
 
-  #flush(): Promise<void> {
-    this.#hasUnwrittenOutcome = false;
-    return this.#openLog().flush();
+  async #flush(): Promise<void> {
+    const outcomes = this.#outcomes;
+    await this.#openLog().flush();
+    this.#writtenOutcomes = outcomes;
   }
 
   #openLog(): RunLog {

@@ -192,6 +192,37 @@ describe("the history", () => {
     expect([await job.result(), await balance()]).toEqual([undefined, 50]);
   });
 
+  test("gives concurrent steps their ids in the same order after a crash in the middle of a write", async () => {
+    const ids = { a: new Set(), b: new Set() };
+    let crashed: Promise<void> | undefined;
+    const { mesh, job, oneWay } = await start(async (ctx, step) => {
+      let open = () => {};
+      const gate = crashed ? undefined : new Promise<void>((resolve) => (open = resolve));
+      const pay = (arm) =>
+        step("pay", ({ id }) => {
+          ids[arm].add(id);
+          crashed ??= mesh.crash();
+        });
+      const called = async () => {
+        await ctx.get(account, "b").debit(10);
+        open();
+        // The other step ends, and its write begins.
+        for (let i = 0; i < 20; i++) await undefined;
+      };
+      await Promise.all([
+        called().then(() => pay("a")),
+        step("b", () => gate).then(() => pay("b")),
+      ]);
+      return "done";
+    });
+    await oneWay.work();
+    await mesh.advance(100);
+    await crashed;
+    await mesh.advance(20_000);
+    expect(await job.result()).toBe("done");
+    expect([ids.a.size, ids.b.size, new Set([...ids.a, ...ids.b]).size]).toEqual([1, 1, 2]);
+  });
+
   test("sleeps only for the rest after a crash", async () => {
     const { mesh, job, oneWay } = await start((ctx, step) =>
       step("a").then(() => ctx.sleep(60_000)),
@@ -209,7 +240,7 @@ describe("the history", () => {
       const bank = ctx.get(account, "b");
       await (isNew ? ctx.get(account, "c") : bank).balance();
       await bank.debit(10, ctx.clock.nowMs());
-      await new Promise(setImmediate);
+      for (let i = 0; i < 9; i++) await new Promise((resolve) => process.nextTick(resolve));
       await step("a");
       await step("b", () => ctx.sleep(1000));
       return "done";
