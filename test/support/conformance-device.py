@@ -10,7 +10,8 @@ url, key, token, directory = sys.argv[1:]
 
 
 def say(line):
-    print(line, flush=True)
+    # One write, because a blocking handler writes from another thread.
+    os.write(1, f"{line}\n".encode())
 
 
 def fail(ctx):
@@ -18,9 +19,9 @@ def fail(ctx):
 
 
 def note(ctx, text, delay_ms=0):
-    os.write(1, f"begin {text}\n".encode())
+    say(f"begin {text}")
     time.sleep(delay_ms / 1000)
-    os.write(1, f"end {text}\n".encode())
+    say(f"end {text}")
 
 
 async def hang(ctx, text):
