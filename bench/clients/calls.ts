@@ -2,24 +2,53 @@ import assert from "node:assert/strict";
 import type { CallOptions, NamedAccess } from "../../index.ts";
 
 const OUTSTANDING = 128;
+const [WARM_PAIRS, PAIRS] = [10, 41];
 
-/** Calls a second that each change a state, over the second half of `2 * calls`. */
-export async function callRate(
-  mesh: Pick<NamedAccess, "get">,
+type Mesh = Pick<NamedAccess, "get">;
+
+/** Returns a function that makes `calls` calls, each of which changes a state, and resolves with their rate in 1/s. */
+function caller(
+  mesh: Mesh,
   calls: number,
-  kind = "room",
-  options: CallOptions = {},
-): Promise<number> {
+  kind: string,
+  options?: CallOptions,
+): () => Promise<number> {
   const each = Math.ceil(calls / OUTSTANDING);
-  const run = (from: number): Promise<unknown> =>
-    Promise.all(
+  let made = 0;
+  return async () => {
+    const startMs = performance.now();
+    await Promise.all(
       Array.from({ length: OUTSTANDING }, async (_, key) => {
         const room = mesh.get(kind, String(key), options);
-        for (let i = 1; i <= each; i++) assert.equal(await room.add(), from + i);
+        for (let i = 1; i <= each; i++) assert.equal(await room.add(), made + i);
       }),
     );
-  await run(0);
-  const startMs = performance.now();
-  await run(each);
-  return (each * OUTSTANDING * 1000) / (performance.now() - startMs);
+    made += each;
+    return (each * OUTSTANDING * 1000) / (performance.now() - startMs);
+  };
+}
+
+/** Calls a second, over the second half of `2 * calls`. */
+export async function callRate(mesh: Mesh, calls: number): Promise<number> {
+  const run = caller(mesh, calls, "room");
+  await run();
+  return run();
+}
+
+/**
+ * A user's rate of calls under a rule, as a share of that without one: the median of pairs of short rounds in one mesh.
+ * Two processes differ by more than the rule costs.
+ */
+export async function shareUnderRule(mesh: Mesh, calls: number): Promise<number> {
+  const user = { id: "user-1", team: "blue" };
+  const [guarded, open] = ["guarded", "open"].map((kind) => caller(mesh, calls, kind, { user }));
+  const shares: number[] = [];
+  for (let pair = -WARM_PAIRS; pair < PAIRS; pair++) {
+    const share =
+      pair % 2 === 0
+        ? (await guarded()) / (await open())
+        : 1 / ((await open()) / (await guarded()));
+    if (pair >= 0) shares.push(share);
+  }
+  return shares.sort((a, b) => a - b)[PAIRS >> 1];
 }

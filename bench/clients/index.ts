@@ -8,7 +8,7 @@ const SIZES = {
   calls: parameter("clients.calls calls", { smoke: 128, full: 60_000 }),
   idle: parameter("clients.idle connections", { smoke: 200, full: 10_000 }),
 };
-const RULE_CALLS = parameter("allow.calls calls", { smoke: 128, full: 300_000 });
+const RULE_CALLS = parameter("allow.calls calls a round", { smoke: 128, full: 3840 });
 const SETTLE_MS = parameter("clients.idle settling ms", { smoke: 0, full: 7_000 });
 
 function on(
@@ -52,9 +52,9 @@ export const CLIENTS: readonly Bench[] = [
     name: "allow.calls",
     question:
       "How much does a kind's allow slow a user's durable calls, without a socket to hide it?",
-    metrics: { perSecond: { unit: "1/s", better: "more" } },
+    metrics: { share: { unit: "1", better: "more" } },
     ours: on("embedded", "calls", "guarded", RULE_CALLS),
-    peers: { "no rule": on("embedded", "calls", "open", RULE_CALLS) },
+    peers: {},
   },
   {
     name: "allow.event",

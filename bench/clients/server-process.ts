@@ -10,7 +10,7 @@ import { loaderFlags } from "../../platform/package-files.ts";
 import { WebSocketServer } from "../../platform/websocket.ts";
 import { question } from "../harness/processes.ts";
 import { moduleUrl } from "../harness/threads.ts";
-import { callRate } from "./calls.ts";
+import { callRate, shareUnderRule } from "./calls.ts";
 
 export interface ClientsQuestion {
   readonly server: "mesh" | "embedded" | "ws" | "socket.io";
@@ -62,9 +62,9 @@ async function memory(): Promise<{ heap: number; rss: number }> {
 
 async function measure(): Promise<Record<string, number>> {
   const emit = await serve();
-  const options = kind === "room" ? {} : { user: { id: "user-1", team: "blue" } };
-  if (server === "embedded")
-    return { perSecond: await callRate(mesh as MeshWithKinds, size, kind, options) };
+  if (server === "embedded" && kind === "guarded")
+    return { share: await shareUnderRule(mesh as MeshWithKinds, size) };
+  if (server === "embedded") return { perSecond: await callRate(mesh as MeshWithKinds, size) };
   await once(http.listen(0, "127.0.0.1"), "listening");
   if (work === "idle" && mesh) await delay(settleMs);
   const before = await memory();
