@@ -8,7 +8,7 @@ import { importUserModule } from "../platform/modules/user-module.ts";
 import { NamedHost } from "./host.ts";
 import type { ModelPorts } from "./llm/thread-model.ts";
 import { MAIN_BEHAVIOR, type ModelCode, type NamedModuleOptions } from "./module-options.ts";
-import { remoteStore } from "./stores/store-rpc.ts";
+import { bypassMain, remoteStore, type StoreCall } from "./stores/store-rpc.ts";
 import type { StateInspector } from "./turns/action-outcomes.ts";
 
 let imported: object | undefined;
@@ -37,13 +37,19 @@ export async function configureKinds(kinds: object | undefined, options: unknown
 
 /** The behavior of the imported kinds. */
 export function createAgent(options: unknown, host: AgentHost): Behavior {
-  return namedBehavior(imported, host, options as NamedModuleOptions, importedModel);
+  const callStore = bypassMain((request) => host.call(request));
+  return namedBehavior(
+    imported,
+    { ...host, callStore },
+    options as NamedModuleOptions,
+    importedModel,
+  );
 }
 
 /** The behavior of named rows on one thread. */
 export function namedBehavior(
   kinds: object | undefined,
-  host: AgentHost & ModelPorts,
+  host: AgentHost & ModelPorts & { readonly callStore?: StoreCall },
   { remoteKinds, llm }: Partial<NamedModuleOptions> = {},
   modelCode?: ModelCode,
   inspectState?: StateInspector,
@@ -51,7 +57,7 @@ export function namedBehavior(
   if (host.thread === 0) return MAIN_BEHAVIOR;
   const model = llm && modelCode?.openThreadModel(llm, host);
   const callMain = (request: unknown): Promise<unknown> => host.call(request);
-  const store = remoteStore(callMain);
+  const store = remoteStore(host.callStore ?? callMain);
   const table = host.shared;
   return new NamedHost({ kinds, remoteKinds, model, store, table, callMain, inspectState })
     .behavior;

@@ -7,9 +7,11 @@ import {
   transaction,
 } from "../../platform/databases/sqlite.ts";
 import { syncDirectory } from "../../platform/files/atomic-write.ts";
+import { memoryLimitBytes } from "../../platform/heap.ts";
 import { hasRows } from "../state/record.ts";
 import { type Dump, DumpWriter, FIRST_ROWS } from "./dump.ts";
 import { changedEntries, type IndexHit } from "./index-entries.ts";
+import { NameFilter } from "./name-filter.ts";
 import { blobOf, type KeyRange } from "./ordered-keys.ts";
 import { type PackedAgents, unpackAgents } from "./packed-agents.ts";
 import { KEEP_ROWS, pageLength, readWrites, replacesRows } from "./row-writes.ts";
@@ -24,18 +26,21 @@ import {
   pageOfRows,
   textOf,
 } from "./rows.ts";
+import { NO_STORE } from "./sqlite-errors.ts";
 import type { DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 
 /** The file's format, in `PRAGMA user_version`. */
 const FORMAT = 1;
 /** Its format from the first row or index field on. Until then, earlier releases can read it. */
 const FORMAT_WITH_TABLES = 2;
-/** SQLite's page cache, KiB. It does not grow with the file. */
-const CACHE_KIB = 8 * 1024;
+/** SQLite's page cache, KiB: a thousandth of the memory, up to 8 MiB. It does not grow with the file. */
+const CACHE_KIB = Math.min(8 * 1024, Math.ceil(memoryLimitBytes() / 2 ** 20));
 /** The write-ahead log shrinks to this size after a large transaction, bytes. */
 const WAL_BYTES = 16 * 1024 * 1024;
 /** Free space that the file keeps for reuse while it is open, bytes: two of the largest states. */
 const SPARE_BYTES = 32 * 1024 * 1024;
+/** Pages that one step returns to the file system. */
+const SHRINK_PAGES = 512;
 /** `PRAGMA auto_vacuum` of a file that can shrink without being rewritten. */
 const INCREMENTAL = 2;
 /** Agents in one page of a dump. */
@@ -86,10 +91,9 @@ const UPSERT = `
 export interface SqliteFile {
   readonly path: string;
   readonly mayCreate: boolean;
+  /** The memory of a {@link NameFilter}, which gets each name before it is saved. */
+  readonly filter: SharedArrayBuffer;
 }
-
-/** The message of the error for a file that should have had the agents. */
-export const NO_STORE = "it is missing or empty";
 
 /**
  * The agents' SQLite file. Its methods are those of `AgentStore`, but they block, so it runs on its own thread. A write
@@ -98,10 +102,13 @@ export const NO_STORE = "it is missing or empty";
 export class SqliteAgents {
   readonly #db: SqliteDatabase;
   #sql: SqliteDatabase["prepare"];
+  readonly #filter: NameFilter;
   #hasTables: boolean;
+  #isShrinking = false;
 
   /** Opens the file, or creates it. Throws if it is damaged, of a later format, or lost. */
-  constructor({ path, mayCreate }: SqliteFile) {
+  constructor({ path, mayCreate, filter }: SqliteFile) {
+    this.#filter = new NameFilter(filter);
     // Before SQLite sees an empty file, because it would delete that file's log.
     if (!mayCreate && !statSync(path, { throwIfNoEntry: false })?.size) throw new Error(NO_STORE);
     this.#db = openPrivateSqlite(path);
@@ -136,7 +143,9 @@ export class SqliteAgents {
   }
 
   save(packed: PackedAgents): string[] {
-    this.#save(unpackAgents(packed));
+    const agents = unpackAgents(packed);
+    for (const { hash } of agents) this.#filter.add(hash);
+    this.#save(agents);
     return [];
   }
 
@@ -153,7 +162,6 @@ export class SqliteAgents {
         else this.#put(agent, hasBodies);
       }
     });
-    this.#shrink(SPARE_BYTES);
   }
 
   swap(swaps: readonly Swap[]): boolean[] {
@@ -300,16 +308,20 @@ export class SqliteAgents {
     for (; rows.length > 0; rows = select.all(rows[rows.length - 1].rowid, limit)) yield* rows;
   }
 
-  /** Returns the free pages to the file system, if they take more than `spareBytes`. */
-  #shrink(spareBytes: number): void {
+  /** Returns some free pages to the file system, once they take more than `spareBytes`. True while more follow. */
+  shrinkStep(spareBytes: number = SPARE_BYTES): boolean {
     try {
-      if (this.#pragma("freelist_count") * this.#pragma("page_size") <= spareBytes) return;
-      if (this.#pragma("auto_vacuum") !== INCREMENTAL) return;
+      const free = this.#pragma("freelist_count");
+      if (!this.#isShrinking && free * this.#pragma("page_size") <= spareBytes) return false;
+      if (this.#pragma("auto_vacuum") !== INCREMENTAL) return false;
       // It frees one page for each row that is read.
-      this.#sql("PRAGMA incremental_vacuum").all();
-      this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
+      this.#sql(`PRAGMA incremental_vacuum(${SHRINK_PAGES})`).all();
+      this.#isShrinking = free > SHRINK_PAGES;
+      if (!this.#isShrinking) this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
+      return this.#isShrinking;
     } catch {
       // The disk is full. Nothing is lost, and the next write tries again.
+      return false;
     }
   }
 
@@ -330,7 +342,7 @@ export class SqliteAgents {
   }
 
   close(): void {
-    this.#shrink(0);
+    while (this.shrinkStep(0));
     try {
       this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
     } catch {

@@ -1,12 +1,13 @@
+import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { hashOf } from "../../actors/thread/names.ts";
-import { MeshError } from "../../api/actor/errors.ts";
 import { DatabaseThread } from "../../platform/databases/database-thread.ts";
 import type { Dump } from "./dump.ts";
 import type { IndexHit } from "./index-entries.ts";
 import { MAX_FILTERED_NAMES, NameFilter } from "./name-filter.ts";
 import type { KeyRange } from "./ordered-keys.ts";
 import { packAgents } from "./packed-agents.ts";
-import { NO_STORE, type SqliteAgents, type SqliteFile } from "./sqlite-database.ts";
+import type { SqliteAgents, SqliteFile } from "./sqlite-database.ts";
+import { sqliteError } from "./sqlite-errors.ts";
 import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 
 /** Names that are read at a time for the filter. Other requests wait for one such page. */
@@ -21,7 +22,8 @@ export class SqliteStore implements AgentStore {
   #mayCreate: boolean;
   #thread: DatabaseThread | undefined;
   #closed: Promise<void> | undefined;
-  #filter: NameFilter | undefined;
+  /** The thread adds each name that it saves. */
+  readonly #filter = new NameFilter();
   #filled: Promise<SharedArrayBuffer | undefined> | undefined;
 
   private constructor(path: string, mayCreate: boolean) {
@@ -53,7 +55,6 @@ export class SqliteStore implements AgentStore {
   }
 
   save(agents: readonly StoredAgent[]): Promise<readonly string[]> {
-    if (this.#filter !== undefined) for (const { hash } of agents) this.#filter.add(hash);
     return this.#call("save", packAgents(agents));
   }
 
@@ -66,8 +67,6 @@ export class SqliteStore implements AgentStore {
   }
 
   async #fillFilter(): Promise<SharedArrayBuffer | undefined> {
-    // From here on `save` adds its names, and the reads below follow every earlier one.
-    this.#filter ??= new NameFilter();
     const filter = this.#filter;
     const counts = await this.counts();
     if (Object.values(counts).reduce((sum, count) => sum + count, 0) > MAX_FILTERED_NAMES)
@@ -130,30 +129,31 @@ export class SqliteStore implements AgentStore {
     return this.#closed;
   }
 
-  #call<Method extends keyof SqliteAgents>(
+  async connect(): Promise<MessagePort> {
+    const { port1, port2 } = new MessageChannel();
+    await this.#runningThread().call("connect", [port2], [port2]);
+    return port1;
+  }
+
+  async #call<Method extends keyof SqliteAgents>(
     method: Method,
     ...args: Parameters<SqliteAgents[Method]>
   ): Promise<ReturnType<SqliteAgents[Method]>> {
-    if (this.#closed !== undefined) return Promise.reject(this.#error("it is closed"));
-    if (this.#thread === undefined || this.#thread.hasExited)
-      this.#thread = new DatabaseThread("named/stores/sqlite-thread.ts", {
-        workerData: { path: this.#path, mayCreate: this.#mayCreate } satisfies SqliteFile,
-        toError: ({ message }) => this.#error(message),
-      });
-    return this.#thread.call(method, args);
+    return this.#runningThread().call(method, args);
   }
 
-  #error(reason: string): MeshError {
-    const text = `the store of named agents, ${this.#path}: ${reason}`;
-    if (reason === NO_STORE)
-      return new MeshError(
-        "MESH_JOURNAL_CORRUPT",
-        `${text}, but the journal has used it; nothing was changed. To recover, copy the journal's directory back ` +
-          "from a complete copy; restore a backup into a new directory (mesh-30k restore BACKUP --data DIR); or set " +
-          "the journal aside and start empty (start --fresh, or fresh: true)",
-      );
-    return /disk is full|ENOSPC|EDQUOT/.test(reason)
-      ? new MeshError("MESH_STORE_FULL", `${text}; free some disk space`)
-      : new MeshError("MESH_STORE", text);
+  #runningThread(): DatabaseThread {
+    const path = this.#path;
+    if (this.#closed !== undefined) throw sqliteError(path, "it is closed");
+    if (this.#thread === undefined || this.#thread.hasExited)
+      this.#thread = new DatabaseThread("named/stores/sqlite-thread.ts", {
+        workerData: {
+          path,
+          mayCreate: this.#mayCreate,
+          filter: this.#filter.memory,
+        } satisfies SqliteFile,
+        toError: ({ message }) => sqliteError(path, message),
+      });
+    return this.#thread;
   }
 }

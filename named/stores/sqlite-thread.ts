@@ -1,31 +1,65 @@
 /** The thread that owns the agents' SQLite file, so that no other thread waits for the disk. See `sqlite-store.ts`. */
-import { parentPort, workerData } from "node:worker_threads";
+import {
+  type MessagePort,
+  parentPort,
+  receiveMessageOnPort,
+  workerData,
+} from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { DatabaseReply, DatabaseRequest } from "../../platform/databases/database-thread.ts";
-import type { Dump } from "./dump.ts";
 import { SqliteAgents, type SqliteFile } from "./sqlite-database.ts";
+import { sqliteError } from "./sqlite-errors.ts";
 
-const port = parentPort;
-if (port === null) throw new Error("sqlite-thread.ts runs as a worker");
+type Request = DatabaseRequest<keyof SqliteAgents | "connect">;
+
+if (parentPort === null) throw new Error("sqlite-thread.ts runs as a worker");
+const file = workerData as SqliteFile;
+/** Main's, and one for each worker. */
+const ports = new Set<MessagePort>();
 let agents: SqliteAgents | undefined;
+let shrinking: NodeJS.Immediate | undefined;
 
-function answer({ id, method, args }: DatabaseRequest<keyof SqliteAgents>): DatabaseReply {
+function answer({ id, method, args }: Request): DatabaseReply {
   try {
+    if (method === "connect") return { id, value: connect(args[0] as MessagePort) };
     if (method === "close" && agents === undefined) return { id };
-    agents ??= new SqliteAgents(workerData as SqliteFile);
+    agents ??= new SqliteAgents(file);
     return { id, value: Reflect.apply(agents[method], agents, args) };
-  } catch (error) {
-    if (error instanceof MeshError) return { id, error: error.message, code: error.code };
-    return { id, error: String((error as Error).message) };
+  } catch (thrown) {
+    const { message, code } =
+      thrown instanceof MeshError ? thrown : sqliteError(file.path, (thrown as Error).message);
+    return { id, error: message, code };
   }
 }
 
-port.on("message", (request: DatabaseRequest<keyof SqliteAgents>) => {
+function serve(port: MessagePort, request: Request): void {
   const reply = answer(request);
-  const chunks = request.method === "dump" ? ((reply.value ?? []) as Dump) : [];
+  const chunks = request.method === "dump" ? ((reply.value ?? []) as Uint8Array[]) : [];
   port.postMessage(
     reply,
     chunks.map(({ buffer }) => buffer as ArrayBuffer),
   );
-  if (request.method === "close") port.close();
-});
+  if (request.method === "save") shrinking ??= setImmediate(shrink);
+  if (request.method !== "close") return;
+  clearImmediate(shrinking);
+  for (const each of ports) each.close();
+}
+
+/** One step at a time, so that requests come in between. */
+function shrink(): void {
+  shrinking = agents?.shrinkStep() ? setImmediate(shrink) : undefined;
+}
+
+function connect(port: MessagePort): void {
+  // What a worker asked before it died comes before anything that its successor asks.
+  for (const earlier of ports) {
+    if (earlier === parentPort) continue;
+    for (let next = receiveMessageOnPort(earlier); next; next = receiveMessageOnPort(earlier))
+      serve(earlier, next.message);
+  }
+  ports.add(port);
+  port.on("message", (request: Request) => serve(port, request));
+  port.on("close", () => ports.delete(port));
+}
+
+connect(parentPort);

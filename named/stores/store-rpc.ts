@@ -1,5 +1,7 @@
-/** Gives workers access to the store on the main thread. */
-
+/** Gives workers access to the store: on its own thread if it has one, or else on the main thread. */
+import type { MessagePort } from "node:worker_threads";
+import { MeshError } from "../../api/actor/errors.ts";
+import { DatabaseClient } from "../../platform/databases/database-thread.ts";
 import { type PackedAgents, packAgents, unpackAgents } from "./packed-agents.ts";
 import type { StoreAccess } from "./store.ts";
 
@@ -12,8 +14,40 @@ export interface StoreRequest {
   readonly args: readonly unknown[];
 }
 
+/** Carries out a request. */
+export type StoreCall = (request: StoreRequest) => Promise<unknown>;
+
+/** Sends requests straight to the store's thread, so that they do not wait for the host program on main. */
+export function bypassMain(callMain: StoreCall): StoreCall {
+  let connected: Promise<DatabaseClient | undefined> | undefined;
+  const reconnect = (): void => {
+    connected = undefined;
+  };
+  const toError = ({ message }: Error): MeshError =>
+    new MeshError("MESH_STORE", `the store of named agents: ${message}`);
+  const connect = async (): Promise<DatabaseClient | undefined> => {
+    const port = (await callMain({ type: "store", method: "connect", args: [] })) as
+      | MessagePort
+      | undefined;
+    return (
+      port && new DatabaseClient(port.on("close", reconnect), { toError, unrefWhenIdle: true })
+    );
+  };
+  return async (request) => {
+    const { method, args } = request;
+    connected ??= connect();
+    const client = await connected.catch((error) => {
+      reconnect();
+      throw error;
+    });
+    if (client === undefined || method === "nameFilter") return callMain(request);
+    const packed = method === "save" ? [(args[0] as PackedAgents).bytes.buffer as ArrayBuffer] : [];
+    return client.call(method, args, packed);
+  };
+}
+
 /** The worker's end, over a function that calls {@link serveStore} on main. */
-export function remoteStore(call: (request: StoreRequest) => Promise<unknown>): StoreAccess {
+export function remoteStore(call: StoreCall): StoreAccess {
   const method =
     (name: Method) =>
     (...args: unknown[]): Promise<never> =>

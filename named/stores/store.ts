@@ -1,3 +1,4 @@
+import type { MessagePort } from "node:worker_threads";
 import type { Dump } from "./dump.ts";
 import type { IndexHit } from "./index-entries.ts";
 import type { KeyRange } from "./ordered-keys.ts";
@@ -78,6 +79,8 @@ export interface StoreAccess {
    * that nobody else writes has this. The first call reads all names.
    */
   nameFilter?(): Promise<SharedArrayBuffer | undefined>;
+  /** A port to the store's own thread, if it has one. See `store-rpc.ts`. */
+  connect?(): Promise<MessagePort>;
 }
 
 /**

@@ -1,4 +1,4 @@
-import { Worker } from "node:worker_threads";
+import { type MessagePort, type TransferListItem, Worker } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
 import { codeUrl, loaderFlags } from "../package-files.ts";
 import { PendingRequests } from "../pending-requests.ts";
@@ -31,44 +31,30 @@ export interface DatabaseThreadOptions {
 /** The thread's young generation, MiB. Its garbage is short-lived, and a larger one would only hold more of it. */
 const YOUNG_MIB = 4;
 
-/** A thread that owns a database, so that no other thread waits for a disk or server. */
-export class DatabaseThread {
-  /** Resolves when the thread has ended. Only then does libsql release a database's files. */
-  readonly exited: Promise<void>;
-  readonly #worker: Worker;
+/** Calls the methods of a database's thread, through its Worker or through another port that it serves. */
+export class DatabaseClient {
+  readonly #port: Worker | MessagePort;
   readonly #pending = new PendingRequests();
   #exitError: MeshError | undefined;
 
-  /** `entry` is the path of the thread's source file in the package. */
-  constructor(
-    entry: string,
-    { workerData, unrefWhenIdle, toError, onNotification }: DatabaseThreadOptions,
-  ) {
-    const resourceLimits = { maxYoungGenerationSizeMb: YOUNG_MIB };
-    const worker = new Worker(codeUrl(entry), {
-      workerData,
-      execArgv: loaderFlags(),
-      resourceLimits,
-    });
-    this.#worker = worker;
-    worker.on("message", ({ id, value, error, code }: DatabaseReply) => {
+  constructor(port: Worker | MessagePort, options: Omit<DatabaseThreadOptions, "workerData">) {
+    const { unrefWhenIdle, toError, onNotification } = options;
+    this.#port = port;
+    port.on("message", ({ id, value, error, code }: DatabaseReply) => {
       if (id === undefined) return onNotification?.(value);
       const waiter = this.#pending.take(id);
-      if (unrefWhenIdle && this.#pending.size === 0) worker.unref();
+      if (unrefWhenIdle && this.#pending.size === 0) port.unref();
       if (error === undefined) waiter?.resolve(value);
       else
         waiter?.reject(code === undefined ? toError(new Error(error)) : new MeshError(code, error));
     });
     let cause: Error | undefined;
-    worker.on("error", (error) => {
+    port.on("error", (error: Error) => {
       cause = error;
     });
-    this.exited = new Promise((resolve) => {
-      worker.on("exit", () => {
-        this.#exitError = toError(cause ?? new Error("its thread has exited"));
-        this.#pending.rejectAll(this.#exitError);
-        resolve();
-      });
+    port.on(port instanceof Worker ? "exit" : "close", () => {
+      this.#exitError = toError(cause ?? new Error("its thread has exited"));
+      this.#pending.rejectAll(this.#exitError);
     });
   }
 
@@ -77,13 +63,34 @@ export class DatabaseThread {
   }
 
   /** Calls a method on the thread. Rejects with its error, or if the thread ends first. */
-  call<Result>(method: string, args: readonly unknown[] = []): Promise<Result> {
+  call<Result>(
+    method: string,
+    args: readonly unknown[] = [],
+    transfer: readonly TransferListItem[] = [],
+  ): Promise<Result> {
     return new Promise((resolve, reject) => {
       if (this.#exitError !== undefined) throw this.#exitError;
       this.#pending.add({ resolve, reject }, (id) =>
-        this.#worker.postMessage({ id, method, args } satisfies DatabaseRequest),
+        this.#port.postMessage({ id, method, args } satisfies DatabaseRequest, transfer),
       );
-      this.#worker.ref();
+      this.#port.ref();
     });
+  }
+}
+
+/** A thread that owns a database, so that no other thread waits for a disk or server. */
+export class DatabaseThread extends DatabaseClient {
+  /** Resolves when the thread has ended. Only then does libsql release a database's files. */
+  readonly exited: Promise<void>;
+
+  /** `entry` is the path of the thread's source file in the package. */
+  constructor(entry: string, { workerData, ...options }: DatabaseThreadOptions) {
+    const worker = new Worker(codeUrl(entry), {
+      workerData,
+      execArgv: loaderFlags(),
+      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB },
+    });
+    super(worker, options);
+    this.exited = new Promise((resolve) => worker.on("exit", () => resolve()));
   }
 }

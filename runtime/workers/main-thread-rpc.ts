@@ -2,7 +2,7 @@
  * RPC from agents on a worker to their module's main-thread service. Calls are at-most-once and use the port that
  * closes when the thread exits: the caller dies with its thread, and later replies are dropped.
  */
-import type { MessagePort } from "node:worker_threads";
+import { MessagePort } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { AdapterService } from "../../api/mesh/agent-api.ts";
 import { PendingRequests } from "../../platform/pending-requests.ts";
@@ -74,7 +74,7 @@ export function serveAdapterServices(
       const { code = "MESH_DESK", message } = error as MeshError;
       reply = { kind: "reply", id, error: { code, sentence: message } };
     }
-    port.postMessage(reply);
+    port.postMessage(reply, reply.value instanceof MessagePort ? [reply.value] : []);
   });
   port.unref();
 }

@@ -33,13 +33,14 @@ describe("the SQLite store", () => {
   const destroy = (store, some) =>
     store.save(some.map((name) => ({ ...stored(name, 2, ""), record: undefined })));
 
-  test("gives back the space of destroyed agents: much at once, the rest when it closes", async () => {
+  test("gives back the space of destroyed agents: much soon, the rest when it closes", async () => {
     const path = newPath();
     const store = await SqliteStore.open(path);
     await fill(store);
     await store.save([stored("a:1", 1, "kept")]);
     await destroy(store, names.slice(5));
-    expect(statSync(path).size + statSync(`${path}-wal`).size).toBeLessThan(6 * MIB);
+    const size = () => statSync(path).size + statSync(`${path}-wal`).size;
+    await expect.poll(size, { timeout: 30_000 }).toBeLessThan(6 * MIB);
     await destroy(store, names);
     expect(await recordsOf(store, "a:1")).toEqual(["kept"]);
     await store.close();
