@@ -9,6 +9,8 @@ const MIB = 1024 * 1024;
  * 4.3 ms with 12 (bench `release`).
  */
 const MAX_YOUNG_MIB = 96;
+/** Named agents keep their states as bytes, and act in batches, so they gain little from more. */
+const NAMED_YOUNG_MIB = 24;
 const MIN_YOUNG_MIB = 12;
 /** Left to the system and the rest of the mesh, MiB. Young generations share a quarter of the memory beyond it. */
 const RESERVED_MIB = 768;
@@ -19,10 +21,14 @@ export function memoryLimitBytes(): number {
   return Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem());
 }
 
-/** The limit of each worker's young generation, MiB: 96, halved until all of them suit the machine, to 12 at least. */
-export function youngGenerationMib(workers: number, memoryBytes: number): number {
+/** The limit of each worker's young generation, MiB: 96 or 24, halved until all of them suit the machine, to 12 at least. */
+export function youngGenerationMib(
+  workers: number,
+  memoryBytes: number,
+  hasFixedAgents = true,
+): number {
   const share = (memoryBytes / MIB - RESERVED_MIB) / 4 / workers;
-  let young = MAX_YOUNG_MIB;
+  let young = hasFixedAgents ? MAX_YOUNG_MIB : NAMED_YOUNG_MIB;
   while (young > share && young > MIN_YOUNG_MIB) young /= 2;
   return young;
 }

@@ -57,7 +57,11 @@ async function boot(given: MeshOptions): Promise<Mesh> {
 
 async function start(given: MeshOptions, settings: Settings): Promise<Mesh> {
   const options = withNamedRows(given);
-  const threads = startThreads(settings.workers, settings.modules.filter(isReadyMade));
+  const threads = startThreads(
+    settings.workers,
+    settings.modules.filter(isReadyMade),
+    settings.topology.startingClusters > 0,
+  );
   let assembled: Assembled;
   try {
     const { assemble } = await import("./assemble-mesh.ts");

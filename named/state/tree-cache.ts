@@ -1,8 +1,9 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
+import { memoryLimitBytes } from "../../platform/heap.ts";
 
-/** Encoded bytes of the states that a thread keeps as objects, which take about five times as much. */
-const MAX_BYTES = 16 * 1024 * 1024;
+/** Encoded bytes of the states that a thread keeps as objects, which take about five times as much. It is 4 MiB for each GiB of memory, up to 16. */
+const MAX_BYTES = Math.min(16 * 1024 * 1024, memoryLimitBytes() / 256);
 /** A state that has not been used for one such period keeps only its bytes, ms. */
 const PERIOD_MS = 5000;
 

@@ -19,7 +19,11 @@ export interface ThreadData {
 const LOADING_MS = 10_000;
 
 /** Starts `workers` threads, with room for a spare. `preload` must have no side effects, so no user's module is in it. */
-export function startThreads(workers: number, preload: readonly string[]): Piscina {
+export function startThreads(
+  workers: number,
+  preload: readonly string[],
+  hasFixedAgents: boolean,
+): Piscina {
   const pool = new Piscina({
     filename: codeUrl("runtime/workers/shard-entry.ts").href,
     workerData: { meshPreload: preload } satisfies ThreadData,
@@ -30,7 +34,9 @@ export function startThreads(workers: number, preload: readonly string[]): Pisci
     idleTimeout: Number.POSITIVE_INFINITY,
     // The default parks idle workers in Atomics.wait, which would stop their timers and sockets.
     atomics: "disabled",
-    resourceLimits: { maxYoungGenerationSizeMb: youngGenerationMib(workers, memoryLimitBytes()) },
+    resourceLimits: {
+      maxYoungGenerationSizeMb: youngGenerationMib(workers, memoryLimitBytes(), hasFixedAgents),
+    },
     recordTiming: false,
   });
   // Without a listener an error of the pool itself would end the process. A thread that cannot load fails its task too.
