@@ -57,6 +57,8 @@ export class Activation {
   subscribers: Subscribers | undefined = undefined;
   tickets: TicketBook | undefined = undefined;
   runs: KeptRuns | undefined = undefined;
+  /** The committed schedule, if its calls are stored as rows. */
+  longSchedule: ScheduleTable | undefined = undefined;
   /** When its earliest scheduled call is due, ms since the epoch. */
   dueMs: number = Number.POSITIVE_INFINITY;
   /** `record` was migrated, or has a first state that could not be made again: the next action commits it. */
@@ -186,6 +188,7 @@ export class Activation {
 
   /** The committed schedule. Needs a `record`. */
   get schedule(): ScheduleTable {
+    if (this.longSchedule !== undefined) return this.longSchedule;
     if (this.#schedule === undefined) {
       const bytes = this.scheduleBytes;
       this.#schedule =
@@ -199,7 +202,7 @@ export class Activation {
     return hasSchedule(this.record as Buffer);
   }
 
-  /** The encoding of {@link schedule}. */
+  /** What the record has of {@link schedule}. */
   get scheduleBytes(): Uint8Array {
     return scheduleIn(this.record as Buffer);
   }
@@ -215,6 +218,7 @@ export class Activation {
     this.tracked = tracked;
     this.#schedule = undefined;
     if (record !== undefined) return;
+    this.longSchedule = undefined;
     this.tickets = undefined;
     this.runs = undefined;
     this.rollBack();

@@ -58,6 +58,8 @@ export class Transaction {
   isDestroying = false;
   /** Undefined while it is the committed one. */
   newSchedule: ScheduleTable | undefined = undefined;
+  /** Set by the commit: the calls of {@link newSchedule} are stored as rows. */
+  isScheduleLong = false;
   sends: PendingSend[] | undefined = undefined;
   rowWrites: RowWrites | undefined = undefined;
   rowWriteCount = 0;

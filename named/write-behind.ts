@@ -7,15 +7,23 @@ import { withState } from "./state/patches.ts";
 import { hasRows, isPatched, readHead } from "./state/record.ts";
 import type { StoredContents } from "./stored-contents.ts";
 import type { StoreAccess, StoredAgent } from "./stores/store.ts";
+import { deleteStaleRows } from "./tables/stale-rows.ts";
 import { committed, type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
 
 /** Limits of one transaction of the store. */
 const BATCH_AGENTS = 2048;
-const BATCH_BYTES = 4 * 1024 * 1024;
+const BATCH_BYTES = 1024 * 1024;
 /** Share of custody that snapshots may fill before they are moved to the store. */
-const SNAPSHOT_SHARE = 1 / 4;
+const SNAPSHOT_SHARE = 1 / 8;
 /** Space in the journal's ring for the entry that drops one snapshot, bytes. */
 const ENDED_BYTES = 64;
+
+/** Waits for the agents that were queued before it, or for those of a kind among them. */
+interface Listener {
+  readonly kind: KindEntry | undefined;
+  resolve(): void;
+  reject(error: unknown): void;
+}
 
 /** The dependencies of {@link WriteBehind}. */
 export interface WriteBehindParts {
@@ -41,8 +49,10 @@ export class WriteBehind {
   /** The rows of agents whose index fields may differ from those in the store. */
   readonly #changedFields = new Set<number>();
   /** Settles with the running pass, or with its first failure. */
-  #listeners: { resolve(): void; reject(error: unknown): void }[] = [];
+  #listeners: Listener[] = [];
   #isRunning = false;
+  /** The records of the batch. Copies of their own would outlive the young generation, and pile up until a full collection. */
+  readonly #records = Buffer.allocUnsafeSlow(BATCH_BYTES);
 
   constructor(parts: WriteBehindParts) {
     this.#parts = parts;
@@ -101,16 +111,16 @@ export class WriteBehind {
       else if (activation.kind === kind) changed.push(activation);
     }
     for (const activation of changed) this.save(activation);
-    if (changed.length > 0) await this.#saved();
+    if (changed.length > 0) await this.#saved(kind);
     return changed.every(
       (each) => directory.at(each.row) === each || !this.#changedFields.has(each.row),
     );
   }
 
   /** Resolves when the store has the agents that are queued. */
-  #saved(): Promise<void> {
+  #saved(kind?: KindEntry): Promise<void> {
     if (!this.#isRunning) return Promise.resolve();
-    return new Promise((resolve, reject) => this.#listeners.push({ resolve, reject }));
+    return new Promise((resolve, reject) => this.#listeners.push({ kind, resolve, reject }));
   }
 
   async #run(): Promise<void> {
@@ -121,10 +131,17 @@ export class WriteBehind {
       const listeners = this.#listeners.splice(0);
       let pass = [...this.#queue];
       this.#queue.clear();
+      // Agents with rows left to delete. Each pass deletes a page, so that other agents are saved in between.
+      const postponed: Activation[] = [];
       try {
-        while (pass.length > 0) pass = pass.slice(await this.#writeBatch(pass));
+        while (pass.length > 0) pass = pass.slice(await this.#writeBatch(pass, postponed));
         failures = 0;
-        for (const { resolve } of listeners) resolve();
+        for (const listener of listeners) {
+          const { kind } = listener;
+          if (postponed.some((each) => (kind ?? each.kind) === each.kind))
+            this.#listeners.push(listener);
+          else listener.resolve();
+        }
       } catch (error) {
         for (const activation of pass) this.#queue.add(activation);
         for (const { reject } of [...listeners, ...this.#listeners.splice(0)]) reject(error);
@@ -137,17 +154,19 @@ export class WriteBehind {
         }
         await pause(this.#thread, retryDelayMs(failures++));
       }
+      for (const activation of postponed) this.#queue.add(activation);
     }
     this.#isRunning = false;
     for (const { resolve } of this.#listeners.splice(0)) resolve();
   }
 
   /** Saves the first of these agents; returns how many of them it has dealt with. */
-  async #writeBatch(queued: readonly Activation[]): Promise<number> {
+  async #writeBatch(queued: readonly Activation[], postponed: Activation[]): Promise<number> {
     const { store, directory, onSaved } = this.#parts;
     // Also lets the turn that queued an agent end, and take its snapshot.
     await thawed(this.#thread);
     const batch = new Map<Activation, StoredAgent>();
+    const destroyed: Activation[] = [];
     let taken = 0;
     for (
       let bytes = 0;
@@ -156,12 +175,18 @@ export class WriteBehind {
     ) {
       const activation = queued[taken];
       if (directory.at(activation.row) !== activation || !this.isBehind(activation)) continue;
-      const stored = this.#storedOf(activation);
+      const stored = this.#storedOf(activation, bytes);
       batch.set(activation, stored);
+      if (activation.rows?.hasStaleRows) destroyed.push(activation);
       bytes += Math.max(stored.record?.length ?? 0, activation.record?.length ?? 0);
     }
     if (batch.size > 0) {
       await committed(this.#thread);
+      for (const activation of destroyed) {
+        if (!(await this.#hasRowsLeft(activation))) continue;
+        batch.delete(activation);
+        postponed.push(activation);
+      }
       for (const [activation, stored] of batch) {
         const { record } = stored;
         if (!record || !(hasRows(record) || isPatched(record) || activation.kind?.fields)) continue;
@@ -181,20 +206,33 @@ export class WriteBehind {
       }
       await this.#dropSnapshots(batch);
     }
-    onSaved(queued.slice(0, taken));
+    onSaved(queued.slice(0, taken).filter((activation) => !postponed.includes(activation)));
     return taken;
   }
 
-  #storedOf(activation: Activation): StoredAgent {
+  async #hasRowsLeft({ name, rows, row }: Activation): Promise<boolean> {
+    await thawed(this.#thread);
+    const hasMore =
+      this.#parts.directory.at(row) !== undefined &&
+      (await deleteStaleRows(this.#parts.store, name));
+    if (rows !== undefined) rows.hasStaleRows = hasMore;
+    return hasMore;
+  }
+
+  #storedOf(activation: Activation, at: number): StoredAgent {
     const { checkpoints, codec } = this.#thread;
     const { row, name, snapshot, record, tracked } = activation;
+    const latest = checkpoints.has(row)
+      ? (codec.decodeInPlace(checkpoints.bytesOf(row)) as Uint8Array)
+      : ((snapshot ?? record) as Buffer);
     // A copy, because the next action changes the record in place.
-    let bytes = checkpoints.has(row)
-      ? (codec.decodeBytes(checkpoints.bytesOf(row)) as Uint8Array)
-      : Buffer.from((snapshot ?? record) as Buffer);
+    const end = at + latest.length;
+    let bytes: Buffer =
+      end > BATCH_BYTES ? Buffer.allocUnsafe(latest.length) : this.#records.subarray(at, end);
+    bytes.set(latest);
     const { revision, dueMs, isDestroyed } = readHead(bytes);
     if (isPatched(bytes) && tracked !== undefined && revision === activation.revision)
-      bytes = withState(Buffer.from(bytes), tracked.bytes);
+      bytes = withState(bytes, tracked.bytes);
     return {
       name,
       hash: activation.hash >>> 0,

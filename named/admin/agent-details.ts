@@ -4,15 +4,15 @@ import { printed } from "../../actors/inspection/printed.ts";
 import type { AgentDetails, KindOutline } from "../../api/named/named-agents.ts";
 import type { Activation } from "../activation.ts";
 import { decodeFields } from "../queries/fields.ts";
-import { NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-table.ts";
-import { scheduleIn } from "../state/record.ts";
+import { readSchedule } from "../schedules/schedule-rows.ts";
+import { NO_SCHEDULE } from "../schedules/schedule-table.ts";
 import { AgentTable, type TableParts } from "../tables/agent-table.ts";
 
 /** Items of each list, and characters of each value. */
 const ITEMS = 10;
 const TEXT = 160;
 
-/** Leaves out what the agent does not have, and the tables while the store fails. */
+/** Leaves out what the agent does not have, and what is in rows while the store fails. */
 export async function detailsOf(
   parts: TableParts,
   { tables: names = [] }: Pick<KindOutline, "tables">,
@@ -20,8 +20,7 @@ export async function detailsOf(
 ): Promise<AgentDetails> {
   const { record, fields, awaiting } = agent;
   if (record === undefined) return {};
-  const bytes = scheduleIn(record);
-  const { calls } = bytes.length === 0 ? NO_SCHEDULE : (parts.codec.decode(bytes) as ScheduleTable);
+  const { calls } = await readSchedule(parts, record).catch(() => NO_SCHEDULE);
   const schedule = calls
     .filter(({ id }) => id > 0)
     .slice(0, ITEMS)

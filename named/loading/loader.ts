@@ -4,6 +4,7 @@ import { kindOfName } from "../../api/named/name.ts";
 import type { Activation } from "../activation.ts";
 import { NewerStateError } from "../calls/code-features.ts";
 import type { KindEntry } from "../catalog.ts";
+import { hasLongSchedule, readSchedule } from "../schedules/schedule-rows.ts";
 import {
   createRecord,
   isPatched,
@@ -52,6 +53,7 @@ export class Loader {
     const head = this.#adopt(activation, snapshot);
     if (head.isBodyInStore || isPatched(snapshot) || head.version !== activation.kind?.version)
       return;
+    if (hasLongSchedule(this.#codec, activation.snapshot as Buffer)) return;
     activation.setRecord(head.isDestroyed ? undefined : activation.snapshot);
     activation.isLoaded = true;
   }
@@ -91,7 +93,13 @@ export class Loader {
     const head = snapshot && readHead(snapshot);
     if (snapshot !== undefined && head?.isDestroyed === false) {
       const whole = await completed(this.#store, this.#codec, snapshot).catch(failed);
-      readable(name, () => this.#open(activation, kind, head, whole()));
+      const record = readable(name, whole);
+      if (readable(name, () => hasLongSchedule(this.#codec, record)))
+        activation.longSchedule = await readSchedule(
+          { store: this.#store, codec: this.#codec },
+          record,
+        );
+      readable(name, () => this.#open(activation, kind, head, record));
       if (isStored && !activation.mustCommit) activation.storedRevision = head.revision;
       if (isStored) activation.rows?.trim(head.revision);
     }
@@ -199,11 +207,12 @@ export function currentState(
 function adoptRows(activation: Activation, record: Buffer): void {
   const rows = rowsIn(record);
   activation.rows = rows && new PendingRows(rows, activation.revision);
+  if (activation.rows !== undefined) activation.rows.hasStaleRows = readHead(record).isDestroyed;
 }
 
-function readable(name: string, read: () => void): void {
+function readable<T>(name: string, read: () => T): T {
   try {
-    read();
+    return read();
   } catch (cause) {
     const text = `the stored state of ${name} cannot be used, and is kept: ${thrownMessage(cause, 500)}`;
     throw new MeshError("MESH_STATE_UNREADABLE", text, { cause });

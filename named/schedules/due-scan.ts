@@ -18,7 +18,7 @@ export interface DueScanParts {
   offsetMs(): number;
   /** While true, no further page is read. */
   isCrowded(): boolean;
-  onDue(name: string): void;
+  onDue(entry: DueAgent): void;
 }
 
 /** Walks the store's index of scheduled calls, and reports each of this thread's agents when its entry is due. */
@@ -116,7 +116,7 @@ export class DueScan implements TimerTarget {
     for (const entry of page) {
       if (entry.dueMs > dateMs) return entry.dueMs;
       this.#cursor = entry;
-      onDue(entry.name);
+      onDue(entry);
     }
     return page.length < PAGE ? Number.POSITIVE_INFINITY : undefined;
   }

@@ -5,13 +5,15 @@ import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
 import type { Catalog } from "../catalog.ts";
 import type { Directory } from "../directory.ts";
-import type { StoreAccess } from "../stores/store.ts";
+import type { DueAgent, StoreAccess } from "../stores/store.ts";
 import { type NamedThread, scheduleClock } from "../thread.ts";
 import { DueScan } from "./due-scan.ts";
 import { hasOutdatedDelays, OFFSET_TOLERANCE_MS } from "./schedule-table.ts";
 
 /** An active agent gets a timer only this long before its call is due, ms. The unloader's sweep sets it. */
 export const HORIZON_MS = 4000;
+/** An unloaded agent is loaded this long before its call is due, ms. */
+const PRELOAD_MS = 3000;
 /** A wake can be lost, to an open breaker for one. It is repeated after this time, ms. */
 const REPEAT_MS = 30_000;
 /** With more calls than this waiting for rows, no more agents are woken. */
@@ -42,6 +44,8 @@ export class Wakeups implements TimerTarget {
   readonly #scan: DueScan;
   /** After a step back: reads the index by the clock as it was before, which is when the stored delays end. */
   readonly #delayScan: DueScan;
+  /** Reads the index {@link PRELOAD_MS} ahead. A wake that comes early loads its agent, and sets its timer. */
+  readonly #preloadScan: DueScan;
   /** The wall clock's offset when it was last read, and the largest so far, ms. */
   #offsetMs = 0;
   #maxOffsetMs = 0;
@@ -53,7 +57,7 @@ export class Wakeups implements TimerTarget {
     this.#parts = parts;
     this.#thread = thread;
     const isCrowded = (): boolean => this.#isCrowded();
-    const onDue = (name: string): void => {
+    const onDue = ({ name }: DueAgent): void => {
       // A loaded agent has its own timer, and its entry may be out of date.
       if (catalog.find(kindOfName(name)) === undefined) parts.onUnknownKind(name);
       else if (directory.find(name)?.isLoaded !== true) this.#wake(name);
@@ -62,6 +66,14 @@ export class Wakeups implements TimerTarget {
       new DueScan({ thread, store, isCrowded, onDue, repeatMs, offsetMs });
     this.#scan = scanOf(REPEAT_MS, () => wallOffsetMs(thread.ports.clock));
     this.#delayScan = scanOf(Number.POSITIVE_INFINITY, () => this.#maxOffsetMs);
+    this.#preloadScan = new DueScan({
+      thread,
+      store,
+      isCrowded,
+      onDue: (entry) => this.#preload(entry),
+      repeatMs: Number.POSITIVE_INFINITY,
+      offsetMs: () => wallOffsetMs(thread.ports.clock) + PRELOAD_MS,
+    });
   }
 
   /** Reads the store's index from its start: at the thread's start, and when a sector has arrived. */
@@ -69,6 +81,7 @@ export class Wakeups implements TimerTarget {
     this.takenOverMs = wallNowMs(this.#thread.ports.clock);
     this.checkClock();
     this.#scan.restart();
+    this.#preloadScan.restart();
   }
 
   /** Wakes no more agents, so that a stopping mesh comes to rest. */
@@ -76,6 +89,7 @@ export class Wakeups implements TimerTarget {
     this.#isStopped = true;
     this.#scan.stop();
     this.#delayScan.stop();
+    this.#preloadScan.stop();
   }
 
   /** Sets all timers again if the wall clock has stepped. Nothing announces a step, so call it periodically. */
@@ -88,6 +102,7 @@ export class Wakeups implements TimerTarget {
     this.#hasStepped = true;
     for (const activation of this.#parts.directory.activations) this.#setTimer(activation);
     this.#scan.restart();
+    this.#preloadScan.restart();
     if (isBack && this.#maxOffsetMs - offsetMs > OFFSET_TOLERANCE_MS) this.#delayScan.restart();
   }
 
@@ -121,7 +136,18 @@ export class Wakeups implements TimerTarget {
   /** The store's index now stands in for the agent's timer. */
   onUnloaded({ timer, dueMs, kind }: Activation): void {
     if (timer !== 0) this.#thread.wheel.cancel(timer);
-    if (kind !== undefined && Number.isFinite(dueMs)) this.#scan.noteEntry(dueMs);
+    if (kind === undefined || !Number.isFinite(dueMs)) return;
+    this.#scan.noteEntry(dueMs);
+    // Otherwise an agent that has to give up its row would be loaded again at once.
+    if (dueMs > wallNowMs(this.#thread.ports.clock) + PRELOAD_MS)
+      this.#preloadScan.noteEntry(dueMs);
+  }
+
+  #preload({ name, dueMs }: DueAgent): void {
+    const { catalog, directory } = this.#parts;
+    const aheadMs = dueMs - wallNowMs(this.#thread.ports.clock);
+    const idleMs = catalog.find(kindOfName(name))?.idleMs ?? 0;
+    if (aheadMs > 0 && aheadMs < idleMs && directory.find(name) === undefined) this.#wake(name);
   }
 
   onTimer(row: number, nowMs: number): void {

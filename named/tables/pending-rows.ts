@@ -19,7 +19,9 @@ export class PendingRows {
   readonly writes: RowWrites = new Map();
   /** The record still carries writes that the store has taken. */
   isTrimmed = false;
-  /** The same for the latest result of {@link encodeWith}, whose commit may have had to wait. */
+  /** The agent was destroyed, and the store may still have more of its rows than one transaction should delete. */
+  hasStaleRows = false;
+  /** The same as {@link isTrimmed} for the latest result of {@link encodeWith}, whose commit may have had to wait. */
   #isNextTrimmed = false;
   /** By key, the revision that wrote it. */
   readonly #revisions = new Map<ByteString, number>();

@@ -32,6 +32,7 @@ export function adoptWrites(
 ): boolean {
   if (isDestroying || activation.rows === undefined)
     activation.rows = new PendingRows(CLEAR_ROWS, activation.revision);
+  activation.rows.hasStaleRows ||= isDestroying;
   if (isDestroying) return true;
   activation.rows.add(rowWrites ?? [], activation.revision);
   return rowWrites !== undefined && rowBytesIn(record) > SAVE_BYTES;

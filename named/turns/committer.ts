@@ -4,7 +4,8 @@ import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Activation } from "../activation.ts";
 import type { EventHost } from "../events/event-host.ts";
-import { dueOf, NO_SCHEDULE } from "../schedules/schedule-table.ts";
+import { sizeOfSchedule, writeSchedule } from "../schedules/schedule-rows.ts";
+import { dueOf } from "../schedules/schedule-table.ts";
 import type { Wakeups } from "../schedules/wakeups.ts";
 import { withState } from "../state/patches.ts";
 import {
@@ -195,9 +196,15 @@ export class Committer implements SnapshotListener {
     return this.#change(transaction, schedule, this.#codec.encode(activation.state, "state"));
   }
 
-  #scheduleOf({ activation, newSchedule }: Transaction): Uint8Array {
+  #scheduleOf(transaction: Transaction): Uint8Array {
+    const { activation, newSchedule } = transaction;
     if (newSchedule === undefined) return activation.scheduleBytes;
-    return newSchedule === NO_SCHEDULE ? NOTHING : this.#codec.copyOf(newSchedule, "schedule");
+    checkSize(activation.name, "schedule", sizeOfSchedule(newSchedule));
+    return writeSchedule(this.#parts, transaction, newSchedule, this.#mayUseNewFormats);
+  }
+
+  get #mayUseNewFormats(): boolean {
+    return this.#thread.view.names?.peersReadPatches !== false;
   }
 
   /** The state's `length` bytes are in the codec's scratch buffer; undefined destroys the agent. */
@@ -209,7 +216,6 @@ export class Committer implements SnapshotListener {
     const { activation, kind, newSchedule } = transaction;
     const { name } = activation;
     checkSize(name, "state", length ?? 0);
-    checkSize(name, "schedule", schedule.length);
     const rows = nextRows(transaction);
     const before = activation.record as Buffer;
     const keepsLayout =
@@ -245,11 +251,9 @@ export class Committer implements SnapshotListener {
     const schedule = this.#scheduleOf(transaction);
     const rows = nextRows(transaction);
     const room = this.#maxSnapshotBytes - MAX_HEAD_BYTES - schedule.length - (rows?.length ?? 0);
-    const mayPatch = this.#thread.view.names?.peersReadPatches !== false;
-    const patches = mayPatch ? tracked?.patched(stateChange, room) : undefined;
+    const patches = this.#mayUseNewFormats ? tracked?.patched(stateChange, room) : undefined;
     const state = patches ?? tracked?.whole(stateChange) ?? before.subarray(stateAt(before));
     checkSize(name, "state", state.length);
-    checkSize(name, "schedule", schedule.length);
     transaction.tracked = tracked;
     const dueMs = dueAfter(activation, newSchedule);
     const head = { name, version: kind.version, revision: revision + 1, dueMs };
@@ -388,6 +392,8 @@ export class Committer implements SnapshotListener {
     }
     if (hasRows(record) && adoptWrites(transaction, record)) writeBehind.save(activation);
     if (isDestroying || newSchedule !== undefined) {
+      activation.longSchedule =
+        transaction.isScheduleLong && !isDestroying ? newSchedule : undefined;
       activation.dueMs = isDestroying
         ? Number.POSITIVE_INFINITY
         : dueAfter(activation, newSchedule);

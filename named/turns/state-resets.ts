@@ -2,9 +2,9 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { Table } from "../../api/named/tables.ts";
 import type { ActionFunction } from "../catalog.ts";
-import { NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-table.ts";
-import { withState } from "../state/patches.ts";
-import { ownCopy, scheduleIn, stateAt } from "../state/record.ts";
+import { sizeOfSchedule } from "../schedules/schedule-rows.ts";
+import type { ScheduleTable } from "../schedules/schedule-table.ts";
+import { ownCopy, stateAt } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { Transaction } from "../transaction.ts";
 
@@ -20,10 +20,12 @@ const MAX_COPY_BYTES = 64 * 1024 * 1024;
 /** The rows of one agent must fit into the transaction of an undo, along with the deletion of newer ones, bytes. */
 const MAX_ROW_BYTES = 4 * 1024 * 1024;
 
-/** An agent's record, and the encoded lists of its tables. */
+/** An agent's encoded state, the encoded lists of its tables, and its schedule. */
 interface Copy {
-  readonly record: Buffer;
+  readonly state: Uint8Array;
   readonly rows: Uint8Array;
+  readonly schedule: ScheduleTable;
+  readonly bytes: number;
 }
 
 type Lists = Awaited<ReturnType<Table["list"]>>[];
@@ -38,7 +40,7 @@ function listsOf(ctx: KindContext): Promise<Lists> {
  */
 export class StateResets {
   readonly #codec: StateCodec;
-  /** Records by reset id and name, the oldest reset first. */
+  /** By reset id and name, the oldest reset first. */
   readonly #copies = new Map<unknown, Map<string, Copy>>();
   #bytes = 0;
 
@@ -60,14 +62,14 @@ export class StateResets {
       throw new MeshError("MESH_TABLE_LIMIT", text);
     }
     const copies = this.#copies.get(id) ?? new Map<string, Copy>();
-    const { tracked } = activation;
-    const own = activation.record as Buffer;
-    const record = tracked === undefined ? ownCopy(own) : withState(own, tracked.bytes);
-    this.#copies.set(id, copies.set(activation.name, { record, rows }));
-    this.#bytes += record.length + rows.length;
+    const { tracked, record, schedule } = activation;
+    const state = ownCopy(tracked?.bytes ?? (record as Buffer).subarray(stateAt(record as Buffer)));
+    const bytes = state.length + rows.length + sizeOfSchedule(schedule);
+    this.#copies.set(id, copies.set(activation.name, { state, rows, schedule, bytes }));
+    this.#bytes += bytes;
     for (const [oldId, old] of this.#copies) {
       if (oldId === id || (this.#copies.size <= MAX_RESETS && this.#bytes <= MAX_COPY_BYTES)) break;
-      for (const copy of old.values()) this.#bytes -= copy.record.length + copy.rows.length;
+      for (const copy of old.values()) this.#bytes -= copy.bytes;
       this.#copies.delete(oldId);
     }
     ctx.destroy();
@@ -77,16 +79,14 @@ export class StateResets {
   async #undo(ctx: KindContext, id: unknown, transaction: Transaction): Promise<boolean> {
     const copy = this.#copies.get(id)?.get(transaction.activation.name);
     if (copy === undefined) return false;
-    const { record, rows } = copy;
+    const { state, rows, schedule } = copy;
     const [newer, lists] = [await listsOf(ctx), this.#codec.decode(rows) as Lists];
     for (const [i, table] of Object.values<Table>(ctx.tables).entries()) {
       for (const [key] of newer[i]) table.delete(key);
       for (const [key, value] of lists[i]) table.set(key, value);
     }
-    const schedule = scheduleIn(record);
-    ctx.state = this.#codec.decode(ownCopy(record.subarray(stateAt(record))));
-    transaction.schedule =
-      schedule.length === 0 ? NO_SCHEDULE : (this.#codec.decode(schedule) as ScheduleTable);
+    ctx.state = this.#codec.decode(ownCopy(state));
+    transaction.schedule = schedule;
     return true;
   }
 }

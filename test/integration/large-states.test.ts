@@ -1,4 +1,4 @@
-// Large states on real threads and a real disk: what a change writes, and what is read back.
+// Large states and schedules on real threads and a real disk: what a change writes, and what is read back.
 import { cpSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -8,16 +8,19 @@ import { startNamed, temporaryDirectory } from "../support/named.ts";
 
 const kinds = new URL("../agents/state-kinds.mjs", import.meta.url);
 
+function journalBytes(dataDir) {
+  const journal = join(dataDir, "journal");
+  return readdirSync(journal)
+    .filter((name) => name.endsWith(".journal"))
+    .reduce((sum, name) => sum + statSync(join(journal, name)).size, 0);
+}
+
 test.each([
   ["40 kB", "1000"],
   ["more than maxPayloadBytes", "10000"],
 ])("one changed number in a state of %s writes under 2 kB to the journal", async (_, key) => {
   const dataDir = temporaryDirectory();
-  const journal = join(dataDir, "journal");
-  const written = () =>
-    readdirSync(journal)
-      .filter((name) => name.endsWith(".journal"))
-      .reduce((sum, name) => sum + statSync(join(journal, name)).size, 0);
+  const written = () => journalBytes(dataDir);
   {
     await using mesh = await startNamed({ kinds, dataDir, workers: 1 });
     const agent = mesh.get("board", key);
@@ -43,4 +46,29 @@ test("patched records of formats 3 and 4 open", async () => {
   expect(await mesh.get("board", "plain").all()).toEqual({ ...state, notes: [] });
   const notes = Array.from({ length: 20 }, (_, id) => [id, "note"]);
   expect(await mesh.get("board", "rows").all()).toEqual({ ...state, notes });
+});
+
+const scheduleFixture = (path) =>
+  fileURLToPath(new URL(`../fixtures/schedule-rows/${path}`, import.meta.url));
+
+test("a call writes none of the 1,000 scheduled calls that wait in its agent", async () => {
+  const dataDir = temporaryDirectory();
+  await using mesh = await startNamed({ kinds: scheduleFixture("kinds.mjs"), dataDir, workers: 1 });
+  const calendar = mesh.get("calendar", "a");
+  await calendar.plan(1000);
+  await mesh.named.flush();
+  const before = journalBytes(dataDir);
+  await calendar.view();
+  await calendar.cancel(500);
+  expect(journalBytes(dataDir) - before).toBeGreaterThan(0);
+  expect(journalBytes(dataDir) - before).toBeLessThan(2048);
+  expect((await mesh.inspect("calendar:a")).named.schedule).toHaveLength(10);
+});
+
+test("a schedule in rows opens", async () => {
+  const dataDir = temporaryDirectory();
+  cpSync(scheduleFixture("data"), dataDir, { recursive: true });
+  await using mesh = await startNamed({ kinds: scheduleFixture("kinds.mjs"), dataDir, workers: 1 });
+  const days = Array.from({ length: 30 }, (_, i) => i + 1).filter((day) => day !== 29);
+  expect(await mesh.get("calendar", "a").list()).toEqual(days);
 });
