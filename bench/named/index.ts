@@ -10,6 +10,7 @@ import {
 } from "../harness/harness.ts";
 import { askProcess } from "../harness/processes.ts";
 import type { BacklogAnswer } from "./backlog-process.ts";
+import type { BulkAnswer, BulkQuestion } from "./bulk-process.ts";
 import type { EveryAnswer, EveryQuestion } from "./every-process.ts";
 import type { StartAnswer, StartQuestion } from "./start-process.ts";
 import type { StoredAnswer } from "./stored-process.ts";
@@ -28,6 +29,8 @@ const STORED = parameter("named.stored agents", { smoke: 2_000, full: 1_000_000 
 const ACTIVE = parameter("named.stored active", { smoke: 50, full: 30_000 });
 const BACKLOG_CALLS = parameter("named.backlog calls", { smoke: 4_000, full: 1_000_000 });
 const BACKLOG_MIB = parameter("named.backlog-bytes MiB", { smoke: 8, full: 1_024 });
+const BACKUP_AGENTS = parameter("named.backup agents", { smoke: 500, full: 200_000 });
+const DESTROYED_ROWS = parameter("named.destroy rows", { smoke: 2_000, full: 1_000_000 });
 const LARGE_BYTES = 32 * 1024;
 
 function backlog(calls: number, bytes: number): Contestant {
@@ -48,6 +51,29 @@ function backlogBench(name: string, what: string, calls: number, bytes: number):
     metrics: { perSecond: { unit: "1/s", better: "more" }, added: { unit: "MiB", better: "less" } },
     ours: backlog(calls, bytes),
     peers: { "a quarter as many": backlog(calls / 4, bytes) },
+  };
+}
+
+function bulkBench(work: BulkQuestion["work"], what: string, full: number): Bench {
+  const bulk =
+    (size: number): Contestant =>
+    async (measured) => {
+      const { slowestMs, workMs } = await withDirectory((dataDir) =>
+        askProcess<BulkAnswer>("named/bulk-process", {
+          dataDir,
+          work,
+          size,
+        } satisfies BulkQuestion),
+      );
+      measured("slowest", slowestMs);
+      measured("work", workMs);
+    };
+  return {
+    name: `named.${work}`,
+    question: `How long is the slowest call of another agent during ${what}?`,
+    metrics: { slowest: { unit: "ms", better: "less" }, work: { unit: "ms", better: "less" } },
+    ours: bulk(full),
+    peers: { "a tenth of the data": bulk(full / 10) },
   };
 }
 
@@ -127,6 +153,8 @@ export const NAMED: readonly Bench[] = [
     ours: stored(STORED),
     peers: { "a tenth as many stored": stored(STORED / 10) },
   },
+  bulkBench("backup", "a backup of many stored agents", BACKUP_AGENTS),
+  bulkBench("destroy", "the destruction of a large table", DESTROYED_ROWS),
   backlogBench("named.backlog", "small one-way calls", BACKLOG_CALLS, 16),
   backlogBench(
     "named.backlog-bytes",

@@ -1,13 +1,31 @@
 import type { Cut } from "../../api/mesh/cut.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
+import { turnOfEventLoop } from "../../platform/scheduler.ts";
 import { readHead } from "../state/record.ts";
 import { StateCodec } from "../state/state-codec.ts";
 import { readDump } from "./dump.ts";
 import { RESERVED_PREFIX } from "./store.ts";
 
+type Counts = Record<string, number> | undefined;
+
 /** The number of named agents in a cut, by kind; undefined if its mesh has no kinds. Throws CutError. */
-export function countNamed(cut: Cut): Record<string, number> | undefined {
+export function countNamed(cut: Cut): Counts {
+  for (const steps = countSteps(cut); ; ) {
+    const { done, value } = steps.next();
+    if (done) return value;
+  }
+}
+
+/** Like {@link countNamed}, beside a running mesh. */
+export async function countNamedInSteps(cut: Cut): Promise<Counts> {
+  for (const steps = countSteps(cut); ; await turnOfEventLoop()) {
+    const { done, value } = steps.next();
+    if (done) return value;
+  }
+}
+
+function* countSteps(cut: Cut): Generator<void, Counts> {
   if (cut.stored === undefined) return undefined;
   const topology = createTopology(cut.topology);
   const codec = new StateCodec();
@@ -24,8 +42,10 @@ export function countNamed(cut: Cut): Record<string, number> | undefined {
     inSnapshots.add(name);
     if (!isDestroyed) count(name);
   }
-  for (const { agents } of readDump(cut.stored))
+  for (const { agents } of readDump(cut.stored)) {
     for (const { name } of agents)
       if (!inSnapshots.has(name) && !name.startsWith(RESERVED_PREFIX)) count(name);
+    yield;
+  }
   return Object.fromEntries([...counts].sort(([one], [other]) => (one < other ? -1 : 1)));
 }

@@ -9,16 +9,25 @@
  * An agent's index fields, and then its rows, follow it as entries of their own. Rows are encoded as writes, in pages.
  */
 
+import { closeSync, writeSync } from "node:fs";
 import { hashOf } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { CutError } from "../../api/mesh/cut.ts";
+import {
+  type FileRange,
+  fileChunks,
+  IN_MEMORY_BYTES,
+  openUnnamedFile,
+} from "../../platform/files/file-chunks.ts";
 import { HIGHEST, type KeyRange, rangeAfter } from "./ordered-keys.ts";
 import { readWrites } from "./row-writes.ts";
 import { bytesOf, textOf } from "./rows.ts";
 import type { StoreAccess, StoredAgent } from "./store.ts";
 
-/** Chunks of whole entries. Each is in memory of its own, so it can be transferred to another thread. */
+/** The entries in chunks, which may end anywhere. Those of a large dump are read from a file at each access. */
 export type Dump = readonly Uint8Array[];
+/** A chunk, or where it was written. */
+export type DumpPart = Uint8Array | FileRange;
 
 /** The body of a large record. */
 export interface StoredBody {
@@ -35,8 +44,8 @@ export interface DumpBatch {
   readonly pages: StoredAgent[];
 }
 
-/** Largest dump, bytes. A cut is built in memory. */
-export const MAX_DUMP_BYTES: number = 1024 ** 3;
+/** The most that a dump keeps in memory if it has no file, or the disk is full, bytes. */
+const MAX_DUMP_BYTES: number = 1024 ** 3;
 const CHUNK_BYTES = 1024 * 1024;
 const Type = { AGENT: 1, BODY: 2, FIELDS: 3, ROWS: 4 } as const;
 const NAME_BYTES_AT = 1;
@@ -49,12 +58,36 @@ const HEADER_BYTES = 27;
 /** The first page of an agent's rows. */
 export const FIRST_ROWS: KeyRange = { from: "\0", to: HIGHEST, reverse: false, limit: 8192 };
 
-/** Builds a dump. Adding throws MESH_STORE_TOO_LARGE once it exceeds {@link MAX_DUMP_BYTES}. */
+/**
+ * Makes a dump whose `write` may use a temporary file in `directory`. `write` is called at once. Rejects with its error.
+ */
+export async function dumpThroughFile(
+  directory: string,
+  write: (fd: number | undefined) => Promise<readonly DumpPart[]>,
+): Promise<Dump> {
+  const fd = openUnnamedFile(directory);
+  if (fd === undefined) return (await write(undefined)) as Dump;
+  try {
+    return fileChunks(fd, await write(fd));
+  } catch (error) {
+    closeSync(fd);
+    throw error;
+  }
+}
+
+/** Builds a dump. Adding throws MESH_STORE_TOO_LARGE once it has more than {@link MAX_DUMP_BYTES} in memory. */
 export class DumpWriter {
-  readonly #chunks: Uint8Array[] = [];
-  #chunk: Buffer = Buffer.alloc(0);
+  readonly #fd: number | undefined;
+  readonly #parts: DumpPart[] = [];
+  #chunk: Buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES);
   #at = 0;
-  #bytes = 0;
+  #memoryBytes = 0;
+  #fileBytes = 0;
+
+  /** `fd` is an empty file for all but the first chunks. */
+  constructor(fd?: number) {
+    this.#fd = fd;
+  }
 
   addAgent(agent: StoredAgent): void {
     this.#add(Type.AGENT, agent);
@@ -76,27 +109,48 @@ export class DumpWriter {
     this.#add(Type.BODY, { name, revision, record: body, dueMs: undefined, profile: undefined });
   }
 
+  /** The dump of a writer that has no file. */
   finish(): Dump {
-    if (this.#at > 0) this.#chunks.push(this.#chunk.subarray(0, this.#at));
+    return this.flush() as Dump;
+  }
+
+  /** All parts so far. */
+  flush(): readonly DumpPart[] {
+    const bytes = this.#chunk.subarray(0, this.#at);
+    if (bytes.length > 0) this.#parts.push(this.#toFile(bytes) ?? this.#toMemory(bytes));
     this.#at = 0;
-    return this.#chunks;
+    return this.#parts;
+  }
+
+  #toFile(bytes: Buffer): FileRange | undefined {
+    const [at, length] = [this.#fileBytes, bytes.length];
+    if (this.#fd === undefined || this.#memoryBytes < IN_MEMORY_BYTES) return undefined;
+    try {
+      if (writeSync(this.#fd, bytes, 0, length, at) < length) return undefined;
+    } catch {
+      // A backup to another disk has to work when this one is full.
+      return undefined;
+    }
+    this.#fileBytes += length;
+    return { at, length };
+  }
+
+  #toMemory(bytes: Buffer): Uint8Array {
+    this.#memoryBytes += bytes.length;
+    if (this.#memoryBytes <= MAX_DUMP_BYTES) return new Uint8Array(bytes);
+    throw new MeshError(
+      "MESH_STORE_TOO_LARGE",
+      `the named agents take more than ${MAX_DUMP_BYTES} bytes, and there is no room for a temporary copy of ` +
+        "them; free as much space in the data directory as they take",
+    );
   }
 
   #add(type: number, { name, revision, dueMs, profile, record }: Omit<StoredAgent, "hash">): void {
     const data = record as Uint8Array;
     const [nameBytes, profileBytes] = [Buffer.byteLength(name), profile?.length ?? 0];
     const length = HEADER_BYTES + nameBytes + profileBytes + data.length;
-    this.#bytes += length;
-    if (this.#bytes > MAX_DUMP_BYTES)
-      throw new MeshError(
-        "MESH_STORE_TOO_LARGE",
-        `the named agents take more than the ${MAX_DUMP_BYTES} bytes that a frozen file can hold; ` +
-          "stop the mesh and copy its data directories, and its database if it has several nodes",
-      );
-    if (this.#at + length > this.#chunk.length) {
-      this.finish();
-      this.#chunk = Buffer.allocUnsafeSlow(Math.max(CHUNK_BYTES, length));
-    }
+    if (this.#at + length > this.#chunk.length) this.flush();
+    if (length > this.#chunk.length) this.#chunk = Buffer.allocUnsafeSlow(length);
     const entry = this.#chunk.subarray(this.#at, this.#at + length);
     entry[0] = type;
     entry.writeUInt16LE(nameBytes, NAME_BYTES_AT);
@@ -117,46 +171,56 @@ export async function restoreDump(dump: Dump, store: StoreAccess): Promise<void>
     await store.save(agents);
     if (pages.length > 0) await store.save(pages);
     for (const { name, revision, body } of bodies)
-      await store.saveBody(name, hashOf(name), revision, body);
+      await store.saveBody(name, hashOf(name), revision, bytesOf(body));
   }
 }
 
-/** Copies of the entries of a dump. Throws CutError if it is malformed. */
+/** The entries of a dump, as views of its chunks. Throws CutError if it is malformed. */
 export function* readDump(dump: Dump): Iterable<DumpBatch> {
   let batch: DumpBatch = { agents: [], bodies: [], pages: [] };
   let bytes = 0;
   let latest: StoredAgent | undefined;
-  for (const { buffer, byteOffset, length } of dump) {
-    for (let rest = Buffer.from(buffer, byteOffset, length); rest.length > 0; ) {
+  let rest: Buffer = Buffer.alloc(0);
+  for (const chunk of dump) {
+    rest =
+      rest.length > 0
+        ? Buffer.concat([rest, chunk])
+        : Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
+    for (let length = entryLength(rest); length <= rest.length; length = entryLength(rest)) {
       const isRepeated = rest[0] === Type.ROWS && batch.pages.at(-1)?.name === latest?.name;
       if (isRepeated || (bytes >= CHUNK_BYTES && rest[0] !== Type.FIELDS)) {
         yield batch;
         [batch, bytes] = [{ agents: [], bodies: [], pages: [] }, 0];
       }
-      const taken = readEntry(rest, batch, latest);
+      readEntry(rest.subarray(0, length), batch, latest);
       latest = batch.agents.at(-1) ?? latest;
-      rest = rest.subarray(taken);
-      bytes += taken;
+      rest = rest.subarray(length);
+      bytes += length;
     }
   }
+  if (rest.length > 0) throw new CutError("stored", "ends within an entry");
   if (bytes > 0) yield batch;
 }
 
-/** Adds the first entry of `bytes` to a batch, and returns its length. `latest` is the agent before it. */
+/** The length of the first entry, bytes; Infinity if its header is incomplete. */
+function entryLength(bytes: Buffer): number {
+  if (bytes.length < HEADER_BYTES) return Number.POSITIVE_INFINITY;
+  const parts = bytes.readUInt32LE(PROFILE_BYTES_AT) + bytes.readUInt32LE(DATA_BYTES_AT);
+  return HEADER_BYTES + bytes.readUInt16LE(NAME_BYTES_AT) + parts;
+}
+
+/** Adds an entry to a batch. `latest` is the agent before it. */
 function readEntry(
   bytes: Buffer,
   { agents, bodies, pages }: DumpBatch,
   latest: StoredAgent | undefined,
-): number {
-  if (bytes.length < HEADER_BYTES) throw new CutError("stored", "ends within an entry");
+): void {
   const profileAt = HEADER_BYTES + bytes.readUInt16LE(NAME_BYTES_AT);
   const dataAt = profileAt + bytes.readUInt32LE(PROFILE_BYTES_AT);
-  const end = dataAt + bytes.readUInt32LE(DATA_BYTES_AT);
-  if (end > bytes.length) throw new CutError("stored", "ends within an entry");
   const name = bytes.toString("utf8", HEADER_BYTES, profileAt);
   const revision = bytes.readDoubleLE(REVISION_AT);
   const dueMs = bytes.readDoubleLE(DUE_AT);
-  const data = bytesOf(bytes.subarray(dataAt, end));
+  const data = bytes.subarray(dataAt);
   if (bytes[0] === Type.BODY) bodies.push({ name, revision, body: data });
   else if (bytes[0] === Type.ROWS && latest) pages.push({ ...latest, rows: data });
   else if (bytes[0] === Type.FIELDS && latest) Object.assign(latest, { fields: textOf(data) });
@@ -167,8 +231,7 @@ function readEntry(
       hash: hashOf(name),
       revision,
       dueMs: Number.isFinite(dueMs) ? dueMs : undefined,
-      profile: dataAt > profileAt ? bytesOf(bytes.subarray(profileAt, dataAt)) : undefined,
+      profile: dataAt > profileAt ? bytes.subarray(profileAt, dataAt) : undefined,
       record: data,
     });
-  return end;
 }

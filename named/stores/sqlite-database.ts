@@ -3,18 +3,19 @@ import { dirname } from "node:path";
 import {
   cachedPrepare,
   openPrivateSqlite,
+  openSqlite,
   type SqliteDatabase,
   transaction,
 } from "../../platform/databases/sqlite.ts";
 import { syncDirectory } from "../../platform/files/atomic-write.ts";
 import { memoryLimitBytes } from "../../platform/heap.ts";
-import { hasRows } from "../state/record.ts";
-import { type Dump, DumpWriter, FIRST_ROWS } from "./dump.ts";
+import { turnOfEventLoop } from "../../platform/scheduler.ts";
+import { type DumpPart, DumpWriter } from "./dump.ts";
 import { changedEntries, type IndexHit } from "./index-entries.ts";
 import { NameFilter } from "./name-filter.ts";
 import { blobOf, type KeyRange } from "./ordered-keys.ts";
 import { type PackedAgents, unpackAgents } from "./packed-agents.ts";
-import { KEEP_ROWS, pageLength, readWrites, replacesRows } from "./row-writes.ts";
+import { KEEP_ROWS, readWrites, replacesRows } from "./row-writes.ts";
 import {
   agentOfRow,
   agentOfSwap,
@@ -23,9 +24,9 @@ import {
   hitOfRow,
   kindRange,
   matchSwaps,
-  pageOfRows,
   textOf,
 } from "./rows.ts";
+import { dumpSteps, selectRows } from "./sqlite-dump.ts";
 import { NO_STORE } from "./sqlite-errors.ts";
 import type { DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 
@@ -43,8 +44,6 @@ const SPARE_BYTES = 32 * 1024 * 1024;
 const SHRINK_PAGES = 512;
 /** `PRAGMA auto_vacuum` of a file that can shrink without being rewritten. */
 const INCREMENTAL = 2;
-/** Agents in one page of a dump. */
-const PAGE = 1024;
 
 const KIND = (row: string): string => `substr(${row}.name, 1, instr(${row}.name, x'3a') - 1)`;
 /** Names are UTF-8 in blobs, because a key may contain NUL. `kinds` keeps the counts, so that none needs a scan. */
@@ -96,11 +95,14 @@ export interface SqliteFile {
 }
 
 /**
- * The agents' SQLite file. Its methods are those of `AgentStore`, but they block, so it runs on its own thread. A write
+ * The agents' SQLite file. Its methods are those of `AgentStore`, but all but `dump` block, so it runs on its own thread. A write
  * is synced before it returns. They throw SQLite's errors, after which nothing of the call is written.
  */
 export class SqliteAgents {
+  readonly #path: string;
   readonly #db: SqliteDatabase;
+  /** Idle connections for dumps; undefined while the file is locked exclusively. libsql cannot close one before its thread ends. */
+  #readers: SqliteDatabase[] | undefined;
   #sql: SqliteDatabase["prepare"];
   readonly #filter: NameFilter;
   #hasTables: boolean;
@@ -108,6 +110,7 @@ export class SqliteAgents {
 
   /** Opens the file, or creates it. Throws if it is damaged, of a later format, or lost. */
   constructor({ path, mayCreate, filter }: SqliteFile) {
+    this.#path = path;
     this.#filter = new NameFilter(filter);
     // Before SQLite sees an empty file, because it would delete that file's log.
     if (!mayCreate && !statSync(path, { throwIfNoEntry: false })?.size) throw new Error(NO_STORE);
@@ -213,21 +216,8 @@ export class SqliteAgents {
       this.#sql("INSERT INTO index_entries VALUES (?, ?)").run(blobOf(entry), name);
   }
 
-  rows(name: string, { from, to, reverse, limit }: KeyRange): Uint8Array {
-    if (!this.#hasTables) return KEEP_ROWS;
-    const select = (columns: string, most: number): Record<string, unknown>[] =>
-      this.#sql(`
-        SELECT ${columns} FROM table_rows WHERE name = ? AND key >= ? AND key < ?
-        ORDER BY key ${reverse ? "DESC" : ""} LIMIT ?`).all(
-        Buffer.from(name),
-        blobOf(from),
-        blobOf(to),
-        most,
-      );
-    // SQLite knows the length of a blob without reading it.
-    const sizes = (): number[] =>
-      select("length(value) AS size", limit).map(({ size }) => Number(size));
-    return pageOfRows(select("key, value", limit === 1 ? 1 : pageLength(sizes())));
+  rows(name: string, range: KeyRange): Uint8Array {
+    return this.#hasTables ? selectRows(this.#sql, name, range) : KEEP_ROWS;
   }
 
   reindex(agents: readonly StoredAgent[]): void {
@@ -287,25 +277,43 @@ export class SqliteAgents {
     return Object.fromEntries(rows.map((row) => [textOf(row.kind), Number(row.agents)]));
   }
 
-  dump(): Dump {
-    const writer = new DumpWriter();
-    for (const row of this.#rowsOf("agents", PAGE)) {
-      const agent = agentOfRow(textOf(row.name), row);
-      writer.addAgent(agent);
-      let range = hasRows(agent.record as Uint8Array) ? FIRST_ROWS : undefined;
-      while (range !== undefined) range = writer.addRows(this.rows(agent.name, range));
+  /** Reads the file as it is now, while later calls go on. `fd` is as for {@link DumpWriter}. */
+  async dump(fd: number | undefined): Promise<readonly DumpPart[]> {
+    const writer = new DumpWriter(fd);
+    const reader = this.#beginReading();
+    try {
+      // Without a second connection, no call may come in between.
+      for (const _ of dumpSteps(cachedPrepare(reader ?? this.#db), writer, this.#hasTables))
+        if (reader !== undefined) await turnOfEventLoop();
+      return writer.flush();
+    } finally {
+      reader?.exec("COMMIT");
+      if (reader !== undefined) this.#readers?.push(reader);
     }
-    for (const { name, revision, body } of this.#rowsOf("bodies", 1))
-      writer.addBody({ name: textOf(name), revision: Number(revision), body: bytesOf(body) });
-    return writer.finish();
   }
 
-  *#rowsOf(table: string, limit: number): Iterable<Record<string, unknown>> {
-    const select = this.#sql(
-      `SELECT rowid, * FROM ${table} WHERE rowid > ? ORDER BY rowid LIMIT ?`,
-    );
-    let rows = select.all(0, limit);
-    for (; rows.length > 0; rows = select.all(rows[rows.length - 1].rowid, limit)) yield* rows;
+  /** A connection that sees no later write. Undefined on a full disk, because it needs the log's index in a file. */
+  #beginReading(): SqliteDatabase | undefined {
+    try {
+      if (this.#readers === undefined) {
+        // The locking mode can change only while there is no log.
+        for (const pragma of [
+          "journal_mode = DELETE",
+          "locking_mode = NORMAL",
+          "user_version",
+          "journal_mode = WAL",
+        ])
+          this.#sql(`PRAGMA ${pragma}`).all();
+        this.#pragma("user_version");
+        this.#readers = [];
+      }
+      const reader = this.#readers.pop() ?? openSqlite(this.#path, { readOnly: true });
+      reader.exec("BEGIN");
+      reader.prepare("SELECT count(*) FROM kinds").all();
+      return reader;
+    } catch {
+      return undefined;
+    }
   }
 
   /** Returns some free pages to the file system, once they take more than `spareBytes`. True while more follow. */

@@ -1,7 +1,8 @@
+import { dirname } from "node:path";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
 import { hashOf } from "../../actors/thread/names.ts";
 import { DatabaseThread } from "../../platform/databases/database-thread.ts";
-import type { Dump } from "./dump.ts";
+import { type Dump, dumpThroughFile } from "./dump.ts";
 import type { IndexHit } from "./index-entries.ts";
 import { MAX_FILTERED_NAMES, NameFilter } from "./name-filter.ts";
 import type { KeyRange } from "./ordered-keys.ts";
@@ -22,6 +23,7 @@ export class SqliteStore implements AgentStore {
   #mayCreate: boolean;
   #thread: DatabaseThread | undefined;
   #closed: Promise<void> | undefined;
+  #dumps: Promise<void> | undefined;
   /** The thread adds each name that it saves. */
   readonly #filter = new NameFilter();
   #filled: Promise<SharedArrayBuffer | undefined> | undefined;
@@ -120,12 +122,19 @@ export class SqliteStore implements AgentStore {
   }
 
   dump(): Promise<Dump> {
-    return this.#call("dump");
+    const dumping = dumpThroughFile(dirname(this.#path), (fd) => this.#call("dump", fd));
+    this.#dumps = Promise.allSettled([this.#dumps, dumping]).then(() => {});
+    return dumping;
   }
 
+  /** Lets running dumps finish. */
   close(): Promise<void> {
-    if (this.#closed === undefined) this.#thread?.call("close").catch(() => {});
-    this.#closed ??= this.#thread?.exited ?? Promise.resolve();
+    const thread = this.#thread;
+    const close = (): Promise<void> | undefined => {
+      thread?.call("close").catch(() => {});
+      return thread?.exited;
+    };
+    this.#closed ??= Promise.resolve(this.#dumps).then(close);
     return this.#closed;
   }
 
@@ -138,8 +147,8 @@ export class SqliteStore implements AgentStore {
   async #call<Method extends keyof SqliteAgents>(
     method: Method,
     ...args: Parameters<SqliteAgents[Method]>
-  ): Promise<ReturnType<SqliteAgents[Method]>> {
-    return this.#runningThread().call(method, args);
+  ): Promise<Awaited<ReturnType<SqliteAgents[Method]>>> {
+    return await this.#runningThread().call<ReturnType<SqliteAgents[Method]>>(method, args);
   }
 
   #runningThread(): DatabaseThread {

@@ -19,28 +19,24 @@ const ports = new Set<MessagePort>();
 let agents: SqliteAgents | undefined;
 let shrinking: NodeJS.Immediate | undefined;
 
-function answer({ id, method, args }: Request): DatabaseReply {
+/** Carries out the request at once, and replies when its result is there. */
+async function serve(port: MessagePort, { id, method, args }: Request): Promise<void> {
+  let reply: DatabaseReply = { id };
   try {
-    if (method === "connect") return { id, value: connect(args[0] as MessagePort) };
-    if (method === "close" && agents === undefined) return { id };
-    agents ??= new SqliteAgents(file);
-    return { id, value: Reflect.apply(agents[method], agents, args) };
+    if (method === "connect") connect(args[0] as MessagePort);
+    else if (method !== "close" || agents !== undefined) {
+      agents ??= new SqliteAgents(file);
+      const value: unknown = Reflect.apply(agents[method], agents, args);
+      reply = { id, value: value instanceof Promise ? await value : value };
+    }
   } catch (thrown) {
     const { message, code } =
       thrown instanceof MeshError ? thrown : sqliteError(file.path, (thrown as Error).message);
-    return { id, error: message, code };
+    reply = { id, error: message, code };
   }
-}
-
-function serve(port: MessagePort, request: Request): void {
-  const reply = answer(request);
-  const chunks = request.method === "dump" ? ((reply.value ?? []) as Uint8Array[]) : [];
-  port.postMessage(
-    reply,
-    chunks.map(({ buffer }) => buffer as ArrayBuffer),
-  );
-  if (request.method === "save") shrinking ??= setImmediate(shrink);
-  if (request.method !== "close") return;
+  port.postMessage(reply);
+  if (method === "save") shrinking ??= setImmediate(shrink);
+  if (method !== "close") return;
   clearImmediate(shrinking);
   for (const each of ports) each.close();
 }
@@ -55,7 +51,7 @@ function connect(port: MessagePort): void {
   for (const earlier of ports) {
     if (earlier === parentPort) continue;
     for (let next = receiveMessageOnPort(earlier); next; next = receiveMessageOnPort(earlier))
-      serve(earlier, next.message);
+      void serve(earlier, next.message);
   }
   ports.add(port);
   port.on("message", (request: Request) => serve(port, request));

@@ -95,7 +95,7 @@ export interface AgentStore extends StoreAccess {
    * several swaps of one name, at most the first takes effect.
    */
   swap(swaps: readonly Swap[]): Promise<readonly boolean[]>;
-  /** All agents, rows and bodies as of this call. Rejects with MESH_STORE_TOO_LARGE above `MAX_DUMP_BYTES`. */
+  /** All agents, rows and bodies as of this call. Rejects with MESH_STORE_TOO_LARGE if neither the disk nor 1 GiB of memory can hold them. */
   dump(): Promise<Dump>;
   close(): Promise<void>;
 }

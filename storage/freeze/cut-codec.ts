@@ -53,7 +53,7 @@ const SECTIONS = [
 ] as const;
 type SectionName = (typeof SECTIONS)[number];
 
-/** Maximum file size, bytes: the most that can be read in one call. */
+/** Maximum size of a file without its stored agents, bytes: the most that can be read in one call. */
 export const MAX_CUT_BYTES: number = 2 ** 31 - 1;
 const MIN_SECTIONS = SECTIONS.length - 1;
 type Sections = Readonly<Record<Exclude<SectionName, "stored">, Buffer> & { stored?: Buffer }>;
@@ -103,19 +103,39 @@ type WrittenLetter = Omit<CutDeadLetter, "payload"> & {
   readonly number?: string;
 };
 
-/** Encodes a cut as consecutive chunks. */
-export function encodeCut(cut: Cut): readonly Uint8Array[] {
+/** The last section of a file, which need not be in memory. */
+export interface StoredSection {
+  readonly chunks: readonly Uint8Array[];
+  /** Their length, bytes, and their SHA-256. */
+  readonly length: number;
+  readonly digest: Buffer;
+}
+
+/** How much of a file {@link storedOffset} needs, bytes. */
+export const TABLE_END: number = HEADER_BYTES + SECTIONS.length * ENTRY_BYTES;
+
+/** Where a file that begins with these bytes says that its stored agents are; NaN if it does not. */
+export function storedOffset(beginning: Buffer): number {
+  const hasStored = beginning.length >= TABLE_END && beginning.readUInt32LE(12) === SECTIONS.length;
+  return hasStored ? beginning.readDoubleLE(TABLE_END - ENTRY_BYTES + NAME_BYTES) : Number.NaN;
+}
+
+/** Encodes a cut as consecutive chunks. Given its `stored` section, they end before that. */
+export function encodeCut(cut: Cut, stored?: StoredSection): readonly Uint8Array[] {
   const names = cut.stored === undefined ? SECTIONS.slice(0, MIN_SECTIONS) : SECTIONS;
-  const sections = names.map((name) => encodeSection(name, cut));
+  const sections = names.map((name) =>
+    name === "stored" && stored ? [] : encodeSection(name, cut),
+  );
   const table = Buffer.alloc(names.length * ENTRY_BYTES);
   let at = HEADER_BYTES + table.length;
   for (const [i, pieces] of sections.entries()) {
     const entry = i * ENTRY_BYTES;
-    const length = lengthOf(pieces);
+    const known = SECTIONS[i] === "stored" ? stored : undefined;
+    const length = known?.length ?? lengthOf(pieces);
     table.write(SECTIONS[i], entry, "ascii");
     table.writeDoubleLE(at, entry + NAME_BYTES);
     table.writeDoubleLE(length, entry + NAME_BYTES + 8);
-    digestOf(pieces).copy(table, entry + NAME_BYTES + 16);
+    (known?.digest ?? digestOf(pieces)).copy(table, entry + NAME_BYTES + 16);
     at += length;
   }
   const header = Buffer.alloc(HEADER_BYTES);
@@ -129,15 +149,15 @@ export function encodeCut(cut: Cut): readonly Uint8Array[] {
 
 /**
  * Decodes a cut. Throws CutError, which names the damaged section or the other fault. Every size is checked against the
- * available bytes before it is used, and the result is validated by `checkCut`.
+ * available bytes before it is used, and the result is validated by `checkCut`. Given `stored`, the bytes end before it.
  */
-export function decodeCut(bytes: Buffer): Cut {
-  const sections = readTable(bytes);
+export function decodeCut(bytes: Buffer, stored?: StoredSection): Cut {
+  const sections = readTable(bytes, stored);
   const { deadLetters, ...about } = readAbout(sections.about);
   const cut: Cut = {
     ...about,
     ...(deadLetters !== undefined && { deadLetters: deadLetters.map(readLetter) }),
-    ...(sections.stored !== undefined && { stored: [sections.stored] }),
+    ...(sections.stored !== undefined && { stored: stored?.chunks ?? [sections.stored] }),
     snapshots: decodeSnapshots(sections.snapshots),
     messages: decodeMessages(sections.messages),
     belongings: decodeResources(sections.belongings),
@@ -328,7 +348,8 @@ function formOf(payload: CutMessage["payload"]): number {
 }
 
 /** The sections by name, each verified against its digest. */
-function readTable(bytes: Buffer): Sections {
+function readTable(bytes: Buffer, stored: StoredSection | undefined): Sections {
+  const size = bytes.length + (stored?.length ?? 0);
   if (bytes.length < HEADER_BYTES || !bytes.subarray(0, MAGIC.length).equals(MAGIC))
     throw new CutError("header", "this is not a frozen mesh");
   const version = bytes.readUInt32LE(8);
@@ -344,10 +365,10 @@ function readTable(bytes: Buffer): Sections {
       `sections: expected ${MIN_SECTIONS} or ${SECTIONS.length}, got ${count}`,
     );
   const length = bytes.readDoubleLE(16);
-  if (length !== bytes.length)
+  if (length !== size)
     throw new CutError(
       "header",
-      `expected ${length} bytes, got ${bytes.length}: it is truncated or has trailing bytes`,
+      `expected ${length} bytes, got ${size}: it is truncated or has trailing bytes`,
     );
   const table = bytes.subarray(HEADER_BYTES, HEADER_BYTES + count * ENTRY_BYTES);
   const digest = digestOf([bytes.subarray(0, DIGEST_AT), table]);
@@ -355,10 +376,16 @@ function readTable(bytes: Buffer): Sections {
     throw new CutError("header", "its SHA-256 does not match");
   if (bytes.subarray(SIGNATURE_AT, HEADER_BYTES).some((byte) => byte !== 0))
     throw new CutError("signature", "it is signed, which this version cannot check");
-  return readSections(bytes, table, count);
+  return readSections(bytes, table, count, stored);
 }
 
-function readSections(bytes: Buffer, table: Buffer, count: number): Sections {
+function readSections(
+  bytes: Buffer,
+  table: Buffer,
+  count: number,
+  stored: StoredSection | undefined,
+): Sections {
+  const size = bytes.length + (stored?.length ?? 0);
   const sections: Partial<Record<SectionName, Buffer>> = {};
   let at = HEADER_BYTES + count * ENTRY_BYTES;
   for (const [i, name] of SECTIONS.slice(0, count).entries()) {
@@ -367,16 +394,16 @@ function readSections(bytes: Buffer, table: Buffer, count: number): Sections {
     if (named !== name) throw new CutError("table", `expected section ${name}, got ${named}`);
     const from = entry.readDoubleLE(NAME_BYTES);
     const length = entry.readDoubleLE(NAME_BYTES + 8);
-    if (from !== at || !Number.isInteger(length) || length < 0 || at + length > bytes.length)
+    if (from !== at || !Number.isInteger(length) || length < 0 || at + length > size)
       throw new CutError(name, `is at the wrong offset: ${length} bytes at ${from}`);
     const section = bytes.subarray(at, at + length);
-    if (!digestOf([section]).equals(entry.subarray(NAME_BYTES + 16)))
+    const digest = name === "stored" && stored ? stored.digest : digestOf([section]);
+    if (!digest.equals(entry.subarray(NAME_BYTES + 16)))
       throw new CutError(name, "its SHA-256 does not match");
     sections[name] = section;
     at += length;
   }
-  if (at !== bytes.length)
-    throw new CutError("table", `${bytes.length - at} bytes belong to no section`);
+  if (at !== size) throw new CutError("table", `${size - at} bytes belong to no section`);
   return sections as Sections;
 }
 

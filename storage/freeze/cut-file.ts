@@ -1,9 +1,26 @@
-import { constants } from "node:fs";
+import { createHash } from "node:crypto";
+import { closeSync, constants, fstatSync, openSync, read } from "node:fs";
 import { open, readdir, rename, stat, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { promisify } from "node:util";
 import { type Cut, CutError } from "../../api/mesh/cut.ts";
+import {
+  closeChunks,
+  fileChunks,
+  IN_MEMORY_BYTES,
+  readRange,
+} from "../../platform/files/file-chunks.ts";
 import { makeFolder } from "../../platform/files/make-directory.ts";
-import { decodeCut, encodeCut, isCut, MAX_CUT_BYTES } from "./cut-codec.ts";
+import { turnOfEventLoop } from "../../platform/scheduler.ts";
+import {
+  decodeCut,
+  encodeCut,
+  isCut,
+  MAX_CUT_BYTES,
+  type StoredSection,
+  storedOffset,
+  TABLE_END,
+} from "./cut-codec.ts";
 
 /** Windows has neither such pipes nor O_NONBLOCK. */
 const { O_RDONLY, O_NONBLOCK = 0 } = constants;
@@ -51,11 +68,14 @@ export async function writeCut(path: string, cut: Cut): Promise<number> {
   const file = await open(part, "w", 0o600);
   let bytes = 0;
   try {
-    for (const piece of gathered(encodeCut(cut))) {
+    const stored = cut.stored && (await sectionOf(cut.stored));
+    for (const piece of gathered(encodeCut(cut, stored))) {
       bytes += piece.length;
       if (bytes > MAX_CUT_BYTES) throw new CutError(path, `more than ${MAX_CUT_BYTES} bytes`);
       await file.writeFile(piece);
     }
+    for (const chunk of stored?.chunks ?? []) await file.writeFile(chunk);
+    bytes += stored?.length ?? 0;
     await file.sync();
     await file.close();
     await rename(part, path);
@@ -74,26 +94,60 @@ export async function writeCut(path: string, cut: Cut): Promise<number> {
   return bytes;
 }
 
-/** Reads a frozen mesh. Rejects with CutError when the file is not one, or is damaged. */
+/**
+ * Reads a frozen mesh. More than 8 MiB of stored named agents stay in the file, which is kept open while the cut is in use: it
+ * may be deleted or replaced, but not overwritten in place. Rejects with CutError when the file is not one, or is damaged.
+ */
 export async function readCut(path: string): Promise<Cut> {
-  // Without O_NONBLOCK, opening a pipe would wait for a writer.
-  const file = await open(path, O_RDONLY | O_NONBLOCK).catch((error: NodeJS.ErrnoException) => {
-    throw error.code === "ENOENT"
-      ? new CutError(path, "expected a frozen mesh, found no file")
-      : error;
-  });
+  const fd = openFrozenFile(path);
+  let chunks: readonly Uint8Array[] | undefined;
   try {
-    const found = await file.stat();
+    const found = fstatSync(fd);
     // A device, or another file that reports no size, could be read forever.
     if (!found.isFile() || found.size === 0)
       throw new CutError(path, "expected a frozen mesh, found something else");
     const { size } = found;
-    if (size > MAX_CUT_BYTES)
-      throw new CutError(path, `expected at most ${MAX_CUT_BYTES} bytes, got ${size}`);
-    return decodeCut(await file.readFile());
-  } finally {
-    await file.close();
+    const offset = storedOffset(readRange(fd, { at: 0, length: Math.min(size, TABLE_END) }));
+    const end =
+      Number.isInteger(offset) && offset > 0 && size - offset > IN_MEMORY_BYTES ? offset : size;
+    if (end > MAX_CUT_BYTES)
+      throw new CutError(path, `expected at most ${MAX_CUT_BYTES} bytes, got ${end}`);
+    const front = Buffer.allocUnsafeSlow(end);
+    for (let at = 0, count = 1; at < end && count > 0; at += count)
+      count = (await promisify(read)(fd, front, at, end - at, at)).bytesRead;
+    const ranges = Array.from({ length: Math.ceil((size - end) / WRITE_BYTES) }, (_, i) => {
+      const at = end + i * WRITE_BYTES;
+      return { at, length: Math.min(WRITE_BYTES, size - at) };
+    });
+    chunks = fileChunks(fd, ranges);
+    return decodeCut(front, end < size ? await sectionOf(chunks) : undefined);
+  } catch (error) {
+    if (chunks === undefined) closeSync(fd);
+    else closeChunks(chunks);
+    throw error;
   }
+}
+
+function openFrozenFile(path: string): number {
+  try {
+    // Without O_NONBLOCK, opening a pipe would wait for a writer.
+    return openSync(path, O_RDONLY | O_NONBLOCK);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
+    throw new CutError(path, "expected a frozen mesh, found no file");
+  }
+}
+
+/** Lets other work in between two chunks. */
+async function sectionOf(chunks: readonly Uint8Array[]): Promise<StoredSection> {
+  const hash = createHash("sha256");
+  let length = 0;
+  for (const chunk of chunks) {
+    if (length > 0) await turnOfEventLoop();
+    hash.update(chunk);
+    length += chunk.length;
+  }
+  return { chunks, length, digest: hash.digest() };
 }
 
 /** Removes temporary files left by dead processes. */

@@ -175,3 +175,36 @@ test("a client's stored results answer its resent calls, also after later calls 
   expect(await add(mesh, 20, 19)).toBe(200);
   expect(await mesh.get("counter", "a").read()).toBe(200);
 });
+
+test("a backup of more than is kept in memory has the store as it was, while calls change it", async () => {
+  const keys = Array.from({ length: 60 }, (_, i) => `large-${i}`);
+  const write = (mesh, key, letter) =>
+    run(mesh, key, new Function("ctx", `ctx.state = "${letter}".repeat(300_000)`));
+  await using mesh = await startNamed({ dataDir: temporaryDirectory(), workers: 1 });
+  for (const key of keys) await write(mesh, key, "a");
+  await mesh.named.flush();
+  await mesh.freeze("all", { file: false });
+  await mesh.thaw();
+  const resumed = new Promise((resolve) => mesh.on("thawed", resolve));
+  const taking = mesh.liveCut();
+  await resumed;
+  for (const key of keys.toReversed()) await write(mesh, key, "b");
+  const { path } = await writeBackup(temporaryDirectory(), {
+    cut: (await taking).cut,
+    dataDir: undefined,
+  });
+  const { data, state } = await restoreBackup(path, temporaryDirectory(), { env: {} });
+  const from = await readCut(state);
+  expect(from.stored.length).toBeGreaterThan(8);
+
+  const bytes = readFileSync(state);
+  rmSync(state);
+  await using restored = await startNamed({ dataDir: data, from });
+  for (const key of keys)
+    expect(await run(restored, key, (ctx) => ctx.state[0] + ctx.state.length)).toBe("a300000");
+  writeFileSync(state, bytes.subarray(0, -1));
+  await expect(readCut(state)).rejects.toThrow("truncated");
+  bytes[bytes.length - 1] ^= 1;
+  writeFileSync(state, bytes);
+  await expect(readCut(state)).rejects.toThrow("SHA-256 does not match");
+});

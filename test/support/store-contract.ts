@@ -193,7 +193,7 @@ export function storeContract(open, declare = test) {
     const [dump] = await Promise.all([store.dump(), store.save([stored("a:late", 1, "r")])]);
     const batches = [...readDump(dump)];
     const lines = (list) =>
-      list.map((each) => JSON.stringify(each, (_, v) => (ArrayBuffer.isView(v) ? text(v) : v)));
+      list.map((each) => JSON.stringify(each.map((v) => (ArrayBuffer.isView(v) ? text(v) : v))));
     const fields = ({ name, hash, revision, dueMs, profile, record }) => [
       name,
       hash,

@@ -1,0 +1,87 @@
+// Calls one agent during a backup of many, or during the destruction of another's rows, in a fresh process.
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { hashOf } from "../../actors/thread/names.ts";
+import { writeBackup } from "../../console/cli/data/backups.ts";
+import { createMesh } from "../../index.ts";
+import type { NamedClient } from "../../named/client.ts";
+import { createRecord } from "../../named/state/record.ts";
+import { StateCodec } from "../../named/state/state-codec.ts";
+import { answer, question } from "../harness/processes.ts";
+import { moduleUrl } from "../harness/threads.ts";
+
+/** `size` counts stored agents of 1 kB, or rows of 200 bytes. */
+export interface BulkQuestion {
+  readonly dataDir: string;
+  readonly work: "backup" | "destroy";
+  readonly size: number;
+}
+
+/** The slowest call meanwhile, and the duration of the work. */
+export interface BulkAnswer {
+  readonly slowestMs: number;
+  readonly workMs: number;
+}
+
+const BATCH = 2000;
+
+const { dataDir, work, size } = question<BulkQuestion>();
+const mesh = await createMesh({
+  kinds: moduleUrl("named/bulk-kinds"),
+  dataDir,
+  log: "silent",
+});
+const [large, other] = [mesh.get("ledger", "large"), mesh.get("ledger", "other")];
+const state = new StateCodec().copyOf({ rows: 0, text: "x".repeat(1000) }, "state");
+
+/** Straight into the store, which is several times faster than a call of each. */
+function store(from: number, length: number): Promise<unknown> {
+  const agents = Array.from({ length }, (_, i) => {
+    const head = {
+      name: `ledger:${from + i}`,
+      version: 1,
+      revision: 1,
+      dueMs: Number.POSITIVE_INFINITY,
+    };
+    const record = createRecord(head, new Uint8Array(0), state);
+    return { ...head, hash: hashOf(head.name), dueMs: undefined, record, profile: undefined };
+  });
+  return (mesh.named as NamedClient).store.save(agents);
+}
+
+async function backUp(): Promise<void> {
+  const { named } = await writeBackup(join(dataDir, "backups"), {
+    cut: (await mesh.liveCut()).cut,
+    dataDir,
+  });
+  assert.equal(named?.ledger, size + 1);
+}
+
+async function destroy(): Promise<void> {
+  await large.remove();
+  await mesh.named.flush();
+  assert.equal(await large.first(), undefined);
+}
+
+for (let from = 0; from < size; from += BATCH) {
+  const count = Math.min(BATCH, size - from);
+  await (work === "backup" ? store(from, count) : large.append(count));
+}
+await other.append(100);
+await mesh.named.flush();
+for (let i = 0; i < 200; i++) await other.first();
+
+const startMs = performance.now();
+let [slowestMs, workMs] = [0, 0];
+const working = (work === "backup" ? backUp() : destroy()).finally(() => {
+  workMs = performance.now() - startMs;
+});
+// The read needs the store, and the write the journal.
+for (let i = 0; workMs === 0; i++) {
+  const fromMs = performance.now();
+  await (i % 2 === 0 ? other.first() : other.write(String(i)));
+  slowestMs = Math.max(slowestMs, performance.now() - fromMs);
+}
+await working;
+await mesh.stop();
+answer({ slowestMs, workMs } satisfies BulkAnswer);
