@@ -4,6 +4,7 @@ import { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions, MeshWithKinds } from "../api/mesh/mesh-api.ts";
 import type { Devices } from "../api/named/device-access.ts";
 import type { UntypedKinds } from "../api/named/handle.ts";
+import { checkNodeVersion } from "../platform/node-version.ts";
 import { codeUrl } from "../platform/package-files.ts";
 
 /**
@@ -45,6 +46,7 @@ export function createMesh<Kinds = UntypedKinds>(
 ): Promise<MeshWithKinds<Kinds>>;
 export function createMesh(options: MeshOptions): Promise<Mesh>;
 export async function createMesh(options: MeshOptions): Promise<Mesh> {
+  checkNodeVersion();
   options?.signal?.throwIfAborted();
   checkNotBundled();
   checkNotInAgentModule();

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // The only JavaScript kept in runtime/: npm needs the bin file before the first build.
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 
 const built = new URL("../dist/console/cli/main.js", import.meta.url);
 const source = new URL("../console/cli/main.ts", import.meta.url);
@@ -8,7 +8,17 @@ const wantSource =
   process.env.MESH_SOURCE === "1" || (!existsSync(built) && Boolean(process.features.typescript));
 const entry = wantSource ? source : built;
 
-if (!existsSync(entry)) {
+const { engines } = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8"));
+const [minimum, major, minor] = /(\d+)\.(\d+)/.exec(engines.node);
+const { node } = process.versions;
+const [ownMajor, ownMinor] = node.split(".");
+
+if ((ownMajor - major || ownMinor - minor) < 0) {
+  process.stderr.write(
+    `mesh-30k requires Node ${minimum} or later, and this is Node ${node}; upgrade it\n`,
+  );
+  process.exitCode = 69;
+} else if (!existsSync(entry)) {
   process.stderr.write(
     "mesh-30k is not built: run `npm ci` (or `npm run build`) in the project directory first.\n",
   );

@@ -1,5 +1,5 @@
 /** `mesh-30k/testing`: runs agents on the real runtime, on the calling thread and in virtual time. */
-import { readTestOptions } from "./options.ts";
+import { checkNodeVersion } from "../platform/node-version.ts";
 import type {
   AgentDefinition,
   AgentTestMesh,
@@ -8,7 +8,6 @@ import type {
   TestMesh,
   TestMeshOptions,
 } from "./test-mesh-api.ts";
-import { TestRun } from "./test-run.ts";
 
 export type { FaultMixName } from "./fault-mixes.ts";
 export type { ScriptedLlm, ScriptedReply, ScriptedRequest, ScriptStep } from "./scripted-model.ts";
@@ -54,6 +53,11 @@ export function testMesh<Kinds extends object, State, Message, Answer>(
   },
 ): Promise<TestMesh<Kinds> & TestAgents<Message, Answer>>;
 export async function testMesh(options: TestMeshOptions & Definitions): Promise<unknown> {
+  checkNodeVersion();
+  const [{ readTestOptions }, { TestRun }] = await Promise.all([
+    import("./options.ts"),
+    import("./test-run.ts"),
+  ]);
   const run = new TestRun(readTestOptions(options));
   await run.start();
   return run.mesh;

@@ -1,5 +1,6 @@
 /** `doctor`: checks whether this machine can run a mesh. No running mesh is needed. */
 
+import { MIN_NODE } from "../../../platform/node-version.ts";
 import { readStore } from "../../../supervisors/conflicts/store/store-plan.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
@@ -31,7 +32,6 @@ const DEFAULT_AGENTS = 30_000;
 const TIGHT_MEMORY = 2 * GIB;
 /** Below this, no useful mesh fits, bytes. */
 const MIN_MEMORY = GIB / 4;
-const MIN_NODE = "20.19";
 const FEW_FILES = 1_024;
 const MIN_FILES = 256;
 const LITTLE_DISK = 2 * GIB;
