@@ -94,6 +94,8 @@ export interface DeviceError {
   readonly message: string;
   readonly name?: string | undefined;
   readonly code?: string | undefined;
+  /** Where it was thrown, as lines of a JavaScript stack. */
+  readonly stack?: string | undefined;
 }
 
 /** The estimate of a device's clock. */
@@ -141,7 +143,7 @@ export interface DeviceLink {
   heartbeat(latencyMs: number, processingMs: number, queueDepth: number): void;
   /** The device's READY answer. */
   ready(id: string, value: unknown, processingMs?: number): void;
-  /** The device began to act at `atMs`, and has finished. */
+  /** The device began to act at `atMs`, or at an unknown time if that is NaN, and has finished. */
   acted(id: string, atMs: number, value: unknown): void;
   failed(id: string, error: DeviceError): void;
   /** The device has got the cancellation of a message. */

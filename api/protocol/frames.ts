@@ -74,6 +74,8 @@ export interface WireError {
   readonly message: string;
   readonly name?: string | undefined;
   readonly code?: string | undefined;
+  /** Only from a device: where it was thrown, as lines of a JavaScript stack. */
+  readonly stack?: string | undefined;
 }
 
 /** The first frame of a device. `instance` is random, and the same for all connections of one process run. */

@@ -75,6 +75,8 @@ const MESSAGE_CREDIT = 2 * (2 + Limit.MAX_FRAME_BYTES / Limit.JSON_BYTES_PER_FRA
 const REKEY_COST = 10;
 /** Processing times and queue depths are cut to these, so that no device can overflow an aggregate. */
 const [MAX_PROCESSING_MS, MAX_QUEUE_DEPTH] = [3_600_000, 1_000_000];
+/** Characters that are kept of the stack of a handler's error. */
+const MAX_STACK_LENGTH = 2000;
 
 /** Heartbeats are copied here, so that reading one allocates no view. */
 const scratch = new Uint8Array(Limit.MAX_FRAME_BYTES);
@@ -480,8 +482,9 @@ export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
         link.acted(frame.id, Math.min(this.clock.toMesh(frame.at), nowMs), frame.value);
         return;
       case "failed": {
-        const { message, name, code } = frame.error;
-        link.failed(frame.id, { message, name, code });
+        const { message, name, code, stack } = frame.error;
+        const frames = typeof stack === "string" ? stack.slice(0, MAX_STACK_LENGTH) : undefined;
+        link.failed(frame.id, { message, name, code, stack: frames });
         return;
       }
       case "call":

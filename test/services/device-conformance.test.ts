@@ -100,6 +100,24 @@ describe.each([
     expect(lines).toEqual(["online"]);
   });
 
+  if (extension === "py")
+    test("reports tracebacks, survives a CancelledError, and blocks in one thread", async () => {
+      const { lamp, lines, says } = await start();
+      const { stack } = await lamp()
+        .crash()
+        .catch((error) => error);
+      expect(stack).toMatch(/^KeyError: 'celsius'\n {4}at crash \(.*conformance-device\.py:\d+\)/);
+      await says("KeyError: 'celsius'");
+      await expect(lamp().give_up()).rejects.toMatchObject({ name: "CancelledError" });
+      const abort = new AbortController();
+      const blocked = lamp({ signal: abort.signal }).block().catch(String);
+      await says("blocking");
+      abort.abort();
+      await Promise.all([blocked, lamp().note("next"), says("end next")]);
+      const notes = lines.filter((line) => /^(begin|end) /.test(line));
+      expect(notes).toEqual(["begin late", "end late", "begin next", "end next"]);
+    });
+
   test("prepares, and then acts at T", async () => {
     const { key, says } = await start();
     await says("online");

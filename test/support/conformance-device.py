@@ -24,6 +24,21 @@ def note(ctx, text, delay_ms=0):
     say(f"end {text}")
 
 
+def crash(ctx):
+    return {}["celsius"]
+
+
+async def give_up(ctx):
+    asyncio.current_task().cancel()
+    await asyncio.sleep(1)
+
+
+def block(ctx):
+    say("blocking")
+    ctx.cancelled.wait()
+    note(ctx, "late", 300)
+
+
 async def hang(ctx, text):
     say(f"hanging {text}")
     try:
@@ -53,7 +68,7 @@ async def main():
             act=lambda ctx, prepared: [*prepared, time.time() * 1000],
         ),
         "reboot": lambda ctx: os._exit(10),
-        **{action.__name__: action for action in (fail, note, hang, ask, burst)},
+        **{action.__name__: action for action in (fail, note, hang, ask, burst, crash, give_up, block)},
     }
     link = await mesh30k.join(
         url, kind="lamp", key=key, join_token=token, actions=actions, tags={"floor": 2},

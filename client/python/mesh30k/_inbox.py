@@ -1,9 +1,11 @@
 """Handles a device's messages, each once by its id."""
 import asyncio
 import inspect
+import logging
 import math
 import statistics
 import threading
+import traceback
 from collections import deque
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -20,6 +22,8 @@ _REMEMBERED = 256
 _MAX_OPEN = 1024
 # The event loop's clock stops while the machine sleeps, so a wait for T reads the time this often.
 _POLL_MS = 250
+# The innermost calls of a traceback that the caller gets.
+_MAX_FRAMES = 12
 
 handled_id: ContextVar[str] = ContextVar("handled_id", default="")
 
@@ -47,7 +51,8 @@ class TimedAction:
     act: Callable[[Context, Any], Any]
 
 
-Actions = Mapping[str, Callable[..., Any] | TimedAction]
+# Type checkers infer `object` for the values of a dict whose handlers differ, so `join` checks them instead.
+Actions = Mapping[str, object]
 
 
 @dataclass(eq=False)
@@ -60,14 +65,20 @@ class _Message:
     cancelled: threading.Event = field(default_factory=threading.Event)
 
 
+async def _do_nothing(_: Context) -> None:
+    pass
+
+
 class Inbox:
-    def __init__(self, kind: str, key: str, actions: Actions, outbox: Outbox) -> None:
+    def __init__(self, kind: str, key: str, actions: Mapping[str, Any], outbox: Outbox) -> None:
         self.open: dict[str, _Message] = {}
         self._kind, self._key, self._actions, self._outbox = kind, key, actions, outbox
         self._finished: dict[str, list[str]] = {}
         # The open messages that run one at a time.
         self._queue: list[_Message] = []
         self._durations_ms: deque[float] = deque(maxlen=15)
+        # The latest blocking handler. Its thread outlasts a cancellation.
+        self._blocking: asyncio.Future[Any] | None = None
 
     @property
     def processing_ms(self) -> float:
@@ -110,31 +121,40 @@ class Inbox:
                 message.changed.clear()
                 await message.changed.wait()
             await self._run_steps(message)
-        except Exception as error:
-            code = getattr(error, "code", None)
-            details = {"name": type(error).__name__[:32], "message": str(error)[:1000]}
-            if isinstance(code, str):
-                details["code"] = code.encode()[:64].decode(errors="ignore")
-            self._answer(message, type="failed", error=details)
+        except (Exception, asyncio.CancelledError) as error:
+            # Otherwise a CancelledError is the handler's own, and fails its message like any other error.
+            if message.task.cancelling():
+                raise
+            self._fail(message, error)
         # The next message may end the program.
         await self._outbox.flush()
         if not message.cancelled.is_set():
             self._finish(message)
 
+    def _fail(self, message: _Message, error: BaseException) -> None:
+        if not isinstance(error, MeshError):
+            name = message.frame.get("action")
+            logging.getLogger("mesh30k").error("%r of %r failed", name, f"{self._kind}:{self._key}", exc_info=error)
+        frames = traceback.extract_tb(error.__traceback__)[::-1][:_MAX_FRAMES]
+        stack = "\n".join(f"    at {each.name} ({each.filename}:{each.lineno})" for each in frames)
+        details = {"name": type(error).__name__[:32], "message": str(error)[:1000], "stack": stack[:2000]}
+        if isinstance(code := getattr(error, "code", None), str):
+            details["code"] = code.encode()[:64].decode(errors="ignore")
+        self._answer(message, type="failed", error=details)
+
     async def _run_steps(self, message: _Message) -> None:
         action, args = self._action_of(message.frame)
-        began_ms = await self._wait(message, "prepareAt")
+        prepare, act = (action.prepare, action.act) if isinstance(action, TimedAction) else (None, action)
+        began_ms = await self._wait(message, "prepareAt", prepare if "at" in message.frame else prepare or act)
         message.has_begun = True
-        if isinstance(action, TimedAction):
-            args, action = [await self._call(message, action.prepare, args)], action.act
+        if prepare:
+            args = [await self._call(message, prepare, args)]
         self._durations_ms.append(now_ms() - began_ms)
-        if not message.frame.get("act"):
-            self._answer(message, type="ready", value=await self._call(message, action, args))
-            return
-        if "at" in message.frame:
+        if "at" in message.frame and (prepare or not message.frame.get("skipReady")):
             self._answer(message, type="ready", processingMs=self._durations_ms[-1])
-        began_ms = await self._wait(message, "at")
-        self._answer(message, type="acted", at=began_ms, value=await self._call(message, action, args))
+        began_ms = await self._wait(message, "at", act)
+        report = {"type": "acted", "at": began_ms} if message.frame.get("act") else {"type": "ready"}
+        self._answer(message, **report, value=await self._call(message, act, args))
 
     def _action_of(self, frame: Frame) -> tuple[Callable[..., Any] | TimedAction, list[Any]]:
         call = [frame["action"], *(decode(frame, "args") or [])] if "action" in frame else decode(frame, "payload")
@@ -143,7 +163,7 @@ class Inbox:
             return self._actions[name], args
         # A cascade without a message asks only for the report.
         if call is None and frame.get("act"):
-            return lambda _: None, []
+            return _do_nothing, []
         known = ", ".join(self._actions) or "none"
         raise MeshError("MESH_UNKNOWN_ACTION", f"action: expected one of {self._kind} ({known}), got {name!r}")
 
@@ -153,18 +173,26 @@ class Inbox:
             raise asyncio.CancelledError
         ctx = Context(self._kind, self._key, frame["id"], frame.get("from"), frame.get("at"), message.cancelled)
         if inspect.iscoroutinefunction(handler):
-            return await handler(ctx, *args)
-        # In a thread, so that a long computation does not stop the heartbeats.
-        result = await asyncio.to_thread(handler, ctx, *args)
-        return await result if inspect.isawaitable(result) else result
+            result = handler(ctx, *args)
+        else:
+            # In a thread, so that a long computation does not stop the heartbeats.
+            thread = asyncio.ensure_future(asyncio.to_thread(handler, ctx, *args))
+            if not frame.get("urgent"):
+                self._blocking = thread
+            result = await asyncio.shield(thread)
+        # In its own task, which the program may cancel without cancelling the message.
+        return await asyncio.ensure_future(result) if inspect.isawaitable(result) else result
 
-    async def _wait(self, message: _Message, step: str) -> float:
-        """Waits for the time of a step, and returns the time. Raises MESH_EXPIRED."""
+    async def _wait(self, message: _Message, step: str, handler: Callable[..., Any] | None) -> float:
+        """Waits for the time of a step and until its handler may run, and returns the time. Raises MESH_EXPIRED."""
         while (left_ms := message.frame.get(step, 0) - now_ms()) > 0:
             message.changed.clear()
             with suppress(TimeoutError):
                 async with asyncio.timeout(min(left_ms, _POLL_MS) / 1000):
                     await message.changed.wait()
+        if handler and not inspect.iscoroutinefunction(handler) and not message.frame.get("urgent"):
+            while self._blocking and not self._blocking.done():
+                await asyncio.wait([self._blocking])
         if now_ms() > message.frame.get("until", math.inf):
             raise MeshError("MESH_EXPIRED", "the message has expired")
         return now_ms()

@@ -11,7 +11,7 @@ from ssl import SSLContext
 from typing import Any, Literal
 from urllib.parse import urlsplit
 
-from websockets import connect  # type: ignore[attr-defined]
+from websockets import connect  # type: ignore[attr-defined, unused-ignore]
 from websockets.exceptions import WebSocketException
 
 from ._calls import Calls
@@ -47,8 +47,8 @@ async def join(
     """Joins a running mesh as the agent `kind:key`, and reconnects until the link is closed.
 
     `url` is the join address or the server's origin. An action is called with a Context and the call's arguments: an
-    async function on the event loop, and any other in a thread. A mesh that has never answered is retried for
-    `connect_timeout` seconds. Raises JoinError, ValueError for a wrong argument, and the key store's errors.
+    async function on the event loop, and any other in a thread, one at a time. A mesh that has never answered is retried
+    for `connect_timeout` seconds. Raises JoinError, ValueError for a wrong argument, and the key store's errors.
     """
     _check_names(kind=kind, key=key)
     parts = urlsplit(url)
