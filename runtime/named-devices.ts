@@ -53,9 +53,11 @@ export async function prepareDevices(
   const directory = new DeviceDirectory({ store, isShared: options.nodes !== undefined, ...time });
   let local: LocalDevices;
   let opened: Devices;
+  let log: Log;
   return {
     directory,
     connect(main, named, capabilities) {
+      log = main.thread.ports.log;
       local = new LocalDevices({
         ...{ thread: main.thread, kinds, shared, named },
         capabilities: [capabilities, main.dispatcher.capabilities],
@@ -81,7 +83,7 @@ export async function prepareDevices(
       const listener = await listenOnNats(options.nodes, opened.endpoint, log);
       return () => listener.close();
     },
-    connectBrokers: () => directory.openBridges(local),
+    connectBrokers: () => directory.openBridges(local, log),
     serve: (request) => local.serve(request),
     connections: () => opened?.endpoint.status(),
   };

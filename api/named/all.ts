@@ -53,7 +53,7 @@ export type AllSkipReason = SkipReason | "unloaded" | "overrun";
 
 /** What became of the action at one agent. */
 export type AllOutcome<Value> =
-  /** The action is committed. `lateMs` is its end − T. */
+  /** The action is committed. `lateMs` is its end − T; absent if the mesh cannot know when a device acted. */
   | { readonly status: "ready"; readonly value: Value; readonly lateMs?: number }
   /** It threw and was rolled back. `code` is the error's code, or else its name. `data` is that of a refusal. */
   | {
@@ -86,7 +86,7 @@ export interface AllResult<Value> {
   readonly operationId: string | undefined;
   /** T, ms since the epoch by the wall clock; undefined without one. */
   readonly arrivalMs: number | undefined;
-  /** The distribution of |end of the action − T|. */
+  /** The distribution of |end of the action − T|, over the outcomes that have `lateMs`. */
   readonly acting: ErrorSummary;
   readonly elapsedMs: number;
 }

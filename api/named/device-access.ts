@@ -105,7 +105,7 @@ export interface OnlineDevice {
   readonly clock: DeviceClock | undefined;
 }
 
-/** A device that has a presence message at its MQTT broker. It has no key and no connection to the endpoint. */
+/** A device that is known at its MQTT broker. It has no key and no connection to the endpoint. */
 export interface MqttDeviceStatus {
   readonly address: string;
   readonly isOnline: boolean;

@@ -138,7 +138,8 @@ export class DeviceTurns implements TimerTarget {
   ): OpenMessage {
     const { messages, operations } = this.#parts;
     const known = messages.find(row, delivery.id);
-    const error = kind?.remote?.hasTopics ? topicError(name, delivery) : undefined;
+    const keyLevels = kind?.remote?.keyLevels;
+    const error = keyLevels && topicError(name, keyLevels, delivery);
     const mayHaveRun =
       known === undefined &&
       (part ? operations.isInherited(part) : (frameFlags(type) & FrameFlag.REDELIVERED) !== 0) &&
@@ -413,11 +414,11 @@ export class DeviceTurns implements TimerTarget {
     return this.#failure(wait, { code: "MESH_PAYLOAD_TOO_LARGE", message });
   }
 
-  #failure(wait: Wait, { message, name = "Error", code }: DeviceError): unknown {
+  #failure(wait: Wait, { message, name = "Error", code, stack }: DeviceError): unknown {
     if (!wait.isCalled || frameKind(wait.type) !== FrameKind.ASK)
       return refuse(String(code || name || "Error").slice(0, 100), message);
     const error = Object.assign(new Error(message), { name }, code !== undefined && { code });
-    error.stack = `${name}: ${message}\n    at ${wait.activation.name}`;
+    error.stack = `${name}: ${message}\n${stack ? `${stack}\n` : ""}    at ${wait.activation.name}`;
     return ready(errorReply(error, this.#thread.plan.maxPayloadBytes));
   }
 
@@ -430,8 +431,14 @@ export class DeviceTurns implements TimerTarget {
   }
 }
 
-function topicError(name: string, { action }: Delivery): DeviceError | undefined {
-  const wrong = [keyOfName(name), action].find((text) => text !== undefined && !isTopicLevel(text));
+function topicError(
+  name: string,
+  keyLevels: string,
+  { action }: Delivery,
+): DeviceError | undefined {
+  const key = keyOfName(name);
+  const levels = keyLevels === "one" ? [key] : key.split("/");
+  const wrong = [...levels, action].find((text) => text !== undefined && !isTopicLevel(text));
   if (wrong === undefined) return undefined;
   const message = `${wrong === action ? "action" : "key"}: expected one level of an MQTT topic, without /, + and #, got ${JSON.stringify(wrong)}`;
   return { code: "MESH_INVALID_OPTION", message };

@@ -160,6 +160,8 @@ export class OpenMessages {
     leadMs: number | undefined,
   ): OpenMessage {
     const message = this.find(row, delivery.id) ?? this.#append(row, new OpenMessage(delivery));
+    const offline = this.#rows.connectionOf(row) === 0 ? this.#directory.at(row) : undefined;
+    if (offline?.kind?.remote?.joinsWhenCalled) this.#queue(row, offline.name, 0);
     message.part = part;
     message.leadMs = leadMs;
     message.rank = undefined;
@@ -248,7 +250,7 @@ export class OpenMessages {
     const cancels = this.#cancels.get(name) ?? new Map();
     this.#cancels.set(name, cancels.set(id, atMs));
     evictOldest(cancels, MAX_CANCELS);
-    this.#queue(row, id);
+    if (this.#rows.connectionOf(row) !== 0) this.#queue(row, id);
   }
 
   /** The device has got a cancellation. After T that proves nothing, because it may have acted first. */
@@ -273,7 +275,8 @@ export class OpenMessages {
   /** The device has come online. */
   resend(row: number, name: string): void {
     const cancels = this.#cancels.get(name);
-    for (const id of cancels?.keys() ?? []) this.#queue(row, id);
+    if (this.#rows.connectionOf(row) !== 0)
+      for (const id of cancels?.keys() ?? []) this.#queue(row, id);
     for (let message = this.#open[row]; message !== undefined; message = message.next)
       if (cancels?.has(message.delivery.id) !== true) this.#deliver(row, message);
   }
@@ -285,7 +288,6 @@ export class OpenMessages {
 
   #queue(row: number, message: Delivery | string, prepareAtMs = 0): void {
     const connection = this.#rows.connectionOf(row);
-    if (connection === 0) return;
     this.#outgoing.push(row, connection, message, prepareAtMs);
     if (this.#isSending) return;
     this.#isSending = true;

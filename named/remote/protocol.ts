@@ -8,8 +8,10 @@ export interface RemoteKindSettings {
   readonly atMostOnce?: readonly string[] | undefined;
   /** The index of its impedance class. */
   readonly classIndex?: number | undefined;
-  /** Its keys and actions become levels of MQTT topics. */
-  readonly hasTopics?: boolean | undefined;
+  /** Its actions become levels of MQTT topics. So do its keys, each as one level or as several. */
+  readonly keyLevels?: "one" | "several" | undefined;
+  /** Nothing announces its devices, so the hub is told of a message for one that is offline. */
+  readonly joinsWhenCalled?: boolean | undefined;
 }
 
 // Batches are flat arrays, because copying an object between threads costs as much as a dozen numbers.
@@ -17,6 +19,7 @@ export interface RemoteKindSettings {
 /**
  * Four items for each message: its row, the connection that the row shows, the delivery or the id to cancel, and the
  * time to prepare, or 0. That time is the only part of an operation's delivery that its agents do not share.
+ * The connection 0 comes with the name of a device that `joinsWhenCalled`.
  */
 export type Outgoing = (number | Delivery | string)[];
 export const OUTGOING_ITEMS = 4;

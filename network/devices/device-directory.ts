@@ -1,7 +1,7 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { Devices } from "../../api/named/device-access.ts";
 import type { DeviceHub } from "../../api/named/devices.ts";
-import { kindOfName } from "../../api/named/name.ts";
+import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { Enrolment } from "../../named/groups/kind-selections.ts";
 import { openFileLimit } from "../../platform/files/open-files.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
@@ -60,10 +60,11 @@ export class DeviceDirectory {
   }
 
   /** Connects the kinds that have `mqtt` to their brokers, until the hub stops. Rejects with MESH_MQTT. */
-  async openBridges(hub: LocalDevices): Promise<void> {
+  async openBridges(hub: LocalDevices, log: Log): Promise<void> {
+    const ports = { ...this.#ports, tags: this.#keys.tags, log };
+    hub.onCalled = (name) => this.#bridges.get(kindOfName(name))?.presence(keyOfName(name), true);
     for (const kind of hub.kinds.values())
-      if (kind.mqtt)
-        this.#bridges.set(kind.name, new MqttBridge(hub, kind, kind.mqtt, this.#ports));
+      if (kind.mqtt) this.#bridges.set(kind.name, new MqttBridge(hub, kind, kind.mqtt, ports));
     await Promise.all(Array.from(this.#bridges.values(), (bridge) => bridge.open()));
   }
 }

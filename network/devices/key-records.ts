@@ -16,6 +16,8 @@ import { batched } from "../../platform/batch-queue.ts";
 const FORMAT = 1;
 const KEY_PREFIX = `${RESERVED_PREFIX}:`;
 const TAGS_PREFIX = `${RESERVED_PREFIX}tags.`;
+/** Far more than the 65,000 addresses of a Zigbee network. */
+const MAX_TAGGED = 1_000_000;
 const CHANGED = `${KEY_PREFIX}changed`;
 
 /** What {@link KeyRecords} needs of a store. */
@@ -71,6 +73,12 @@ export class KeyRecords {
     const from = after === undefined ? undefined : RESERVED_PREFIX + after;
     const names = await this.#store.names(RESERVED_PREFIX + kind, from, limit);
     return names.map((name) => name.slice(RESERVED_PREFIX.length));
+  }
+
+  /** The addresses of a kind that have tags. */
+  async tagged(kind: string): Promise<string[]> {
+    const names = await this.#store.names(TAGS_PREFIX + kind, undefined, MAX_TAGGED);
+    return names.map((name) => name.slice(TAGS_PREFIX.length));
   }
 
   /** Enrolled devices by kind. */

@@ -1,5 +1,6 @@
 import { InvalidOptionError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { DeviceTags, Tags } from "../../api/named/device-access.ts";
+import { keyOfName } from "../../api/named/name.ts";
 import { MAX_TAGS } from "../../api/protocol/frames.ts";
 import { encodeFields } from "../../named/queries/fields.ts";
 import type { KeyRecords, StoredTags } from "./key-records.ts";
@@ -34,6 +35,36 @@ export class TagRegistry implements DeviceTags {
   /** Replaces the tags that a device has given itself. It writes only if they have changed. */
   async declare(address: string, own: Tags): Promise<void> {
     await this.#update(address, ({ operator }) => ({ own, operator }));
+  }
+
+  /** Replaces the tags of all devices of a kind, by key. Repeats `change` until its result is stored, and returns that. */
+  async replaceAll(
+    kind: string,
+    change: (stored: ReadonlyMap<string, StoredTags>) => Map<string, StoredTags>,
+  ): Promise<Map<string, StoredTags>> {
+    const read = async (key: string) => [key, await this.#records.tags(`${kind}:${key}`)] as const;
+    for (;;) {
+      const keys = (await this.#records.tagged(kind)).map(keyOfName);
+      const entries = new Map(await Promise.all(keys.map(read)));
+      const next = change(
+        new Map([...entries].flatMap(([key, { value }]) => (value ? [[key, value]] : []))),
+      );
+      const write = async (key: string): Promise<boolean> => {
+        const tags = next.get(key);
+        const entry = entries.get(key) ?? (await read(key))[1];
+        if (JSON.stringify(tags) === JSON.stringify(entry.value)) return true;
+        if (!entries.has(key) && entry.value !== undefined) return false;
+        return entry.replace(tags, tags && encodeFields("tags", merged(tags)));
+      };
+      const writeAll = async (all: string[]) =>
+        !(await Promise.all(all.map(write))).includes(false);
+      // Deletes come last, so that a crash cannot lose tags that have moved.
+      if (
+        (await writeAll([...next.keys()])) &&
+        (await writeAll(keys.filter((key) => !next.has(key))))
+      )
+        return next;
+    }
   }
 
   async clear(address: string): Promise<void> {

@@ -9,7 +9,11 @@ import {
   impedanceClassIndex,
 } from "../../coordination/topology/impedance-class.ts";
 import type { RemoteKindSettings } from "../../named/remote/protocol.ts";
-import { checkMqttOptions } from "../../network/devices/mqtt/options.ts";
+import {
+  checkMqttOptions,
+  firmwareOf,
+  joinsWhenCalled,
+} from "../../network/devices/mqtt/options.ts";
 
 const FIELDS: readonly (keyof RemoteKindOptions)[] = [
   "joinToken",
@@ -54,7 +58,10 @@ export function workerSettingsOf(kind: RemoteKindPlan): RemoteKindSettings {
     idleMs,
     ...(atMostOnce && { atMostOnce }),
     ...(impedanceClass && { classIndex: impedanceClassIndex(impedanceClass) }),
-    ...(mqtt && { hasTopics: true }),
+    ...(mqtt && {
+      keyLevels: firmwareOf(mqtt).firmware === "zigbee2mqtt" ? "several" : "one",
+      joinsWhenCalled: joinsWhenCalled(mqtt),
+    }),
   };
 }
 

@@ -6,7 +6,7 @@ export const twin = defineKind({
   actions: {
     online: (ctx) => void ctx.state.log.push("online"),
     offline: (ctx) => void ctx.state.log.push("offline"),
-    report: (ctx, value) => ctx.state.log.push(value),
+    report: (ctx, ...args) => ctx.state.log.push(...args),
     log: (ctx) => ctx.state.log,
     echo: (_, value) => value,
     length: (_, text) => text.length,

@@ -1,18 +1,31 @@
 // MQTT devices, with a real Mosquitto and simulated firmware.
+import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
 import { expect, onTestFinished } from "vitest";
 import { serveMesh } from "../../dist/index.js";
 import { selfSigned } from "../support/certificate.ts";
-import { mqttClient, startMosquitto, TASMOTA, tasmotaPlug } from "../support/mosquitto.ts";
+import {
+  mqttClient,
+  startMosquitto,
+  TASMOTA,
+  tasmotaPlug,
+  zigbeeBridge,
+} from "../support/mosquitto.ts";
 import { startNamed, temporaryDirectory } from "../support/named.ts";
 import { testWith } from "../support/programs.ts";
+import { consoleOf } from "../support/snippets.ts";
 
 const test = testWith("mosquitto");
 const kinds = new URL("../agents/twin-kinds.mjs", import.meta.url);
 const eventually = (read) => expect.poll(read, { timeout: 30_000 });
 
-async function meshOf(mqtt, options = {}) {
-  const plug = { twin: "twin", mqtt: { ...TASMOTA, ...mqtt }, ...options };
-  const mesh = await startNamed({ kinds, remoteKinds: { plug } });
+/** A mesh with the kind `plug`. Without `firmware` or `command`, it has Tasmota's topics. */
+async function meshOf(mqtt, options = {}, meshOptions = {}) {
+  const topics = mqtt.firmware || mqtt.command ? {} : TASMOTA;
+  const plug = { twin: "twin", mqtt: { ...topics, ...mqtt }, ...options };
+  const mesh = await startNamed({ kinds, remoteKinds: { plug }, ...meshOptions });
   onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
   return mesh;
 }
@@ -29,17 +42,22 @@ test("a plug joins by its retained presence, switches at T, reports, and leaves 
   expect(Object.fromEntries(values)).toEqual({ desk: { POWER: "OFF" }, hall: { POWER: "OFF" } });
   expect(hall.switchedMs).toBeGreaterThan(at.getTime() - 1000);
   expect(await mesh.get("plug", "desk").Power()).toEqual({ POWER: "OFF" });
-  expect(await mesh.get("plug", "desk").Fly({ to: 1 })).toEqual({ Command: "Unknown" });
+  await expect(mesh.get("plug", "desk").Fly({ to: 1 })).rejects.toMatchObject({
+    code: "MESH_COMMAND_REJECTED",
+    message: 'cmnd/desk/Fly was rejected: {"Command":"Unknown"}',
+  });
   expect(desk.commands).toEqual(["POWER ON", "POWER OFF", "Power ", 'Fly {"to":1}']);
 
   await mesh.devices.tags.set("plug:hall", { floor: 0 });
   const tagged = await mesh.all("plug", { where: { floor: 0 } }).POWER();
   expect([...tagged.values.keys()]).toEqual(["hall"]);
 
+  desk.press();
   await desk.client.publishAsync("tele/desk/SENSOR", '{"watts":7}', { qos: 1 });
   await desk.client.endAsync(true);
   await eventually(() => mesh.get("twin", "desk").log()).toEqual([
     "online",
+    ...["ON", "OFF", "OFF", "ON"].map((POWER) => ({ POWER })),
     { watts: 7 },
     "offline",
   ]);
@@ -83,7 +101,7 @@ test("a key or action cannot change a topic, and an unrelated message is no answ
 
 test("a call waits for a broker that is down, at the start or later, and is published once", async () => {
   const broker = await startMosquitto(temporaryDirectory());
-  const plug = await tasmotaPlug(broker.url, "desk");
+  const plug = await tasmotaPlug(broker.url, "desk", { subscribeAfterMs: 100 });
   await broker.kill();
   const mesh = await meshOf({ url: broker.url });
   for (const power of ["ON", "OFF"]) {
@@ -108,31 +126,110 @@ test("connects with TLS and a login, and does not start with a wrong password or
   expect(await mesh.get("plug", "desk").POWER("ON")).toEqual({ POWER: "ON" });
 });
 
-test("a Zigbee2MQTT bulb answers on the topic of its state", async () => {
+test.each([false, true])(
+  "Tasmota's commands get their own answers; SetOption4: %s",
+  async (setOption4) => {
+    const { url } = await startMosquitto(temporaryDirectory());
+    await tasmotaPlug(url, "strip", { relays: 2, setOption4 });
+    const strip = (await meshOf({ url, firmware: "tasmota" })).get("plug", "strip");
+    expect(await strip.Status(8)).toEqual({ StatusSNS: {} });
+    expect(await strip.Power2("ON")).toEqual({ POWER2: "ON" });
+    expect(await strip.State()).toHaveProperty("Uptime");
+    expect(await strip.Backlog("Power1 ON; Power2 OFF")).toEqual({ POWER1: "ON", POWER2: "OFF" });
+    await expect(strip.Power3("ON")).rejects.toThrow('{"Command":"Error"}');
+    expect(await strip.Power0("OFF")).toMatchObject({ POWER1: "OFF" });
+  },
+);
+
+const HOME = { "hall/lamp": "light", door: "lock", thermometer: "sensor" };
+
+test("Zigbee2MQTT's devices are tagged, answer, are rejected, and wait for their bridge", async () => {
   const { url } = await startMosquitto(temporaryDirectory());
-  const bridge = await mqttClient(url);
-  const state = { state: "OFF", brightness: 10, linkquality: 0 };
-  const publish = (topic, value) =>
-    bridge.publishAsync(`zigbee2mqtt/${topic}`, JSON.stringify(value), { retain: true, qos: 1 });
-  await bridge.subscribeAsync("zigbee2mqtt/+/set");
-  bridge.on("message", (_, payload) => {
-    const { transition: _seconds, ...wanted } = JSON.parse(`${payload}`);
-    for (const change of [{ linkquality: 90 }, wanted])
-      publish("floor lamp", Object.assign(state, change)).catch(() => {});
+  const bridge = await zigbeeBridge(url, HOME);
+  const mesh = await meshOf({ url, firmware: "zigbee2mqtt" });
+  const lamp = mesh.get("plug", "hall/lamp");
+  expect(await mesh.devices.tags.get("plug:door")).toMatchObject({
+    type: "lock",
+    model: "M1",
+    vendor: "Acme",
   });
-  await publish("floor lamp", state);
-  await publish("floor lamp/availability", { state: "online" });
-  const mesh = await meshOf({
-    url,
+  const { values } = await mesh.all("plug", { where: { type: "light" } }).set({ state: "ON" });
+  expect([...values]).toMatchObject([["hall/lamp", { state: "ON" }]]);
+  await expect(lamp.set({ speed: 1 })).rejects.toMatchObject({ code: "MESH_COMMAND_REJECTED" });
+  await expect(lamp.toggle()).rejects.toThrow("action: expected set or get");
+
+  // A lock reports when it has moved, which does not tell when it began.
+  const timed = { at: "in 2s", windowMs: 30_000, where: { type: "lock" } };
+  const { outcomes, acting } = await mesh.all("plug", timed).set({ state: "LOCK" });
+  const value = expect.objectContaining({ state: "LOCK" });
+  expect([[...outcomes.values()], acting.count]).toEqual([[{ status: "ready", value }], 0]);
+
+  await bridge.client.endAsync(true);
+  await eventually(async () => (await mesh.get("twin", "door").log()).at(-1)).toBe("offline");
+  const call = lamp.set({ brightness: 9 });
+  const restarted = await zigbeeBridge(url, HOME, { startMs: 200 });
+  expect(await call).toMatchObject({ brightness: 9 });
+  expect(restarted.commands).toHaveLength(1);
+});
+
+test("a renamed Zigbee device keeps its tags and twin, also if the mesh was down", async () => {
+  const { url } = await startMosquitto(temporaryDirectory());
+  const bridge = await zigbeeBridge(url, { a: "light" }, { hasAvailability: true });
+  const topics = {
     presence: { topic: "zigbee2mqtt/{key}/availability", online: { state: "online" } },
     command: "zigbee2mqtt/{key}/{action}",
     reply: "zigbee2mqtt/{key}",
     telemetry: "zigbee2mqtt/{key}",
+  };
+  const dataDir = temporaryDirectory();
+  const check = async (mesh, key, brightness) => {
+    await mesh.get("plug", key).set({ state: "ON" });
+    const { values, selected } = await mesh
+      .all("plug", { where: { floor: 1 } })
+      .set({ brightness });
+    expect([[...values.keys()], selected]).toEqual([[key], 1]);
+    await eventually(async () => (await mesh.get("twin", "a").log()).at(-1)).toMatchObject({
+      brightness,
+    });
+    expect(await mesh.devices.listMqtt()).toMatchObject([{ address: `plug:${key}` }]);
+  };
+  const first = await meshOf({ url, ...topics }, {}, { dataDir });
+  await first.devices.tags.set("plug:a", { floor: 1 });
+  await bridge.rename("a", "b");
+  await check(first, "b", 50);
+  await first.stop();
+  await bridge.rename("b", "c");
+  await check(await meshOf({ url, ...topics }, {}, { dataDir }), "c", 70);
+});
+
+test("without presence, a device joins by a call or a message, and one too many is named", async () => {
+  const { url } = await startMosquitto(temporaryDirectory());
+  const device = await mqttClient(url);
+  await device.subscribeAsync("+/in");
+  device.on("message", (topic, payload) => device.publish(topic.replace("in", "out"), payload));
+  const logFile = join(temporaryDirectory(), "log");
+  const telemetry = ["{key}/celsius", "{key}/lux"];
+  const mqtt = { url, command: "{key}/in", reply: "{key}/out", telemetry };
+  const mesh = await meshOf(mqtt, { maxDevices: 2 }, { log: "warn", logFile });
+  expect(await mesh.get("plug", "relay").set("on")).toBe("on");
+  for (const topic of ["porch/celsius", "porch/lux", "x/lux", "x/lux", "y/lux"])
+    device.publish(topic, "7");
+  const heard = ["online", 7, "porch/celsius", 7, "porch/lux"];
+  await eventually(() => mesh.get("twin", "porch").log()).toEqual(heard);
+  await eventually(() => readFileSync(logFile, "utf8").match(/plug:\w+/g)).toEqual([
+    "plug:x",
+    "plug:y",
+  ]);
+});
+
+test("examples/home runs with one command", async () => {
+  const { typed, shown } = consoleOf("docs/mqtt.md", "$ node examples/home/main.js");
+  const cwd = new URL("../../", import.meta.url);
+  const { stdout } = await promisify(execFile)(process.execPath, typed[0].split(" ").slice(1), {
+    cwd,
+    timeout: 50_000,
   });
-  const bulb = mesh.get("plug", "floor lamp");
-  expect(await bulb.set({ state: "ON", transition: 1 })).toMatchObject({ state: "ON" });
-  expect(await bulb.set({ brightness: 200 })).toMatchObject({ brightness: 200 });
-  await eventually(() => mesh.get("twin", "floor lamp").log()).toHaveLength(5);
+  expect(stdout.trim().split("\n")).toEqual(shown);
 });
 
 test.each([
@@ -140,6 +237,10 @@ test.each([
   [{ command: "cmnd/+/{key}" }, "mqtt.command: expected a topic with {key}"],
   [{ reply: "stat/plug-{key}" }, "mqtt.reply: expected a topic with {key}"],
   [{ presence: { topic: "{key}" } }, "presence.online: expected a payload"],
+  [{ firmware: "esphome" }, 'mqtt.firmware: expected "tasmota" or "zigbee2mqtt"'],
+  [{ firmware: "tasmota", reply: "{key}" }, "mqtt.reply: expected no topics with firmware"],
+  [{ firmware: "tasmota", fullTopic: "%topic%/" }, "mqtt.fullTopic: expected a topic such as"],
+  [{ firmware: "zigbee2mqtt", baseTopic: "#" }, "mqtt.baseTopic: expected a topic such as"],
   [{ tls: {} }, "expected mqtts: or wss: with tls"],
   [{ user: "me" }, /expected one of .*username/],
 ])("the options %o are refused", async (options, message) => {

@@ -1,4 +1,4 @@
-// A Mosquitto broker on loopback, and devices that behave as the manuals of Tasmota and Zigbee2MQTT describe.
+// A Mosquitto broker on loopback, and the simulated devices of examples/home.
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, writeFileSync } from "node:fs";
@@ -9,6 +9,7 @@ import { freePort } from "../../bench/harness/nats-server.ts";
 
 export const MOSQUITTO = existsSync("/usr/sbin/mosquitto") ? "/usr/sbin/mosquitto" : "mosquitto";
 
+/** The topics that programs wrote before the option `firmware`. */
 export const TASMOTA = {
   presence: { topic: "tele/{key}/LWT", online: "Online" },
   command: "cmnd/{key}/{action}",
@@ -67,26 +68,12 @@ export async function mqttClient(url, options = {}) {
   return client.on("error", () => {});
 }
 
-/** A plug that lists its `commands`. Before each reply it publishes those of `noise`. */
-export async function tasmotaPlug(url, key, options = {}) {
-  const will = { topic: `tele/${key}/LWT`, payload: "Offline", retain: true };
-  const client = await mqttClient(url, { will, ...options });
-  const plug = { client, commands: [], noise: [], isSilent: false, power: "OFF", switchedMs: 0 };
-  client.on("message", (topic, payload) => {
-    const action = topic.split("/").slice(2).join("/");
-    const isPower = action.toUpperCase() === "POWER";
-    plug.commands.push(`${action} ${payload}`);
-    plug.switchedMs = Date.now();
-    if (isPower && payload.length > 0) plug.power = `${payload}`;
-    const reply = isPower ? { POWER: plug.power } : { Command: "Unknown" };
-    for (const each of plug.isSilent ? plug.noise : [...plug.noise, reply])
-      client.publish(`stat/${key}/RESULT`, JSON.stringify(each));
-  });
-  const announce = async () => {
-    await client.subscribeAsync(`cmnd/${key}/#`);
-    await client.publishAsync(will.topic, "Online", { retain: true, qos: 1 });
-  };
-  client.on("connect", () => announce().catch(() => {}));
-  await announce();
-  return plug;
+/** Starts a device of examples/home, which ends with the test. */
+async function simulated(name, args) {
+  const device = await (await import("../../examples/home/devices.js"))[name](...args);
+  onTestFinished(() => device.client.endAsync(true));
+  return device;
 }
+
+export const tasmotaPlug = (...args) => simulated("tasmotaPlug", args);
+export const zigbeeBridge = (...args) => simulated("zigbeeBridge", args);

@@ -55,6 +55,8 @@ export class LocalDevices implements DeviceHub {
   readonly heartbeatMs: number;
   readonly twins: Twins;
   readonly warn: Warn;
+  /** Gets the name of an offline device that has a message, if its kind `joinsWhenCalled`. */
+  onCalled: (name: string) => void = () => {};
   readonly #calls: DeviceCalls;
   readonly #parts: HubParts;
   readonly #names: NameTable;
@@ -246,6 +248,7 @@ export class LocalDevices implements DeviceHub {
     const { messages } = request;
     restoreBuffers(request.buffers);
     for (let at = 0; at < messages.length; at += OUTGOING_ITEMS) {
+      if (messages[at + 1] === 0) this.onCalled(messages[at + 2] as string);
       const link = this.#linkOfRow[messages[at] as number];
       // Otherwise the worker is about to learn of the change, and sends the message again then.
       if (link === undefined || link.connection !== messages[at + 1]) continue;

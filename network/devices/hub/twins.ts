@@ -7,6 +7,8 @@ import type { Warn } from "./warnings.ts";
 
 /** Tells the twins of this node's devices what happens to them. */
 export class Twins {
+  /** By kind and key, the keys of twins. By default a twin has the key of its device. */
+  readonly keys: Map<string, ReadonlyMap<string, string>> = new Map();
   readonly #named: Callees;
   readonly #warn: Warn;
   /** The devices whose twins were last told `online`, by name. */
@@ -51,8 +53,9 @@ export class Twins {
     const { kinds, port } = this.#named;
     const twin = kinds.find(({ name }) => name === kind.twin);
     if (twin?.actions[action] === undefined || this.#isClosed) return;
+    const key = this.keys.get(kind.name)?.get(keyOfName(address)) ?? keyOfName(address);
     try {
-      await port.call(twin.name, keyOfName(address), action, args, { oneWay: true }, { address });
+      await port.call(twin.name, key, action, args, { oneWay: true }, { address });
     } catch (error) {
       const fields = { device: address, action, error: thrownMessage(error, 500) };
       this.#warn(fields, "a call to a device's twin was lost");

@@ -15,6 +15,8 @@ const REFUSED = /^[45]$|CERT|SELF_SIGNED|UNABLE_TO_|^ERR_(TLS|SSL)/;
 export interface BrokerListener {
   /** `isRetained`: it was published before the subscription. */
   message(topic: string, payload: Buffer, isRetained: boolean): void;
+  /** The retained messages have arrived. */
+  synced(): void;
   /** The connection has ended, or an attempt has failed. Another follows. */
   lost(reason: string): void;
 }
@@ -35,7 +37,7 @@ export interface Broker {
 export async function connectBroker(
   at: string,
   { url, username, password, tls = {} }: MqttOptions,
-  filters: string[],
+  filters: readonly string[],
   listener: BrokerListener,
 ): Promise<Broker> {
   const failure = (text: string, cause: unknown): MeshError =>
@@ -68,9 +70,16 @@ export async function connectBroker(
     client.on("connect", () => {
       reason = "the broker closed the connection";
       (client.stream as Partial<Socket>).setNoDelay?.(true);
-      client.subscribe(filters, (error) => {
-        // A broker answers in order, so this answer follows the retained messages.
-        if (!error) return void client.unsubscribe("mesh-30k/none", () => resolve());
+      // A broker answers in order, so this answer follows the retained messages.
+      const sync = (): unknown =>
+        client.unsubscribe("mesh-30k/none", (error) => {
+          if (error) return;
+          listener.synced();
+          resolve();
+        });
+      if (filters.length === 0) return void sync();
+      client.subscribe([...filters], (error) => {
+        if (!error) return void sync();
         if (!client.connected) return;
         reason = error.message;
         refused(error);

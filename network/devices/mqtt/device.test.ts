@@ -3,29 +3,28 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { seededRandom } from "../../../platform/clock.ts";
 import { systemLater } from "../../../platform/scheduler.ts";
 import { MqttDevice } from "./device.ts";
-import { isAnswer } from "./payloads.ts";
-import { TopicTemplate } from "./topic.ts";
+import { Tasmota } from "./tasmota.ts";
 
 beforeEach(() => vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date"], now: 0 }));
 afterEach(() => vi.useRealTimers());
 
 function plugOn(delayMs) {
-  const [switchedMs, results] = [[], []];
+  const [switchedMs, actedMs, results] = [[], [], []];
   const device = new MqttDevice("a", {
-    options: { reply: "stat/{key}/RESULT" },
-    command: new TopicTemplate("cmnd/{key}/{action}"),
+    options: {},
+    firmware: new Tasmota({}),
     clock: { nowMs: () => Date.now() },
     later: systemLater,
     publish: (_, POWER) =>
       systemLater(delayMs(), () => {
         switchedMs.push(Date.now());
-        systemLater(delayMs(), () => device.onReply({ POWER }, undefined, false));
+        systemLater(delayMs(), () => device.onReply({ value: { POWER } }, false));
       }),
   });
-  const acted = (_id, _atMs, value) => results.push(value);
+  const acted = (_id, atMs, value) => actedMs.push(atMs) && results.push(value);
   device.link = { ready() {}, heartbeat() {}, cancelled() {}, acted };
   const call = (id, atMs) => device.deliver({ id, action: "POWER", args: ["ON"], act: true, atMs });
-  return { device, switchedMs, results, call };
+  return { device, switchedMs, actedMs, results, call };
 }
 
 test("after ten calls, plugs on links of 2 to 150 ms switch within 25 ms of each other", () => {
@@ -47,24 +46,20 @@ test("a command is published once, not if it is cancelled, and no retained messa
   device.cancel("b");
   vi.advanceTimersByTime(101);
   call("a", 100);
-  device.onReply({ POWER: "ON", isOld: true }, undefined, true);
+  device.onReply({ value: { POWER: "ON", isOld: true } }, true);
   vi.advanceTimersByTime(100);
   call("a", 100);
   vi.advanceTimersByTime(100);
   expect([switchedMs, results]).toEqual([[105], [{ POWER: "ON" }, { POWER: "ON" }]]);
 });
 
-test.each([
-  ["Power", "TOGGLE", { POWER1: "ON" }, true],
-  ["POWER1", "ON", { POWER11: "ON" }, false],
-  ["Dimmer", 50, { POWER: "ON" }, false],
-  ["Dimmer", 50, { POWER: "ON", Dimmer: 50 }, true],
-  ["get", { state: "" }, { state: "OFF" }, true],
-  ["set", { state: "TOGGLE" }, { state: "OFF" }, false],
-  ["set", { state: "TOGGLE" }, { state: "ON" }, true],
-  ["set", { brightness: 255 }, { brightness: 254 }, true],
-  ["set", '{"state":"OFF"}', { state: "OFF" }, true],
-])("%s(%o) is answered by %o: %s", (action, argument, reply, expected) => {
-  const previous = { state: "OFF", brightness: 254 };
-  expect(isAnswer(reply, { key: "a", action, argument }, previous)).toBe(expected);
+test("a slow reply teaches no delay, and leaves the time of the act unknown", () => {
+  const delaysMs = [5, 6000, 5, 5];
+  const { call, switchedMs, actedMs } = plugOn(() => delaysMs.shift());
+  call("slow", 100);
+  vi.advanceTimersByTime(7000);
+  call("timed", 20_000);
+  vi.advanceTimersByTime(20_000);
+  expect(switchedMs).toEqual([105, 20_005]);
+  expect(actedMs).toEqual([Number.NaN, 20_005]);
 });

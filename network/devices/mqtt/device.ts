@@ -5,12 +5,14 @@ import type { Delivery, DeviceLink, DeviceSession } from "../../../api/named/dev
 import type { MqttCommand, MqttOptions } from "../../../api/named/mqtt.ts";
 import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
-import { encodePayload, isAnswer } from "./payloads.ts";
-import type { TopicTemplate } from "./topic.ts";
+import type { Answer, Exchange, Firmware, Reply } from "./firmware.ts";
+import { encodePayload } from "./payloads.ts";
 
 const REPLY_TIMEOUT_MS = 10_000;
 /** The delay is learned from this many recent replies. */
 const SAMPLES = 9;
+/** A slower reply has waited for the device's work or for a lost packet, and says nothing about the delay, ms. */
+const MAX_ROUND_TRIP_MS = 1000;
 /** Finished commands whose outcomes are kept, for when the mesh sends one again. */
 const REMEMBERED = 32;
 /** A longer wait for T is cut into parts, ms. */
@@ -19,7 +21,7 @@ const MAX_TIMER_MS = 60_000;
 /** What the devices of a kind share. */
 export interface MqttPorts {
   readonly options: MqttOptions;
-  readonly command: TopicTemplate | undefined;
+  readonly firmware: Firmware;
   readonly clock: Clock;
   readonly later: Scheduler;
   publish(topic: string, payload: string | Buffer): void;
@@ -27,10 +29,14 @@ export interface MqttPorts {
 
 interface Command extends MqttCommand {
   readonly delivery: Delivery;
-  readonly topic: string;
+  readonly exchange: Exchange;
   readonly payload: string | Buffer;
   /** Undefined until it is published. */
   sentMs?: number;
+  /** The last message before that. */
+  before?: unknown;
+  /** Of its first reply that measures the network. */
+  roundTripMs?: number;
   /** The last message that was not taken for its reply. */
   ignored?: unknown;
   cancelTimer?: () => void;
@@ -42,8 +48,11 @@ type Report = (link: DeviceLink) => void;
 export class MqttDevice implements DeviceSession {
   readonly schedules = true;
   readonly key: string;
-  /** Its presence topic says so. */
   isOnline = false;
+  /** Set while it has announced itself, but may not have subscribed yet. */
+  cancelWait: (() => void) | undefined;
+  /** Resolves when its twin has been sent the reports so far. */
+  reported: Promise<void> = Promise.resolve();
   /** Set while this node serves it. */
   link: DeviceLink | undefined;
   /** Set while it is being attached. */
@@ -63,8 +72,7 @@ export class MqttDevice implements DeviceSession {
 
   /** One way, ms; undefined unless this node serves it and has had a reply. */
   get latencyMs(): number | undefined {
-    const isMeasured = this.#roundTripsMs.length > 0 && this.#ports.options.reply !== undefined;
-    return isMeasured && this.link !== undefined ? this.#delayMs : undefined;
+    return this.#roundTripsMs.length > 0 && this.link !== undefined ? this.#delayMs : undefined;
   }
 
   deliver(delivery: Delivery): void {
@@ -77,10 +85,11 @@ export class MqttDevice implements DeviceSession {
     // A cascade without a message asks only for the report.
     if (act && (action ?? undefined) === undefined)
       return void link.acted(id, delivery.atMs ?? this.#ports.clock.nowMs(), undefined);
-    if (this.#ports.command === undefined || typeof action !== "string")
-      throw new MeshError("MESH_UNKNOWN_ACTION", "it needs an action, and the option mqtt.command");
-    const topic = this.#ports.command.fill(key, action);
-    const command = { key, action, argument, delivery, topic, payload: encodePayload(argument) };
+    if (typeof action !== "string")
+      throw new MeshError("MESH_UNKNOWN_ACTION", "an MQTT device needs an action");
+    const call = { key, action, argument };
+    const exchange = this.#ports.firmware.exchange(call);
+    const command = { ...call, delivery, exchange, payload: encodePayload(argument) };
     if (act) link.ready(id, undefined, 0);
     if (this.#open.get(id)?.sentMs !== undefined) return;
     this.#drop(id);
@@ -118,27 +127,64 @@ export class MqttDevice implements DeviceSession {
 
   /** Detaches, and ends all timers. */
   close(): void {
+    this.cancelWait?.();
     for (const id of this.#open.keys()) this.#drop(id);
     this.detach();
   }
 
-  /** A message on its reply topic, which may name an `action`. */
-  onReply(value: unknown, action: string | undefined, isRetained: boolean): void {
-    const previous = this.#previous;
-    this.#previous = value;
-    const published = [...this.#open.values()].filter(({ sentMs }) => sentMs !== undefined);
-    published.sort((a, b) => (a.sentMs as number) - (b.sentMs as number));
-    const { match = action === undefined ? undefined : "next" } = this.#ports.options;
-    for (const command of isRetained ? [] : published) {
-      if (action !== undefined && action.toLowerCase() !== command.action.toLowerCase()) continue;
+  /** A retained message is no answer, but says what the state was. */
+  onReply(reply: Reply, isRetained: boolean): void {
+    this.#previous = reply.value;
+    for (const command of isRetained ? [] : this.#published()) {
+      if (reply.action && reply.action.toLowerCase() !== command.action.toLowerCase()) continue;
       try {
-        if (match === "next" || (match ?? isAnswer)(value, command, previous))
-          return void this.#answer(command, value);
-        command.ignored = value;
+        const answer = this.#read(command, reply);
+        if (answer === undefined) command.ignored = reply.value;
+        else if (this.#take(command, answer)) return;
       } catch (error) {
         this.#fail(command, "MESH_MQTT", `mqtt.match threw: ${thrownMessage(error, 500)}`);
       }
     }
+  }
+
+  /** Fails the oldest command with this field, to which a command may have added an endpoint's name. */
+  onRejected(field: string, error: string): void {
+    const command = this.#published().find(({ exchange }) =>
+      exchange.fields?.some((each) => `${each}_`.startsWith(`${field}_`)),
+    );
+    if (command !== undefined) this.#take(command, { error });
+  }
+
+  /** Oldest first. */
+  #published(): Command[] {
+    const published = [...this.#open.values()].filter(({ sentMs }) => sentMs !== undefined);
+    return published.sort((a, b) => (a.sentMs as number) - (b.sentMs as number));
+  }
+
+  #read(command: Command, reply: Reply): Answer | undefined {
+    const { match } = this.#ports.options;
+    const { key, action, argument } = command;
+    const answer = command.exchange.read(reply, command.before);
+    if (match === undefined || answer?.error !== undefined) return answer;
+    const isAnswer = match === "next" || match(reply.value, { key, action, argument });
+    return isAnswer ? { value: reply.value, isPrompt: answer?.isPrompt ?? true } : undefined;
+  }
+
+  /** Whether the answer has ended the command. */
+  #take(command: Command, { value, error, waitMs = 0, isPrompt }: Answer): boolean {
+    const { clock, later, options } = this.#ports;
+    const elapsedMs = clock.nowMs() - (command.sentMs as number);
+    if (isPrompt && elapsedMs <= MAX_ROUND_TRIP_MS) command.roundTripMs ??= elapsedMs;
+    if (error !== undefined) {
+      const text = `${command.exchange.topic} was rejected: ${error.slice(0, 500)}`;
+      this.#fail(command, "MESH_COMMAND_REJECTED", text);
+    } else if (waitMs === 0) this.#answer(command, value);
+    else {
+      const leftMs = Math.max(0, (options.replyTimeoutMs ?? REPLY_TIMEOUT_MS) - elapsedMs);
+      command.cancelTimer?.();
+      command.cancelTimer = later(Math.min(waitMs, leftMs), () => this.#answer(command, value));
+    }
+    return waitMs === 0;
   }
 
   #publishInTime(command: Command): void {
@@ -149,10 +195,12 @@ export class MqttDevice implements DeviceSession {
     if (waitMs >= 1) command.cancelTimer = later(waitMs, () => this.#publishInTime(command));
     else if (nowMs > untilMs) this.#fail(command, "MESH_EXPIRED", "the message has expired");
     else {
-      const { reply, replyTimeoutMs = REPLY_TIMEOUT_MS } = options;
+      const { replyTimeoutMs = REPLY_TIMEOUT_MS } = options;
+      const { topic, silentMs } = command.exchange;
       command.sentMs = nowMs;
-      publish(command.topic, command.payload);
-      if (reply === undefined) this.#answer(command, undefined);
+      command.before = this.#previous;
+      publish(topic, command.payload);
+      if (silentMs !== undefined) this.#take(command, { waitMs: silentMs });
       else
         command.cancelTimer = later(replyTimeoutMs, () => this.#timeOut(command, replyTimeoutMs));
     }
@@ -161,17 +209,17 @@ export class MqttDevice implements DeviceSession {
   #timeOut(command: Command, afterMs: number): void {
     const ignored = JSON.stringify(command.ignored)?.slice(0, 200);
     const hint = ignored === undefined ? "" : `. If ${ignored} was its reply, set mqtt.match`;
-    const text = `${command.topic} had no reply within ${afterMs} ms (replyTimeoutMs); it may have run${hint}`;
+    const text = `${command.exchange.topic} had no reply within ${afterMs} ms (replyTimeoutMs); it may have run${hint}`;
     this.#fail(command, "MESH_TIMEOUT", text);
   }
 
-  #answer({ delivery: { id, act }, sentMs = 0 }: Command, value: unknown): void {
-    const roundTripMs = this.#ports.clock.nowMs() - sentMs;
+  /** Without a round trip, the time of the act is unknown: NaN. */
+  #answer({ delivery: { id, act }, sentMs = 0, roundTripMs }: Command, value: unknown): void {
     const samples = this.#roundTripsMs;
-    if (samples.push(roundTripMs) > SAMPLES) samples.shift();
+    if (roundTripMs !== undefined && samples.push(roundTripMs) > SAMPLES) samples.shift();
     // The lower quartile: a reply may wait in the broker or for this thread, which says nothing about a command.
-    this.#delayMs = samples.toSorted((a, b) => a - b)[samples.length >> 2] / 2;
-    const actedMs = sentMs + roundTripMs / 2;
+    this.#delayMs = (samples.toSorted((a, b) => a - b)[samples.length >> 2] ?? 0) / 2;
+    const actedMs = sentMs + (roundTripMs ?? Number.NaN) / 2;
     this.#finish(id, (link) => (act ? link.acted(id, actedMs, value) : link.ready(id, value, 0)));
     this.heartbeat();
   }

@@ -2,11 +2,42 @@ import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import type { MqttOptions } from "../../../api/named/mqtt.ts";
 import { isTopicLevel } from "../../../named/remote/protocol.ts";
 
+const TOPICS = ["presence", "command", "reply", "telemetry"] as const;
 const FIELDS: readonly (keyof MqttOptions)[] = [
-  ...(["url", "username", "password", "tls"] as const),
-  ...(["presence", "command", "reply", "telemetry", "match", "replyTimeoutMs"] as const),
+  ...(["url", "username", "password", "tls", "firmware", "fullTopic", "baseTopic"] as const),
+  ...([...TOPICS, "match", "replyTimeoutMs"] as const),
 ];
 const MAX_REPLY_MS = 3_600_000;
+
+/** The firmware that the options name, or whose topics they spell out, as programs did before `firmware` existed. */
+export function firmwareOf(
+  options: MqttOptions,
+): Pick<MqttOptions, "firmware" | "fullTopic" | "baseTopic"> {
+  const { presence, command, reply, telemetry } = options;
+  const tele = /^((?:.+\/)?tele\/(?:.+\/)?)LWT$/.exec(presence?.topic ?? "")?.[1];
+  if (tele !== undefined && presence?.online === "Online") {
+    const under = (prefix: string): string => tele.replace(/(?<=^|\/)tele\//, `${prefix}/`);
+    if (
+      command === `${under("cmnd")}{action}` &&
+      ["RESULT", "{action}"].some((level) => reply === under("stat") + level) &&
+      `${telemetry ?? tele}`.startsWith(tele) &&
+      !Array.isArray(telemetry)
+    )
+      return { firmware: "tasmota", fullTopic: under("%prefix%").replace("{key}", "%topic%") };
+  }
+  const isZigbee =
+    reply?.endsWith("/{key}") &&
+    presence?.topic === `${reply}/availability` &&
+    command === `${reply}/{action}` &&
+    (telemetry ?? reply) === reply &&
+    (Object(presence.online).state === "online" || reply === "zigbee2mqtt/{key}");
+  return isZigbee ? { firmware: "zigbee2mqtt", baseTopic: reply?.slice(0, -6) } : options;
+}
+
+/** Whether nothing announces the devices, so that a call has to. */
+export function joinsWhenCalled({ firmware, presence }: MqttOptions): boolean {
+  return firmware === undefined && presence === undefined;
+}
 
 /** Throws InvalidOptionError for the option `at`. It never shows what may be a secret. */
 export function checkMqttOptions(at: string, options: MqttOptions): void {
@@ -24,12 +55,20 @@ export function checkMqttOptions(at: string, options: MqttOptions): void {
     checkFields(`${at}.tls`, tls, ["ca", "cert", "key"]);
     if (!/^(mqtts|wss):/.test(url)) refuse("url", new URL(url).protocol, "mqtts: or wss: with tls");
   }
-  checkFields(`${at}.presence`, presence, ["topic", "online"]);
-  if (Object.keys(presence.online ?? "").length === 0)
-    refuse("presence.online", presence.online, 'a payload such as "Online" or { state: "online" }');
-  checkTopic(`${at}.presence.topic`, presence.topic, false);
-  for (const [field, topic] of Object.entries({ command, reply, telemetry }))
-    if (topic !== undefined) checkTopic(`${at}.${field}`, topic, field !== "telemetry");
+  checkFirmware(at, options);
+  if (presence !== undefined) {
+    checkFields(`${at}.presence`, presence, ["topic", "online"]);
+    if (Object.keys(presence.online ?? "").length === 0)
+      refuse(
+        "presence.online",
+        presence.online,
+        'a payload such as "Online" or { state: "online" }',
+      );
+    checkTopic(`${at}.presence.topic`, presence.topic, false);
+  }
+  for (const [field, topic] of Object.entries({ command, reply }))
+    if (topic !== undefined) checkTopic(`${at}.${field}`, topic, true);
+  for (const topic of [telemetry ?? []].flat()) checkTopic(`${at}.telemetry`, topic, false);
   if (reply !== undefined && reply === command)
     refuse("reply", reply, "another topic than command");
   if (match !== undefined && match !== "next" && typeof match !== "function")
@@ -39,6 +78,32 @@ export function checkMqttOptions(at: string, options: MqttOptions): void {
     !(replyTimeoutMs >= 1 && replyTimeoutMs <= MAX_REPLY_MS)
   )
     refuse("replyTimeoutMs", replyTimeoutMs, `1 to ${MAX_REPLY_MS} ms`);
+}
+
+function checkFirmware(at: string, options: MqttOptions): void {
+  const { firmware, fullTopic, baseTopic } = options;
+  const topic = TOPICS.find((field) => options[field] !== undefined);
+  if (firmware === undefined ? !topic : firmware !== "tasmota" && firmware !== "zigbee2mqtt") {
+    const expected = `"tasmota" or "zigbee2mqtt", or else the topics ${TOPICS.join(", ")}`;
+    throw new InvalidOptionError(`${at}.firmware`, firmware, expected);
+  }
+  if (firmware !== undefined && topic !== undefined)
+    throw new InvalidOptionError(`${at}.${topic}`, options[topic], "no topics with firmware");
+  const levelsOf = (text: unknown): string[] =>
+    typeof text === "string" && !/[{}]/.test(text) ? text.split("/") : [""];
+  const full = levelsOf(typeof fullTopic === "string" && fullTopic.replace(/\/$/, ""));
+  const isFull =
+    full.every(isTopicLevel) &&
+    `${full.filter((level) => level.includes("%")).sort()}` === "%prefix%,%topic%";
+  if (fullTopic !== undefined && !(firmware === "tasmota" && isFull)) {
+    const expected = 'a topic such as "home/%topic%/%prefix%/", with firmware "tasmota"';
+    throw new InvalidOptionError(`${at}.fullTopic`, fullTopic, expected);
+  }
+  const isBase = firmware === "zigbee2mqtt" && levelsOf(baseTopic).every(isTopicLevel);
+  if (baseTopic !== undefined && !isBase) {
+    const expected = 'a topic such as "home/zigbee", with firmware "zigbee2mqtt"';
+    throw new InvalidOptionError(`${at}.baseTopic`, baseTopic, expected);
+  }
 }
 
 function checkFields(at: string, value: unknown, fields: readonly string[]): void {

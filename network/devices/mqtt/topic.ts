@@ -21,9 +21,9 @@ export class TopicTemplate {
       .join("/");
   }
 
-  /** The key and action in a topic's levels; undefined for another topic. */
-  match(levels: readonly string[]): { key: string; action: string | undefined } | undefined {
-    const own = this.#levels;
+  /** The key and action in a topic; undefined for another topic. */
+  match(topic: string): { key: string; action: string | undefined } | undefined {
+    const [own, levels] = [this.#levels, topic.split("/")];
     if (levels.length !== own.length) return undefined;
     if (own.some((level, i) => level !== levels[i] && level[0] !== "{")) return undefined;
     return { key: levels[own.indexOf("{key}")], action: levels[own.indexOf("{action}")] };

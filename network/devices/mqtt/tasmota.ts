@@ -1,0 +1,136 @@
+/** Tasmota, after `CommandHandler` in its support_command.ino and `MqttConnected` in xdrv_02_9_mqtt.ino. */
+import type { MqttCommand } from "../../../api/named/mqtt.ts";
+import { isPlainObject } from "../../../coordination/primitives/values.ts";
+import type { Answer, Exchange, Firmware, Home } from "./firmware.ts";
+import { decodePayload, encodePayload } from "./payloads.ts";
+import { TopicTemplate } from "./topic.ts";
+
+/** It publishes `Online` first, and then subscribes. This allows for one lost packet, ms. */
+const SUBSCRIBE_MS = 1500;
+/** The longest pause between the messages of one answer, ms. */
+const GAP_MS = 250;
+/** Commands without an answer. A leading `_` suppresses that of any command. */
+const SILENT = /^(_.*|PUBLISH\d?|BACKLOG[23])$/;
+/** Fields that it also publishes unasked. */
+const EVENT = /^(POWER|Button|Switch|Shutter)\d*$/;
+
+type Fields = Record<string, unknown>;
+/** Reads a JSON object on `stat/…/<level>`. The level is RESULT, or with SetOption4 the command's name. */
+type Reader = (fields: Fields, level: string) => Answer | undefined;
+
+/** Devices whose keys are their `Topic`. */
+export class Tasmota implements Firmware {
+  readonly filters: readonly string[];
+  readonly #home: Home;
+  readonly #cmnd: TopicTemplate;
+  readonly #stat: TopicTemplate;
+  readonly #tele: TopicTemplate;
+
+  constructor(home: Home, fullTopic = "%prefix%/%topic%/") {
+    const template = fullTopic.replace("%topic%", "{key}").replace(/\/?$/, "/{action}");
+    [this.#cmnd, this.#stat, this.#tele] = ["cmnd", "stat", "tele"].map(
+      (prefix) => new TopicTemplate(template.replace("%prefix%", prefix)),
+    );
+    this.#home = home;
+    this.filters = [this.#stat.filter, this.#tele.filter];
+  }
+
+  onMessage(topic: string, payload: Buffer, isRetained: boolean): void {
+    const stat = this.#stat.match(topic);
+    const { key, action: level = "" } = stat ?? this.#tele.match(topic) ?? {};
+    if (key === undefined) return;
+    if (stat === undefined && level === "LWT") {
+      if (payload.length === 0) return void this.#home.remove(key);
+      // `Online` means a new connection, even if the last will of the old one never came.
+      this.#home.presence(key, false);
+      if (payload.toString() === "Online") this.#home.presence(key, true, SUBSCRIBE_MS);
+    } else if (!isRetained && payload.length > 0) {
+      const value = decodePayload(payload);
+      // Plain text on `stat` is the log, or repeats a relay's JSON.
+      if (stat !== undefined && !isPlainObject(value)) return;
+      if (stat !== undefined) this.#home.reply(key, { value, level }, false);
+      if (!/^(STATUS|INFO)\d*$/.test(level) && Object(value).Command === undefined)
+        this.#home.report(key, value);
+    }
+  }
+
+  exchange({ key, action, argument }: MqttCommand): Exchange {
+    const name = action.toUpperCase();
+    const read = SILENT.test(name)
+      ? undefined
+      : readerOf(name, `${encodePayload(argument)}`.trim());
+    return {
+      topic: this.#cmnd.fill(key, action),
+      silentMs: read === undefined ? GAP_MS : undefined,
+      read: ({ value, level = "" }) =>
+        // `Unknown` for the name, `Error` for its index or argument.
+        Object(value).Command === undefined
+          ? read?.(value as Fields, level)
+          : { error: JSON.stringify(value) },
+    };
+  }
+}
+
+/** Undefined if no answer will come soon. */
+function readerOf(name: string, argument: string): Reader | undefined {
+  if (/^BACKLOG\d?$/.test(name) && argument !== "") return backlogReader(argument);
+  const [, stem, index] = /^(.*?)(\d*)$/s.exec(name) as string[];
+  const all: Fields = {};
+  const more = (fields: Fields): Answer => ({
+    value: Object.assign(all, fields),
+    waitMs: GAP_MS,
+    isPrompt: true,
+  });
+  return (fields, level) => {
+    const names = Object.keys(fields);
+    const answer = { value: fields, isPrompt: true };
+    if (stem === "STATUS") {
+      if (argument === "0" && /^STATUS\d*$/.test(level)) return more(fields);
+      return level === `STATUS${index === "0" ? 0 : argument}` ? answer : undefined;
+    }
+    if (level.startsWith("STATUS")) return undefined;
+    if (stem === "STATE") return "Uptime" in fields ? answer : undefined;
+    if (name === "POWER0") {
+      const relay = names.find((each) => /^POWER\d*$/.test(each));
+      return relay === undefined || isOpposite(argument, fields[relay]) ? undefined : more(fields);
+    }
+    // The index 1 is optional on both sides.
+    const own = index === "" || index === "1" ? [stem, `${stem}1`] : [name];
+    const field = names.find((each) => own.includes(each.toUpperCase()));
+    if (field === undefined) {
+      // Some answer under other names, as `Template` does. It runs commands in order, so that is the next message.
+      const isEvent = names.length === 1 && EVENT.test(names[0]);
+      return isEvent || stem === "POWER" ? undefined : more(fields);
+    }
+    if (fields[field] === "Error" || fields[field] === "Failed")
+      return { error: JSON.stringify(fields) };
+    return stem === "POWER" && isOpposite(argument, fields[field]) ? undefined : answer;
+  };
+}
+
+/** `Backlog` has no answer, but each of its commands has. Those after a `Delay` are not awaited. */
+function backlogReader(argument: string): Reader | undefined {
+  const readers: Reader[] = [];
+  for (const [, word, rest] of argument.matchAll(/(\w+)((?:[^;{]|\{[^}]*\})*)/g)) {
+    const name = word.toUpperCase();
+    if (name === "DELAY" || name === "IF") break;
+    const read = SILENT.test(name) || name === "NODELAY" ? undefined : readerOf(name, rest.trim());
+    if (read !== undefined) readers.push(read);
+  }
+  if (readers.length === 0) return undefined;
+  const value: Fields = {};
+  return (fields, level) => {
+    const answer = readers[0]?.(fields, level);
+    if (answer === undefined || answer.error !== undefined) return answer;
+    readers.shift();
+    Object.assign(value, fields);
+    return readers.length === 0 ? { value } : undefined;
+  };
+}
+
+/** A button press publishes the same message as `Power`, but cannot answer it with the other state. */
+function isOpposite(argument: string, state: unknown): boolean {
+  return state === "ON"
+    ? /^(off|0|false)$/i.test(argument)
+    : state === "OFF" && /^(on|1|true)$/i.test(argument);
+}

@@ -1,0 +1,208 @@
+/** Zigbee2MQTT 2, after publish.ts, availability.ts and bridge.ts in its lib/extension, and its converters. */
+import { isDeepStrictEqual } from "node:util";
+import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
+import type { Tags } from "../../../api/named/device-access.ts";
+import type { MqttCommand } from "../../../api/named/mqtt.ts";
+import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
+import { isPlainObject } from "../../../coordination/primitives/values.ts";
+import { DEFAULT_MAX_DEVICES } from "../limits.ts";
+import type { Answer, Exchange, Firmware, Home } from "./firmware.ts";
+import { decodePayload, fieldsOf, isAsAsked } from "./payloads.ts";
+
+/** It says `online` seconds before it handles commands. By then it publishes each device's availability or state, ms. */
+const START_MS = 5000;
+/** The wait for a clearer answer, if a message confirms some or none of a command's fields, ms. */
+const [PARTLY_MS, UNCONFIRMED_MS] = [250, 1500];
+const MAX_LIST_BYTES = 16 * 2 ** 20;
+/** What a device mainly is, among the things that it exposes. */
+const TYPES = ["light", "switch", "cover", "lock", "climate", "fan"];
+/** Fields of a command that never appear in the state. */
+const WRITE_ONLY = /^(transition|on_time|off_wait_time|effect|identify|scene_.*|.*_move(_onoff)?)$/;
+/** Fields that a device has reached when it acknowledges them. A lock or a blind reports when it has moved. */
+const INSTANT = /^(state|brightness|color|color_temp)(_\w+)?$/;
+/** A failure is only logged. */
+const FAILURE =
+  /(?:Publish '\w+' '(\w+)' to|No converter available for '(\w+)' on) '(.+?)'(?: failed)?: /s;
+
+type Fields = Record<string, unknown>;
+
+/** An item of `bridge/devices` or `bridge/groups`. */
+interface Listed {
+  readonly friendly_name: string;
+  readonly ieee_address?: string;
+  readonly id?: number;
+  readonly type?: string;
+  readonly disabled?: boolean;
+  readonly definition?: {
+    readonly model?: string;
+    readonly vendor?: string;
+    readonly exposes?: readonly { type: string; property?: string; access?: number }[];
+  } | null;
+}
+
+/** The devices and groups of one bridge, whose keys are their friendly names. */
+export class Zigbee2Mqtt implements Firmware {
+  readonly filters: readonly string[];
+  readonly #home: Home;
+  readonly #base: string;
+  readonly #lists: { devices?: Listed[]; groups?: Listed[] } = {};
+  /** Undefined until `bridge/devices` has come. */
+  #listed: Map<string, Listed> | undefined;
+  /** Availability is off by default, and the broker keeps that of a removed device. */
+  readonly #available = new Map<string, boolean>();
+  /** Only the bridge has a last will. Undefined until it has been heard. */
+  #isUp: boolean | undefined;
+
+  constructor(home: Home, baseTopic = "zigbee2mqtt") {
+    this.#home = home;
+    this.#base = `${baseTopic}/`;
+    this.filters = [`${baseTopic}/#`];
+  }
+
+  onMessage(topic: string, payload: Buffer, isRetained: boolean): void {
+    const path = topic.slice(this.#base.length);
+    const owner = /^(.+)\/availability$/s.exec(path)?.[1];
+    if (this.#listed?.has(path) ?? (this.#available.has(path) || /^[^/]+$/.test(path))) {
+      if (payload.length === 0) return;
+      const value = decodePayload(payload);
+      this.#home.reply(path, { value }, isRetained);
+      if (!isRetained) this.#home.report(path, value);
+    } else if (owner !== undefined) this.#onAvailability(owner, payload, isRetained);
+    else if (path === "bridge/state") {
+      this.#isUp = saysOnline(payload);
+      for (const name of this.#names()) this.#setPresence(name, START_MS);
+    } else if (path === "bridge/devices") this.#onList("devices", payload);
+    else if (path === "bridge/groups") this.#onList("groups", payload);
+    else if (path === "bridge/logging") {
+      const { level, message } = Object(decodePayload(payload));
+      const found = level === "error" && FAILURE.exec(message);
+      if (found) this.#home.reject(found[3], found[1] ?? found[2], message);
+    }
+  }
+
+  onLost(): void {
+    this.#isUp &&= false;
+  }
+
+  exchange({ key, action, argument }: MqttCommand): Exchange {
+    if (action !== "set" && action !== "get")
+      throw new MeshError("MESH_UNKNOWN_ACTION", `action: expected set or get, got ${action}`);
+    const isWord = /^(on|off|toggle|open|close|stop|lock|unlock)$/i;
+    const asked =
+      typeof argument === "string" && isWord.test(argument)
+        ? { state: argument }
+        : fieldsOf(argument);
+    const fields = Object.keys(asked);
+    if (fields.length === 0)
+      throw new InvalidOptionError("argument", argument, 'an object such as { state: "ON" }');
+    const exposes = this.#listed?.get(key)?.definition?.exposes;
+    // The lowest bit of `access` says that the state has the field.
+    const isPublished = (field: string): boolean =>
+      !WRITE_ONLY.test(field) &&
+      !isAsAsked(asked[field], "STOP") &&
+      !exposes?.some(({ property, access = 1 }) => property === field && access % 2 === 0);
+    const awaited = fields.filter(isPublished);
+    return {
+      topic: `${this.#base}${key}/${action}`,
+      fields,
+      silentMs: awaited.length === 0 ? PARTLY_MS : undefined,
+      read({ value }, before) {
+        if (!isPlainObject(value)) return undefined;
+        if (action === "set") return answerOfSet(asked, awaited, value, Object(before));
+        return fields.some((field) => field in value) ? { value } : undefined;
+      },
+    };
+  }
+
+  #names(): Iterable<string> {
+    return (this.#listed ?? this.#available).keys();
+  }
+
+  #setPresence(name: string, waitMs: number): void {
+    const isOnline = this.#isUp !== false && this.#available.get(name) !== false;
+    this.#home.presence(name, isOnline, waitMs);
+  }
+
+  #onAvailability(name: string, payload: Buffer, isRetained: boolean): void {
+    if (payload.length === 0) {
+      this.#available.delete(name);
+      if (this.#listed === undefined) this.#home.remove(name);
+      return;
+    }
+    evictOldest(this.#available.set(name, saysOnline(payload)), DEFAULT_MAX_DEVICES);
+    if (this.#listed?.has(name) !== false) this.#setPresence(name, isRetained ? START_MS : 0);
+  }
+
+  #onList(which: "devices" | "groups", payload: Buffer): void {
+    const list = decodePayload(payload, MAX_LIST_BYTES);
+    if (!Array.isArray(list) || list.some((each) => typeof each?.friendly_name !== "string"))
+      throw new TypeError("expected a list of objects with a friendly_name");
+    this.#lists[which] = list;
+    const { devices, groups = [] } = this.#lists;
+    if (devices === undefined) return;
+    const listed = new Map<string, Listed>();
+    for (const each of [...devices, ...groups]) {
+      if (each.disabled) this.#home.leaveOut(each.friendly_name, "it is disabled in Zigbee2MQTT");
+      else if (each.type !== "Coordinator" && each.friendly_name !== "default_bind_group")
+        listed.set(each.friendly_name, each);
+    }
+    const tags = new Map(Array.from(listed, ([name, each]) => [name, tagsOf(each)]));
+    for (const name of this.#names()) if (!listed.has(name)) this.#home.remove(name);
+    this.#listed = listed;
+    this.#home.describe(tags);
+    for (const name of listed.keys()) this.#setPresence(name, START_MS);
+  }
+}
+
+/** Before version 2, the payload was the plain word. */
+function saysOnline(payload: Buffer): boolean {
+  const value = decodePayload(payload);
+  return (Object(value).state ?? value) === "online";
+}
+
+function tagsOf({ ieee_address, id, definition }: Listed): Tags {
+  if (ieee_address === undefined) return { id: `group-${id}`, type: "group" };
+  if (!definition) return { id: ieee_address, type: "unknown" };
+  const type = definition.exposes?.find((each) => TYPES.includes(each.type))?.type ?? "sensor";
+  const [model, vendor] = [definition.model, definition.vendor].map((text) =>
+    `${text ?? ""}`.slice(0, 200),
+  );
+  return { id: ieee_address, type, model, vendor };
+}
+
+/** Every message repeats the device's whole state, so only the values tell an answer from a routine report. */
+function answerOfSet(
+  asked: Fields,
+  awaited: readonly string[],
+  state: Fields,
+  before: Fields,
+): Answer | undefined {
+  const hasChanged = (field: string): boolean =>
+    field in before && !isDeepStrictEqual(state[field], before[field]);
+  let [present, confirmed, isNew, isInstant] = [0, 0, false, true];
+  for (const name of awaited) {
+    const field = name.replace(/_(step|percent)(_onoff)?$/, "");
+    const wanted = asked[name];
+    if ((state[field] ?? null) === null) continue;
+    // The bridge converts or limits these, so the result is unknown.
+    const isConverted =
+      field !== name ||
+      /^color(_temp)?$/.test(field) ||
+      (isAsAsked(wanted, "TOGGLE") && (!(field in before) || hasChanged(field))) ||
+      typeof wanted !== typeof state[field];
+    const isMoving = /^(state|position)$/.test(field) && hasChanged("position");
+    const isExact = field === name && isAsAsked(state[field], wanted);
+    // A device may round a number, and a light that goes off keeps its brightness.
+    const isAdjusted =
+      (typeof wanted === "number" && hasChanged(field)) ||
+      (field === "brightness" && state.state === "OFF" && (wanted === 0 || "state" in asked));
+    if (isExact || isMoving || (isConverted && hasChanged(field))) confirmed++;
+    else if (!isConverted && !isAdjusted) return undefined;
+    present++;
+    isNew ||= !(field in before) || hasChanged(field);
+    isInstant &&= INSTANT.test(field) && !/^(OPEN|CLOSE|(UN)?LOCK)$/.test(`${state[field]}`);
+  }
+  if (present === 0) return undefined;
+  if (confirmed === awaited.length) return { value: state, isPrompt: isNew && isInstant };
+  return { value: state, waitMs: confirmed > 0 ? PARTLY_MS : UNCONFIRMED_MS };
+}
