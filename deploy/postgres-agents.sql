@@ -72,10 +72,14 @@ END $$;
 INSERT INTO mesh_30k_agents.migrations (version) VALUES (-2);
 END IF; END $step$;
 
-DO $$ BEGIN CREATE ROLE mesh_writer; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
+DO $$ BEGIN
+IF to_regrole('mesh_writer') IS NULL THEN CREATE ROLE mesh_writer; END IF;
 GRANT USAGE ON SCHEMA mesh_30k_agents TO mesh_writer;
 GRANT SELECT ON mesh_30k_agents.migrations TO mesh_writer;
 GRANT SELECT, INSERT, UPDATE ON mesh_30k_agents.spaces, mesh_30k_agents.fences, mesh_30k_agents.counts TO mesh_writer;
 GRANT SELECT, INSERT, UPDATE, DELETE ON mesh_30k_agents.agents, mesh_30k_agents.bodies TO mesh_writer;
 GRANT SELECT, INSERT, UPDATE, DELETE ON mesh_30k_agents.table_rows, mesh_30k_agents.index_entries TO mesh_writer;
+EXCEPTION WHEN insufficient_privilege THEN
+RAISE WARNING '%: connect the mesh as the owner, or have the role mesh_writer created and run this again', SQLERRM;
+END $$;
 COMMIT;

@@ -40,8 +40,12 @@ ALTER TABLE mesh_30k_nodes.log_entries ALTER COLUMN bytes SET STORAGE EXTERNAL;
 INSERT INTO mesh_30k_nodes.migrations (version) VALUES (1);
 END IF; END $step$;
 
-DO $$ BEGIN CREATE ROLE mesh_writer; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
+DO $$ BEGIN
+IF to_regrole('mesh_writer') IS NULL THEN CREATE ROLE mesh_writer; END IF;
 GRANT USAGE ON SCHEMA mesh_30k_nodes TO mesh_writer;
 GRANT SELECT ON mesh_30k_nodes.migrations TO mesh_writer;
 GRANT SELECT, INSERT, UPDATE, DELETE ON mesh_30k_nodes.meshes, mesh_30k_nodes.records, mesh_30k_nodes.handoffs, mesh_30k_nodes.log_entries TO mesh_writer;
+EXCEPTION WHEN insufficient_privilege THEN
+RAISE WARNING '%: connect the mesh as the owner, or have the role mesh_writer created and run this again', SQLERRM;
+END $$;
 COMMIT;

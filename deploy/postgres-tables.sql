@@ -79,9 +79,13 @@ ALTER TABLE mesh_30k.log ADD COLUMN signature TEXT;
 INSERT INTO mesh_30k.migrations (version) VALUES (2);
 END IF; END $step$;
 
-DO $$ BEGIN CREATE ROLE mesh_writer; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
+DO $$ BEGIN
+IF to_regrole('mesh_writer') IS NULL THEN CREATE ROLE mesh_writer; END IF;
 GRANT USAGE ON SCHEMA mesh_30k TO mesh_writer;
 GRANT SELECT ON mesh_30k.migrations TO mesh_writer;
 GRANT SELECT, INSERT ON mesh_30k.log TO mesh_writer;
 GRANT SELECT, INSERT, DELETE ON mesh_30k.held TO mesh_writer;
+EXCEPTION WHEN insufficient_privilege THEN
+RAISE WARNING '%: connect the mesh as the owner, or have the role mesh_writer created and run this again', SQLERRM;
+END $$;
 COMMIT;

@@ -32,15 +32,8 @@ const STATEMENT_MS = 60_000;
 const CLOSE_MS = 5_000;
 /** Agents in one page of a dump. */
 const PAGE = 2048;
-/**
- * A node that hangs within a transaction must not keep its locks. JIT compilation would outlast these statements.
- * Due times must come back exactly.
- */
-const SETTINGS = {
-  idle_in_transaction_session_timeout: STATEMENT_MS,
-  jit: "off",
-  extra_float_digits: 3,
-};
+/** JIT compilation would outlast these statements. Due times must come back exactly. */
+const SETTINGS = { jit: "off", extra_float_digits: 3 };
 
 type Query = (text: string, ...values: PgValue[]) => Promise<readonly PgRow[]>;
 

@@ -1,5 +1,5 @@
 import { Semaphore } from "../http/semaphore.ts";
-import { CONNECT_MS, PgClient, type PgConfig } from "./postgres.ts";
+import { CONNECT_MS, isOfServer, PgClient, type PgConfig } from "./postgres.ts";
 
 /** An unused connection is closed after this time, ms. */
 const IDLE_MS = 10_000;
@@ -13,6 +13,8 @@ export class PgPool {
   /** Most recently used last, each with the timer that closes it. */
   readonly #idle = new Map<PgClient, NodeJS.Timeout>();
   readonly #running = new Set<Promise<unknown>>();
+  /** Failed connections that the server still works for. They count toward the maximum. */
+  readonly #discarded = new Set<PgClient>();
   readonly #permits: Semaphore;
   #isClosed = false;
 
@@ -31,7 +33,7 @@ export class PgPool {
     );
     const result = this.#permits.enter(late.signal).then(() => {
       clearTimeout(timer);
-      return this.#withClient(work).finally(() => this.#permits.leave());
+      return this.#withClient(work);
     });
     const settled = (): boolean => this.#running.delete(result);
     this.#running.add(result);
@@ -43,18 +45,34 @@ export class PgPool {
   async end(): Promise<void> {
     this.#isClosed = true;
     await Promise.allSettled(this.#running);
+    for (const client of this.#discarded) client.destroy();
     await Promise.all([...this.#idle.keys()].map((client) => this.#take(client).end()));
   }
 
+  /** Returns its permit when the connection is idle or closed. */
   async #withClient<T>(work: (client: PgClient) => Promise<T>): Promise<T> {
     const idle = [...this.#idle.keys()].findLast((client) => !client.isEnded);
-    const client = idle === undefined ? await PgClient.open(this.#config) : this.#take(idle);
+    const client =
+      idle === undefined
+        ? await PgClient.open(this.#config).catch((error) => {
+            this.#permits.leave();
+            throw error;
+          })
+        : this.#take(idle);
     try {
       const result = await work(client);
       this.#idle.set(client, setTimeout(() => this.#take(client).end(), IDLE_MS).unref());
+      this.#permits.leave();
       return result;
     } catch (error) {
-      client.destroy();
+      // After a failover, the other connections are silent too.
+      if (!isOfServer(error)) for (const other of this.#idle.keys()) this.#take(other).destroy();
+      client.discard();
+      this.#discarded.add(client);
+      void client.ended.then(() => {
+        this.#discarded.delete(client);
+        this.#permits.leave();
+      });
       throw error;
     }
   }

@@ -1,12 +1,42 @@
-/** Connections to PostgreSQL through the optional `pg` package, directly or behind a pooler such as PgBouncer. */
+/**
+ * Connections to PostgreSQL through the optional `pg` package, directly or behind a pooler such as PgBouncer.
+ *
+ * All follow one policy. The server ends a statement at its time limit. While one is quiet, a second connection asks
+ * whether the server is working on it, and otherwise the connection counts as silent and is closed. A connection whose
+ * statement the server cannot end, such as a commit that waits for a standby, stays open, so that no other replaces it.
+ */
+
 import { createRequire } from "node:module";
+import type { Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ConnectionOptions } from "node:tls";
 import { MeshError } from "../../api/actor/errors.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { type PgTls, tlsAttempts } from "./postgres-tls.ts";
 
 /** Time allowed for opening a connection, ms. */
 export const CONNECT_MS = 5_000;
 const KEEP_ALIVE_MS = 10_000;
+/** The SQLSTATE of a write to a standby. */
+const READ_ONLY = "25006";
+/** Time after a statement's limit for the server's own error to arrive, ms. */
+const GRACE_MS = 500;
+/** Silence before a statement's first check, and the time to the next if the server was working on it or not, ms. */
+const [QUIET_MS, WORKING_MS, MISSED_MS] = [1_000, 2_000, 500];
+/** The first check comes later by a statement's size at this rate, bytes per ms. */
+const SLOWEST_UPLOAD = 500;
+/** After this silence the server ends a direct session, and releases its locks, ms. */
+const SESSION_MS = 20_000;
+const FACTS = `
+  SELECT pg_backend_pid() AS pid, current_setting('synchronous_commit') AS sync, current_setting('application_name') AS name,
+    current_setting('server_version_num')::int AS version, current_setting('transaction_read_only') AS read_only`;
+const WORKING = `
+  SELECT pid, application_name AS name FROM pg_stat_activity
+  WHERE usename = session_user AND pid <> pg_backend_pid() AND wait_event_type IS DISTINCT FROM 'Client'`;
+
+/** By a config's `url`: the host that last took writes, and the running query for working sessions. */
+const lastUrls = new Map<string, string>();
+const probes = new Map<string, Promise<readonly PgRow[]>>();
 
 /** A query parameter; a list becomes a PostgreSQL array. */
 export type PgValue = PgScalar | readonly PgScalar[];
@@ -30,22 +60,26 @@ export interface PgFailure {
 export interface PgConfig {
   /** Includes the password, and no TLS parameter. */
   readonly url: string;
+  /** The same for further hosts. The first host that takes writes is used. */
+  readonly otherUrls?: readonly string[] | undefined;
   readonly tls: PgTls;
   /** The session name that the server shows. */
   readonly name: string;
-  /** A statement that takes longer is abandoned, and its connection must not be reused, ms. */
+  /** The time limit of a statement, and of a pause within a transaction, ms. */
   readonly queryMs: number;
   /** Server settings that apply to every statement, by name. */
   readonly settings?: Readonly<Record<string, string | number>>;
   /** Whether an answered write must be on disk, even if the server's default is `synchronous_commit = off`. */
   readonly isDurable?: boolean;
+  /** Behind a pooler, no transaction is begun for the sake of settings: a paused process would keep its locks. */
+  readonly avoidsTransactions?: boolean;
 }
 
 /** The part of the `pg` package's client that is used. */
 interface Driver {
   /** The process id that the server or pooler announced at login. */
   readonly processID: number;
-  readonly connection: { readonly stream: { destroy(): void } };
+  readonly connection: { readonly stream: Socket };
   connect(): Promise<unknown>;
   query(text: string, values?: readonly PgValue[]): Promise<PgResult>;
   end(): Promise<void>;
@@ -60,13 +94,20 @@ export class PgClient {
   /** Resolves when the connection has ended, for whatever reason. */
   readonly ended: Promise<void>;
   readonly #driver: Driver;
+  readonly #config: PgConfig;
+  /** Whether a row of {@link WORKING} may be this connection's session; undefined if that cannot be told. */
+  #isOwn: ((session: PgRow) => boolean) | undefined;
+  /** Settles when the server has answered all statements so far. */
+  #answered: Promise<unknown> = Promise.resolve();
+  #unanswered = 0;
   #isEnded = false;
   #isPooled = false;
   /** The `SET LOCAL` statements that begin each transaction; empty if the session has the settings. */
   #localSettings = "";
   #isInTransaction = false;
 
-  private constructor(driver: Driver) {
+  private constructor(driver: Driver, config: PgConfig) {
+    this.#config = config;
     this.#driver = driver;
     this.ended = new Promise((resolve) => {
       const end = (): void => {
@@ -80,29 +121,50 @@ export class PgClient {
 
   /** Connects. Rejects with MESH_NO_POSTGRES if `pg` is not installed, or else with a {@link PgFailure}. */
   static async open(config: PgConfig): Promise<PgClient> {
+    const { url: key, otherUrls = [] } = config;
+    let failure: unknown;
+    for (const url of new Set([lastUrls.get(key) ?? key, key, ...otherUrls])) {
+      try {
+        const client = await PgClient.#openHost(config, url);
+        if (otherUrls.length > 0) lastUrls.set(key, url);
+        return client;
+      } catch (error) {
+        // A server's refusal says more than a host that is down.
+        if (failure === undefined || isUnreachable(failure)) failure = error;
+      }
+    }
+    throw failure;
+  }
+
+  static async #openHost(config: PgConfig, url: string): Promise<PgClient> {
     const [first, second] = tlsAttempts(config.tls);
     try {
-      return await PgClient.#attempt(config, first);
+      return await PgClient.#attempt(config, url, first);
     } catch (error) {
-      if (second === undefined || isUnreachable(error)) throw error;
-      return PgClient.#attempt(config, second).catch((last) => {
+      if (second === undefined || isUnreachable(error) || (error as PgFailure).code === READ_ONLY)
+        throw error;
+      return PgClient.#attempt(config, url, second).catch((last) => {
         throw isWrongTransport(last) && !NO_TLS.test((error as Error).message) ? error : last;
       });
     }
   }
 
-  static async #attempt(config: PgConfig, ssl: ConnectionOptions | false): Promise<PgClient> {
+  static async #attempt(
+    config: PgConfig,
+    url: string,
+    ssl: ConnectionOptions | false,
+  ): Promise<PgClient> {
     const driver = new (loadPostgres().Client)({
-      connectionString: config.url,
+      connectionString: url,
       ssl,
       sslnegotiation: config.tls.isDirect ? "direct" : "postgres",
       application_name: config.name,
       connectionTimeoutMillis: CONNECT_MS,
-      query_timeout: config.queryMs,
+
       keepAlive: true,
       keepAliveInitialDelayMillis: KEEP_ALIVE_MS,
     });
-    const client = new PgClient(driver);
+    const client = new PgClient(driver, config);
     try {
       await driver.connect();
       await client.#configure(config);
@@ -113,16 +175,30 @@ export class PgClient {
     return client;
   }
 
-  async #configure({ settings, isDurable }: PgConfig): Promise<void> {
-    const { rows } = await this.#driver.query(
-      "SELECT pg_backend_pid() AS pid, current_setting('synchronous_commit') AS sync",
-    );
+  async #configure({
+    name,
+    otherUrls,
+    queryMs,
+    settings,
+    isDurable,
+    avoidsTransactions,
+  }: PgConfig): Promise<void> {
+    const { rows } = await this.#send(FACTS, undefined, CONNECT_MS);
+    const [{ pid, version, read_only }] = rows;
+    if (otherUrls?.length && read_only === "on")
+      throw Object.assign(new Error("none of its hosts takes writes"), { code: READ_ONLY });
     // A pooler makes up the process id, because it has no fixed server session to name.
-    this.#isPooled = rows[0].pid !== this.#driver.processID;
+    this.#isPooled = pid !== this.#driver.processID;
+    if (!this.#isPooled) this.#isOwn = (session) => session.pid === pid;
+    else if (rows[0].name === name) this.#isOwn = (session) => session.name === name;
+    if (this.#isPooled && avoidsTransactions) return;
     const scope = this.#isPooled ? "LOCAL" : "SESSION";
-    const statements = Object.entries(settings ?? {}).map(
-      ([name, value]) => `SET ${scope} ${name} = ${value};`,
-    );
+    const statements = Object.entries({
+      statement_timeout: queryMs,
+      idle_in_transaction_session_timeout: queryMs,
+      ...(!this.#isPooled && sessionLimits(version as number)),
+      ...settings,
+    }).map(([setting, value]) => `SET ${scope} ${setting} = ${value};`);
     // Another client of a pooler may have turned it off in any session. A stricter value is kept.
     if (isDurable && (this.#isPooled || rows[0].sync === "off"))
       statements.push(
@@ -130,7 +206,7 @@ export class PgClient {
          WHERE current_setting('synchronous_commit') = 'off';`,
       );
     if (this.#isPooled) this.#localSettings = statements.join(" ");
-    else if (statements.length > 0) await this.#driver.query(statements.join(" "));
+    else await this.#send(statements.join(" "), undefined, CONNECT_MS);
   }
 
   /** Whether a pooler is between this connection and the server. */
@@ -142,24 +218,98 @@ export class PgClient {
     return this.#isEnded;
   }
 
-  /** Runs one statement. Wait for it before starting the next. */
+  /** Whether it has no statement or transaction under way. */
+  get isIdle(): boolean {
+    return this.#unanswered === 0 && !this.#isInTransaction;
+  }
+
+  /** Runs one statement. Unless it fails with an error {@link isOfServer}, the connection must not be used again. */
   query(text: string, values?: readonly PgValue[]): Promise<PgResult> {
-    if (this.#isInTransaction || this.#localSettings === "")
-      return this.#driver.query(text, values);
-    return this.transaction(() => this.#driver.query(text, values));
+    if (this.#isInTransaction || this.#localSettings === "") return this.#send(text, values);
+    return this.transaction(() => this.#send(text, values));
+  }
+
+  #send(
+    text: string,
+    values?: readonly PgValue[],
+    limitMs = this.#config.queryMs + GRACE_MS,
+  ): Promise<PgResult> {
+    return new Promise((resolve, reject) => {
+      const statement = { isPending: true, isOverdue: false };
+      const fail = (): void => {
+        statement.isOverdue = true;
+        reject(new Error("timeout"));
+      };
+      const limit = setTimeout(fail, limitMs);
+      const run = async (): Promise<void> => {
+        const { stream } = this.#driver.connection;
+        const { bytesWritten } = stream;
+        const answer = this.#driver.query(text, values);
+        const quietMs = QUIET_MS + ((stream.bytesWritten - bytesWritten) / SLOWEST_UPLOAD || 0);
+        const check = setTimeout(() => this.#watch(statement, fail), quietMs);
+        await answer.then(resolve, reject);
+        statement.isPending = false;
+        this.#unanswered--;
+        clearTimeout(limit);
+        clearTimeout(check);
+      };
+      this.#unanswered++;
+      this.#answered = this.#answered.then(run);
+    });
+  }
+
+  /** Closes the connection once the server has twice been found not to work on a statement that it does not answer. */
+  async #watch(
+    statement: { isPending: boolean; isOverdue: boolean },
+    fail: () => void,
+  ): Promise<void> {
+    const { stream } = this.#driver.connection;
+    for (let misses = 0; misses < 2; ) {
+      const { bytesRead } = stream;
+      const isWorking = (await this.#isWorking()) ?? !statement.isOverdue;
+      await sleep(isWorking ? WORKING_MS : MISSED_MS, undefined, { ref: false });
+      if (!statement.isPending) return;
+      misses = isWorking || stream.bytesRead > bytesRead ? 0 : misses + 1;
+    }
+    fail();
+    this.destroy();
+  }
+
+  /** Undefined if the server does not say. A thread's connections to one database share a probe. */
+  async #isWorking(): Promise<boolean | undefined> {
+    if (this.#isOwn === undefined) return undefined;
+    const { url, otherUrls, tls } = this.#config;
+    const ask = async (): Promise<readonly PgRow[]> => {
+      const probe = await PgClient.open({
+        url,
+        otherUrls,
+        tls,
+        name: "mesh-30k probe",
+        queryMs: CONNECT_MS,
+        avoidsTransactions: true,
+      });
+      probe.#isOwn = undefined;
+      return (await probe.query(WORKING).finally(() => probe.destroy())).rows;
+    };
+    const sessions = getOrCreate(probes, url, () => ask().finally(() => probes.delete(url)));
+    try {
+      return (await sessions).some(this.#isOwn);
+    } catch (error) {
+      return isUnreachable(error) ? false : undefined;
+    }
   }
 
   /** Runs the queries of `work` in one transaction, which is rolled back if it rejects. `mode` follows `BEGIN`. */
   async transaction<T>(work: () => Promise<T>, mode = ""): Promise<T> {
     this.#isInTransaction = true;
     try {
-      await this.#driver.query(`BEGIN ${mode}; ${this.#localSettings}`);
+      await this.#send(`BEGIN ${mode}; ${this.#localSettings}`);
       const result = await work();
-      await this.#driver.query("COMMIT");
+      await this.#send("COMMIT");
       return result;
     } catch (error) {
-      if (isOfServer(error)) await this.#driver.query("ROLLBACK").catch(() => this.destroy());
-      else this.destroy();
+      if (isOfServer(error)) await this.#send("ROLLBACK").catch(() => this.discard());
+      else this.discard();
       throw error;
     } finally {
       this.#isInTransaction = false;
@@ -172,11 +322,26 @@ export class PgClient {
     return this.#driver.end().catch(() => {});
   }
 
+  /** Closes the connection as soon as the server has stopped working for it. */
+  discard(): void {
+    this.#isEnded = true;
+    void this.#answered.then(() => this.destroy());
+  }
+
   /** Closes the socket at once. */
   destroy(): void {
     this.#driver.connection.stream.destroy();
     void this.end();
   }
+}
+
+/** Settings by which the server notices a client that is gone. */
+function sessionLimits(version: number): Record<string, number> {
+  return {
+    ...{ tcp_keepalives_idle: 10, tcp_keepalives_interval: 5, tcp_keepalives_count: 2 },
+    tcp_user_timeout: SESSION_MS,
+    ...(version >= 140_000 && { idle_session_timeout: SESSION_MS }),
+  };
 }
 
 /** Whether the server answered and the session is still usable: the error has a non-fatal SQLSTATE code. */

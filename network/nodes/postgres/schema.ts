@@ -49,9 +49,10 @@ export const NODES_SCHEMA: Schema = {
 };
 
 const NOW_MS = "(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
-/** A true condition that makes its own statement commit durably. A stricter setting is kept. */
+/** A true condition that makes its own statement commit durably, and limits its wait for locks behind a pooler too. A stricter `synchronous_commit` is kept. */
 const DURABLY = `set_config('synchronous_commit',
-  replace(current_setting('synchronous_commit'), 'off', 'on'), true) IS NOT NULL`;
+  replace(current_setting('synchronous_commit'), 'off', 'on'), true)
+  || set_config('lock_timeout', '2s', true) IS NOT NULL`;
 const LOG = `${NODES}.log_entries WHERE mesh = $1 AND log = $2`;
 const LAST = `coalesce((SELECT number FROM ${LOG} ORDER BY number DESC LIMIT 1), 0)`;
 

@@ -7,21 +7,19 @@
  * id and no snapshot, so it does not hold back vacuum.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { PgClient, type PgConfig } from "../../../platform/databases/postgres.ts";
+import { PgClient, type PgConfig, type PgRow } from "../../../platform/databases/postgres.ts";
 
-/** How long to wait for the lock of a killed process, which the server may not have noticed yet, ms. */
-const WAIT_MS = 1_000;
 const RETRY_MS = 100;
-/** Behind a pooler: the interval of the holder's statements, and the silence after which its lock is released, ms. */
-const RENEW_MS = 5_000;
+/** The interval of the holder's statements, and behind a pooler the silence after which its lock is released, ms. */
+const RENEW_MS = 1_000;
 const EXPIRY_MS = 30_000;
-
+/** How long to wait for a silent holder: the server releases the lock of a lost machine before that, ms. */
+const WAIT_MS = EXPIRY_MS + 5_000;
 const KEY = "hashtextextended($1, 30)";
-
-/** Keepalives let the server release the session and its lock soon after this machine disappears. */
-const KEEPALIVES =
-  "SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3";
-
+const LOCKS = `pg_locks WHERE locktype = 'advisory' AND objsubid = 1 AND (classid::bigint << 32 | objid::bigint) = ${KEY}`;
+const HOLDER = `
+  SELECT pid, query_start::text AS since FROM pg_stat_activity
+  WHERE datname = current_database() AND pid IN (SELECT pid FROM ${LOCKS})`;
 /** `transaction_timeout` exists from PostgreSQL 17. */
 const BEGIN = `
   BEGIN ISOLATION LEVEL READ COMMITTED;
@@ -31,8 +29,7 @@ const BEGIN = `
 /** Version 0.1.0 takes a session lock behind a pooler too. If this is its session, the server would grant both. */
 const TRY_IN_TRANSACTION = `
   SELECT CASE WHEN EXISTS (
-      SELECT 1 FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid() AND objsubid = 1
-        AND (classid::bigint << 32 | objid::bigint) = ${KEY})
+      SELECT 1 FROM ${LOCKS} AND pid = pg_backend_pid())
     THEN false ELSE pg_try_advisory_xact_lock(${KEY}) END AS got`;
 
 /** A lock that is held. */
@@ -45,30 +42,41 @@ export interface NodeLock {
   abandon(): void;
 }
 
-/** Locks the name for `writer`, which was opened with `config`. Resolves to undefined if another process has it. */
+/** Called before each further attempt, with whether the holder has been silent for long. False ends the wait. */
+export type MayWait = (isWaiting: boolean) => boolean;
+
+/** Locks the name for `writer`, which was opened with `config`. Resolves to undefined if a live process has it. */
 export async function lockNode(
   node: string,
   writer: PgClient,
   config: PgConfig,
+  mayWait: MayWait,
 ): Promise<NodeLock | undefined> {
   const name = `mesh-30k/${node}`;
-  if (writer.isPooled) return lockInTransaction(name, config);
-  await writer.query(KEEPALIVES);
-  if (!(await isGranted(writer, `SELECT pg_try_advisory_lock(${KEY}) AS got`, name)))
+  if (writer.isPooled) return lockInTransaction(name, config, mayWait);
+  if (!(await isGranted(writer, `SELECT pg_try_advisory_lock(${KEY}) AS got`, name, mayWait)))
     return undefined;
+  keepRenewing(writer);
   return { lost: writer.ended, release: async () => {}, abandon: () => {} };
 }
 
-async function lockInTransaction(name: string, config: PgConfig): Promise<NodeLock | undefined> {
-  const { url, tls, queryMs } = config;
-  const holder = await PgClient.open({ url, tls, queryMs, name: `${config.name} lock` });
+async function lockInTransaction(
+  name: string,
+  config: PgConfig,
+  mayWait: MayWait,
+): Promise<NodeLock | undefined> {
+  const holder = await PgClient.open({
+    ...config,
+    name: `${config.name} lock`,
+    avoidsTransactions: true,
+  });
   const release = async (): Promise<void> => {
     await holder.query("ROLLBACK").catch(() => {});
     await holder.end();
   };
   try {
     await holder.query(BEGIN);
-    if (!(await isGranted(holder, TRY_IN_TRANSACTION, name))) {
+    if (!(await isGranted(holder, TRY_IN_TRANSACTION, name, mayWait))) {
       await release();
       return undefined;
     }
@@ -78,28 +86,38 @@ async function lockInTransaction(name: string, config: PgConfig): Promise<NodeLo
     holder.destroy();
     throw error;
   }
-  const renewal = setTimeout(() => {
-    holder.query("SELECT 1").then(
-      () => renewal.refresh(),
-      () => holder.destroy(),
-    );
-  }, RENEW_MS).unref();
-  void holder.ended.then(() => clearTimeout(renewal));
-  return {
-    lost: holder.ended,
-    release: () => {
-      clearTimeout(renewal);
-      return release();
-    },
-    abandon: () => holder.destroy(),
-  };
+  keepRenewing(holder);
+  return { lost: holder.ended, release, abandon: () => holder.destroy() };
 }
 
-async function isGranted(client: PgClient, attempt: string, name: string): Promise<boolean> {
-  for (let waited = 0; ; waited += RETRY_MS) {
-    const { rows } = await client.query(attempt, [name]);
-    if (rows[0].got === true) return true;
-    if (waited >= WAIT_MS) return false;
+/** Shows the server, and any process that wants the lock, that the holder lives. */
+function keepRenewing(holder: PgClient): void {
+  const renew = (): unknown =>
+    holder.isIdle && !holder.isEnded && holder.query("SELECT 1").catch(() => holder.destroy());
+  const renewal = setInterval(renew, RENEW_MS).unref();
+  void holder.ended.then(() => clearInterval(renewal));
+}
+
+/** Waits while the holder is silent. */
+async function isGranted(
+  client: PgClient,
+  attempt: string,
+  name: string,
+  mayWait: MayWait,
+): Promise<boolean> {
+  let first: PgRow | undefined;
+  for (
+    let waitedMs = 0;
+    waitedMs < WAIT_MS && mayWait(waitedMs > 3 * RENEW_MS);
+    waitedMs += RETRY_MS
+  ) {
+    if ((await client.query(attempt, [name])).rows[0].got === true) return true;
+    await client.query("SELECT pg_stat_clear_snapshot()");
+    const [holder] = (await client.query(HOLDER, [name])).rows;
+    if (holder?.pid !== first?.pid) first = holder;
+    // A process that is exiting gets a moment.
+    else if (holder?.since !== first?.since && waitedMs >= RENEW_MS) return false;
     await sleep(RETRY_MS);
   }
+  return false;
 }

@@ -143,7 +143,13 @@ export class PostgresConnections {
   }
 
   async #lockName(client: PgClient, config: PgConfig): Promise<NodeLock> {
-    const lock = await lockNode(this.#node, client, config);
+    const lock = await lockNode(this.#node, client, config, (isWaiting) => {
+      if (isWaiting)
+        this.#notify(
+          this.#error(`waiting for the server to release the lock of the last node ${this.#node}`),
+        );
+      return !this.#closed;
+    });
     if (lock === undefined)
       throw new MeshError(
         "MESH_DATA_IN_USE",
@@ -178,8 +184,12 @@ export class PostgresConnections {
 }
 
 /** The settings of a connection that the server lists under `name`. A query is abandoned after `queryMs`. */
-export function connectionConfig({ url, tls }: StorePlan, name: string, queryMs: number): PgConfig {
-  return { url, tls, name: `mesh-30k ${name}`, queryMs };
+export function connectionConfig(
+  { url, otherUrls, tls }: StorePlan,
+  name: string,
+  queryMs: number,
+): PgConfig {
+  return { url, otherUrls, tls, name: `mesh-30k ${name}`, queryMs };
 }
 
 /** Translates an error of the driver or the server into MESH_STORE. A MeshError is returned as it is. */
@@ -220,6 +230,9 @@ function errorTextFor({ code = "", message }: PgFailure, hasPassword: boolean): 
       );
     case "53300":
       return "the server has too many connections (max_connections)";
+    case "57014":
+    case "55P03":
+      return "the server did not answer in time";
     case "57P03":
       return "the server is starting or shutting down";
     case "ERR_TLS_CERT_ALTNAME_INVALID":

@@ -148,10 +148,14 @@ export function schemaSql(schema: Schema = LOG_SCHEMA): string {
     `CREATE SCHEMA IF NOT EXISTS ${name};`,
     `${migrationsTable(schema)};\n`,
     ...steps,
-    `DO $$ BEGIN CREATE ROLE ${WRITER_ROLE}; EXCEPTION WHEN duplicate_object THEN NULL; END $$;`,
+    "DO $$ BEGIN",
+    `IF to_regrole('${WRITER_ROLE}') IS NULL THEN CREATE ROLE ${WRITER_ROLE}; END IF;`,
     ...[`USAGE ON SCHEMA ${name}`, `SELECT ON ${name}.migrations`, ...grants].map(
       (grant) => `GRANT ${grant} TO ${WRITER_ROLE};`,
     ),
+    "EXCEPTION WHEN insufficient_privilege THEN",
+    `RAISE WARNING '%: connect the mesh as the owner, or have the role ${WRITER_ROLE} created and run this again', SQLERRM;`,
+    "END $$;",
     "COMMIT;\n",
   ].join("\n");
 }
