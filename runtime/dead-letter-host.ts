@@ -3,6 +3,7 @@ import type { Incidents } from "../actors/inspection/incidents.ts";
 import { MAX_STORED_BYTES, MAX_STORED_LETTERS } from "../actors/inspection/stored-letters.ts";
 import { coordinatorOfName, isName } from "../actors/thread/addresses.ts";
 import type { NameTable } from "../actors/thread/name-table.ts";
+import { HEADER_VERB } from "../actors/thread/names.ts";
 import type { Priority, TellOptions } from "../api/actor/context.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { CutDeadLetter } from "../api/mesh/cut.ts";
@@ -37,13 +38,14 @@ export class MainDeadLetterHost implements DeadLetterHost {
   }
 
   async resend(
-    { target: address, message, priority }: DeadLetter,
+    { target: address, message: dead, priority }: DeadLetter,
     record?: CutDeadLetter,
     childRef?: number,
   ): Promise<boolean> {
     const target = isName(this, address)
       ? coordinatorOfName(this.topology, address)
       : (childRef ?? address);
+    const message = forReplay(dead);
     const writeAhead = this.#main.dispatcher.journal?.writeAhead;
     if (record === undefined || writeAhead === undefined)
       return (await this.#main.tell(target, message)) === "accepted";
@@ -96,4 +98,12 @@ export class MainDeadLetterHost implements DeadLetterHost {
       delayMs: 0,
     });
   }
+}
+
+/** A client's call is replayed without its time, by which its agent may have refused it as late. */
+function forReplay(message: unknown): unknown {
+  if (!Array.isArray(message) || message[1] !== HEADER_VERB || !message[2]?.ticket?.sentMs)
+    return message;
+  const { sentMs: _, ...ticket } = message[2].ticket;
+  return message.with(2, { ...message[2], ticket });
 }

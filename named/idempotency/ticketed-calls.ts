@@ -11,13 +11,15 @@ import { ActionScope } from "../tables/action-scope.ts";
 import { AgentTable, type TableParts } from "../tables/agent-table.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
-import { MAX_PACKED_LENGTH, TicketBook } from "./ticket-book.ts";
+import { MAX_PACKED_LENGTH, TicketBook, type TimedTicket } from "./ticket-book.ts";
 
 interface TicketRow extends CallTicket {
   readonly atMs: number;
   readonly result: unknown;
   /** Results of earlier calls of the session, each made by {@link pack}. */
   readonly earlier?: string;
+  /** See {@link TicketBook.forgottenMs}. */
+  readonly forgottenMs?: number;
 }
 
 /** `number:base64 `, or nothing for a large result. Text, because a flat row is encoded fastest. */
@@ -37,6 +39,18 @@ function unpack({ earlier = "" }: TicketRow): Map<number, string> {
 function resultIn(codec: StateCodec, row: TicketRow | undefined, number: number): unknown {
   const packed = row && unpack(row).get(number);
   return packed === undefined ? row?.result : codec.decode(Buffer.from(packed, "base64"));
+}
+
+/** Throws for a call that may be a copy, and whose row would be gone. A replayed dead letter has no `sentMs`. */
+function refuseIfLate(book: TicketBook, ticket: TimedTicket, isOneWay: boolean): void {
+  const { sentMs } = ticket;
+  if (!isOneWay && book.isSettled(ticket))
+    throw new MeshError("MESH_TIMEOUT", "the client no longer waits for this call");
+  if (isOneWay && sentMs !== undefined && (book.isSettled(ticket) || sentMs < book.forgottenMs))
+    throw new MeshError(
+      "MESH_CALL_UNCERTAIN",
+      "this one-way call came too late to tell whether a copy of it has run; replay it if none has",
+    );
 }
 
 /** An action that returns the stored result of `ticket`, or else runs and stores its own. */
@@ -59,20 +73,20 @@ export function onceByTicket(
     const known = book.rowOf(ticket);
     if (known !== undefined)
       return table.get(known).then((row) => resultIn(parts.codec, row, ticket.number));
-    // A late copy, whose row may be gone. A one-way call is settled when it is accepted, before it has run.
+    const own = isOneWay ? book.oneWay(ticket) : ticket;
     const { run } = transaction;
-    if (!isOneWay && (run === undefined || run.isRepeat) && book.isSettled(ticket))
-      throw new MeshError("MESH_TIMEOUT", "the client no longer waits for this call");
-    const { session, number, settled } = ticket;
+    if (run === undefined || run.isRepeat) refuseIfLate(book, own, isOneWay);
+    const { session, number, settled } = own;
     const store = (result: unknown): unknown => {
       // A call that has only read may run again, and needs no write.
       if (isRefusal(result) || transaction.hasOnlyRead(parts.codec)) return result;
       const atMs = wallNowMs(ctx.clock);
       const kept = isOneWay ? undefined : result;
       const packed = settled < number - 1 ? pack(parts.codec, number, kept) : "";
-      const { row, earlier, expired, confirm } = book.book(ticket, packed, atMs);
+      const { row, earlier, expired, forgottenMs, confirm } = book.book(own, packed, atMs);
       for (const old of expired) table.delete(old);
-      table.set(row, { session, number, settled, atMs, result: kept, earlier });
+      const stored = { session, number, settled, atMs, result: kept, earlier };
+      table.set(row, forgottenMs === 0 ? stored : { ...stored, forgottenMs });
       if (!transaction.isDestroying) transaction.onCommit = confirm;
       return result;
     };
@@ -85,6 +99,8 @@ export function onceByTicket(
       return once(activation.tickets ?? new TicketBook(), ctx, args);
     return table.list().then((rows) => {
       const book = new TicketBook();
+      for (const [, { forgottenMs = 0 }] of rows)
+        book.forgottenMs = Math.max(book.forgottenMs, forgottenMs);
       for (const [row, stored] of rows.sort((a, b) => a[1].atMs - b[1].atMs))
         for (const number of [...unpack(stored).keys(), stored.number])
           book.add(row, { ...stored, number }, stored.atMs);

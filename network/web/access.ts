@@ -183,11 +183,13 @@ export class Access implements AccessPorts {
     request: CallRequest,
     args: unknown[],
     options: Record<string, unknown>,
-    ticket?: CallTicket,
+    given?: CallTicket,
   ): Promise<unknown> {
     const { user, kind, key = "", action } = request;
     const { identity } = principal;
     this.checkCall(kind, action, args, false);
+    const ticket =
+      given && options.oneWay === true ? { ...given, sentMs: wallNowMs(this.clock) } : given;
     const origin: CallOrigin =
       options.idempotencyKey === undefined
         ? { user, ticket }

@@ -22,6 +22,7 @@ const account = defineKind({
         .add(1)
         .then(() => {}),
     read: (ctx) => ctx.state,
+    now: (ctx) => ctx.clock.nowMs(),
   },
 });
 
@@ -104,6 +105,50 @@ test("a client's resent call returns its first result, and a late copy runs noth
   expect(await ticketed(1, 0)).toBe("MESH_TIMEOUT");
   await mesh.advance(310_000);
   expect([await ticketed(4, 3), await ticketed(1, 0, "other")]).toEqual([5, 6]);
+});
+
+describe("a client's one-way call", () => {
+  async function withOneWay() {
+    const { mesh, plain } = await start();
+    const now = () => mesh.get("account", "clock").now();
+    const send = async (numbers, sentMs, session = "tab") => {
+      for (const number of numbers) {
+        // The client has had each earlier call accepted.
+        const ticket = { session, number, settled: number - 1, sentMs };
+        void mesh.named.port.call("account", "a", "add", [1], { oneWay: true }, { ticket });
+      }
+      await mesh.advance(1000);
+      return (await plain.read()).sum;
+    };
+    return { mesh, plain, now, send };
+  }
+
+  test("runs once, whether it is overtaken or a copy follows later calls", async () => {
+    const { mesh, now, send } = await withOneWay();
+    const sentMs = await now();
+    expect(await send([1, 3, 4, 1, 3], sentMs)).toBe(3);
+    await mesh.crash();
+    expect(await send([4, 2, 1, 2], sentMs)).toBe(4);
+    expect(mesh.deadLetters.list()).toEqual([]);
+  });
+
+  test("is a dead letter if the agent may have forgotten it, which can be replayed", async () => {
+    const { mesh, plain, now, send } = await withOneWay();
+    const sentMs = await now();
+    const many = Array.from({ length: 4400 }, (_, i) => i + 2);
+    expect(await send(many, sentMs)).toBe(4400);
+    expect(await send([2, 4401], sentMs)).toBe(4400);
+    expect(mesh.deadLetters.list()).toHaveLength(1);
+
+    await mesh.advance(700_000);
+    // A backlog does not expire, and new calls purge the first client's rows.
+    expect(await send([1], sentMs, "backlog")).toBe(4401);
+    expect(await send(many.slice(0, 40), await now(), "other")).toBe(4441);
+    await mesh.crash();
+    expect(await send([4401, 4402], sentMs)).toBe(4441);
+    await mesh.deadLetters.replay(mesh.deadLetters.list().at(-1).id);
+    expect((await plain.read()).sum).toBe(4442);
+  });
 });
 
 test("an action knows the agent that called it, also when its dead letter is replayed", async () => {
