@@ -28,6 +28,14 @@ test("a node that is paused across a takeover and a loss of writes copies its jo
   expect((await storm(771185)).violation).toBeUndefined();
 });
 
+test.each([771099, 771183])(
+  "a second repair after a loss of data repeats nothing (seed %i)",
+  async (seed) => {
+    expect((await storm(seed)).violation).toBeUndefined();
+  },
+  60_000,
+);
+
 // Chains of up to three hops with up to three sends a turn, whose content depends on the sender's state.
 test.each([
   ["paused", ["pauses"]],

@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { SavedState } from "../../../actors/thread/control-requests.ts";
 import type { Clock, Log } from "../../../api/actor/ports.ts";
+import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { JournalFolder } from "../../../storage/journal/journal-files.ts";
@@ -21,6 +22,8 @@ const AGAIN_MS = 250;
 const TIMEOUT_MS = 10_000;
 /** Retry delay after a failed journal read or write, ms. */
 const RETRY_MS = 2_000;
+/** Rolled-back sends that are remembered. */
+const MAX_VOIDED = 100_000;
 
 /** The journal position from which other nodes may have continued, and the sectors that this node had then. */
 interface SplitPoint {
@@ -57,6 +60,8 @@ export class SplitBrainRepair {
   /** See `Fence.inboundIsResent`; not known after a restart. */
   #inboundIsResent = false;
   #retryAtMs = 0;
+  /** The sends of turns that earlier repairs rolled back. After a loss of data, a split point may lie before them. */
+  readonly #voided = new Set<string>();
   /** The sectors under repair. */
   #underRepair: readonly LostSector[] | undefined;
 
@@ -157,10 +162,14 @@ export class SplitBrainRepair {
     if (orphan === undefined) return;
     await endpoint.flushed();
     const isLost = lostAgents(endpoint, this.#everLost);
-    const handled = orphan.handledSince(
-      tail.files,
-      (message) => !isSentAgain(message, isLost, this.#inboundIsResent),
-    );
+    const lastLostMs = Math.max(...onSectorLost.map(([, , lostMs]) => lostMs));
+    const handled = orphan.handledSince(tail.files, (message) => {
+      const name = `${message.origin} ${message.sequence}`;
+      if (!isSentAgain(message, isLost, this.#inboundIsResent)) return !this.#voided.has(name);
+      if (message.provisional === "turn" && message.createdMs < lastLostMs)
+        evictOldest(this.#voided.add(name), MAX_VOIDED);
+      return false;
+    });
     const { agentsPerSector } = endpoint.topology;
     const repairs = onSectorLost.map(async ([sector, chunks, lostMs]) => {
       const from = sector * agentsPerSector;
