@@ -356,8 +356,14 @@ export class HttpServer {
   #ready(response: ServerResponse): void {
     const status = this.#mesh && statusDocument(this.#mesh.status());
     const state = status?.state ?? "starting";
-    const ready = state === "running";
-    sendJson(response, ready ? 200 : 503, { ready, state, ...(status && { mode: status.mode }) });
+    const outage = status?.nodes?.outage;
+    const ready = state === "running" && outage === undefined;
+    sendJson(response, ready ? 200 : 503, {
+      ready,
+      state,
+      ...(status && { mode: status.mode }),
+      outage,
+    });
   }
 
   async #metrics(response: ServerResponse): Promise<void> {

@@ -331,7 +331,7 @@ export class Repl {
 
   /** Notes that this session stopped the mesh, so that the disconnect is not reported as a loss. */
   #noteStop({ command, args }: Call): void {
-    if (command.needs === "mesh" && command.endsMesh === true && changesWith(command, args))
+    if (command.needs === "mesh" && command.endsMesh?.(args) && changesWith(command, args))
       this.#hasStoppedMesh = true;
   }
 

@@ -1,6 +1,7 @@
 import { confirmCycle, type Wait } from "../actors/messaging/ask-cycles.ts";
 import { DeadLetterCode } from "../actors/sending/dead-letter-code.ts";
 import { chargeProducer } from "../actors/sending/producer-pacing.ts";
+import type { NamedRow } from "../actors/thread/control-requests.ts";
 import type { NameTable } from "../actors/thread/name-table.ts";
 import { MAX_NAME_BYTES, sectorOfName } from "../actors/thread/names.ts";
 import { AskCycleError } from "../api/actor/errors.ts";
@@ -83,6 +84,8 @@ export class Directory {
   readonly #sectors = new Map<number, SectorRows>();
   /** Calls from other workers that overtook the command to open their sector. */
   readonly #early: number[] = [];
+  /** By row: the agents that were active on the node that is handing their sector over. */
+  readonly #expected = new Map<number, string>();
 
   constructor(parts: DirectoryParts) {
     this.#parts = parts;
@@ -132,10 +135,12 @@ export class Directory {
       this.#rows.set(name, row);
     };
     for (const { row, name } of this.#snapshotsIn(from, to)) claim(row, name);
-    for (let row = from; keepsNames && row < to; row++) claim(row, table.nameOf(row));
+    for (let row = from; row < to; row++)
+      claim(row, keepsNames ? table.nameOf(row) : this.#expected.get(row));
     const free: number[] = [];
     for (let row = to - 1; row >= from; row--) {
       const name = names.get(row);
+      const wasActive = this.#expected.delete(row);
       if (name === undefined) {
         if (registry.state[row] !== VACANT_SLOT || table.kindOf(row) >= 0) table.unbind(row);
         // Only a superseded snapshot can be left here, and the row's next agent must not find it.
@@ -145,7 +150,7 @@ export class Directory {
         continue;
       }
       // A row that only a refused call has used stays out of its kind's list.
-      const isListed = this.#thread.checkpoints.has(row) || table.kindOf(row) >= 0;
+      const isListed = wasActive || this.#thread.checkpoints.has(row) || table.kindOf(row) >= 0;
       table.bind(row, name, (isListed ? catalog.find(kindOfName(name))?.index : undefined) ?? -1);
       if (registry.state[row] === VACANT_SLOT || registry.state[row] === STOPPED)
         registry.state[row] = NOT_STARTED;
@@ -166,6 +171,22 @@ export class Directory {
       awaited: new Set(),
     });
     this.#deliverEarly();
+  }
+
+  /** The agents in the rows [from, to) that their kinds list. */
+  namesIn(from: number, to: number): NamedRow[] {
+    const names: NamedRow[] = [];
+    for (let row = from; row < to; row++) {
+      const name = this.at(row)?.name;
+      if (name !== undefined && this.#parts.table.kindOf(row) >= 0) names.push([row, name]);
+    }
+    return names;
+  }
+
+  /** Sets the agents that {@link open} puts into the rows [from, to), even if only the store has their states. */
+  expect(from: number, to: number, names: readonly NamedRow[]): void {
+    for (let row = from; row < to; row++) this.#expected.delete(row);
+    for (const [row, name] of names) if (row >= from && row < to) this.#expected.set(row, name);
   }
 
   #deliverEarly(): void {

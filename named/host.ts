@@ -5,6 +5,7 @@ import type {
   CheckAccessRequest,
   IndexProgress,
   ListNamedRequest,
+  NamedRow,
   SyncIndexRequest,
 } from "../actors/thread/control-requests.ts";
 import { NameTable } from "../actors/thread/name-table.ts";
@@ -299,7 +300,7 @@ export class NamedHost implements NamedRouter {
       await this.#writeBehind.flush(agents);
       return { isComplete: isOpen, checked: agents.length };
     } catch (error) {
-      return { isComplete: false, checked: 0, error: thrownMessage(error, 500) };
+      return { isComplete: false, checked: 0, storeError: thrownMessage(error, 500) };
     }
   }
 
@@ -345,6 +346,14 @@ export class NamedHost implements NamedRouter {
     for (let row = from; !hasStates && row < to; row++) this.#thread.checkpoints.forget(row);
     this.#directory.open(sector, false);
     this.#begin();
+  }
+
+  namesIn(from: number, to: number): NamedRow[] {
+    return this.#directory.namesIn(from, to);
+  }
+
+  expect(from: number, to: number, names: readonly NamedRow[]): void {
+    this.#directory.expect(from, to, names);
   }
 
   release(sector: number): void {

@@ -223,6 +223,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
         maxPayloadBytes: settings.maxPayloadBytes,
         dataDir: settings.dataDir,
         isFresh: settings.fresh,
+        stop: () => void this.stop().catch(() => {}),
         trust: trust?.nodes,
         clock: systemClock,
         log,
@@ -350,11 +351,13 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#localDevices?.beginStop();
     this.#mainServices.setState("stopping");
     this.#mainServices.guards.close();
+    const endMs = systemClock.nowMs() + deadlineMs;
     await this.nodes?.leave(deadlineMs);
     // A frozen mesh cannot drain; its in-flight messages are in the frozen file.
     if (!this.#mainServices.freezer.isPaused) {
-      const endMs = systemClock.nowMs() + deadlineMs;
-      await drain(this.#mainServices, endMs, () => this.#localDevices?.deferredMessages ?? 0);
+      const deferred = (): number =>
+        (this.#localDevices?.deferredMessages ?? 0) + (this.nodes?.stranded ?? 0);
+      await drain(this.#mainServices, endMs, deferred);
       if (this.dataDir !== undefined || this.named?.kinds.some(({ unloads }) => unloads))
         await this.named?.stop(endMs - systemClock.nowMs());
       if (this.dataDir === undefined && this.#aborts !== undefined) {

@@ -25,7 +25,7 @@ export interface MonitoredServices {
   readonly conflicts: Pick<ConflictFacade, "storeStatus">;
   readonly freezer: Pick<Freezer, "frozen">;
   readonly guards: Pick<Safeguards, "modes" | "threats" | "tick">;
-  readonly nodes: Pick<NodeEndpoint, "inTransit"> | undefined;
+  readonly nodes: Pick<NodeEndpoint, "inTransit" | "confirmsAnswers" | "isCopied"> | undefined;
   stats(): GlobalStats;
 }
 
@@ -43,6 +43,7 @@ export class StatusMonitor {
     this.#stalls = new StallMonitor({
       view: main.thread.view,
       onIncident: (incident) => main.incidents.add(incident),
+      lacksStore: () => main.nodes?.confirmsAnswers === true && !main.nodes.isCopied(),
       waitsFor: (row) =>
         main.adminActions.requestReport(row).then(
           (reply) => reply?.waitsFor,

@@ -23,6 +23,8 @@ const RECOVERED_FILL = 0.5;
 export interface StallMonitorPorts {
   readonly view: ThreadView;
   readonly onIncident: (incident: Incident) => void;
+  /** Whether the journal waits for the shared store, and with it every commit. */
+  readonly lacksStore?: () => boolean;
   /** The agent's own description of what it awaits, from its worker. Never rejects. */
   readonly waitsFor: (row: number) => Promise<string | undefined>;
 }
@@ -134,6 +136,7 @@ export class StallMonitor {
       return "a free row: all its active agents are busy (see maxActive)";
     if (state !== ACTIVE && state !== DEGRADED)
       return `its agent, which is ${operationalState(state)}`;
+    if (this.#ports.lacksStore?.()) return "the shared store";
     return registry.currentSinceMs[row] > 0
       ? "a promise in its own code"
       : "its worker or the journal";

@@ -3,6 +3,7 @@ import type {
   CheckAccessRequest,
   IndexProgress,
   ListNamedRequest,
+  NamedRow,
   SyncIndexRequest,
 } from "../thread/control-requests.ts";
 
@@ -31,6 +32,10 @@ export interface NamedRouter {
    * stale. Repeating it does nothing.
    */
   adopt(sector: number, hasStates: boolean): void;
+  /** The active agents in the rows [from, to). */
+  namesIn(from: number, to: number): NamedRow[];
+  /** Keeps these agents' rows for them when the rows [from, to) arrive. */
+  expect(from: number, to: number, names: readonly NamedRow[]): void;
   /** A sector leaves for another node: call it after its agents have halted. Repeating it does nothing. */
   release(sector: number): void;
 }

@@ -46,6 +46,9 @@ export type Look =
 /** The snapshot of an agent. */
 export type SavedState = readonly [agent: number, snapshot: unknown];
 
+/** An active named agent. */
+export type NamedRow = readonly [row: number, name: string];
+
 /** Moves agents to or from this node. */
 export interface MoveRequest {
   readonly verb: "move-in" | "move-out";
@@ -87,7 +90,7 @@ export interface IndexProgress {
   /** Stored agents that the build has passed. */
   readonly checked: number;
   /** The store's error. */
-  readonly error?: string;
+  readonly storeError?: string;
 }
 
 /** Asks a kind's `allow` about agents of one sector. */
@@ -140,6 +143,7 @@ export type Request =
   | StatesRequest
   | {
       readonly verb: "adopt";
+      readonly names?: readonly NamedRow[] | undefined;
       readonly from: number;
       readonly to: number;
       readonly states: readonly SavedState[];

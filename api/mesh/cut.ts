@@ -77,6 +77,22 @@ export interface Cut {
 export interface LiveCut {
   readonly cut: Cut;
   readonly stoodMs: number;
+  /** With several nodes: the sectors that each contributed, from 0. */
+  readonly sectorsByNode?: SectorsByNode;
+}
+
+/** By node name. */
+export type SectorsByNode = Readonly<Record<string, readonly number[]>>;
+
+/** Throws CutError unless each sector of the mesh snapshot comes from exactly one node. */
+export function checkCoverage({ topology }: Cut, sectorsByNode: SectorsByNode): void {
+  const nodes = Array.from({ length: topology.sectors }, (): string[] => []);
+  for (const [node, sectors] of Object.entries(sectorsByNode))
+    for (const sector of sectors) nodes[sector]?.push(node);
+  const sector = nodes.findIndex(({ length }) => length !== 1);
+  if (sector < 0) return;
+  const found = nodes[sector].join(" and ") || "no node";
+  throw new CutError("sectors", `expected sector-${sector + 1} on one node, found it on ${found}`);
 }
 
 export const CUT_VERSION = 2;

@@ -48,7 +48,7 @@ import type { Why } from "../services/why-api.ts";
 import type { AgentSource, AgentsByClass } from "./agent-api.ts";
 import type { Cut, LiveCut } from "./cut.ts";
 import type { LlmAgentOptions } from "./llm-api.ts";
-import type { NodeOptions, Nodes, NodesStatus } from "./node-api.ts";
+import type { NodeOptions, NodeOutage, Nodes, NodesStatus } from "./node-api.ts";
 import type {
   AskGroups,
   AskSelection,
@@ -289,6 +289,8 @@ export interface MeshEvents {
   state: MeshStatus["state"];
   frozen: Frozen;
   thawed: ThawResult;
+  /** On several nodes: this node cannot serve, or with undefined, it can again. */
+  outage: NodeOutage | undefined;
   /** A circuit breaker has become OPEN, HALF_OPEN or CLOSED. */
   circuit: CircuitEvent;
   /** `mesh.restart`, or the `restart` command, has restarted agents. A restart after a failure is an `incident`. */

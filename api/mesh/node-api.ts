@@ -114,7 +114,7 @@ export interface NodeStatus {
 export interface NodesStatus {
   /** Name of this node. */
   readonly name: string;
-  /** Whether the NATS server is reachable. Without it, each node keeps running its own sectors. */
+  /** Whether the NATS server is reachable. If no node reaches it, each keeps running its own sectors. */
   readonly connected: boolean;
   readonly sharedStore?: SharedStoreKind;
   /** Sorted by name. */
@@ -131,6 +131,16 @@ export interface NodesStatus {
    * agents start with new states.
    */
   readonly copied?: boolean;
+  /** Absent while this node can serve. */
+  readonly outage?: NodeOutage;
+}
+
+/** Why a node cannot serve. */
+export interface NodeOutage {
+  /** What it cannot reach: the shared store, or NATS while other nodes can. */
+  readonly of: "store" | "nats";
+  /** Other nodes seem able to serve. They take its sectors, and it sends its clients away. */
+  readonly isLocal: boolean;
 }
 
 /** Other nodes of a mesh; see {@link NodeOptions}. */
@@ -151,6 +161,11 @@ export interface Nodes {
   rewriteBudgets(name: string, rewrite: (budgets: unknown) => unknown): Promise<void>;
   /** Broadcasts a message to all other nodes, best effort: a node that is unreachable now never gets it. */
   tellOthers(name: string, message: unknown): void;
+  /**
+   * Asks the other nodes to stop, and resolves with the names of those that did not confirm. Each calls its listener
+   * for "stop" ({@link onTold}), or else `mesh.stop`.
+   */
+  stopOthers(): Promise<readonly string[]>;
   /** Sets the listener for other nodes' broadcasts under `name`; one listener per name. */
   onTold(name: string, listener: (message: unknown) => void): void;
 }
@@ -281,6 +296,10 @@ export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
   readonly others: ReadonlyMap<string, string>;
   /** Whether this node has the orchestrator's role. */
   readonly isLeader: boolean;
+  /** Whether this node holds a sector and runs its agents, with no move under way. */
+  runs(sector: number): boolean;
+  /** The journal copies of lost nodes whose messages no live node has yet. */
+  readonly orphanedJournals: readonly string[];
   /** Whether anything that this node has sent is still in flight. */
   readonly isSending: boolean;
   readonly config: SharedConfig;

@@ -15,7 +15,7 @@ export const stopCommand: MeshCommand = meshCommand({
   changes: true,
   destroys: true,
   asksFirst: true,
-  endsMesh: true,
+  endsMesh: () => true,
   // Nothing is left to undo, and the nodes that stay keep their last change.
   changed: false,
   run: ({ mesh }) => {

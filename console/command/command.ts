@@ -145,7 +145,7 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
   /** The REPL shows its dry run and waits for a yes, even when it is typed as a command. */
   readonly asksFirst?: boolean;
   /** The mesh stops after it; a console in another process waits for that. */
-  readonly endsMesh?: boolean;
+  readonly endsMesh?: (args: Record<string, unknown>) => boolean;
   /** For a read-only command that shows more than the role observe may see. */
   readonly leastRole?: Role;
   /** Overrides the role and step-up derived from the fields above. */
@@ -215,7 +215,7 @@ export interface MeshCommand extends CommandWords<Parameters> {
   /** The lowest role that can use every action of the command. */
   readonly role: Role;
   readonly asksFirst?: boolean;
-  readonly endsMesh?: boolean;
+  readonly endsMesh?: (args: Record<string, unknown>) => boolean;
   inverse(args: Record<string, unknown>, data: unknown): Step | readonly Step[] | undefined;
   run(session: MeshSession, args: Record<string, unknown>): Promise<unknown>;
   withoutMesh(

@@ -17,7 +17,8 @@ const ADDRESSED = /[\d/,:_]/;
 export function reasonToConfirm(typed: TypedLine, line: string): string | undefined {
   const { command, invocation } = typed;
   if (invocation.help || !changesWith(command, invocation.args)) return undefined;
-  if (command.needs === "mesh" && command.asksFirst === true) return "";
+  if (command.needs === "mesh" && (command.asksFirst || command.endsMesh?.(invocation.args)))
+    return "";
   const { comment } = splitLine(line);
   // `freeze #7` would freeze everything.
   if (/^#\S/.test(comment)) return `${JSON.stringify(comment)} is a comment, not an argument.`;

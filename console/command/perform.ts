@@ -79,7 +79,7 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
     ticker?.done();
   }
   const code = finish(frontEnd, command, data, what);
-  const isEnding = command.endsMesh === true && command.changesWith(invocation.args);
+  const isEnding = command.endsMesh?.(invocation.args) && command.changesWith(invocation.args);
   // Wait for the mesh to exit, so that `stop && start` finds the data directory free.
   if (isEnding && line.pid !== process.pid && !line.gone.aborted) await once(line.gone, "abort");
   return code;

@@ -6,6 +6,7 @@ const handlers = new WeakMap<Mesh, () => void>();
 /** Registers what stops this mesh, for a process that has more to close than the mesh. */
 export function onStopRequest(mesh: Mesh, stop: () => void): void {
   handlers.set(mesh, stop);
+  mesh.nodes?.onTold("stop", stop);
 }
 
 /** Starts a graceful stop in the next turn of the event loop, so that the request can still be answered. */

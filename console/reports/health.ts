@@ -18,6 +18,7 @@ import {
 import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
 import { type KeptCopies, keptCopies } from "./kept-copies.ts";
+import { describeOutage } from "./silent-nodes.ts";
 import { statusDocument } from "./status.ts";
 
 /** Grade of a line or a mesh: `attention` needs action within the day, `critical` now. */
@@ -146,7 +147,7 @@ function breakerLine(mesh: Mesh): HealthLine {
 function nodeLines(mesh: Mesh): readonly HealthLine[] {
   const { nodes: seen, sectors } = mesh.status();
   if (seen === undefined) return [];
-  const { nodes, lost, unhosted, connected } = seen;
+  const { nodes, lost, unhosted, connected, outage } = seen;
   const silent = nodes.filter(({ silentMs }) => silentMs !== undefined);
   const found = [
     `${formatNumber(nodes.length)} run the mesh`,
@@ -156,8 +157,9 @@ function nodeLines(mesh: Mesh): readonly HealthLine[] {
       ? [`no node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`]
       : []),
     ...(connected ? [] : ["no NATS server answers"]),
+    ...(outage ? [describeOutage(outage)] : []),
   ].join("; ");
-  const isCut = silent.length > 0 || unhosted > 0 || !connected;
+  const isCut = silent.length > 0 || unhosted > 0 || !connected || outage !== undefined;
   return [
     line("nodes", isCut ? "critical" : lost.length > 0 ? "attention" : "ok", found, "status"),
   ];

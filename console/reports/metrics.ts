@@ -20,6 +20,7 @@ const MODES = ["FULL", "DEGRADED_LIGHT", "DEGRADED_MODERATE", "DEGRADED_SEVERE",
 export function metricsOf(mesh: Mesh, kinds: KindTable = {}): string {
   const text = new MetricsText();
   writeStatus(text, mesh);
+  writeNodes(text, mesh);
   writeKinds(text, kinds);
   writeWorkers(text, mesh);
   writeSectors(text, mesh);
@@ -55,6 +56,24 @@ export function authorizerMetrics(authorizer: Authorizer): string {
     dropped,
   );
   return text.toString();
+}
+
+function writeNodes(text: MetricsText, mesh: Mesh): void {
+  const { nodes: status } = mesh.status();
+  if (status === undefined) return;
+  const { outage, connected, nodes, copied, unhosted } = status;
+  const silent = nodes.filter(({ silentMs }) => silentMs !== undefined).length;
+  text.one("mesh_node_serving", "gauge", "1 while this node can serve.", Number(!outage));
+  text.one("mesh_nats_connected", "gauge", "1 while this node reaches NATS.", Number(connected));
+  text.one("mesh_nodes_silent", "gauge", "Live nodes that this node does not hear.", silent);
+  text.one("mesh_sectors_unhosted", "gauge", "Sectors that no node runs.", unhosted);
+  if (copied !== undefined)
+    text.one(
+      "mesh_journal_copied",
+      "gauge",
+      "1 while the shared store has this node's journal.",
+      Number(copied && !outage),
+    );
 }
 
 function writeStatus(text: MetricsText, mesh: Mesh): void {

@@ -1,4 +1,4 @@
-import type { NodesStatus } from "../../api/mesh/node-api.ts";
+import type { NodeOutage, NodesStatus } from "../../api/mesh/node-api.ts";
 import { formatDuration, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 
@@ -25,4 +25,10 @@ export function silenceOf(nodes: NodesStatus | undefined): Silence {
 export function renderSilence(page: string, { silent }: Silence, style: Style): string {
   if (silent === undefined) return page;
   return `${page}\n${style.red(`${silent.join("; ")}: their data is missing`)}`;
+}
+
+/** Why this node cannot serve. */
+export function describeOutage({ of, isLocal }: NodeOutage): string {
+  const fault = `this node cannot reach ${of === "nats" ? "NATS" : "the shared store"}`;
+  return `${fault}, and ${isLocal ? "sends its clients away" : "calls wait"}`;
 }

@@ -6,6 +6,7 @@ import { box } from "../terminal/box.ts";
 import { formatDuration, formatMoment, formatNumber, formatShare } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { type KindTable, kindLines } from "./kind-counts.ts";
+import { describeOutage } from "./silent-nodes.ts";
 
 /** The status as `status --json` and the end of `start --json` print it. */
 export interface StatusDocument extends Omit<MeshStatus, "workers" | "lastCascadeMs"> {
@@ -116,7 +117,7 @@ const SHOWN_NODES = 8;
 /** Empty for a single-process mesh. */
 function nodeLines({ nodes, sectors }: StatusDocument, style: Style): string[] {
   if (nodes === undefined) return [];
-  const { nodes: all, lost, unhosted, connected, copied } = nodes;
+  const { nodes: all, lost, unhosted, connected, copied, outage } = nodes;
   const lines = all.slice(0, SHOWN_NODES).map(({ name, here, sectors: own, ...node }) => {
     const way = node.latencyMs === undefined ? "" : `, ${node.latencyMs.toFixed(1)}ms latency`;
     const role = node.orchestrator ? ", orchestrator" : "";
@@ -136,7 +137,8 @@ function nodeLines({ nodes, sectors }: StatusDocument, style: Style): string[] {
     lines.push(
       style.red(`No node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`),
     );
-  if (!connected) lines.push(style.red("No NATS server answers: this node is alone"));
+  if (outage) lines.push(style.red(`Outage: ${describeOutage(outage)}`));
+  else if (!connected) lines.push(style.red("No NATS server answers: this node is alone"));
   else if (copied === false)
     lines.push(style.yellow("Its journal is not replicated to the server yet"));
   return lines;

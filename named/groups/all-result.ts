@@ -78,7 +78,8 @@ export class RowOutcomes {
     if (refusal?.code === DESTROYED) others.set(row, undefined);
     // An empty row counts as a stopped agent.
     else if (refusal?.code === UNLOADED || reason === "stopped")
-      others.set(row, { status: "skipped", reason: "unloaded" });
+      // An agent that has lost its row with its node must count against the quorum.
+      others.set(row, share?.carried ? TRANSIT : { status: "skipped", reason: "unloaded" });
     else if (reason !== undefined) others.set(row, { status: "skipped", reason });
     else if (refusal?.dataText !== undefined)
       others.set(row, failedOutcome(errorIn(dataOf(refusal) as ErrorReply)));

@@ -118,12 +118,14 @@ export class Finder {
           waitMs: partial ? 0 : Math.min(WAIT_MS, leftMs()),
         } as const;
         progress = (await this.#main.requests.ask(target, request, ANSWER_MS)) as typeof progress;
-        if (progress?.error !== undefined)
+        if (progress?.storeError !== undefined)
           throw new MeshError(
             "MESH_STORE",
-            `the index of ${kind} cannot be written: ${progress.error}`,
+            `the index of ${kind} cannot be written: ${progress.storeError}`,
           );
         if (progress !== undefined && (progress.isComplete || partial)) return;
+        // Rejects in an outage, which the worker would wait out.
+        await this.#store.names(kind, undefined, 1);
       } while (leftMs() > 0 && signal?.aborted !== true && this.#main.isRunning);
       if (progress === undefined)
         throw new MeshError(

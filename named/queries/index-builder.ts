@@ -64,7 +64,7 @@ export class IndexBuilder {
         checked: this.#checked,
       };
     } catch (error) {
-      return { isComplete: false, checked: this.#checked, error: thrownMessage(error, 500) };
+      return { isComplete: false, checked: this.#checked, storeError: thrownMessage(error, 500) };
     }
   }
 

@@ -3,6 +3,8 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { type NamedThread, pause, retryDelayMs } from "../thread.ts";
 
+const STORE = "the store";
+
 /** Whether the agent's present turn is that of a one-way or scheduled call. */
 export function isOneWay({ view }: NamedThread, { slot }: AgentCell): boolean {
   return view.custody.kindOf(slot) === FrameKind.TELL;
@@ -19,14 +21,22 @@ export async function fromStore<T>(
   cell: AgentCell,
   work: () => Promise<T>,
 ): Promise<T> {
-  for (let failures = 0; ; failures++) {
-    try {
-      return await work();
-    } catch (error) {
-      const isOutage = error instanceof MeshError && error.code === "MESH_STORE";
-      if (!isOutage || !cell.alive || !waitsOutOutages(thread, cell)) throw error;
-      cell.waitsFor(error.message);
-      await pause(thread, retryDelayMs(failures));
+  const { slot } = cell;
+  const before = cell.extras?.waitsFor;
+  cell.waitsFor(STORE);
+  try {
+    for (let failures = 0; ; failures++) {
+      try {
+        return await work();
+      } catch (error) {
+        const isOutage = error instanceof MeshError && error.code === "MESH_STORE";
+        if (!isOutage || !cell.alive || !waitsOutOutages(thread, cell)) throw error;
+        cell.waitsFor(error.message);
+        await pause(thread, retryDelayMs(failures));
+      }
     }
+  } finally {
+    if (cell.extras && cell.slot === slot)
+      cell.extras.waitsFor = before === STORE ? undefined : before;
   }
 }

@@ -38,6 +38,7 @@ const EVICTION_MS = 5000;
 const MIN_SLEEP_MS = 50;
 /** Each reason is logged at most once in this time, ms. */
 const LOG_INTERVAL_MS = 10_000;
+const CUT_OFF = "this node is cut off; connect to another";
 
 /** The dependencies of {@link JoinEndpoint}. */
 export interface JoinEndpointParts extends EnrolmentsPorts {
@@ -71,6 +72,7 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
   #roundSeconds = 1;
   #cancelTick: (() => void) | undefined;
   #isStopped = false;
+  #isCutOff = false;
 
   constructor(parts: JoinEndpointParts) {
     this.#parts = parts;
@@ -129,10 +131,16 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
     this.#connections[row] = connection;
     this.#anonymous.add(connection);
     if (this.#isStopped) connection.close("shutting-down", "the mesh has stopped");
+    else if (this.#isCutOff) connection.close("busy", CUT_OFF);
     else if (this.#size > maxConnections)
       connection.close("busy", `this node has ${maxConnections} connections, which is its limit`);
     else if (this.#cancelTick === undefined) this.#schedule();
     return connection;
+  }
+
+  setCutOff(isCutOff: boolean): void {
+    this.#isCutOff = isCutOff;
+    if (isCutOff) for (const connection of this.#connections) connection?.close("busy", CUT_OFF);
   }
 
   status(): DeviceEndpointStatus {

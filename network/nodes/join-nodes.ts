@@ -51,6 +51,7 @@ type PassedPorts = Pick<
   | "cut"
   | "isFresh"
   | "onPeerProtocol"
+  | "onOutage"
 >;
 
 /** The ports that the mesh provides to {@link openNode}. */

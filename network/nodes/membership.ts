@@ -4,13 +4,19 @@
  */
 
 import type { Clock, Log } from "../../api/actor/ports.ts";
-import type { NodeOptions, NodesStatus, SharedConfig } from "../../api/mesh/node-api.ts";
+import type {
+  NodeOptions,
+  NodeOutage,
+  NodesStatus,
+  SharedConfig,
+} from "../../api/mesh/node-api.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { supports } from "../../named/calls/code-features.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { JournalTail } from "../../storage/journal/journal-tail.ts";
+import { Availability } from "./availability.ts";
 import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import { discoverNodes, refuseUntrusted } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
@@ -70,6 +76,8 @@ export interface MembershipPorts {
   readonly onLoss: (subject: string, text: string) => void;
   /** Called when the shared configuration changes. */
   readonly onConfig: (config: SharedConfig) => void;
+  /** Called when this node stops or resumes serving. */
+  readonly onOutage?: (outage: NodeOutage | undefined) => void;
   /** Called regularly, with the lowest `protocol` among the live nodes. */
   readonly onPeerProtocol?: (lowest: number) => void;
   /** The cut that the mesh starts from. */
@@ -87,9 +95,12 @@ export class Membership {
   readonly #peers: NodePeers;
   /** By sector: the tail of its queue of moves, which run one at a time. */
   readonly #moves = new Map<number, Promise<void>>();
+  /** Sectors with a move that has begun. */
+  readonly #moving = new Set<number>();
   /** By sector: how many times its lease was lost. */
   readonly #leaseLossCounts = new Map<number, number>();
   readonly #rows: RegistryGossip;
+  readonly #availability: Availability;
   /** Leases whose sectors have stopped here and await their release write, with the location of their agents' states. */
   readonly #released = new Map<number, number | undefined>();
   /** Sectors whose handover failed: the number of attempts and the time of the next (Infinity during one). */
@@ -114,6 +125,7 @@ export class Membership {
     const hasFeature = (node: string, feature: string): boolean =>
       supports(this.config.code?.[node], feature);
     this.#leases = new SectorLeases({ ...options, name, incarnation, sectors, hasFeature });
+    this.#availability = new Availability(ports, this.#leases);
     this.#config = new SharedConfigStore(ports.bus, (ms) => this.#wait(ms), ports.onConfig);
     this.#states = new SectorStates({
       ...ports,
@@ -226,6 +238,7 @@ export class Membership {
       retained.untilMs = Number.POSITIVE_INFINITY;
       this.#leases.retain(leaseId);
     }
+    this.#availability.poll(nowMs);
     for (const write of this.#leases.tick(nowMs)) this.#write(write);
     for (const [leaseId, states] of [...this.#released]) {
       const write = this.#leases.release(leaseId, states);
@@ -323,6 +336,7 @@ export class Membership {
           } finally {
             // Again, for the calls that began while its agents were still running here.
             endpoint.losses++;
+            endpoint.lostMs = this.#ports.clock.nowMs();
             endpoint.losing--;
           }
         });
@@ -354,6 +368,8 @@ export class Membership {
       left = await this.#states.leave(leaseId, states, holds);
     });
     endpoint.store?.release(leaseId);
+    // The next holder continues operations from this node's last reports.
+    if (endpoint.store !== undefined) await endpoint.operations.taken.reported;
     if (holds()) this.#released.set(leaseId, left);
     else if (!this.#stopped) this.#states.reconcile(leaseId, chunks);
   }
@@ -408,7 +424,10 @@ export class Membership {
     const before = this.#moves.get(sector) ?? Promise.resolve();
     const after = before
       .then(() => this.#untilThawed())
-      .then(act)
+      .then(() => {
+        this.#moving.add(sector);
+        return act().finally(() => this.#moving.delete(sector));
+      })
       .catch((error) => {
         this.#ports.log.error(
           { sector: sector + 1, error: String(error) },
@@ -472,6 +491,8 @@ export class Membership {
       const isFree = this.#leases.held === 0 && this.#moves.size === 0;
       if (isFree && endpoint.held === 0 && endpoint.unfinishedInbound === 0 && !this.isSending)
         return;
+      // All nodes are stopping, so their journals keep the rest.
+      if (this.#moves.size === 0 && !this.#leases.hasSuccessor) return;
       await this.#wait(10);
     }
   }
@@ -516,6 +537,18 @@ export class Membership {
     await bus.close();
   }
 
+  runs(sector: number): boolean {
+    const isStable = !this.#moving.has(sector) && !this.#states.outdated.has(sector);
+    return isStable && this.#leases.holds(sector) && this.#ports.endpoint.isHere(sector);
+  }
+
+  get orphanedJournals(): readonly string[] {
+    return Object.entries(this.config.journals ?? {}).flatMap(
+      ([log, { node, incarnation, isHeir }]) =>
+        isHeir || !this.#leases.isUp(node, incarnation) ? log : [],
+    );
+  }
+
   get isLeader(): boolean {
     return this.#leases.holds(this.#ports.endpoint.topology.sectors);
   }
@@ -547,7 +580,8 @@ export class Membership {
   }
 
   status(): NodesStatus {
-    const parts = { leases: this.#leases, peers: this.#peers, lost: this.#lost };
+    const { outage } = this.#availability;
+    const parts = { leases: this.#leases, peers: this.#peers, lost: this.#lost, outage };
     return nodesStatus({ ...this.#ports, ...parts, copied: this.#states.journal?.isCopied });
   }
 

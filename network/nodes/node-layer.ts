@@ -22,6 +22,9 @@ import { DistributedPeers } from "./services/peers.ts";
 
 export type { LocalServices, NodeEndpoint, NodeEndpointPorts };
 
+/** Time between a request to stop and the stop, ms. */
+const STOP_DELAY_MS = 50;
+
 /** The parts that the main thread's services take in their constructor, before a {@link NodeLayer} can exist. */
 export interface NodeSeam {
   readonly peers: DistributedPeers;
@@ -51,6 +54,8 @@ export interface NodeLayerPorts {
   readonly dataDir: string | undefined;
   /** Start fresh, ignoring the state of any earlier run. */
   readonly isFresh: boolean;
+  /** Stops this node, unless its program listens for "stop" itself. */
+  readonly stop: () => void;
   /** Undefined if messages are not signed. */
   readonly trust: NodeTrust | undefined;
   readonly clock: Clock;
@@ -77,6 +82,9 @@ export class NodeLayer implements Nodes {
     this.services = new DistributedServices({ ...ports, origin, later: systemLater });
     this.#nodes = this.services.nodes;
     this.#nodes.handle({ hear: (name, message) => this.#listeners.get(name)?.(message) });
+    // After the answer has left.
+    const stop = (): void => (this.#listeners.get("stop") ?? ports.stop)(undefined);
+    this.#nodes.handle({ stop: () => void systemLater(STOP_DELAY_MS, stop) });
     this.#nodes.handle({ "named.events": (notices) => ports.named?.events.relay.deliver(notices) });
     ports.named?.events.relay.join({
       hubs: () => this.keys,
@@ -103,6 +111,7 @@ export class NodeLayer implements Nodes {
       onConfig: (config: SharedConfig) => this.#applyConfig(config),
       cut: local.sharedCut && cutStartOf(local.sharedCut),
       isFresh: this.#ports.isFresh,
+      onOutage: (outage) => local.events.emit("outage", outage),
       onPeerProtocol: (lowest: number) => this.#ports.named?.table.setPeerProtocol(lowest),
       onLoss: (subject: string, error: string) =>
         local.incidents.add({
@@ -185,6 +194,12 @@ export class NodeLayer implements Nodes {
     await this.#nodes.member?.leave(drainMs);
   }
 
+  /** Messages for other nodes, if none of those is staying to take them. */
+  get stranded(): number {
+    const { nodes = [], held = 0 } = this.#nodes.member?.status() ?? {};
+    return nodes.some(({ here, state }) => !here && state === "alive") ? 0 : held;
+  }
+
   /** Call before the journal closes, once nothing can be acknowledged any more. */
   stopWaiting(): void {
     this.#nodes.member?.stopWaiting();
@@ -228,6 +243,11 @@ export class NodeLayer implements Nodes {
     // While disconnected, the broadcast would be buffered and arrive stale.
     if (this.#nodes.member?.status().connected !== true) return;
     void this.#nodes.askOthers("hear", [name, message]);
+  }
+
+  async stopOthers(): Promise<readonly string[]> {
+    const replies = await this.#nodes.askOthers("stop", []);
+    return replies.flatMap(({ node, error }) => (error === undefined ? [] : node));
   }
 
   onTold(name: string, listener: (message: unknown) => void): void {

@@ -1,5 +1,5 @@
 import type { Clock } from "../../api/actor/ports.ts";
-import type { NodeStatus, NodesStatus } from "../../api/mesh/node-api.ts";
+import type { NodeOutage, NodeStatus, NodesStatus } from "../../api/mesh/node-api.ts";
 import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import { keyOf } from "./leases/lease-records.ts";
 import type { SectorLeases, SeenNode } from "./leases/sector-leases.ts";
@@ -21,11 +21,12 @@ interface StatusParts {
   readonly lost: Map<string, number>;
   /** Undefined without a journal. */
   readonly copied: boolean | undefined;
+  readonly outage: NodeOutage | undefined;
 }
 
 /** The status of all nodes as seen from this one. */
 export function nodesStatus(parts: StatusParts): NodesStatus {
-  const { bus, endpoint, clock, leases, lost, copied } = parts;
+  const { bus, endpoint, clock, leases, lost, copied, outage } = parts;
   let unhosted = 0;
   for (let sector = 0; sector < endpoint.topology.sectors; sector++)
     if (leases.hostOf(sector) === undefined) unhosted++;
@@ -39,6 +40,7 @@ export function nodesStatus(parts: StatusParts): NodesStatus {
     unhosted,
     held: endpoint.held,
     ...(copied !== undefined && { copied }),
+    ...(outage && { outage }),
   };
 }
 

@@ -48,6 +48,9 @@ function combine(nats: NatsMessaging, store: SharedRecords): NodeBus {
     get isStoreUp() {
       return store.isStoreUp;
     },
+    get writesHeard() {
+      return store.writesHeard;
+    },
     sharedStore: store.sharedStore,
     publish: nats.publish.bind(nats),
     subscribe: nats.subscribe.bind(nats),

@@ -46,12 +46,13 @@ export class PostRoute {
     };
   }
 
-  /** `segments` are the kind, key and action as they are in the URL. Never rejects. */
+  /** `segments` are the kind, key and action as they are in the URL. A `refusal` is the answer to any call. Never rejects. */
   async answer(
     request: IncomingMessage,
     response: ServerResponse,
     segments: readonly string[],
     trust: Trust,
+    refusal?: TransientError,
   ): Promise<void> {
     const { limits, errors } = this.#access;
     const { origin } = request.headers;
@@ -67,6 +68,7 @@ export class PostRoute {
         if (trust === "full") response.setHeader("access-control-allow-credentials", "true");
       }
       if (request.method === "OPTIONS") response.writeHead(204, this.#preflight).end();
+      else if (refusal !== undefined) throw refusal;
       else send(response, 200, await this.#call(request, segments, trust, stage));
     } catch (thrown) {
       // The sender has gone before the end of its body.

@@ -156,8 +156,15 @@ export class ControlHandler {
       case "states":
         for (let agent = request.from; request.isLast && agent < request.to; agent++)
           lifecycle.halt(agent);
-        return { states: checkpoints.statesOf(request.from, request.to) };
+        return {
+          states: checkpoints.statesOf(request.from, request.to),
+          ...(request.isLast &&
+            this.#dispatcher.hooks.named && {
+              names: this.#dispatcher.hooks.named.namesIn(request.from, request.to),
+            }),
+        };
       case "adopt":
+        this.#dispatcher.hooks.named?.expect(request.from, request.to, request.names ?? []);
         return checkpoints.adoptStates(request.from, request.to, request.states);
       case "withdraw":
         return this.#withdraw(target, new Set(request.asks));

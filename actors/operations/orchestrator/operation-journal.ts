@@ -166,6 +166,13 @@ export class OperationJournal {
   }
 }
 
+/** The record under which a node journals its agents' outcomes in another node's operation. A restart resumes nothing from it. */
+export function recordOfPart(messageId: string): Uint8Array {
+  const codec = PayloadCodec.forwarding();
+  const length = codec.encode({ messageId, arrivalMs: 0, deadlineMs: 0, map: new Uint8Array(0) });
+  return codec.bytes.slice(0, length);
+}
+
 function shifted<T extends Omit<JournaledOperation, "agents">>(operation: T, byMs: number): T {
   const { arrivalMs, deadlineMs, next } = operation;
   return {

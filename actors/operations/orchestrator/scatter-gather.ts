@@ -56,6 +56,8 @@ export interface GatherRelay {
   began(gather: Gather, about: GatherAbout | undefined): void;
   /** Sends a sector its part; false if the sector's host is unknown. */
   send(gather: Gather, share: SectorShare): boolean;
+  /** Completes the progress of a local sector's part; false if the sector cannot take it yet. */
+  admit(gather: Gather, share: SectorShare): boolean;
   /** The operation's T has moved. */
   timesMoved(gather: Gather): void;
   ended(gather: Gather, end: GatherEnd): void;
@@ -295,6 +297,10 @@ export class ScatterGather {
       const thread = view.placement[coordinatorOf(view.topology, share.sector)];
       if (thread === 0) {
         if (this.#relay()?.send(gather, share) !== true) kept.push(frame);
+        continue;
+      }
+      if (this.#relay()?.admit(gather, share) === false) {
+        kept.push(frame);
         continue;
       }
       if (!full.has(thread) && this.#send(gather, share, thread)) continue;

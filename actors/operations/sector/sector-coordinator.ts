@@ -343,7 +343,10 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     if (!this.#arrivalPlanner.knows(agent)) this.#probes.probe(agent);
     const sendAtMs = this.#arrivalPlanner.plan(part, bit);
     // A device runs an urgent call alongside its other work.
-    const maySkip = !hasReturned && !(part.priority === 3 && this.devices?.has(agent) === true);
+    const maySkip =
+      !hasReturned &&
+      !part.has(OperationFlag.CARRIED) &&
+      !(part.priority === 3 && this.devices?.has(agent) === true);
     if (sendAtMs === Number.POSITIVE_INFINITY && maySkip) {
       part.stopWaitingFor(bit);
       this.#noteSkipped(part, bit);

@@ -1,6 +1,7 @@
 /** `backup` and `restore`: save and restore a mesh snapshot with its conflict log. */
 
 import { resolve } from "node:path";
+import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { backupsOf } from "../../../platform/files/data-paths.ts";
 import {
   type FrontEndCommand,
@@ -11,7 +12,8 @@ import {
 import { dataFolder } from "../../command/front-end.ts";
 import { choiceArgument } from "../../command/parameters.ts";
 import { flag, text } from "../../command/values.ts";
-import { UsageError } from "../../terminal/exit.ts";
+import { requestStop } from "../../process/stop-requests.ts";
+import { ConsoleError, UsageError } from "../../terminal/exit.ts";
 import {
   formatBytes,
   formatCount,
@@ -43,6 +45,8 @@ type Outcome =
       readonly stoodMs: number;
       /** Other nodes whose own conflict logs are not in this backup. */
       readonly logsElsewhere?: readonly string[];
+      /** With `--stop`: the other nodes that did not confirm that they stop. */
+      readonly stopping?: { readonly unconfirmed: readonly string[] };
     };
 
 /** `backup [now|list]`. */
@@ -54,7 +58,7 @@ export const backupCommand: MeshCommand = meshCommand({
     "backup is read back before it gets its final name, under backups/ in the data directory or under --to. It " +
     "contains the state, what the registry and predictors have learned, queued messages, routes, and the " +
     "conflict log with its quarantine. `backup list` works without a running mesh. --to is not available over " +
-    "HTTP or MCP.",
+    "HTTP or MCP. With --stop, the mesh is frozen first and all its nodes then stop, so the backup has every answered call.",
   parameters: {
     action: choiceArgument(ACTIONS, "now (default) or list"),
     to: {
@@ -63,29 +67,56 @@ export const backupCommand: MeshCommand = meshCommand({
       value: "dir",
       file: "elsewhere",
     },
+    stop: { schema: flag().optional(), help: "take a final backup, and stop all nodes" },
   },
-  examples: ["backup", "backup --to /mnt/other-disk/mesh", "backup list"],
+  examples: ["backup", "backup --to /mnt/other-disk/mesh", "backup --stop", "backup list"],
   changes: ({ action }) => action !== "list",
   touches: () => "all",
-  run: async ({ mesh, tell }, { action = "now", to }): Promise<Outcome> => {
+  endsMesh: ({ stop }) => stop === true,
+  need: ({ stop }) => (stop === true ? { role: "admin", stepUp: true } : {}),
+  run: async ({ mesh, tell }, { action = "now", to, stop }): Promise<Outcome> => {
     const folder = folderOf(mesh.dataDir, to);
-    if (action === "list") return { backups: await listBackups(folder) };
-    const { cut, stoodMs } = await mesh.liveCut();
-    tell?.("the mesh has resumed; writing its state");
-    const backup = await writeBackup(folder, { cut, dataDir: mesh.dataDir });
-    const { nodes, store } = mesh.status();
-    const others =
-      store?.kind === "postgres" ? [] : (nodes?.nodes.filter(({ here }) => !here) ?? []);
-    return {
-      backup,
-      stoodMs,
-      ...(others.length > 0 && { logsElsewhere: others.map(({ name }) => name) }),
-    };
+    if (action === "list") return listOf(folder);
+    return stop === true ? backUpAndStop(mesh, folder) : backUp(mesh, folder, tell);
   },
   withoutMesh: (dataDir, { action, to }) =>
     action === "list" ? listOf(folderOf(dataDir, to)) : undefined,
   render: renderOutcome,
 });
+
+async function backUp(mesh: Mesh, folder: string, tell?: (text: string) => void): Promise<Outcome> {
+  const { stoodMs, ...snapshot } = await mesh.liveCut();
+  tell?.("the mesh has resumed; writing its state");
+  const backup = await writeBackup(folder, { ...snapshot, dataDir: mesh.dataDir });
+  const { nodes, store } = mesh.status();
+  const others = store?.kind === "postgres" ? [] : (nodes?.nodes.filter(({ here }) => !here) ?? []);
+  return {
+    backup,
+    stoodMs,
+    ...(others.length > 0 && { logsElsewhere: others.map(({ name }) => name) }),
+  };
+}
+
+/** If the backup fails, the mesh continues as it was. */
+async function backUpAndStop(mesh: Mesh, folder: string): Promise<Outcome> {
+  const { state, frozen = [] } = mesh.status();
+  let outcome: Outcome;
+  try {
+    if (state !== "frozen" || frozen.length === 0) await mesh.freeze("all", { file: false });
+    outcome = await backUp(mesh, folder);
+    if (mesh.status().state !== "frozen")
+      throw new ConsoleError(
+        "CONSOLE_BACKUP",
+        "backup: the mesh was thawed meanwhile, so the backup is not final",
+      );
+  } catch (error) {
+    if (frozen.length === 0) await mesh.thaw().catch(() => {});
+    throw error;
+  }
+  const unconfirmed = (await mesh.nodes?.stopOthers()) ?? [];
+  requestStop(mesh);
+  return { ...outcome, stopping: { unconfirmed } };
+}
 
 async function listOf(folder: string): Promise<Outcome> {
   return { backups: await listBackups(folder) };
@@ -116,14 +147,17 @@ function renderOutcome(outcome: Outcome, style: Style): string {
     ]);
     return table(COLUMNS, rows, "no backups: create one with backup", style);
   }
-  const { backup, stoodMs, logsElsewhere = [] } = outcome;
+  const { backup, stoodMs, logsElsewhere = [], stopping } = outcome;
   return [
     `${style.green("Backed up")} to ${style.bold(backup.path)}`,
     `${contentsOf(backup)}; ${formatBytes(sizeOf(backup))}, verified`,
     ...logsElsewhere.map((node) =>
       style.yellow(`the conflict log of node ${node} is not included: run backup on that node`),
     ),
-    `paused for ${formatDuration(stoodMs)}`,
+    stopping ? "stopping the mesh" : `paused for ${formatDuration(stoodMs)}`,
+    ...(stopping?.unconfirmed ?? []).map((node) =>
+      style.yellow(`node ${node} is frozen, but may still be running: stop it there`),
+    ),
     `To restore: mesh-30k restore ${backup.path} --data DIR`,
   ].join("\n");
 }

@@ -22,7 +22,12 @@ import {
   writeFile,
 } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import type { Cut } from "../../../api/mesh/cut.ts";
+import {
+  type Cut,
+  checkCoverage,
+  type LiveCut,
+  type SectorsByNode,
+} from "../../../api/mesh/cut.ts";
 import { VACANT_SLOT } from "../../../coordination/registry/agent-state.ts";
 import { createTopology, isNamedRow } from "../../../coordination/topology/topology.ts";
 import { countNamed } from "../../../named/stores/cut-counts.ts";
@@ -63,6 +68,8 @@ export interface Manifest {
   readonly snapshots: number;
   /** The number of named agents by kind. Absent without kinds, and in the manifests of earlier releases. */
   readonly named?: Readonly<Record<string, number>>;
+  /** With several nodes: the sectors that each contributed, from 0. Absent in the manifests of earlier releases. */
+  readonly sectorsByNode?: SectorsByNode;
   readonly messages: number;
   /** Entries in the conflict log; null if there was no log. */
   readonly conflictEntries: number | null;
@@ -84,7 +91,11 @@ export interface Backup extends Manifest {
  */
 export async function writeBackup(
   folder: string,
-  { cut, dataDir }: { readonly cut: Cut; readonly dataDir: string | undefined },
+  {
+    cut,
+    sectorsByNode,
+    dataDir,
+  }: Omit<LiveCut, "stoodMs"> & { readonly dataDir: string | undefined },
 ): Promise<Backup> {
   const name = new Date(cut.takenMs).toISOString().replaceAll(":", "-");
   await makeFolder(folder, 0o700);
@@ -97,6 +108,7 @@ export async function writeBackup(
       takenMs: cut.takenMs,
       madeBy: packageVersion(),
       ...agentsIn(cut),
+      ...(sectorsByNode && { sectorsByNode }),
       messages: cut.messages.length,
       conflictEntries: entries ?? null,
       files: await filesIn(part),
@@ -117,7 +129,7 @@ export async function writeBackup(
   }
 }
 
-/** Reads and verifies a whole backup. Rejects with CONSOLE_BACKUP if a file is missing or altered. */
+/** Reads and verifies a whole backup. Rejects with CONSOLE_BACKUP if a file is missing or altered, or with MESH_CUT. */
 export async function verifyBackup(path: string): Promise<Backup> {
   const manifest = await readManifest(path);
   for (const { name, bytes, sha256 } of manifest.files) {
@@ -128,6 +140,7 @@ export async function verifyBackup(path: string): Promise<Backup> {
       throw broken(path, `${name} is corrupt: ${bytes} bytes were written, ${found.bytes} found`);
   }
   const cut = await readCut(join(path, STATE));
+  if (manifest.sectorsByNode !== undefined) checkCoverage(cut, manifest.sectorsByNode);
   return { ...manifest, ...(manifest.named === undefined && agentsIn(cut)), path };
 }
 

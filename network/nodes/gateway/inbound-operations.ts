@@ -1,8 +1,10 @@
+import type { JournalHooks } from "../../../actors/hooks.ts";
 import {
   type Gather,
   type GatherPlan,
   SectorShare,
 } from "../../../actors/operations/orchestrator/gather.ts";
+import { recordOfPart } from "../../../actors/operations/orchestrator/operation-journal.ts";
 import { laterClasses } from "../../../actors/operations/orchestrator/operation-times.ts";
 import type { ScatterGather } from "../../../actors/operations/orchestrator/scatter-gather.ts";
 import type { OperationFacts } from "../../../actors/sending/shared-payloads.ts";
@@ -29,7 +31,17 @@ const POLL_MS = 2;
 /** Maximum first attempts whose local operation number is remembered. */
 const MAX_ROOTS = 256;
 
+/** How a node commits the outcomes of named agents in other nodes' operations. */
+export interface PartCommits {
+  readonly journal: () => JournalHooks | undefined;
+  /** Resolves when no takeover can undo the turns so far, or rejects if the journal fails. */
+  readonly committed: () => Promise<void>;
+  /** How often this node has lost a sector. */
+  readonly losses: () => number;
+}
+
 interface TakenPorts {
+  readonly commits: PartCommits;
   readonly thread: ThreadContext;
   readonly gathers: ScatterGather;
   readonly map: SectorMap;
@@ -39,6 +51,9 @@ interface TakenPorts {
 /** Runs the local parts of operations started by other nodes. */
 export class InboundOperations {
   readonly records: OperationRecords = new OperationRecords();
+  /** Resolves when the reports so far have been sent. */
+  reported: Promise<void> = Promise.resolve();
+  readonly #uncommitted: (() => void)[] = [];
   readonly #ports: TakenPorts;
   readonly #wire = PayloadCodec.forwarding();
   readonly #roots = new Map<string, number>();
@@ -63,9 +78,7 @@ export class InboundOperations {
         this.#onTimes(this.records.find(node, message[1]), movedTimes(message[2], -offsetMs));
         return true;
       case NodeKind.OVER:
-        for (const gather of this.records.find(node, message[1])?.gathers ?? [])
-          this.#ports.gathers.end(gather, "aborted");
-        this.records.over(node, message[1]);
+        this.#onOver(this.records.find(node, message[1]));
         return true;
       case NodeKind.SUCCESSOR:
         this.#onSuccessor(node, message[1], message[2], message[3]);
@@ -110,13 +123,22 @@ export class InboundOperations {
       unknown,
       OperationFacts,
     ];
-    const holds = (plan.flags & OperationFlag.HOLD) !== 0;
-    for (const share of shares.values())
-      if (share.carried) this.records.recall(facts.messageId, share, holds);
-    const { gated, root: _root, ...numbers } = plan;
+    const { gated, isCall, root: _root, ...numbers } = plan;
+    const { journal, losses } = this.#ports.commits;
+    if (isCall && journal()?.opened(root, recordOfPart(facts.messageId))) record.journaledAs = root;
+    const lossesBefore = losses();
+    // Reads `record` each time, so that reports go to the current coordinating node.
+    const report = (message: () => NodeMessage): void => {
+      const send = (): void => this.#ports.send(record.node, message());
+      if (isCall) this.#afterCommit(() => losses() === lossesBefore && send());
+      else send();
+    };
     const localPlan: GatherPlan = {
       ...numbers,
-      flags: plan.flags | OperationFlag.RELAYED,
+      flags:
+        plan.flags |
+        OperationFlag.RELAYED |
+        (record.journaledAs === undefined ? 0 : OperationFlag.JOURNALED),
       payload: body,
       facts,
       root: root === localId ? undefined : root,
@@ -126,20 +148,16 @@ export class InboundOperations {
     };
     try {
       const gather = this.#ports.gathers.scatter(localId, localPlan, shares, {
-        // Read `record` each time, so that reports go to the current coordinating node.
-        onFrame: (sector, ring, word) =>
-          this.#ports.send(record.node, [
-            NodeKind.REPORT,
-            record.operation,
-            sector,
-            frameAt(ring, word),
-          ]),
+        onFrame: (sector, ring, word) => {
+          const frame = frameAt(ring, word);
+          report(() => [NodeKind.REPORT, record.operation, sector, frame]);
+        },
         onValue: (agent, trinary, value) => {
           const length = this.#wire.encode(value);
           // Drop an oversized value. The sector's report still carries the outcome.
           if (length > MAX_MESSAGE_BYTES) return;
           const bytes = this.#wire.bytes.slice(0, length);
-          this.#ports.send(record.node, [NodeKind.VALUE, record.operation, agent, trinary, bytes]);
+          report(() => [NodeKind.VALUE, record.operation, agent, trinary, bytes]);
         },
         onEnd: () => {},
       });
@@ -151,6 +169,26 @@ export class InboundOperations {
         "could not accept an operation from another node",
       );
     }
+  }
+
+  /** Keeps the order. What waits at the same time shares one wait. */
+  #afterCommit(send: () => void): void {
+    if (this.#uncommitted.push(send) > 1) return;
+    this.reported = this.reported
+      .then(async () => {
+        const sends = this.#uncommitted.splice(0);
+        await this.#ports.commits.committed();
+        for (const each of sends) each();
+      })
+      // The operation then counts these agents as in transit.
+      .catch(() => {});
+  }
+
+  #onOver(record: OperationRecord | undefined): void {
+    if (record === undefined) return;
+    for (const gather of record.gathers) this.#ports.gathers.end(gather, "aborted");
+    if (record.journaledAs !== undefined) this.#ports.commits.journal()?.closed(record.journaledAs);
+    this.records.over(record.node, record.operation);
   }
 
   #rootOf(node: string, root: number, localId: number): number {

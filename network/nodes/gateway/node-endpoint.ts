@@ -65,6 +65,8 @@ export class NodeEndpoint {
   readonly store: SharedStore | undefined;
   /** Grows when another node has taken a sector from this one, and when that sector has stopped here. */
   losses = 0;
+  /** When the last such sector stopped, ms. */
+  lostMs: number = Number.NEGATIVE_INFINITY;
   /** Sectors that it has lost, and whose agents still run here. */
   losing = 0;
   readonly rpc: NodeRpc;
@@ -127,7 +129,14 @@ export class NodeEndpoint {
     this.gateway = gateway;
     const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
     this.rpc = new NodeRpc({ later: ports.later, send });
-    this.operations = new RelayedOperations(thread, gathers, gateway, map);
+    this.operations = new RelayedOperations(thread, gathers, gateway, map, {
+      journal: () => hooks.journal,
+      losses: () => this.losses,
+      committed: async () => {
+        await this.flushed();
+        if (this.confirmsAnswers) await gateway.copied();
+      },
+    });
     this.#divergences = new Divergences(thread, conflictReporter, ports.requests);
     this.#migration = new SectorMigration({
       ...ports,
@@ -204,7 +213,7 @@ export class NodeEndpoint {
     await this.#journal?.flushed();
   }
 
-  /** Loads the progress of a lost node's operations from its journal. */
+  /** Loads the progress of operations from the journal of a lost node, or of this node's last run. */
   learnOperations(orphan: OrphanedJournal): void {
     for (const { opened, outcomes } of orphan.operations) {
       const { messageId } = new PayloadCodec().decodeBytes(opened) as JournaledOperation;

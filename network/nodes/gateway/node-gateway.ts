@@ -55,6 +55,8 @@ interface Held {
   isUnwritten: boolean;
   /** It is a call of a named agent that `node` may have run. Sending it again could run it twice. */
   isSentCall: boolean;
+  /** `node` has returned it, and it waits to be sent again. */
+  isReturned: boolean;
 }
 
 function nothingHeld(): Held {
@@ -70,6 +72,7 @@ function nothingHeld(): Held {
     isTaken: false,
     isUnwritten: false,
     isSentCall: false,
+    isReturned: false,
   };
 }
 
@@ -195,10 +198,13 @@ export class NodeGateway implements Gateway {
     return this.#pendingAcks.size;
   }
 
-  /** Whether every held message has a destination node, and every inbound message has been passed to its thread. */
+  /** Whether every held message is with its sector's node, and every inbound message has been passed to its thread. */
   get isSettled(): boolean {
     if (!this.#lanes.isEmpty || this.departures.length > 0) return false;
-    return [...this.#held].every(([, { node }]) => node !== undefined);
+    return [...this.#held].every(
+      ([, { node, sector, isReturned }]) =>
+        node !== undefined && node === this.#map.hostOf(sector).node && !isReturned,
+    );
   }
 
   take(slot: number): boolean {
@@ -278,6 +284,7 @@ export class NodeGateway implements Gateway {
     held.node = undefined;
     held.unsentTo = undefined;
     held.isSentCall = false;
+    held.isReturned = false;
     return held;
   }
 
@@ -299,6 +306,7 @@ export class NodeGateway implements Gateway {
 
   /** Routes a held message to its sector's node or local thread. It waits if the sector has no host. */
   #route(held: Held): void {
+    held.isReturned = false;
     if (held.isUnwritten) return;
     if (this.#map.isHere(held.sector)) {
       held.node = undefined;
@@ -481,6 +489,13 @@ export class NodeGateway implements Gateway {
     }
   }
 
+  /** Resolves once the server has what is on this node's disk now. */
+  copied(): Promise<void> {
+    return new Promise((resolve) =>
+      this.#unwritten ? this.#unwritten.whenCopied(resolve) : resolve(),
+    );
+  }
+
   /** Queues a protocol message for a node, in order. */
   send(node: string, message: NodeMessage): void {
     let queued = this.#queued.get(node);
@@ -526,7 +541,8 @@ export class NodeGateway implements Gateway {
   onReturned(node: string, ids: readonly number[]): void {
     const { wheel, nowMs } = this.#thread;
     const again = ids.filter((id) => this.#held.get(id)?.node === node);
-    for (const id of again) (this.#held.get(id) as Held).isSentCall = false;
+    for (const id of again)
+      Object.assign(this.#held.get(id) as Held, { isSentCall: false, isReturned: true });
     const retry = (): void => {
       for (const id of again) {
         const held = this.#held.get(id);

@@ -23,6 +23,8 @@ export interface OperationRecord {
   readonly gathers: Gather[];
   /** Enough sectors have confirmed. */
   isOpen: boolean;
+  /** The number under which this node journals its outcomes, if it does. */
+  journaledAs?: number;
 }
 
 /** What one node knows about an operation whose coordinating node is lost. Times are in ms of its own clock. */

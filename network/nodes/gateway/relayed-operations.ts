@@ -1,6 +1,6 @@
-import type {
-  Gather,
-  GatherEnd,
+import {
+  type Gather,
+  type GatherEnd,
   SectorShare,
 } from "../../../actors/operations/orchestrator/gather.ts";
 import type {
@@ -28,7 +28,7 @@ import {
   type ShareTuple,
   type TargetTuple,
 } from "../transport/node-message.ts";
-import { InboundOperations } from "./inbound-operations.ts";
+import { InboundOperations, type PartCommits } from "./inbound-operations.ts";
 import type { NodeGateway } from "./node-gateway.ts";
 import { bytesOf, wordsOf } from "./operation-records.ts";
 import type { SectorMap } from "./sector-map.ts";
@@ -83,8 +83,8 @@ export interface AdoptedOperation {
  * to resume the operation.
  *
  * When a sector moves, its part follows with its progress: finished agents are not asked again, interrupted ones are,
- * and READY ones act on the new node. If the node dies instead, agents that had acted without being reported are asked
- * twice.
+ * and READY ones act on the new node. If the node dies instead, fixed agents that had acted without being reported are
+ * asked twice. Its journal has the outcomes of named ones.
  */
 export class RelayedOperations implements GatherRelay {
   readonly #thread: ThreadContext;
@@ -103,13 +103,19 @@ export class RelayedOperations implements GatherRelay {
   /** Messages from this node to itself. */
   #loopback: NodeMessage[] = [];
 
-  constructor(thread: ThreadContext, gathers: ScatterGather, gateway: NodeGateway, map: SectorMap) {
+  constructor(
+    thread: ThreadContext,
+    gathers: ScatterGather,
+    gateway: NodeGateway,
+    map: SectorMap,
+    commits: PartCommits,
+  ) {
     this.#thread = thread;
     this.#gathers = gathers;
     this.#gateway = gateway;
     this.#map = map;
     const send = (node: string, message: NodeMessage): void => this.#send(node, message);
-    this.taken = new InboundOperations({ thread, gathers, map, send });
+    this.taken = new InboundOperations({ thread, gathers, map, send, commits });
   }
 
   began(gather: Gather, about: GatherAbout | undefined): void {
@@ -155,6 +161,18 @@ export class RelayedOperations implements GatherRelay {
     getOrCreate(sent.waiting, node, () => []).push(share);
     share.sent = true;
     this.#flushSoon(sent);
+    return true;
+  }
+
+  admit(gather: Gather, share: SectorShare): boolean {
+    const { sector, agents, map, carried } = share;
+    if (this.#map.isStarting(sector, this.#thread.nowMs)) return false;
+    if (!carried) return true;
+    const { facts, flags } = gather.plan;
+    const past = new SectorShare(sector, agents);
+    past.map.set(map);
+    this.taken.records.recall(facts.messageId, past, (flags & OperationFlag.HOLD) !== 0);
+    gather.mergeProgress(sector, past.maps, false);
     return true;
   }
 
@@ -237,6 +255,7 @@ export class RelayedOperations implements GatherRelay {
       gated: plan.threshold > 0 && this.#gateOf(gather) === GateState.WAITING,
       requiresLow: plan.requiresLow,
       requiresHigh: plan.requiresHigh,
+      ...(plan.call && (plan.flags & OperationFlag.JOURNALED) !== 0 && { isCall: true }),
     };
     let bytes = 0;
     let some: ShareTuple[] = [];

@@ -13,6 +13,8 @@ export interface SectorHost {
 /** Time within which the queued messages of a departing sector reach main, ms. */
 const PASSING_MS = 60_000;
 
+/** The longest that operations wait for the agents of an arriving sector to start, ms. */
+const STARTING_MS = 1_000;
 const NO_HOST: SectorHost = { node: undefined, epoch: 0 };
 
 /**
@@ -26,6 +28,9 @@ export class SectorMap {
   readonly #hosts: SectorHost[];
   /** By sector: until when threads may hand over messages of departed agents, in ms of the mesh clock. */
   readonly #passingMs: Float64Array;
+
+  /** By sector: until when its agents count as starting, in ms of the mesh clock. */
+  readonly #startingMs = new Map<number, number>();
 
   constructor(view: ThreadView, threads: number) {
     this.#view = view;
@@ -56,6 +61,17 @@ export class SectorMap {
 
   passes(sector: number, nowMs: number): boolean {
     return this.#passingMs[sector] > nowMs;
+  }
+
+  /** Notes when a sector's agents were told to start; undefined once they have. */
+  setStarting(sector: number, nowMs: number | undefined): void {
+    if (nowMs === undefined) this.#startingMs.delete(sector);
+    else this.#startingMs.set(sector, nowMs + STARTING_MS);
+  }
+
+  /** Whether an operation could overtake the command that starts the sector's agents, and skip them as stopped. */
+  isStarting(sector: number, nowMs: number): boolean {
+    return nowMs < (this.#startingMs.get(sector) ?? 0);
   }
 
   /** Any other node that runs a sector; undefined if there is none. */

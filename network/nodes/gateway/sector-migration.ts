@@ -1,6 +1,6 @@
 import { type ControlSender, REQUEST_MS } from "../../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
-import type { SavedState } from "../../../actors/thread/control-requests.ts";
+import type { NamedRow, SavedState } from "../../../actors/thread/control-requests.ts";
 import { MeshStoppedError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import { RouteMark } from "../../../coordination/routing/routes.ts";
 import { leadOf } from "../../../coordination/topology/topology.ts";
@@ -29,6 +29,13 @@ export interface StateChunk {
   readonly from: number;
   readonly to: number;
   readonly states: readonly SavedState[];
+  /** In a handover: the active named agents. They keep their rows, by which operations address them. */
+  readonly names?: readonly NamedRow[] | undefined;
+}
+
+/** Whether a chunk has nothing to hand over. */
+export function isEmptyChunk({ states, names = [] }: StateChunk): boolean {
+  return states.length + names.length === 0;
 }
 
 /** What a sector's agents start from: the given states, this node's own earlier ones, or the cut's. */
@@ -104,6 +111,7 @@ export class SectorMigration {
     rows.prepare(sector, states === "cut");
     this.#ports.listener?.()?.onArrival(sector);
     map.place(sector, true);
+    map.setStarting(sector, thread.nowMs);
     // This arrives before the messages, because commands use the urgent lane, which is read first.
     const kind = typeof states === "string" ? states : states.length === 0 ? "none" : "given";
     const started = this.#commandClusters(sector, "move-in", kind);
@@ -112,6 +120,7 @@ export class SectorMigration {
     gateway.moved(sector);
     thread.nudge();
     await started;
+    map.setStarting(sector, undefined);
   }
 
   /** Journals the cut's durable messages before the lease points other nodes at this node's journal. */
@@ -187,7 +196,7 @@ export class SectorMigration {
     });
     const all = (await Promise.all(chunks)).flat();
     // If any agent has state, include the empty chunks too, so that they override older states.
-    return all.some(({ states }) => states.length > 0) ? all : [];
+    return all.every(isEmptyChunk) ? [] : all;
   }
 
   /** Splits the range in halves if it is too large for one message. Omits a final state that is too large alone. */
@@ -201,8 +210,8 @@ export class SectorMigration {
       // No answer does not mean no states: the worker is busy, or is being replaced.
       for (let timeoutMs = REQUEST_MS; answer === undefined; timeoutMs = longer(timeoutMs))
         answer = await requests.ask(lead, request, timeoutMs);
-      const states = (answer as { states?: readonly SavedState[] }).states ?? [];
-      return [{ from, to, states }];
+      const { states = [], names } = answer as Partial<StateChunk>;
+      return [{ from, to, states, ...(names && { names }) }];
     } catch (error) {
       if (to - from > 1) {
         const middle = (from + to) >>> 1;
@@ -241,8 +250,8 @@ export class SectorMigration {
         if (error instanceof PayloadTooLargeError && to - from > 1) {
           const middle = (from + to) >>> 1;
           const first = states.filter(([agent]) => agent < middle);
-          const second = { from: middle, to, states: states.slice(first.length) };
-          return this.#adopt([{ from, to: middle, states: first }, second], tenure);
+          const second = { ...chunk, from: middle, states: states.slice(first.length) };
+          return this.#adopt([{ ...chunk, to: middle, states: first }, second], tenure);
         }
         log.error(
           { agent: from, error: String(error) },

@@ -21,6 +21,8 @@ export interface NodeRecord {
   readonly leaseMs: number;
   /** See {@link NODE_PROTOCOL}. Absent for a node of version 0.1.0. */
   readonly protocol?: number;
+  /** Whether it reaches NATS. Absent with JetStream, and for a node of version 0.2.0 or earlier. */
+  readonly connected?: boolean;
 }
 
 /** The holder of a lease. There is one for each sector, and one for the orchestrator role. */

@@ -100,6 +100,8 @@ export class SectorLeases {
    */
   isReturning = false;
   #draining = false;
+  #connected: boolean | undefined;
+  #hasResigned = false;
   #left = false;
   #declared = new Set<string>();
   #writing = 0;
@@ -317,6 +319,28 @@ export class SectorLeases {
     return this.#write(leaseId, recordOf({ epoch: this.epochOf(leaseId) + 1 }, states));
   }
 
+  /** Whether another node can take this one's sectors. */
+  get hasSuccessor(): boolean {
+    return this.nodes.some(({ name, state }) => name !== this.name && state === "alive");
+  }
+
+  /** Tells the others whether this node reaches NATS. That ends a resignation. */
+  setConnected(connected: boolean): void {
+    if (connected !== this.#connected) this.#lease.renewSoon();
+    this.#connected = connected;
+    if (connected) this.#hasResigned = false;
+  }
+
+  /** Marks this node dead until it reaches NATS again. A handover would leave its messages behind, unlike a takeover. */
+  resign(): void {
+    if (!this.#hasResigned) this.#lease.end();
+    this.#hasResigned = true;
+  }
+
+  get hasResigned(): boolean {
+    return this.#hasResigned;
+  }
+
   /** Stops claiming leases, and hands over those that this node holds. */
   drain(): void {
     this.#draining = true;
@@ -337,6 +361,7 @@ export class SectorLeases {
       state,
       leaseMs: this.#options.leaseMs,
       protocol: NODE_PROTOCOL,
+      ...(this.#connected !== undefined && { connected: this.#connected }),
     };
   }
 
@@ -349,9 +374,11 @@ export class SectorLeases {
   }
 
   #renewal(nowMs: number): LeaseWrite[] {
+    if (this.#hasResigned && this.#nodes.get(this.name)?.record.state === "dead") return [];
     const beat = this.#lease.renew(nowMs);
     if (beat === undefined) return [];
-    const value = this.#nodeRecord(beat, this.#draining ? "draining" : "alive");
+    const state = this.#hasResigned ? "dead" : this.#draining ? "draining" : "alive";
+    const value = this.#nodeRecord(beat, state);
     return [{ key: nodeKey(this.name), value, revision: this.#localRevision }];
   }
 
@@ -389,7 +416,7 @@ export class SectorLeases {
     const { sectors, expected = 1, patienceMs = 30_000 } = this.#options;
     const up = this.nodes.filter(({ state }) => state === "alive");
     const rank = up.findIndex(({ name }) => name === this.name);
-    if (this.#draining) this.#releaseLeases(sectors + 1, () => true);
+    if (this.#draining && this.hasSuccessor) this.#releaseLeases(sectors + 1, () => true);
     if (rank < 0 || this.#draining) return [];
     const isAwaitingPeers = nowMs - this.#joinedMs < patienceMs;
     const share = Math.ceil(sectors / up.length);

@@ -11,7 +11,7 @@ import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import type { LogEntry, Messaging, RecordListener, SharedRecords } from "../transport/node-bus.ts";
 import { SQL } from "./schema.ts";
 
-/** The subject on which a node says that it has written records. It only saves others the wait for their next read. */
+/** The subject on which a node says that it has written records. Others then read at once, and know that the database is up. */
 export const WRITTEN = "written";
 /** Interval between reads of the records, and between retries, ms. */
 const POLL_MS = 250;
@@ -34,6 +34,7 @@ interface QueuedWrite extends BucketWrite {
  */
 export class PostgresRecords implements SharedRecords {
   readonly sharedStore = "postgres";
+  writesHeard = 0;
   readonly #plan: StorePlan;
   readonly #mesh: string;
   readonly #messaging: Messaging;
@@ -58,8 +59,13 @@ export class PostgresRecords implements SharedRecords {
     this.#mesh = mesh;
     this.#messaging = messaging;
     this.#log = log;
-    this.#records = new PgPool(connectionConfig(plan, `${mesh} leases`, RECORD_MS), 1);
-    this.#logs = new PgPool(connectionConfig(plan, `${mesh} journals`, LOG_MS), 2);
+    const pool = (name: string, queryMs: number, size: number): PgPool =>
+      new PgPool(
+        { ...connectionConfig(plan, `${mesh} ${name}`, queryMs), avoidsTransactions: true },
+        size,
+      );
+    this.#records = pool("leases", RECORD_MS, 1);
+    this.#logs = pool("journals", LOG_MS, 2);
   }
 
   get isStoreUp(): boolean {
@@ -80,7 +86,10 @@ export class PostgresRecords implements SharedRecords {
   async watch(listener: RecordListener): Promise<void> {
     this.#listener = listener;
     await this.#readChanges();
-    this.#messaging.subscribe(WRITTEN, () => void this.#sync());
+    this.#messaging.subscribe(WRITTEN, () => {
+      this.writesHeard++;
+      void this.#sync();
+    });
     this.#timer = setInterval(() => void this.#sync(), POLL_MS).unref();
   }
 

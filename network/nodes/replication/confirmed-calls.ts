@@ -9,18 +9,19 @@ const POLL_MS = 20;
 /**
  * Returns a function that withholds the result of a named agent's call until another node could recover it. A node
  * that is cut off keeps running its sectors, but that work is void if the others take them over. The function rejects
- * with MESH_CALL_UNCERTAIN if that happens, or once `timeoutMs` have passed.
+ * with MESH_CALL_UNCERTAIN if that happens, or once `timeoutMs` have passed. `sinceMs` is when the work began, if
+ * that was before the call.
  */
 export function callConfirmer(
-  endpoint: Pick<NodeEndpoint, "isCopied" | "losses" | "losing">,
+  endpoint: Pick<NodeEndpoint, "isCopied" | "losses" | "losing" | "lostMs">,
   clock: Clock,
   later: Scheduler,
-): <T>(result: Promise<T>, timeoutMs: number) => Promise<T> {
-  return async (result, timeoutMs) => {
+): <T>(result: Promise<T>, timeoutMs: number, sinceMs?: number) => Promise<T> {
+  return async (result, timeoutMs, sinceMs = Number.POSITIVE_INFINITY) => {
     const { losses } = endpoint;
     const endMs = clock.nowMs() + timeoutMs;
     const value = await result;
-    while (endpoint.losses === losses) {
+    while (endpoint.losses === losses && endpoint.lostMs < sinceMs) {
       if (endpoint.losing === 0 && endpoint.isCopied()) return value;
       if (clock.nowMs() >= endMs)
         throw uncertain("the shared store has not confirmed this node's journal");

@@ -1,6 +1,6 @@
 import type { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
-import type { StateChunk } from "../gateway/sector-migration.ts";
+import { isEmptyChunk, type StateChunk } from "../gateway/sector-migration.ts";
 import type { NodeBus } from "../transport/node-bus.ts";
 
 /** Numbers of the `finished` list per stored part; well below the server's message size limit. */
@@ -15,7 +15,7 @@ export interface Handoff {
 
 /** Whether starting from this handoff is the same as starting a new sector. */
 export function isEmpty({ chunks, finished }: Handoff): boolean {
-  return finished.length === 0 && chunks.every(({ states }) => states.length === 0);
+  return finished.length === 0 && chunks.every(isEmptyChunk);
 }
 
 /** The server is reachable, but does not have the states. */

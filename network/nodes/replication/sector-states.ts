@@ -6,6 +6,7 @@ import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
 import { JournalCorruptError } from "../../../storage/journal/journal-segments.ts";
 import type { JournalTail } from "../../../storage/journal/journal-tail.ts";
+import { OrphanedJournal } from "../../../storage/journal/orphaned-journal.ts";
 import { type DurablePast, NO_PAST } from "../gateway/inbound-durable.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { SectorStart, StateChunk } from "../gateway/sector-migration.ts";
@@ -168,8 +169,12 @@ export class SectorStates {
           const { chunks, finished } = await this.#handoff.fetch(sector, states);
           return found(chunks, finished);
         }
-        if (states === this.#copy?.name)
+        if (states === this.#copy?.name) {
+          const { tail, endpoint } = this.#ports;
+          if (tail && endpoint.store)
+            this.#learnOperations(states, () => new OrphanedJournal(tail.files));
           return found("own", await this.journal?.finishedOf(sector));
+        }
         if (this.#ports.cut !== undefined && states === cutMarker(this.#ports.cut.name))
           return found("cut");
         return await this.#inherit(sector, states);
@@ -219,14 +224,16 @@ export class SectorStates {
     }
   }
 
+  #learnOperations(log: string, read: () => OrphanedJournal): void {
+    if (!this.#inherited.has(log)) this.#ports.endpoint.learnOperations(read());
+    this.#inherited.add(log);
+  }
+
   /** Reads a sector from the log of a lost node. */
   async #inherit(sector: number, log: string): Promise<Found> {
     const { endpoint } = this.#ports;
     const { orphan, offsetMs } = await this.#orphans.open(log);
-    if (!this.#inherited.has(log)) {
-      this.#inherited.add(log);
-      if (this.#copy?.owns(log) !== true) endpoint.learnOperations(orphan);
-    }
+    this.#learnOperations(log, () => orphan);
     const { topology } = endpoint;
     const { chunks, finished } = handoffOf(orphan, topology, sector);
     const from = sector * topology.agentsPerSector;

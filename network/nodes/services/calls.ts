@@ -115,6 +115,8 @@ export interface Calls {
   "inbox.comment": Mesh["inbox"]["comment"];
   "inbox.endings"(itemIds: readonly string[]): readonly InboxEnding[];
 
+  /** Begins a graceful stop of the node. */
+  stop(): void;
   "named.events"(notices: readonly Posted[]): void;
 
   /** The numbers of the operations that the node with this link key started. */

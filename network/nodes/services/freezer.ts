@@ -1,6 +1,6 @@
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Log } from "../../../api/actor/ports.ts";
-import type { Cut, LiveCut } from "../../../api/mesh/cut.ts";
+import { type Cut, CutError, checkCoverage, type LiveCut } from "../../../api/mesh/cut.ts";
 import type { MeshFreezer } from "../../../api/mesh/mesh-services.ts";
 import type { SharedConfig } from "../../../api/mesh/node-api.ts";
 import type {
@@ -10,6 +10,7 @@ import type {
   ThawResult,
 } from "../../../api/services/freeze-api.ts";
 import { describeLateWorkers } from "../../../api/services/freeze-api.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import { decodeCut, encodeCut } from "../../../storage/freeze/cut-codec.ts";
 import { assertReplaceable, frozenFile, writeCut } from "../../../storage/freeze/cut-file.ts";
@@ -27,8 +28,12 @@ const GRACE_MS = 2_000;
 /** Time allowed for messages in flight between nodes to arrive after all have paused, ms. */
 const SETTLE_MS = 5_000;
 const POLL_MS = 5;
+/** Attempts at a live cut while sectors move, and the pause between them, ms. */
+const [CUT_ATTEMPTS, CUT_RETRY_MS] = [5, 500];
 /** Chunk size for sending a node's cut to the node that writes the file, bytes. */
 const PIECE_BYTES = 256 * 1024;
+
+type JoinedCut = Omit<LiveCut, "stoodMs">;
 
 /** Dependencies of {@link DistributedFreezer}. */
 export interface DistributedFreezerPorts {
@@ -53,7 +58,7 @@ export class DistributedFreezer implements MeshFreezer {
   #liveSnapshots = 0;
   /** This node's encoded cut, while another node fetches it. */
   #bytes: Buffer = Buffer.alloc(0);
-  #cut: Cut | undefined;
+  #cut: JoinedCut | undefined;
 
   constructor(ports: DistributedFreezerPorts) {
     this.#ports = ports;
@@ -153,8 +158,9 @@ export class DistributedFreezer implements MeshFreezer {
     }));
     const result = await this.#pauseAll(frozen as number, timeoutMs);
     if (result.late.length > 0) return result;
-    const cut = await this.#joined();
-    this.#cut = cut;
+    const joined = await this.#joined("freeze: the mesh is frozen, but its state is not preserved");
+    this.#cut = joined;
+    const { cut } = joined;
     const wanted = options.file ?? (dataDir && frozenFile(dataDir, result.sinceMs));
     const preserved = freezer.summarize(cut);
     if (wanted === undefined || wanted === false) return { ...result, preserved };
@@ -180,10 +186,36 @@ export class DistributedFreezer implements MeshFreezer {
 
   /** A cut of all nodes, whether or not they are frozen; see `Mesh.liveCut`. */
   async liveCut(): Promise<LiveCut> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#tryLiveCut();
+      } catch (error) {
+        const isMoving = (error as Error).cause instanceof CutError || !this.#isWhole;
+        const isOverdue = (error as MeshError).code === "MESH_NODE_SILENT";
+        if (!isMoving || isOverdue || this.isFrozen || attempt === CUT_ATTEMPTS) throw error;
+      }
+      await pauseOn(this.#ports.later, CUT_RETRY_MS);
+    }
+  }
+
+  /** Whether the live nodes have all sectors and messages, and are staying. */
+  get #isWhole(): boolean {
+    const { joined } = this.#ports.nodes;
+    const { nodes, unhosted } = joined.status();
+    const isLeaving = nodes.some(({ state, sectors }) => state === "draining" && sectors > 0);
+    return unhosted === 0 && !isLeaving && joined.orphanedJournals.length === 0;
+  }
+
+  async #tryLiveCut(): Promise<LiveCut> {
     const { freezer, nodes } = this.#ports;
     await this.#untilNoLiveCut();
     if (nodes.joined.config.frozen !== null)
-      return { cut: this.#cut ?? (await this.#joined()), stoodMs: 0 };
+      return { ...(this.#cut ?? (await this.#joined())), stoodMs: 0 };
+    await this.#waitUntil(
+      () => this.#isWhole,
+      TIMEOUT_MS,
+      "cut: a takeover or handover did not end",
+    );
     const replies = await this.#ports.nodes.askOthers("freeze.frozen", []);
     const remote = replies.flatMap(({ value = [] }) => value);
     assertNoFrozenParts([...freezer.frozen, ...remote]);
@@ -198,7 +230,7 @@ export class DistributedFreezer implements MeshFreezer {
     } finally {
       this.#liveSnapshots--;
     }
-    return this.liveCut();
+    return this.#tryLiveCut();
   }
 
   async #takeLiveCut(frozen: number): Promise<LiveCut> {
@@ -206,8 +238,7 @@ export class DistributedFreezer implements MeshFreezer {
       const { late } = await this.#pauseAll(frozen, TIMEOUT_MS);
       if (late.length > 0)
         throw new MeshError("MESH_FREEZE_LATE", `cut: ${describeLateWorkers(late)}`);
-      const cut = await this.#joined();
-      return { cut, stoodMs: await this.#endLiveCut(frozen) };
+      return { ...(await this.#joined()), stoodMs: await this.#endLiveCut(frozen) };
     } catch (error) {
       await this.#endLiveCut(frozen).catch(() => {});
       throw error;
@@ -325,7 +356,7 @@ export class DistributedFreezer implements MeshFreezer {
 
   /** The cut of all nodes. Only the node that performed the freeze has it. */
   cut(): Cut {
-    if (this.#cut !== undefined) return this.#cut;
+    if (this.#cut !== undefined) return this.#cut.cut;
     throw new MeshError(
       "MESH_NOT_FROZEN",
       "cut: expected a mesh that was frozen as a whole, through this node",
@@ -345,36 +376,43 @@ export class DistributedFreezer implements MeshFreezer {
   /** Resolves when everything that this node sent has arrived, and every held message is with a node. */
   async #settled(): Promise<void> {
     const { nodes, endpoint } = this.#ports;
-    await this.#waitUntil(() => !nodes.joined.isSending && endpoint.isSettled, SETTLE_MS);
+    const isSettled = (): boolean => !nodes.joined.isSending && endpoint.isSettled;
+    await this.#waitUntil(isSettled, SETTLE_MS, "messages between nodes did not arrive");
   }
 
-  async #joined(): Promise<Cut> {
-    const { nodes } = this.#ports;
+  /** Rejects with MESH_NOT_PRESERVED, whose message begins with `failure`, rather than leave anything out. */
+  async #joined(failure = "cut: the mesh snapshot would be incomplete"): Promise<JoinedCut> {
+    const { nodes, endpoint } = this.#ports;
     try {
-      const names = nodes.others;
-      const settled = names.map((name) => nodes.ask(name, "freeze.settled", []));
-      await Promise.all([this.#settled(), ...settled]);
-      const parts = await Promise.all(names.map((name) => this.#fetch(name)));
-      const cut = joinCuts([await this.#localCut(), ...parts]);
-      const stored = await this.#ports.endpoint.store?.dump();
-      return stored === undefined ? cut : { ...cut, stored };
+      const names = [nodes.name, ...nodes.others];
+      // Twice, because a node that has settled may still get a message back.
+      for (let round = 0; round < 2; round++)
+        await Promise.all(
+          names.map((name) => nodes.askOwner(name, "freeze.settled", [], SETTLE_MS + GRACE_MS)),
+        );
+      const remote = await Promise.all(names.slice(1).map((name) => this.#fetch(name)));
+      const parts = [await this.#localCut(), ...remote];
+      const sectorsByNode = Object.fromEntries(names.map((name, i) => [name, parts[i].sectors]));
+      checkCoverage(parts[0].cut, sectorsByNode);
+      const [lost] = nodes.joined.orphanedJournals;
+      if (lost !== undefined)
+        throw new CutError("messages", `no node has taken over those in the journal ${lost}`);
+      const stored = await endpoint.store?.dump();
+      return { cut: { ...joinCuts(parts), ...(stored && { stored }) }, sectorsByNode };
     } catch (cause) {
-      const reason = (cause as Error).message;
-      throw new MeshError(
-        "MESH_NOT_PRESERVED",
-        `freeze: the mesh is frozen, but its state is not preserved: ${reason}`,
-        { cause },
-      );
+      throw new MeshError("MESH_NOT_PRESERVED", `${failure}: ${(cause as Error).message}`, {
+        cause,
+      });
     }
   }
 
   async #localCut(): Promise<CutPart> {
-    const { freezer, endpoint } = this.#ports;
+    const { freezer, endpoint, nodes } = this.#ports;
     // Other nodes may have sent messages since this one settled.
     await this.#waitUntil(() => endpoint.isSettled, SETTLE_MS);
     const cut = await freezer.settledCut();
     const all = Array.from({ length: endpoint.topology.sectors }, (_, sector) => sector);
-    return { cut, sectors: all.filter((sector) => endpoint.isHere(sector)) };
+    return { cut, sectors: all.filter((sector) => nodes.joined.runs(sector)) };
   }
 
   async #encode(): Promise<{ readonly bytes: number; readonly sectors: readonly number[] }> {
@@ -404,7 +442,7 @@ export class DistributedFreezer implements MeshFreezer {
     for (let waitedMs = 0; !condition(); waitedMs += POLL_MS) {
       if (waitedMs >= timeoutMs)
         throw new MeshError("MESH_NODE_SILENT", `${otherwise} within ${timeoutMs} ms`);
-      await new Promise<void>((resolve) => void this.#ports.later(POLL_MS, resolve));
+      await pauseOn(this.#ports.later, POLL_MS);
     }
   }
 }

@@ -32,6 +32,8 @@ const CLUSTER = 3;
 /** Timeout of the first connection, ms. */
 const CONNECT_MS = 5_000;
 
+/** A connection that has gone silent is closed within four seconds. */
+const PINGS = { pingInterval: 1_000, maxPingOut: 3 };
 /** The client's error names for an invalid or expired login. */
 const REFUSALS: ReadonlySet<string> = new Set([
   "AuthorizationError",
@@ -65,6 +67,7 @@ export async function openMessaging(
       name: `mesh-30k ${options.name ?? ""}`,
       reconnectTimeWait: AGAIN_MS,
       timeout: CONNECT_MS,
+      ...PINGS,
       // Keep retrying after a rejected login: new credentials or another server may succeed.
       ignoreAuthErrorAbort: true,
       // A node does not need its own messages.

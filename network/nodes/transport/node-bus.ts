@@ -28,6 +28,8 @@ export interface SharedRecords {
   readonly sharedStore: SharedStoreKind;
   /** While false, the node continues without the store. PostgreSQL never allows that: its log operations wait. */
   readonly isStoreUp: boolean;
+  /** How often other nodes have announced a write. Absent if the store is in NATS itself. */
+  readonly writesHeard?: number | undefined;
   /** Makes operations that wait out an outage fail instead, so that the node can stop. */
   stopWaiting?(): void;
   write(write: BucketWrite): Promise<LeaseWritten>;

@@ -79,6 +79,8 @@ export interface SentPlan {
   readonly flags: number;
   /** Agents wait until the sender reports that enough sectors have confirmed. */
   readonly gated: boolean;
+  /** It is a journaled call of named agents. The receiver journals their outcomes, and reports only committed ones. */
+  readonly isCall?: boolean;
   readonly requiresLow: number;
   readonly requiresHigh: number;
 }

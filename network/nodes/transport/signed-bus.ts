@@ -71,6 +71,10 @@ export class SignedBus implements NodeBus {
     return this.#ports.bus.isStoreUp;
   }
 
+  get writesHeard(): number | undefined {
+    return this.#ports.bus.writesHeard;
+  }
+
   stopWaiting(): void {
     this.#ports.bus.stopWaiting?.();
   }

@@ -1,0 +1,92 @@
+import type { Log } from "../../api/actor/ports.ts";
+import type { NodeOutage } from "../../api/mesh/node-api.ts";
+import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
+import type { SectorLeases } from "./leases/sector-leases.ts";
+import type { NodeBus } from "./transport/node-bus.ts";
+
+/** How long a node is without its lease before it counts as an outage, ms. */
+const LAPSE_MS = 1_000;
+/** How long other nodes must do better before a fault counts as this node's, ms. Nodes notice an outage at different times. */
+const GRACE_MS = 3_000;
+
+/** Dependencies of {@link Availability}. */
+export interface AvailabilityPorts {
+  readonly bus: NodeBus;
+  readonly endpoint: Pick<NodeEndpoint, "store">;
+  readonly log: Log;
+  readonly onOutage?: (outage: NodeOutage | undefined) => void;
+}
+
+/**
+ * Decides whether this node can serve. Each server shows whether others still reach the second: NATS announces their
+ * writes to the database, and their records in the database say whether they have NATS.
+ */
+export class Availability {
+  /** Undefined while it can. */
+  outage: NodeOutage | undefined;
+  readonly #ports: AvailabilityPorts;
+  readonly #leases: SectorLeases;
+  /** Since when it has had no lease, and since when others seem to have theirs, ms. */
+  #lapse: { readonly sinceMs: number; othersMs?: number; isLocal?: boolean } | undefined;
+  #writesHeard: number | undefined;
+  /** While it has no NATS, by name: when another node was first seen to have it, and that node's beat then. */
+  readonly #connected = new Map<string, { readonly sinceMs: number; readonly beat: number }>();
+
+  constructor(ports: AvailabilityPorts, leases: SectorLeases) {
+    this.#ports = ports;
+    this.#leases = leases;
+  }
+
+  /** Called several times per lease. */
+  poll(nowMs: number): void {
+    const { bus, endpoint, log, onOutage } = this.#ports;
+    const hasDatabase = bus.sharedStore === "postgres";
+    // With JetStream, fixed agents continue without the store.
+    if (!hasDatabase && endpoint.store === undefined) return;
+    const outage = (hasDatabase ? this.#checkNats(nowMs) : undefined) ?? this.#checkStore(nowMs);
+    if (outage?.of === this.outage?.of && outage?.isLocal === this.outage?.isLocal) return;
+    this.outage = outage;
+    if (outage === undefined) log.info({}, "this node serves again");
+    else log.warn({ ...outage }, "this node cannot serve");
+    onOutage?.(outage);
+  }
+
+  #checkNats(nowMs: number): NodeOutage | undefined {
+    const leases = this.#leases;
+    const { connected } = this.#ports.bus;
+    leases.setConnected(connected);
+    if (connected) {
+      this.#connected.clear();
+      return undefined;
+    }
+    for (const { name, state, beat, connected: hasNats } of leases.nodes) {
+      const first = this.#connected.get(name) ?? { sinceMs: nowMs, beat };
+      if (name === leases.name || state !== "alive" || hasNats !== true)
+        this.#connected.delete(name);
+      else if (nowMs - first.sinceMs >= GRACE_MS && beat >= first.beat + 2) leases.resign();
+      else this.#connected.set(name, first);
+    }
+    if (!leases.hasResigned) return undefined;
+    this.#lapse = undefined;
+    return { of: "nats", isLocal: true };
+  }
+
+  #checkStore(nowMs: number): NodeOutage | undefined {
+    const { connected, writesHeard } = this.#ports.bus;
+    // Without NATS it cannot tell, and is more likely to be cut off than both servers are to be down.
+    const othersMayServe = !connected || writesHeard !== this.#writesHeard;
+    this.#writesHeard = writesHeard;
+    if (nowMs < this.#leases.validUntilMs) {
+      this.#lapse = undefined;
+      return undefined;
+    }
+    this.#lapse ??= { sinceMs: nowMs };
+    const lapse = this.#lapse;
+    if (othersMayServe) {
+      lapse.othersMs ??= nowMs;
+      lapse.isLocal = nowMs - lapse.othersMs >= GRACE_MS;
+    }
+    if (nowMs - lapse.sinceMs < LAPSE_MS && this.outage === undefined) return undefined;
+    return { of: "store", isLocal: lapse.isLocal === true };
+  }
+}
