@@ -34,6 +34,8 @@ export interface Timing {
   readonly after: typeof after;
   /** Uniform in [0, 1). */
   readonly random: () => number;
+  /** Calls a function after the present promise callbacks, where that is faster than `after`. */
+  readonly soon?: ((run: () => void) => unknown) | undefined;
 }
 
 interface TimerWorker {

@@ -15,14 +15,17 @@ import type {
 } from "../api/named/named-agents.ts";
 import type { FindOptions } from "../api/named/queries.ts";
 import type { Runs } from "../api/named/runs.ts";
+import type { WatchOptions } from "../api/named/watches.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
 import { threadTelemetry } from "../platform/logging/telemetry.ts";
+import { afterMicrotasks, type Scheduler } from "../platform/scheduler.ts";
 import { RunAdmin } from "./admin/run-admin.ts";
 import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";
+import { ResultFetcher } from "./calls/large-results.ts";
 import { OneWayCalls } from "./calls/one-way-calls.ts";
 import { Verb } from "./calls/protocol.ts";
 import { callIds, streamNeedsReader } from "./calls/stream-reader.ts";
@@ -35,16 +38,22 @@ import { type EnrolmentSource, KindSelections } from "./groups/kind-selections.t
 import { everyHandle } from "./groups/ticker.ts";
 import { ActivityReader } from "./kind-activity.ts";
 import type { NamedMain } from "./main.ts";
+import { completeAnswer } from "./main-answers.ts";
 import type { ClientRequest } from "./main-requests.ts";
 import { RUNS_FIELD } from "./queries/fields.ts";
 import { Finder } from "./queries/finder.ts";
+import { StateCodec } from "./state/state-codec.ts";
 import { type AgentStore, RESERVED_PREFIX } from "./stores/store.ts";
 import { markAnonymous } from "./users.ts";
+import { LocalWatches } from "./watches/local-watches.ts";
+import { WatchHub } from "./watches/watch-hub.ts";
 
 /** Time that a worker gets to write its agents to the store, ms. */
 const FLUSH_MS = 60_000;
 /** Time that it gets to describe one, ms. */
 const DETAILS_MS = 2000;
+/** Cycles that main runs at most to read the answers that precede a batch of events. */
+const MAX_DRAINS = 8;
 
 /** The dependencies of {@link NamedClient}. */
 export interface NamedClientOptions {
@@ -56,6 +65,8 @@ export interface NamedClientOptions {
   readonly enrolments?: EnrolmentSource | undefined;
   /** On several nodes: withholds a result until it would survive the loss of this node, for up to `timeoutMs`. */
   readonly confirm?: (<T>(result: Promise<T>, timeoutMs: number) => Promise<T>) | undefined;
+  /** Calls a function once all promise callbacks have run. For virtual time. */
+  readonly soon?: ((run: () => void) => void) | undefined;
 }
 
 /** Named agents from outside the mesh. Usable once a worker has started, which publishes the kinds. */
@@ -65,7 +76,10 @@ export class NamedClient implements NamedAgents {
   readonly selections: KindSelections;
   readonly port: ClientPort;
   readonly events: MainEvents;
+  readonly watches: WatchHub;
   readonly runs: Runs;
+  readonly #localWatches: LocalWatches;
+  readonly #fetcher: ResultFetcher;
   readonly #confirm: NonNullable<NamedClientOptions["confirm"]>;
   readonly #main: NamedMain;
   readonly #finder: Finder;
@@ -77,17 +91,20 @@ export class NamedClient implements NamedAgents {
   #stubs: Stubs | undefined;
   #onFeature: (request: FeatureRequest) => boolean = () => false;
 
-  constructor({
-    main,
-    table,
-    store,
-    enrolments,
-    confirm = (result) => result,
-  }: NamedClientOptions) {
-    this.table = new NameTable(table, main.thread.view.topology);
+  constructor(options: NamedClientOptions) {
+    const {
+      main,
+      table,
+      store,
+      enrolments,
+      confirm = (result) => result,
+      soon = afterMicrotasks,
+    } = options;
+    const { view, plan, ports, wheel } = main.thread;
+    this.table = new NameTable(table, view.topology);
     this.store = store;
     this.#main = main;
-    const newId = callIds(main.thread.ports);
+    const newId = callIds(ports);
     const selections = new KindSelections(main, this.table, () => this.kinds, enrolments);
     this.selections = selections;
     this.#finder = new Finder(main, store);
@@ -100,14 +117,46 @@ export class NamedClient implements NamedAgents {
     this.#groups = { run: (call) => confirm(groups.run(call).then(confirmed), CALL_TIMEOUT_MS) };
     const oneWay = new OneWayCalls(main);
     this.#activity = new ActivityReader(main, this.table);
-    const ask: Caller["ask"] = (target, call, options) =>
-      confirm(
-        main.ingress.ask(target, call, options),
-        options.timeoutMs ?? CALL_TIMEOUT_MS,
-      ) as ReturnType<Caller["ask"]>;
+    const codec = new StateCodec();
+    // The wheel pauses with a frozen mesh, and ends with the mesh.
+    const later: Scheduler = (delayMs, onTimer) => {
+      const timer = wheel.schedule(ports.clock.nowMs() + delayMs, { onTimer }, 0);
+      main.thread.nudge();
+      return () => void wheel.cancel(timer);
+    };
+    const send: Caller["ask"] = (target, call, given) =>
+      main.ingress.ask(target, call, given) as ReturnType<Caller["ask"]>;
+    const askInAnyOrder: Caller["ask"] = (target, call, given) =>
+      confirm(send(target, call, given), given.timeoutMs ?? CALL_TIMEOUT_MS);
+    const fetcher = new ResultFetcher(main.requests, plan.maxPayloadBytes);
+    const watches = new WatchHub({
+      main,
+      codec,
+      fetcher,
+      later,
+      hubId: () => this.events.relay.id,
+    });
+    this.#fetcher = fetcher;
+    this.watches = watches;
+    this.#localWatches = new LocalWatches(() => this.port, later);
+    this.events = openEvents({
+      ...{ main, caller: { ask: askInAnyOrder, newId }, codec, later, soon },
+      outlineOf: (kind) => this.#outlineOf(kind),
+      onWatchNotice: (agent, notice) => watches.take(agent, notice),
+    });
+    const answers = { topology: view.topology, codec, fetcher, order: this.events.order, watches };
+    // An answer takes its place in the order when it arrives, and not when it is confirmed.
+    const askConfirmed: Caller["ask"] = (target, call, given) => {
+      const arrived = send(target, call, given);
+      const result = confirm(arrived, given.timeoutMs ?? CALL_TIMEOUT_MS);
+      result.catch(() => {});
+      return arrived.then((answer) => completeAnswer(answers, answer, call, result) ?? result);
+    };
+    const ask = options.confirm ? askConfirmed : askInAnyOrder;
     this.#caller = {
       newId,
-      caughtUp: (agent, position) => this.events.hub.caughtUp(agent, position),
+      complete: (answer, call) =>
+        options.confirm ? undefined : completeAnswer(answers, answer, call),
       isStopping: () => !main.isRunning,
       ask: (target, call, options) => {
         const telemetry = threadTelemetry();
@@ -124,7 +173,6 @@ export class NamedClient implements NamedAgents {
       sync: () => this.#finder.sync({ name: RUNS_FIELD, index: [] }, {}),
     });
     this.#confirm = confirm;
-    this.events = openEvents(main, this.#caller, (kind) => this.#outlineOf(kind));
     this.port = this.#openPort();
   }
 
@@ -152,6 +200,7 @@ export class NamedClient implements NamedAgents {
         await this.#main.ingress.ask(target, [name, Verb.LOAD], { timeoutMs }).catch(() => {});
       },
       listen: this.events.listen,
+      watch: (kind, ...rest) => this.watches.watch(this.#outlineOf(kind), ...rest),
     };
   }
 
@@ -211,12 +260,26 @@ export class NamedClient implements NamedAgents {
     return this.events.local.subscribe(this.#outlineOf(kind), key, handlers, options);
   }
 
+  watch(kind: string, key: string, options?: WatchOptions): never {
+    return this.#localWatches.handle(kind, key, options);
+  }
+
   /** Carries out a worker's `ctx.all` or `ctx.delegate`, or passes on its events. */
   async serve(request: ClientRequest): Promise<unknown> {
     if (request.type === "missing feature") return this.#onFeature(request);
     if (request.type === "group") return this.#server.serve(request);
-    await this.#confirm(Promise.resolve(), CALL_TIMEOUT_MS);
+    if (request.type === "fetch result") return this.#fetcher.fetch(request.target, request.reply);
+    if (request.type === "deliver") this.#readAnswers();
+    if (request.type !== "restarted") await this.#confirm(Promise.resolve(), CALL_TIMEOUT_MS);
     return request.type === "confirm" ? undefined : this.events.relay.serve(request);
+  }
+
+  /** Events come through a port, and may have overtaken the worker's earlier answers on its lanes. */
+  #readAnswers(): void {
+    const { thread, dispatcher, isRunning } = this.#main;
+    if (!isRunning || thread.view.lanes.empty) return;
+    for (let i = 0; i < MAX_DRAINS && !thread.view.lanes.empty; i++) dispatcher.cycle();
+    thread.nudge();
   }
 
   /** On several nodes: `handler` says whether a call that this node's code cannot run should wait. */
@@ -224,10 +287,13 @@ export class NamedClient implements NamedAgents {
     this.#onFeature = handler;
   }
 
-  /** Ends this process's subscriptions. Call it while the mesh still takes calls. */
+  /** Ends this process's subscriptions and watches. Call it while the mesh still takes calls. */
   beginStop(): void {
     this.events.local.closeAll();
     this.events.hub.close();
+    this.events.order.flush();
+    this.#localWatches.closeAll();
+    this.watches.close();
   }
 
   async call(

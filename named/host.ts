@@ -6,7 +6,9 @@ import type {
   IndexProgress,
   ListNamedRequest,
   NamedRow,
+  ResultPartRequest,
   SyncIndexRequest,
+  WatchRequest,
 } from "../actors/thread/control-requests.ts";
 import { NameTable } from "../actors/thread/name-table.ts";
 import { sectorOfName } from "../actors/thread/names.ts";
@@ -18,6 +20,7 @@ import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology/topology.ts";
 import type { Activation } from "./activation.ts";
 import { detailsOf } from "./admin/agent-details.ts";
+import { LargeResults } from "./calls/large-results.ts";
 import { callIds } from "./calls/stream-reader.ts";
 import { Stubs } from "./calls/stubs.ts";
 import { Catalog } from "./catalog.ts";
@@ -51,6 +54,7 @@ import type { StateInspector } from "./turns/action-outcomes.ts";
 import { ActionRunner } from "./turns/action-runner.ts";
 import { Committer } from "./turns/committer.ts";
 import { StreamHost } from "./turns/stream-host.ts";
+import { WatchHost } from "./watches/watch-host.ts";
 import { WriteBehind } from "./write-behind.ts";
 
 /** What one worker needs to run named agents. */
@@ -98,6 +102,8 @@ export class NamedHost implements NamedRouter {
   #committer!: Committer;
   #runner!: ActionRunner;
   #leases!: KindLeases;
+  #results!: LargeResults;
+  #watches!: WatchHost;
   #devices: DeviceHost | undefined;
 
   /** Throws MESH_KINDS_MODULE if `kinds` has no usable kind. */
@@ -161,7 +167,24 @@ export class NamedHost implements NamedRouter {
           new IndexBuilder({ thread, store, directory, contents, writeBehind }, kind),
         );
     const events = new EventHost({ thread, codec, store, callMain });
-    const committer = new Committer({ thread, codec, store, writeBehind, wakeups, events });
+    const newId = callIds(thread.ports);
+    const results = new LargeResults(thread.context, newId);
+    const watches: WatchHost = new WatchHost({
+      ...{ thread, codec, store, callMain, directory, events, results },
+      isReady: (it) =>
+        it.isLoaded && it.kind !== undefined && (!it.kind.hasLoadHooks || loadHooks.has(it)),
+      isOnDisk: (activation) => committer.isOnDisk(activation),
+    });
+    const onChange = (agent: string): void => watches.onCommit(agent);
+    const committer = new Committer({
+      thread,
+      codec,
+      store,
+      writeBehind,
+      wakeups,
+      events,
+      onChange,
+    });
     const interrupts = new Interrupts({ thread, codec, store });
     const subscriptions = new SubscriptionActions(
       { thread, codec, store, callMain, committer },
@@ -173,6 +196,7 @@ export class NamedHost implements NamedRouter {
       store,
       committer,
       interrupts,
+      results,
       subscriptions,
     });
     const errors = new StoredErrors(codec, this.#options.kinds, (className) =>
@@ -194,7 +218,7 @@ export class NamedHost implements NamedRouter {
       model,
       errors,
       onRun: (run: Run) => interrupts.onRun(run),
-      newId: callIds(thread.ports),
+      newId,
     };
     const streams = new StreamHost(shared);
     const leases = new KindLeases(thread, table);
@@ -205,6 +229,8 @@ export class NamedHost implements NamedRouter {
       this.#devices?.isOnline(activation) === true ||
       thread.sectorCoordinator.isAddressed(activation.row);
     this.#leases = leases;
+    this.#results = results;
+    this.#watches = watches;
     this.#thread = thread;
     this.#directory = directory;
     this.#loader = loader;
@@ -216,14 +242,14 @@ export class NamedHost implements NamedRouter {
     const devices = this.#openDevices(table, callMain);
     this.#devices = devices;
     const runnerParts = { ...shared, loader, loadHooks, reads, wakeups, streams, table, devices };
-    this.#runner = new ActionRunner({ ...runnerParts, subscriptions, inspectState });
+    this.#runner = new ActionRunner({ ...runnerParts, results, subscriptions, inspectState });
     parts.hooks.bind({ named: this });
     const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
     for (let sector = from; sector < to; sector++)
       if (view.placement[coordinatorOf(topology, sector)] === view.thread)
         directory.open(sector, true);
     directory.readdress(view.custody.survey(thread.counters.committed).messages);
-    this.#begin();
+    this.#begin(Array.from(directory.sectors, ({ sector }) => sector));
   }
 
   #openDevices(
@@ -236,7 +262,11 @@ export class NamedHost implements NamedRouter {
     return new DeviceHost({ thread, directory, unloader, table, shared, callMain });
   }
 
-  #begin(): void {
+  /** `sectors` have just been opened. */
+  #begin(sectors: readonly number[]): void {
+    // A hub that misses this finds out when it renews its watches.
+    if (sectors.length > 0 && this.#catalog.entries.some(({ reads }) => reads !== undefined))
+      this.#options.callMain?.({ type: "restarted", sectors }).catch(() => {});
     this.#unloader.watch(false);
     this.#wakeups.rescan();
     for (const index of this.#indexes.values()) index.start();
@@ -311,6 +341,14 @@ export class NamedHost implements NamedRouter {
     return checkKeys({ thread, codec, directory, store: this.#options.store }, kind, request);
   }
 
+  watchReads(request: WatchRequest): Promise<object> {
+    return this.#watches.answer(request);
+  }
+
+  resultPart(request: ResultPartRequest): object {
+    return this.#results.part(request);
+  }
+
   async details(name: string): Promise<object> {
     const activation = this.#directory.find(name);
     if (activation?.kind === undefined) return {};
@@ -345,7 +383,7 @@ export class NamedHost implements NamedRouter {
     const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
     for (let row = from; !hasStates && row < to; row++) this.#thread.checkpoints.forget(row);
     this.#directory.open(sector, false);
-    this.#begin();
+    this.#begin([sector]);
   }
 
   namesIn(from: number, to: number): NamedRow[] {
@@ -358,5 +396,6 @@ export class NamedHost implements NamedRouter {
 
   release(sector: number): void {
     this.#directory.close(sector);
+    this.#watches.release(sector);
   }
 }

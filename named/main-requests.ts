@@ -1,5 +1,6 @@
 /** What a worker asks of the main thread. */
 import type { FeatureRequest } from "./calls/code-features.ts";
+import type { FetchRequest } from "./calls/large-results.ts";
 import type { EventRequest } from "./events/notices.ts";
 import type { GroupRequest } from "./groups/group-rpc.ts";
 import type { DeviceRequest } from "./remote/protocol.ts";
@@ -8,7 +9,7 @@ import type { StoreAccess } from "./stores/store.ts";
 import { type StoreRequest, serveStore } from "./stores/store-rpc.ts";
 
 /** The requests that `NamedClient.serve` answers. */
-export type ClientRequest = GroupRequest | EventRequest | FeatureRequest;
+export type ClientRequest = GroupRequest | EventRequest | FeatureRequest | FetchRequest;
 
 /** Every request. */
 export type MainRequest = ClientRequest | StoreRequest | DeviceRequest | ClassWarning;

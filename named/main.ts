@@ -21,6 +21,6 @@ export interface NamedMain {
   readonly isRunning: boolean;
   readonly orchestrator: Pick<Orchestrator, "forecast">;
   readonly requests: Pick<ControlSender, "ask">;
-  readonly dispatcher: { readonly outbox: Pick<Outbox, "unsent"> };
+  readonly dispatcher: { readonly outbox: Pick<Outbox, "unsent">; cycle(): boolean };
   tell(target: number, message: unknown, options?: TellOptions): Receipt;
 }

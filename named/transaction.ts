@@ -7,7 +7,7 @@ import type { RunningStep } from "../api/named/steps.ts";
 import type { Activation } from "./activation.ts";
 import type { CallHeader } from "./calls/call-header.ts";
 import type { KindEntry } from "./catalog.ts";
-import type { EventChanges } from "./events/subscribers.ts";
+import type { EventChanges, VolatileEvents } from "./events/subscribers.ts";
 import {
   onClock,
   originIdOf,
@@ -76,6 +76,8 @@ export class Transaction {
   /** The commits that have been begun while its action awaits, which are made one at a time. */
   sideCommits: Promise<unknown> | undefined = undefined;
   events: EventChanges | undefined = undefined;
+  /** They are no change, so they leave a call that has only read as it is. */
+  volatile: VolatileEvents | undefined = undefined;
   /** Runs in a new transaction if this one fails. */
   fallback: Call | undefined = undefined;
   /** What the turn answers if the transaction commits. */
@@ -191,6 +193,7 @@ export class Transaction {
     this.newSchedule = undefined;
     this.sends = undefined;
     this.events = undefined;
+    this.volatile = undefined;
     this.#sendBytes = 0;
     this.rowWrites = undefined;
     this.#rowBytes = 0;

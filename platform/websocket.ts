@@ -5,8 +5,10 @@ import { type ServerOptions, WebSocket, WebSocketServer } from "ws";
 
 export { WebSocket, WebSocketServer };
 
-/** Time that a peer gets to read why it was closed, and (when the server closes) to answer, ms. */
-const [CLOSE_MS, SHUTDOWN_MS] = [30_000, 500];
+/** Time that a peer gets to read why it was closed, ms. */
+const CLOSE_MS = 30_000;
+/** Time that it gets to answer when the server closes, ms. */
+export const SHUTDOWN_MS = 500;
 /** Messages or KiB that are read from a closed peer, to find its answer, before reading pauses. */
 const MAX_DISCARDED = 2000;
 

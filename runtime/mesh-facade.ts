@@ -150,6 +150,10 @@ export abstract class MeshFacade {
     return this.#namedFor("subscribe").subscribe(kind, key, handlers, options);
   }
 
+  watch(kind: string, key: string, options?: object): unknown {
+    return this.#namedFor("watch").watch(kind, key, options);
+  }
+
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
     return this.#services.actors.tell(target, message, options);
   }

@@ -6,7 +6,7 @@ import type { OpenCalls } from "./open-calls.ts";
 /** Members that are data, not services with methods. */
 const DATA: ReadonlySet<PropertyKey> = new Set(["topology", "modules", "agentOptions"]);
 /** Methods that return a handle. It is made again for each call, so it outlasts the process. */
-const HANDLES: ReadonlySet<PropertyKey> = new Set(["get", "all", "every"]);
+const HANDLES: ReadonlySet<PropertyKey> = new Set(["get", "all", "every", "watch"]);
 
 /** What the forwarding needs of the test's run. */
 export interface DrivenPorts {

@@ -69,7 +69,11 @@ export class TestNetwork {
     const { user, headers = {}, latencyMs: _, clockOffsetMs: __, ...options } = given;
     const accept: Accept = ({ send, close }) => {
       const write = ({ text }: { text: string }): void => send(text);
-      return this.#clientEndpoint().open({ write, end: close, bufferedBytes: 0 }, headers);
+      const whenSent = (then: () => void): void => void this.#later(0, then);
+      return this.#clientEndpoint().open(
+        { write, whenSent, end: close, bufferedBytes: 0 },
+        headers,
+      );
     };
     return this.#open(given, accept, (transport, timing) => {
       checkOptions(options, connectRules());

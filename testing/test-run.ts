@@ -1,9 +1,12 @@
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../api/actor/errors.ts";
 import type { ActorRef } from "../api/actor/ref.ts";
 import type { Mesh, MeshEvents } from "../api/mesh/mesh-api.ts";
+import type { ClientPort } from "../api/named/client-port.ts";
+import type { WatchOptions } from "../api/named/watches.ts";
 import { isOccupiedAtStart } from "../coordination/topology/topology.ts";
 import { configureKinds } from "../named/named-agent.ts";
 import { MemoryStore } from "../named/stores/memory-store.ts";
+import { LocalWatches } from "../named/watches/local-watches.ts";
 import { readOptions } from "../runtime/config/options.ts";
 import { readRemoteKinds } from "../runtime/config/remote-kinds.ts";
 import { withJoinTokens } from "../runtime/join-tokens.ts";
@@ -51,6 +54,8 @@ export class TestRun {
   readonly #driver: Driver;
   readonly #network: TestNetwork;
   readonly #subscriptions = new Set<Subscription>();
+  /** They outlast a process. */
+  readonly #watches: LocalWatches;
   #code: Code;
   #process!: VirtualProcess;
   #starts = 0;
@@ -97,6 +102,7 @@ export class TestRun {
     const wake = (): void => this.#driver.wake();
     const remote = { watch: <T>(source: PromiseLike<T>) => calls.watch(source, true) };
     this.#network = new TestNetwork(this.machine, given.clients, process, { calls: remote, wake });
+    this.#watches = new LocalWatches(() => process().named?.port as ClientPort, time.later);
     this.mesh = drivenMesh(this.#controls(), process, { calls, wake }) as TestMesh;
   }
 
@@ -127,6 +133,15 @@ export class TestRun {
       settle: (timeoutMs?: number) => this.settle(timeoutMs),
       connect: (options: TestClientOptions = {}) => this.#network.connect(options),
       join: (options: TestDeviceOptions) => this.#network.join(options),
+      ...(this.#code.kinds && {
+        watch: (kind: string, key: string, options?: WatchOptions) => {
+          const handle = this.#watches.handle(kind, key, options);
+          return drivenMesh({}, () => handle, {
+            calls: this.#calls,
+            wake: () => this.#driver.wake(),
+          });
+        },
+      }),
       endFaults: () => this.#endFaults(),
       crash: () => this.#crash(),
       crashWorker: (agent?: string | ActorRef) => this.#crashWorker(agent),
@@ -153,6 +168,7 @@ export class TestRun {
     for (const each of this.#subscriptions) each.remove = each.add(process);
     try {
       await process.start(this.mesh);
+      if (process.isAlive) this.#watches.reopen();
     } catch (error) {
       await process.halt();
       throw error;
@@ -221,6 +237,7 @@ export class TestRun {
     for (const each of this.#subscriptions) each.remove();
     this.#calls.abandon(new MeshStoppedError());
     this.#network.reset();
+    this.#process.named?.watches.close();
     const halting = this.#process.halt();
     this.machine.journalDisk.crash();
     await Promise.all([halting, this.#boot()]);
@@ -255,6 +272,7 @@ export class TestRun {
 
   #end(deadlineMs: number = DRAIN_MS): Promise<void> {
     this.#isEnded = true;
+    this.#watches.closeAll();
     return this.#stop(deadlineMs);
   }
 

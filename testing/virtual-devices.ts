@@ -22,7 +22,13 @@ export function virtualDevices(
         return directory.enrolmentOf(kind).finally(() => reads--);
       },
     };
-    const named = new NamedClient({ main, table: parts.shared, store, enrolments });
+    const named = new NamedClient({
+      main,
+      table: parts.shared,
+      store,
+      enrolments,
+      soon: parts.soon,
+    });
     const soon = (act: () => void): unknown => later(0, act);
     const hub = new LocalDevices({ ...parts, thread: main.thread, kinds, named, soon });
     const devices = directory.openDevices(hub, log);

@@ -62,7 +62,7 @@ export interface Machine {
   /** With `remoteKinds`: makes the hub of each process. */
   openDevices?: (
     main: MainServices,
-    parts: Pick<HubParts, "shared" | "capabilities" | "later">,
+    parts: Pick<HubParts, "shared" | "capabilities" | "later"> & { soon(run: () => void): void },
   ) => SimulatedDevices;
 }
 
@@ -177,14 +177,17 @@ export class VirtualProcess
     this.later = later;
     this.invariants = new Invariants(main.dispatcher, machine.oracle);
     const table = memory[memory.length - 1];
+    const soon = (run: () => void): void => queueMicrotask(() => later(0, run));
     this.#devices =
       code.kinds &&
       machine.openDevices?.(main, {
         shared: table,
         capabilities: [capabilities, main.dispatcher.capabilities],
         later,
+        soon,
       });
-    this.named = code.kinds && (this.#devices?.named ?? new NamedClient({ main, table, store }));
+    this.named =
+      code.kinds && (this.#devices?.named ?? new NamedClient({ main, table, store, soon }));
     const hub = this.#devices?.hub;
     this.devices = hub;
     this.connect(main, {

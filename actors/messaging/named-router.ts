@@ -4,7 +4,9 @@ import type {
   IndexProgress,
   ListNamedRequest,
   NamedRow,
+  ResultPartRequest,
   SyncIndexRequest,
+  WatchRequest,
 } from "../thread/control-requests.ts";
 
 /** A worker's directory of named agents, as the rest of the thread sees it. Absent in a mesh without kinds. */
@@ -19,6 +21,8 @@ export interface NamedRouter {
   list(request: ListNamedRequest): object;
   syncIndex(request: SyncIndexRequest): Promise<IndexProgress>;
   checkAccess(request: CheckAccessRequest): Promise<AllowedKeys>;
+  watchReads(request: WatchRequest): Promise<object>;
+  resultPart(request: ResultPartRequest): object;
   /** The reply to an `inspect-named` request. */
   details(name: string): Promise<object>;
   /** The reply to a `count-calls` request. */

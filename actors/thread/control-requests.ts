@@ -109,6 +109,27 @@ export interface AllowedKeys {
   readonly verdicts: readonly (string | null)[];
 }
 
+/** Tells an agent's worker which watchers have come and gone at a hub, and asks what has changed for its watchers. */
+export interface WatchRequest {
+  readonly verb: "watch-reads";
+  readonly agent: string;
+  readonly hub: string;
+  readonly id: number;
+  /** The id of the hub's request before it; 0 to begin again. */
+  readonly after: number;
+  /** With the encodings of each one's call and origin. */
+  readonly added: readonly (readonly [id: number, call: Uint8Array, origin: Uint8Array])[];
+  readonly removed: readonly number[];
+}
+
+/** Asks for bytes of a result that did not fit its answer. */
+export interface ResultPartRequest {
+  readonly verb: "result-part";
+  readonly id: string;
+  readonly from: number;
+  readonly to: number;
+}
+
 /** Gives rows to devices of one sector that are offline, as far as it can spare them. */
 export interface LoadDevicesRequest {
   readonly verb: "load-devices";
@@ -132,6 +153,8 @@ export type Request =
   | ListNamedRequest
   | SyncIndexRequest
   | CheckAccessRequest
+  | WatchRequest
+  | ResultPartRequest
   | { readonly verb: "inspect-named"; readonly name: string }
   | { readonly verb: "count-calls" }
   | LoadDevicesRequest

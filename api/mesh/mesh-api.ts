@@ -20,6 +20,7 @@ import type { EventAccess } from "../named/events.ts";
 import type { TickAccess } from "../named/every.ts";
 import type { NamedAccess, UntypedKinds } from "../named/handle.ts";
 import type { NamedAgents, NamedInspection } from "../named/named-agents.ts";
+import type { WatchAccess } from "../named/watches.ts";
 import type { BacklogStatus } from "../services/backlog-api.ts";
 import type {
   BreakerOptions,
@@ -659,6 +660,7 @@ export interface MeshWithKinds<Kinds = UntypedKinds>
   extends Mesh,
     NamedAccess<Kinds>,
     EventAccess<Kinds>,
+    WatchAccess<Kinds>,
     TickAccess<Kinds> {
   readonly named: NamedAgents;
 }

@@ -44,6 +44,14 @@ export interface ErrorReply {
   readonly refusal?: SentRefusal;
 }
 
+/** Stands for a reply that does not fit a message, and has to be fetched from its worker. */
+export interface LargeReply {
+  /** Its id there. */
+  readonly large: string;
+  /** Bytes. */
+  readonly length: number;
+}
+
 /** What the action threw. A refusal is a RefusalError again, so an agent that does not catch it passes it on. */
 export function errorIn({ error, refusal }: ErrorReply): Error & { readonly code?: unknown } {
   const revived = reviveError(JSON.parse(error));
@@ -62,6 +70,10 @@ export function resultOf(answer: Answer, [name, action]: Call): unknown {
   if (answer.state === 1) {
     const reply = answer.value as { result?: unknown; error?: string } | null;
     if (typeof reply !== "object" || reply === null) return reply;
+    if ("large" in reply) {
+      const text = `${name} has run ${action}, but a result above maxPayloadBytes needs a direct call`;
+      throw new MeshError("MESH_PAYLOAD_TOO_LARGE", text);
+    }
     if (reply.error === undefined) return reply.result;
     const error = errorIn(reply as ErrorReply);
     if (error.code !== "MESH_DEADLINE") throw error;

@@ -1,5 +1,6 @@
 /** What a server for clients needs of the mesh, beyond its public methods. */
 import type { Log } from "../actor/ports.ts";
+import type { Edit } from "../protocol/edits.ts";
 import type { CallOptions, OneWayOptions } from "./handle.ts";
 import type { FindOptions, Match } from "./queries.ts";
 
@@ -47,6 +48,8 @@ export interface AgentEvent {
   readonly value: unknown;
   /** When handlers are to run, ms since the epoch by the mesh's wall clock. */
   readonly atMs: number | undefined;
+  /** It may be dropped, and has the position of the event before it. */
+  readonly isVolatile: boolean;
 }
 
 /** Receives the events of one subscription. Its methods must not throw. */
@@ -79,6 +82,28 @@ export interface Listening {
   close(): Promise<void>;
   /** Stops the listener, and closes the subscription unless it is resumed within `graceMs`. */
   detach(graceMs: number): void;
+}
+
+/** On whose behalf a read is watched. */
+export interface WatchOrigin extends CallOrigin {
+  /** Calls with a ticket of this session resolve only when the watch shows them. */
+  readonly session?: string | undefined;
+}
+
+/** A result of a watched read. Watchers on one node that share an evaluation get the same object. */
+export interface WatchedResult {
+  /** Shared, so it must not be changed. */
+  readonly value: unknown;
+  /** The edits that make it of an earlier result, or of none. Equal arguments give the same array. */
+  editsSince(earlier: WatchedResult | undefined): readonly Edit[];
+}
+
+/** Receives the results of one watch. Its methods must not throw, and are not called before `watch` has returned. */
+export interface WatchListener {
+  /** The latest result, or why there is none for now. */
+  onResult(result: WatchedResult | Error): void;
+  /** The kind's `allow` has ended the watch. */
+  onEnd(error: Error): void;
 }
 
 /** Calls and subscriptions on behalf of clients. Errors are those of the mesh's own methods. */
@@ -117,4 +142,13 @@ export interface ClientPort {
     request: ListenRequest,
     listener: EventListener,
   ): Promise<Listening>;
+  /** Watches a `read` action, until the returned function is called. */
+  watch(
+    kind: string,
+    key: string,
+    action: string,
+    args: readonly unknown[],
+    origin: WatchOrigin,
+    listener: WatchListener,
+  ): () => void;
 }

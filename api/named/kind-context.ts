@@ -54,6 +54,8 @@ export interface EmitOptions {
     | ((subscriber: { readonly id: string; readonly user: User }) => boolean);
   /** T, the moment at which the subscribers' handlers run. */
   readonly at?: ArrivalTime;
+  /** For cursors and typing: the event writes nothing to disk, and a subscriber that is offline or behind misses it. */
+  readonly volatile?: boolean;
 }
 
 /** The arguments of `ctx.emit` for the `events` of a kind. */

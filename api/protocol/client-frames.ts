@@ -50,12 +50,23 @@ export type SubscribeFrame = readonly [
   after: number | null,
 ];
 
+/** Watches a read until it is cancelled or the connection ends. */
+export type WatchFrame = readonly [
+  type: "watch",
+  id: number,
+  kind: string,
+  key: string,
+  action: string,
+  args: Encoded,
+];
+
 /** The first frame. `secret` is random, and the same for all connections of one client. */
 export type ClientHelloFrame = readonly [
   type: "hello",
   version: number,
   secret: string,
   token: string | null,
+  readsParts?: boolean,
 ];
 
 /** A frame that belongs to a request. */
@@ -63,6 +74,7 @@ export type RequestFrame =
   | ClientCallFrame
   | StreamFrame
   | SubscribeFrame
+  | WatchFrame
   | readonly [type: "read", id: number, consumed: number]
   | readonly [type: "resume", id: number, consumed: number, received: number]
   | readonly [type: "cancel", id: number];
@@ -74,6 +86,8 @@ export type ClientFrame = ClientHelloFrame | RequestFrame | readonly [type: "pin
 export interface ClientWelcome {
   readonly maxMessageBytes: number;
   readonly maxCalls: number;
+  /** Absent if the server has no watches. */
+  readonly maxWatches?: number;
   /** The default timeout of a call. */
   readonly timeoutMs: number;
   /** The generator actions, as `kind:action`. */
@@ -93,6 +107,7 @@ export interface ClientError extends WireError {
 export type AnswerFrame =
   | readonly [type: "result" | "item", id: number, value?: Encoded]
   | readonly [type: "error", id: number, error: ClientError]
+  | readonly [type: "update", id: number, edits: Encoded, error?: ClientError]
   | readonly [type: "subscribed", id: number, position: number, channel: number]
   | readonly [type: "gap", id: number, position: number];
 
@@ -111,5 +126,6 @@ export type ServerFrame =
   | AnswerFrame
   | EventFrame
   | readonly [type: "welcome", welcome: ClientWelcome, nowMs: number]
+  | readonly [type: "part", line: number, text: string, isLast: boolean]
   | readonly [type: "pong", sentMs: number, nowMs: number]
   | readonly [type: "close", error: ClientError];

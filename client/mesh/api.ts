@@ -2,6 +2,7 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import type { EventAccess } from "../../api/named/events.ts";
 import type { NamedAccess, UntypedKinds } from "../../api/named/handle.ts";
+import type { WatchAccess } from "../../api/named/watches.ts";
 import type { LinkStatus } from "../api.ts";
 
 /** Options of `connectMesh`. */
@@ -32,12 +33,13 @@ export interface ConnectOptions {
 export interface MeshClient<Kinds = UntypedKinds>
   extends NamedAccess<Kinds>,
     EventAccess<Kinds>,
+    WatchAccess<Kinds>,
     AsyncDisposable {
   readonly status: LinkStatus;
   /** The server's wall clock as this client estimates it, ms since the epoch. */
   readonly wallMs: number;
   /** Resolves when the client has closed: to the error, unless `close` was called. */
   readonly closed: Promise<Error | undefined>;
-  /** Ends all subscriptions and streams. Unanswered calls reject with MESH_CLOSED, and may still run. */
+  /** Ends all watches, subscriptions and streams. Unanswered calls reject with MESH_CLOSED, and may still run. */
   close(): Promise<void>;
 }

@@ -39,6 +39,7 @@ export function call(
   target: Target,
   action: string,
   args: unknown[],
+  watches: { resumed(agent: string): Promise<unknown> | undefined },
 ): Promise<unknown> {
   const { connection } = requests;
   const { clock, after } = connection.timing;
@@ -70,8 +71,9 @@ export function call(
       receive(frame) {
         cleanUp();
         requests.remove(id);
-        if (frame[0] === "error") reject(receivedError(frame[2]));
-        else resolve(receivedValue(frame[2]));
+        if (frame[0] === "error") return reject(receivedError(frame[2]));
+        const value = receivedValue(frame[2]);
+        resolve(watches.resumed(name)?.then(() => value) ?? value);
       },
       fail,
     });

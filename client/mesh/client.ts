@@ -2,7 +2,7 @@
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { SubscribeOptions, Subscription } from "../../api/named/events.ts";
 import type { CallOptions } from "../../api/named/handle.ts";
-import { displayAs, NOT_ACTIONS } from "../../api/named/handle-display.ts";
+import type { WatchOptions } from "../../api/named/watches.ts";
 import {
   type ClientWelcome,
   MAX_READ_AHEAD,
@@ -13,11 +13,15 @@ import { CALL_RULES, checkOptions } from "../options.ts";
 import type { ConnectOptions, MeshClient } from "./api.ts";
 import { call, type Target } from "./call.ts";
 import { type ConnectionPorts, MeshConnection } from "./connection.ts";
-import { SUBSCRIBE_RULES } from "./options.ts";
+import { FrameOrder } from "./frame-order.ts";
+import { guarded } from "./guarded.ts";
+import { SUBSCRIBE_RULES, WATCH_RULES } from "./options.ts";
+import { proxyHandle } from "./proxy-handle.ts";
 import { Requests } from "./requests.ts";
 import { readStream } from "./stream.ts";
-import { ClientSubscription, guarded, type Handlers } from "./subscription.ts";
+import { ClientSubscription, type Handlers } from "./subscription.ts";
 import { valueText } from "./values.ts";
+import { ClientWatches } from "./watches.ts";
 
 const CONNECT_TIMEOUT_MS = 3_000;
 
@@ -36,6 +40,7 @@ class Client implements MeshClient {
   readonly #options: ConnectOptions;
   readonly #connection: MeshConnection;
   readonly #requests: Requests;
+  readonly #watches: ClientWatches;
   readonly #channels = new Map<number, ClientSubscription>();
   readonly #onAbort = (): unknown => this.close();
   /** Of the last connection. The application gets the client only once there is one. */
@@ -47,6 +52,10 @@ class Client implements MeshClient {
     this.closed = new Promise((resolve) => {
       this.#onClosed = resolve;
     });
+    const order = new FrameOrder(ports.timing, (frame) => {
+      if (frame[0] === "event") this.#channels.get(frame[1])?.onEvent(frame);
+      else this.#requests.receive(frame);
+    });
     this.#connection = new MeshConnection(ports, options.token, {
       welcome: (welcome) => {
         this.#welcome = welcome;
@@ -54,11 +63,10 @@ class Client implements MeshClient {
         this.#setStatus("online");
         onWelcome();
       },
-      frame: (frame) => {
-        if (frame[0] === "event") this.#channels.get(frame[1])?.onEvent(frame);
-        else this.#requests.receive(frame);
-      },
+      frame: (frame) => order.push(frame),
       lost: (error, isFinal) => {
+        order.flush();
+        this.#watches.offline();
         this.#channels.clear();
         this.#requests.offline();
         if (isFinal) this.#end(error);
@@ -66,6 +74,7 @@ class Client implements MeshClient {
       },
     });
     this.#requests = new Requests(this.#connection);
+    this.#watches = new ClientWatches(this.#requests);
     options.signal?.addEventListener("abort", this.#onAbort);
     this.#connection.start(options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS);
   }
@@ -76,18 +85,20 @@ class Client implements MeshClient {
 
   get(kind: string, key: string, options?: object): never {
     const target = this.#target(kind, key, options);
-    return handle(target.name, (action, args) => {
+    return proxyHandle(target.name, (action, args) => {
       const { streams, remoteKinds } = this.#welcome;
       // No device remembers a call, so it must not be sent twice.
       if (remoteKinds.includes(kind)) return resultOf(this.#read("device", target, action, args));
       if (streams.includes(`${kind}:${action}`)) return this.#read("stream", target, action, args);
-      return call(this.#requests, target, action, args);
+      return call(this.#requests, target, action, args, this.#watches);
     });
   }
 
   all(kind: string, options?: object): never {
     const target = this.#target(kind, "", options);
-    return handle(`${kind}:*`, (action, args) => resultOf(this.#read("all", target, action, args)));
+    return proxyHandle(`${kind}:*`, (action, args) =>
+      resultOf(this.#read("all", target, action, args)),
+    );
   }
 
   find(kind: string, where?: object, options?: object): never {
@@ -109,6 +120,15 @@ class Client implements MeshClient {
       handlers as Handlers,
       options,
     ).opened;
+  }
+
+  watch(kind: string, key: string, options: WatchOptions = {}): never {
+    checkOptions(options, WATCH_RULES);
+    const { timeoutMs = this.#welcome.timeoutMs } = options;
+    const target = { ...this.#target(kind, key, undefined), timeoutMs };
+    return proxyHandle(target.name, (read, args) =>
+      this.#watches.open(target, read, args, options),
+    );
   }
 
   async close(): Promise<void> {
@@ -157,21 +177,4 @@ class Client implements MeshClient {
 
 async function resultOf(stream: AsyncGenerator): Promise<unknown> {
   return (await stream.next()).value;
-}
-
-/** An object with a method for any action: only the server knows which exist. */
-function handle(name: string, invoke: (action: string, args: unknown[]) => unknown): never {
-  let display: object | undefined;
-  const get = (_: object, action: string | symbol): unknown => {
-    if (typeof action === "string" && !NOT_ACTIONS.includes(action))
-      return (...args: unknown[]) => invoke(action, args);
-    // Made on demand, because it costs more than a call.
-    display ??= displayAs(
-      {},
-      () => name,
-      (_, args) => invoke("toJSON", args),
-    );
-    return Reflect.get(display, action);
-  };
-  return new Proxy({ [Symbol.toStringTag]: name }, { get }) as never;
 }

@@ -16,7 +16,12 @@ export async function connectOver<Kinds>(
   const words = crypto.getRandomValues(new Uint32Array(4));
   const client = await openClient(options, {
     transport: webSocketTransport(urlOf(options.url), openSocket),
-    timing: { clock: deviceClock, after, random: Math.random },
+    timing: {
+      clock: deviceClock,
+      after,
+      random: Math.random,
+      soon: Reflect.get(globalThis, "setImmediate"),
+    },
     secret: Array.from(words, (word) => word.toString(16).padStart(8, "0")).join(""),
   });
   return client as never;

@@ -47,6 +47,8 @@ export class MeshConnection extends Reconnector<ClientWelcome, ServerFrame> {
   readonly #secret: string;
   readonly #token: ConnectOptions["token"];
   readonly #listener: MeshConnectionListener;
+  /** The beginnings of long frames, by line. */
+  readonly #parts = new Map<number, string>();
   #greetedMs = 0;
   #sleptMs = 0;
   #pongs = 0;
@@ -81,7 +83,7 @@ export class MeshConnection extends Reconnector<ClientWelcome, ServerFrame> {
         throw new InvalidOptionError("token", typeof token, "a string");
       if (channel !== this.channel) return;
       this.#greetedMs = this.timing.clock.nowMs();
-      channel.send(JSON.stringify([["hello", CLIENT_PROTOCOL_VERSION, this.#secret, token]]));
+      channel.send(JSON.stringify([["hello", CLIENT_PROTOCOL_VERSION, this.#secret, token, true]]));
     } catch (error) {
       // After the first connection, the source of tokens may only be down for a while.
       if (channel === this.channel) this.lose(error as Error, Number.isFinite(this.giveUpMs));
@@ -102,6 +104,7 @@ export class MeshConnection extends Reconnector<ClientWelcome, ServerFrame> {
       this.welcome = frame[1];
       this.giveUpMs = Number.POSITIVE_INFINITY;
       this.#pongs = 0;
+      this.#parts.clear();
       this.serverClock.observe(this.#greetedMs, frame[2], this.heardMs);
       // A random phase, so that clients which connect together do not ping together.
       this.setTimer(PING_MS * this.timing.random(), () => this.#beat());
@@ -112,6 +115,13 @@ export class MeshConnection extends Reconnector<ClientWelcome, ServerFrame> {
       this.serverClock.observe(frame[1], frame[2], this.heardMs);
       if (++this.#pongs < BURST_PINGS) this.#ping();
       if (this.#pongs > BURST_PINGS) this.#patienceMs = PING_MS;
+    } else if (frame[0] === "part") {
+      const text = (this.#parts.get(frame[1]) ?? "") + frame[2];
+      if (!frame[3]) this.#parts.set(frame[1], text);
+      else {
+        this.#parts.delete(frame[1]);
+        this.#listener.frame(JSON.parse(text));
+      }
     } else this.#listener.frame(frame);
     this.servedMs = this.heardMs + this.#sleptMs;
   }

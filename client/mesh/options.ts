@@ -1,4 +1,4 @@
-/** The options of `connectMesh` and of its `subscribe`. */
+/** The options of `connectMesh` and of its `subscribe` and `watch`. */
 import { MAX_READ_AHEAD } from "../../api/protocol/client-frames.ts";
 import { CALL_RULES, type checkOptions, GATEWAY_RULES } from "../options.ts";
 
@@ -8,6 +8,14 @@ const FUNCTION: Rules[string] = ["a function", (value) => typeof value === "func
 
 /** The rules for `SubscribeOptions`. */
 export const SUBSCRIBE_RULES: Rules = { onGap: FUNCTION, onError: FUNCTION };
+
+/** The rules for `WatchOptions`. */
+export const WATCH_RULES: Rules = {
+  timeoutMs: CALL_RULES.timeoutMs,
+  signal: CALL_RULES.signal,
+  allowError: ["true or false", (value) => typeof value === "boolean"],
+  onStatus: FUNCTION,
+};
 
 /** The rules for `ConnectOptions`. A function, so that a bundler can drop them. */
 export function connectRules(): Rules {

@@ -4,6 +4,7 @@ import type { AnswerFrame, EventFrame } from "../../api/protocol/client-frames.t
 import { retryDelayMs } from "../reconnector.ts";
 import type { Cancel } from "../timers.ts";
 import { type Target, timeoutError } from "./call.ts";
+import { guarded } from "./guarded.ts";
 import type { Request, Requests } from "./requests.ts";
 import { receivedError, receivedValue } from "./values.ts";
 
@@ -12,16 +13,6 @@ const MAX_WAITING = 10_000;
 
 /** A function for each event that the subscriber wants. */
 export type Handlers = Readonly<Record<string, ((value: unknown) => unknown) | undefined>>;
-
-/** Runs a function of the application, whose error must not disturb the connection. */
-export function guarded(run: () => unknown): void {
-  try {
-    const result = run();
-    if (result instanceof Promise) result.catch(console.error);
-  } catch (error) {
-    console.error(error);
-  }
-}
 
 /** One subscription, over all connections. */
 export class ClientSubscription implements Request {

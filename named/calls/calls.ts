@@ -83,7 +83,7 @@ export function isNameAt(name: string, bytes: Uint8Array, word: number): boolean
 
 /**
  * The reply for a result. Objects are wrapped, so that no result can be taken for an error. `position` is that of the
- * action's last event.
+ * agent's last event, if it has subscribers.
  */
 export function resultReply(result: unknown, position?: number): unknown {
   if (position !== undefined) return { result, position };

@@ -65,7 +65,10 @@ export async function* readStream(
     let request = callOf(name, header, Verb.OPEN, [id, streamIdleMs, action, ...args]);
     for (; ; request = [name, Verb.NEXT, id]) {
       const answer = await caller.ask(target, request, options);
-      const [step, value] = resultOf(answer, call) as StreamReply;
+      const [step, value] = resultOf(
+        (await caller.complete?.(answer, request)) ?? answer,
+        call,
+      ) as StreamReply;
       if (step === Step.CANCELLED) {
         const text = `${name} yielded no value of ${action} within ${options.timeoutMs} ms (timeoutMs)`;
         throw new MeshError("MESH_TIMEOUT", text);

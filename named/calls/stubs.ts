@@ -39,8 +39,8 @@ export interface Caller {
   oneWay(target: number, call: Call, options: Omit<OneWayOptions, "oneWay">): unknown;
   /** Whether the caller's own mesh has begun to stop. */
   isStopping?(): boolean;
-  /** Resolves when the subscribers in the caller's process have the agent's events up to `position`. */
-  caughtUp?(agent: string, position: number): Promise<void> | undefined;
+  /** Resolves with the whole answer when it is the caller's turn to get it; undefined if it can have it as it is. */
+  complete?(answer: Answer, call: Call): Promise<Answer> | undefined;
   /** An id that no other stream has. */
   newId(): string;
   /** Cancels the streams that have no signal of their own. */
@@ -136,13 +136,8 @@ class Stub {
   }
 
   #resultOf(answer: Answer, call: Call): unknown {
-    const reply = answer.state === 1 ? answer.value : null;
-    if (typeof reply !== "object") return reply;
-    const result = resultOf(answer, withoutHeader(call));
-    const position = (reply as { position?: number } | null)?.position;
-    return position === undefined
-      ? result
-      : (this.#caller.caughtUp?.(this.#name, position)?.then(() => result) ?? result);
+    const whole = this.#caller.complete?.(answer, call);
+    return whole === undefined ? valueIn(answer, call) : whole.then((it) => valueIn(it, call));
   }
 
   #sendOnce(call: Call): unknown {
@@ -159,6 +154,11 @@ class Stub {
       },
     );
   }
+}
+
+function valueIn(answer: Answer, call: Call): unknown {
+  const reply = answer.state === 1 ? answer.value : null;
+  return typeof reply === "object" ? resultOf(answer, withoutHeader(call)) : reply;
 }
 
 /** An object with a method for any action: only a device knows its own. */

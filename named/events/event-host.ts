@@ -15,6 +15,7 @@ import {
   type EventNotice,
   type EventRequest,
   type Notice,
+  type Posted,
   REVOKED,
   SWEEP,
   sizeOf,
@@ -31,6 +32,7 @@ const MAX_ACTION_BYTES = 16 * 1024 * 1024;
 const BATCH_BYTES = 4 * 1024 * 1024;
 /** Recipients in one notice. */
 const MAX_RECIPIENTS = 1000;
+const EMIT_OPTIONS: readonly string[] = ["to", "at", "volatile"];
 
 /** The dependencies of {@link EventHost}. */
 export interface EventParts extends TableParts {
@@ -96,32 +98,41 @@ export class EventHost {
     if (kind.outline.events?.includes(name) !== true) throw unknownEvent(kind.outline, name);
     if (
       Object(options) !== options ||
-      Object.keys(options).some((key) => key !== "to" && key !== "at")
+      Object.keys(options).some((key) => !EMIT_OPTIONS.includes(key))
     )
-      throw new InvalidOptionError("emit: options", options, "an object with to, at");
+      throw new InvalidOptionError(
+        "emit: options",
+        options,
+        `an object with ${EMIT_OPTIONS.join(", ")}`,
+      );
+    const { volatile = false } = options;
+    if (typeof volatile !== "boolean")
+      throw new InvalidOptionError("emit: volatile", volatile, "true or false");
     const value = this.#parts.codec.copyOf(given, `events.${name}`);
     if (value.length > MAX_EVENT_BYTES) {
       const text = `the event ${name} of ${activation.name} has ${value.length} bytes, at most ${MAX_EVENT_BYTES}; emit a reference to the data`;
       throw new MeshError("MESH_SEND_LIMIT", text);
     }
     const atMs = dateOf(options.at, cell.clock);
-    const changes = this.changesOf(transaction);
     const { byId } = subscribersOf(transaction);
-    const groups = "to" in options ? recipientsOf(options.to, byId, changes) : [undefined];
+    const joining = transaction.events?.joining;
+    const groups = "to" in options ? recipientsOf(options.to, byId, joining) : [undefined];
     if ("to" in options && options.to === undefined) this.#warnOnce(transaction, name);
-    const isHeard = byId.size > 0 || changes.joining !== undefined;
+    const isHeard = byId.size > 0 || joining !== undefined;
     for (const to of groups) {
       const event = { type: "event", position: 0, name, value, atMs, to } as const;
+      if (volatile) {
+        if (isHeard) addVolatile(transaction, event);
+        continue;
+      }
+      const changes = this.changesOf(transaction);
       changes.eventBytes += sizeOf(activation.name, event);
       const fits = changes.eventBytes <= MAX_ACTION_BYTES;
       if (!isHeard) {
         changes.unheard ??= [];
         if (fits) changes.unheard.push(event);
       } else if (fits) this.#add(transaction, changes, event);
-      else {
-        const text = `an action of ${activation.name} may emit ${MAX_ACTION_BYTES} bytes of events; continue in a scheduled call`;
-        throw new MeshError("MESH_SEND_LIMIT", text);
-      }
+      else throw tooManyEvents(activation.name);
     }
   }
 
@@ -154,7 +165,7 @@ export class EventHost {
     const joining = events?.joining;
     if (kind.definition.allow === undefined || !(subscribers?.byId.size || joining)) return;
     const { isChecked, users } = subscribers as Subscribers;
-    const isFirstEvent = !isChecked && Boolean(events?.events.length);
+    const isFirstEvent = !isChecked && Boolean(events?.events.length || transaction.volatile);
     if (!isFirstEvent && !transaction.hasChangedState(this.#parts.codec)) return;
     const scope = RuleScope.live(this.#parts, activation);
     const refused: string[] = [];
@@ -172,7 +183,7 @@ export class EventHost {
   }
 
   /** Applies the changes of a transaction that commits. */
-  apply({ activation, events: changes, isDestroying }: Transaction): void {
+  apply({ activation, events: changes, volatile, isDestroying }: Transaction): void {
     const subscribers = activation.subscribers as Subscribers;
     const { name: agent } = activation;
     const broadcast = (notice: Notice): void => {
@@ -183,13 +194,25 @@ export class EventHost {
       if (changes.joining !== undefined) subscribers.add(changes.joining);
       if (changes.leaving !== undefined) subscribers.remove(changes.leaving.id);
       for (const [hub, notice] of changes.notices) subscribers.unsent.push({ agent, hub, notice });
-      for (const event of changes.events) {
-        if (event.name === REVOKED) for (const id of event.to ?? []) subscribers.revoke(id);
-        subscribers.isChecked = true;
-        this.recent.add(agent, event);
-        broadcast(event);
-      }
     }
+    const between = volatile?.events ?? [];
+    let position = subscribers.position - (changes?.events.length ?? 0);
+    let [passed, next] = [0, 0];
+    const broadcastVolatile = (): void => {
+      while (between[next]?.position <= passed) broadcast({ ...between[next++], position });
+    };
+    for (const event of changes?.events ?? []) {
+      if (event.name === REVOKED) for (const id of event.to ?? []) subscribers.revoke(id);
+      else {
+        broadcastVolatile();
+        passed++;
+      }
+      position = event.position;
+      this.recent.add(agent, event);
+      broadcast(event);
+    }
+    broadcastVolatile();
+    if (changes?.events.length || volatile) subscribers.isChecked = true;
     if (isDestroying) {
       broadcast({ type: "destroyed" });
       for (const id of subscribers.byId.keys()) subscribers.remove(id);
@@ -202,6 +225,11 @@ export class EventHost {
     for (const posted of unsent) this.#queue.add(posted);
     unsent.length = 0;
   }
+
+  /** Queues one notice. */
+  post(posted: Posted): void {
+    this.#queue.add(posted);
+  }
 }
 
 /** The committed subscribers. Stored ones are loaded before any action runs. */
@@ -210,11 +238,25 @@ export function subscribersOf({ activation }: Transaction): Subscribers {
   return activation.subscribers;
 }
 
+function addVolatile(transaction: Transaction, event: EventNotice): void {
+  const { activation, events } = transaction;
+  transaction.volatile ??= { events: [], bytes: 0 };
+  const { volatile } = transaction;
+  volatile.bytes += sizeOf(activation.name, event);
+  if (volatile.bytes > MAX_ACTION_BYTES) throw tooManyEvents(activation.name);
+  volatile.events.push({ ...event, type: "volatile", position: events?.events.length ?? 0 });
+}
+
+function tooManyEvents(agent: string): MeshError {
+  const text = `an action of ${agent} may emit ${MAX_ACTION_BYTES} bytes of events; continue in a scheduled call`;
+  return new MeshError("MESH_SEND_LIMIT", text);
+}
+
 /** The ids that `to` picks, in groups for one notice each. */
 function recipientsOf(
   to: EmitOptions["to"],
   byId: ReadonlyMap<string, Subscriber>,
-  { joining }: EventChanges,
+  joining: Subscriber | undefined,
 ): string[][] {
   if (to === undefined) return [];
   let ids: string[];

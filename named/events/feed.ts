@@ -3,10 +3,10 @@ import type { AgentEvent, CallOrigin, EventListener } from "../../api/named/clie
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { DESTROYED } from "../calls/protocol.ts";
 import { forbidden } from "../users.ts";
-import { type EventNotice, type Notice, REVOKED } from "./notices.ts";
+import { type EventNotice, type Notice, REVOKED, type WatchNotice } from "./notices.ts";
 
 /** How long a caller waits for the notices of its call, which may be lost, ms. */
-const NOTICE_WAIT_MS = 1000;
+export const NOTICE_WAIT_MS = 1000;
 
 /** One subscription at its hub. */
 export interface Member {
@@ -53,7 +53,7 @@ export class Feed {
     this.#ports = ports;
   }
 
-  take(notice: Notice): void {
+  take(notice: Exclude<Notice, WatchNotice>): void {
     this.silentChecks = 0;
     if (notice.type === "destroyed") {
       const error = destroyed(this.agent);
@@ -63,8 +63,8 @@ export class Feed {
       return;
     }
     this.position = Math.max(this.position, notice.position);
-    if (notice.type === "event") this.#takeEvent(notice);
-    else if (notice.type === "joined") this.#takeJoined(notice.id, notice.position, notice.hasGap);
+    if (notice.type === "joined") this.#takeJoined(notice.id, notice.position, notice.hasGap);
+    else if (notice.type !== "heartbeat") this.#takeEvent(notice);
     else {
       const live = [...this.members.values()].filter(
         ({ state, listener }) => state === "live" && listener,
@@ -85,12 +85,13 @@ export class Feed {
     if (skips) member.listener?.onGap(position);
   }
 
-  #takeEvent({ position, name, value, atMs, to, replayFor }: EventNotice): void {
+  #takeEvent({ type, position, name, value, atMs, to, replayFor }: EventNotice): void {
     const event: AgentEvent = {
       agent: this.agent,
       position,
       name,
       atMs,
+      isVolatile: type === "volatile",
       value: this.#ports.decode(value),
     };
     const recipients = to && new Set(to);
@@ -98,7 +99,7 @@ export class Feed {
       ? this.members.values()
       : [this.members.get(replayFor)]) {
       if (member?.state !== "live" && member?.state !== "closing") continue;
-      const next = (member.position as number) + 1;
+      const next = (member.position as number) + (event.isVolatile ? 0 : 1);
       if (position > next) this.markBehind(member);
       if (position !== next) continue;
       member.position = position;

@@ -9,6 +9,7 @@ import { DESTROYED } from "../calls/protocol.ts";
 import { FORBIDDEN, userOf } from "../users.ts";
 import { destroyed, Feed, type FeedPorts, type Member } from "./feed.ts";
 import {
+  isForWatches,
   isOutage,
   type JoinRequest,
   type Posted,
@@ -121,20 +122,19 @@ export class EventHub {
     const touched = new Set<Feed | undefined>();
     for (const { agent, notice } of notices) {
       const feed = this.#feeds.get(agent);
-      feed?.take(notice);
+      if (!isForWatches(notice)) feed?.take(notice);
       touched.add(feed);
     }
     for (const feed of touched) feed?.settle(false);
   }
 
-  /** Resolves when the agent's events up to `position` have been delivered here; undefined if there is nothing to wait for. */
-  caughtUp(agent: string, position: number): Promise<void> | undefined {
+  /** Whether a subscriber here still waits for the agent's events up to `position`. */
+  isBehind(agent: string, position: number): boolean {
     const feed = this.#feeds.get(agent);
-    if (feed === undefined || feed.position >= position || this.#isClosed) return undefined;
+    if (feed === undefined || feed.position >= position || this.#isClosed) return false;
     for (const { state, listener } of feed.members.values())
-      if (state === "live" && listener !== undefined)
-        return feed.until(() => feed.position >= position);
-    return undefined;
+      if (state === "live" && listener !== undefined) return true;
+    return false;
   }
 
   /** Ends all waits and retries, because the mesh stops. Agents keep the subscriptions, for clients that resume. */
@@ -236,7 +236,8 @@ export class EventHub {
   }
 }
 
-function isTransient(error: unknown): boolean {
+/** Whether an error says only that the agent cannot be reached now. */
+export function isTransient(error: unknown): boolean {
   return TRANSIENT.includes(Object(error).code) || isOutage(error);
 }
 

@@ -10,36 +10,45 @@ import { callOf } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { Caller } from "../calls/stubs.ts";
 import type { NamedMain } from "../main.ts";
-import { StateCodec } from "../state/state-codec.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+import { AnswerOrder } from "./answer-order.ts";
 import { EventHub } from "./hub.ts";
 import { LocalSubscriptions } from "./local-subscriptions.ts";
+import { isForWatches, type WatchNotice } from "./notices.ts";
 import { EventRelay } from "./relay.ts";
 
 /** The main thread's side of events. */
 export interface MainEvents extends Pick<ClientPort, "listen"> {
   readonly hub: EventHub;
+  readonly order: AnswerOrder;
   readonly relay: EventRelay;
   readonly local: LocalSubscriptions;
 }
 
-/** Assembles it. `outlineOf` throws for an unknown kind. */
-export function openEvents(
-  main: NamedMain,
-  caller: Caller,
-  outlineOf: (kind: string) => KindOutline,
-): MainEvents {
-  const { wheel, view, ports, plan } = main.thread;
+/** The dependencies of {@link openEvents}. */
+export interface MainEventParts {
+  readonly main: NamedMain;
+  readonly caller: Pick<Caller, "ask" | "newId">;
+  readonly codec: StateCodec;
+  readonly later: Scheduler;
+  /** Calls a function once all promise callbacks have run. */
+  readonly soon: (run: () => void) => void;
+  /** Throws for an unknown kind. */
+  outlineOf(kind: string): KindOutline;
+  onWatchNotice(agent: string, notice: WatchNotice): void;
+}
+
+/** Assembles it. */
+export function openEvents(parts: MainEventParts): MainEvents {
+  const { main, caller, codec, later, soon, outlineOf, onWatchNotice } = parts;
+  const { view, ports, plan } = main.thread;
   const { clock, log } = ports;
-  const codec = new StateCodec();
-  // The wheel pauses with a frozen mesh, and ends with the mesh.
-  const later: Scheduler = (delayMs, onTimer) => {
-    const timer = wheel.schedule(clock.nowMs() + delayMs, { onTimer }, 0);
-    main.thread.nudge();
-    return () => void wheel.cancel(timer);
-  };
-  const relay = new EventRelay(`${plan.journal?.run} ${clock.nowMs()}`, clock, (notices) =>
-    hub.deliver(notices),
-  );
+  const relay = new EventRelay(`${plan.journal?.run} ${clock.nowMs()}`, clock, (notices) => {
+    for (const { agent, notice } of notices) if (isForWatches(notice)) onWatchNotice(agent, notice);
+    const rest = notices.filter(({ notice }) => !isForWatches(notice));
+    // Answers that have just arrived are earlier, and reach their callers through promises.
+    if (rest.length > 0) soon(() => order.deliver(rest));
+  });
   const hub: EventHub = new EventHub({
     later,
     id: () => relay.id,
@@ -55,6 +64,7 @@ export function openEvents(
       return resultOf(answer, [agent, action.slice(1)]);
     },
   });
+  const order = new AnswerOrder({ hub, later, soon });
   const listen: ClientPort["listen"] = async (kind, key, request, listener) => {
     if (outlineOf(kind).remote === true)
       throw new InvalidOptionError("kind", kind, "one that is not remote: devices have no events");
@@ -63,5 +73,5 @@ export function openEvents(
   };
   const copy = (value: unknown): unknown => codec.clone(value);
   const local = new LocalSubscriptions({ clock, log, later, listen, copy, newId: caller.newId });
-  return { hub, relay, local, listen };
+  return { hub, order, relay, local, listen };
 }

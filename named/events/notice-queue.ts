@@ -2,7 +2,7 @@ import { BatchQueue } from "../../platform/batch-queue.ts";
 import { type Posted, sizeOf } from "./notices.ts";
 
 /** Limit on the notices that wait for one receiver, bytes. */
-const MAX_WAITING_BYTES = 64 * 1024 * 1024;
+export const MAX_WAITING_BYTES: number = 64 * 1024 * 1024;
 
 /** Sends notices in order, one batch at a time. It drops what exceeds its limit or cannot be sent: hubs repair that. */
 export class NoticeQueue extends BatchQueue<Posted> {

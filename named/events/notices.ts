@@ -27,9 +27,9 @@ export interface JoinRequest {
   readonly isRepair: boolean;
 }
 
-/** An event. Those of one agent have consecutive positions. */
+/** An event. Those of one agent have consecutive positions, except that a volatile one has that of the event before it. */
 export interface EventNotice {
-  readonly type: "event";
+  readonly type: "event" | "volatile";
   readonly position: number;
   readonly name: string;
   readonly value: Uint8Array;
@@ -40,9 +40,15 @@ export interface EventNotice {
   readonly replayFor?: string;
 }
 
+/** A watched agent has committed; or these sectors have a new worker, which knows no watches. */
+export type WatchNotice =
+  | { readonly type: "changed" }
+  | { readonly type: "restarted"; readonly sectors: readonly number[] };
+
 /** One message of an agent to a hub. */
 export type Notice =
   | EventNotice
+  | WatchNotice
   | {
       readonly type: "joined";
       readonly id: string;
@@ -63,6 +69,7 @@ export interface Posted {
 export type EventRequest =
   | { readonly type: "confirm" }
   | { readonly type: "deliver"; readonly notices: readonly Posted[] }
+  | Extract<WatchNotice, { type: "restarted" }>
   | { readonly type: "find gone hubs"; readonly hubs: readonly string[] };
 
 /** Whether a transaction failed only because the disk or the store cannot take it now. */
@@ -70,9 +77,14 @@ export function isOutage(error: unknown): boolean {
   return /^MESH_(JOURNAL_DISK|STORE|STORE_FENCED|OVERFLOW_FULL)$/.test(Object(error).code);
 }
 
+/** Whether a notice is for the hub's watches, and not its subscriptions. */
+export function isForWatches(notice: Notice): notice is WatchNotice {
+  return notice.type === "changed" || notice.type === "restarted";
+}
+
 /** An upper estimate of a notice's encoded size, bytes. */
 export function sizeOf(agent: string, notice: Notice): number {
   const own = 256 + 3 * agent.length;
-  if (notice.type !== "event") return own;
+  if (notice.type !== "event" && notice.type !== "volatile") return own;
   return own + notice.value.length + (notice.to?.reduce((sum, id) => sum + id.length + 2, 0) ?? 0);
 }

@@ -55,9 +55,13 @@ export class EventRelay {
     for (const hub of live) this.#missedMs.delete(hub);
     if (request.type === "find gone hubs")
       return request.hubs.filter((hub) => !live.includes(hub) && this.#isOverdue(hub));
-    for (const posted of request.notices)
+    const notices =
+      request.type === "deliver"
+        ? request.notices
+        : live.map((hub) => ({ agent: "", hub, notice: request }));
+    for (const posted of notices)
       if (live.indexOf(posted.hub) > 0) this.#queueOf(posted.hub).add(posted);
-    this.deliver(request.notices.filter(({ hub }) => hub === live[0]));
+    this.deliver(notices.filter(({ hub }) => hub === live[0]));
     return undefined;
   }
 

@@ -34,6 +34,11 @@ export class Subscribers {
   isChecked = false;
   #byUser: Map<string, SubscribedUser> | undefined;
 
+  /** {@link position}, if there are subscribers. */
+  get heardPosition(): number | undefined {
+    return this.byId.size > 0 ? this.position : undefined;
+  }
+
   /** The users of the subscriptions that are not revoked. Only a kind with `allow` pays for this grouping. */
   get users(): Iterable<SubscribedUser> {
     if (this.#byUser === undefined) {
@@ -93,6 +98,12 @@ export interface EventChanges {
   eventBytes: number;
   /** Events for all, while there is no subscriber. One may come before the action ends. */
   unheard?: EventNotice[];
+}
+
+/** The volatile events of one transaction. The `position` of each is the number of its other events before it. */
+export interface VolatileEvents {
+  readonly events: EventNotice[];
+  bytes: number;
 }
 
 /** Undefined for a user that JSON cannot hold, such as one with a cycle. */

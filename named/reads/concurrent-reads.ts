@@ -1,3 +1,4 @@
+import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
@@ -10,6 +11,7 @@ import type { ActionCounters } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
 import { fieldsOf, headerOf, notFound, withoutHeader } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS, errorReply, mayBeBuiltIn, resultReply } from "../calls/calls.ts";
+import type { LargeResults } from "../calls/large-results.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { type JoinRequest, SUBSCRIBE, UNSUBSCRIBE } from "../events/notices.ts";
 import type { SubscriptionActions } from "../events/subscription-actions.ts";
@@ -34,6 +36,7 @@ interface AgentReads {
 type Parts = ReadParts & {
   readonly committer: { isOnDisk(activation: Activation): boolean };
   readonly interrupts: Interrupts;
+  readonly results: LargeResults;
   readonly subscriptions: SubscriptionActions;
 };
 
@@ -141,11 +144,19 @@ export class ConcurrentReads {
         "MESH_TIMEOUT",
         `a read of ${activation.name} took more than ${CALL_TIMEOUT_MS} ms`,
       );
+    const during = activation.awaiting as Transaction;
+    let reply: unknown;
     reads.running++;
-    const reply = await within(thread, CALL_TIMEOUT_MS, this.#run(slot, activation), late).catch(
-      (error) => errorReply(error, plan.maxPayloadBytes),
-    );
+    // Not within the cycle that is routing the call.
     await thawed(thread);
+    try {
+      // A read that awaits nothing is answered at once, ahead of the next commit.
+      reply = this.#run(slot, activation, during);
+      if (reply instanceof Promise)
+        reply = await within(thread, CALL_TIMEOUT_MS, reply, late).finally(() => thawed(thread));
+    } catch (error) {
+      reply = errorReply(error, plan.maxPayloadBytes);
+    }
     if (reply === TOO_LATE) {
       thread.inbox.deliver(slot);
     } else {
@@ -159,11 +170,9 @@ export class ConcurrentReads {
     thread.context.nudge();
   }
 
-  async #run(slot: number, activation: Activation): Promise<unknown> {
-    const { thread } = this.#parts;
-    const during = activation.awaiting as Transaction;
-    // Not within the cycle that is routing the call.
-    await thawed(thread);
+  /** Returns the reply, or a promise of it. */
+  #run(slot: number, activation: Activation, during: Transaction): unknown {
+    const { thread, results } = this.#parts;
     const message = this.#callIn(slot, activation) as Call;
     const call = withoutHeader(message);
     const header = headerOf(message);
@@ -179,15 +188,25 @@ export class ConcurrentReads {
     const read = activation.kind?.reads?.get(actionOf(call) as string) as ActionFunction;
     const counters = activation.kind?.counters.get(actionOf(call) as string) as ActionCounters;
     const endSample = counters.begin(thread.context);
-    try {
-      const result = await runRead(read, ctx, argumentsOf(call));
-      if (isRefusal(result)) throw result;
-      return thread.replyRouter.copyOf(resultReply(result));
-    } catch (error) {
+    const fail = (error: unknown): never => {
       counters.errors++;
-      throw error;
-    } finally {
       endSample?.();
+      throw error;
+    };
+    const replyFor = (result: unknown): unknown => {
+      if (isRefusal(result)) throw result;
+      const position = activation.subscribers?.heardPosition;
+      const reply = thread.replyRouter.copyOf(results.fit(resultReply(result, position), position));
+      endSample?.();
+      return reply;
+    };
+    try {
+      const result = runRead(read, ctx, argumentsOf(call));
+      return isThenable(result)
+        ? Promise.resolve(result).then(replyFor).catch(fail)
+        : replyFor(result);
+    } catch (error) {
+      return fail(error);
     }
   }
 }

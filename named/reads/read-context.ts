@@ -2,6 +2,7 @@ import { namedLog } from "../../actors/cell.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { CallOrigin, ReadContext } from "../../api/named/kind-context.ts";
+import { freeze } from "../../api/protocol/edits.ts";
 import type { Activation } from "../activation.ts";
 import { type CallHeader, fieldsOf } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
@@ -94,6 +95,7 @@ export class CommittedContext implements ReadContext {
     const state = record
       ? this.#activation.committedState()
       : codec.clone(kind?.definition.state(key));
+    // A part that cannot be frozen must not be shared.
     if (freeze(state) && record && !this.#activation.tracked)
       frozenStates.set(record, { revision, state });
     return state;
@@ -131,11 +133,4 @@ function readOnly(name: string, what: string): MeshError {
     "MESH_READ_ONLY",
     `${name}: read, onLoad and onUnload cannot ${what}; use a plain action`,
   );
-}
-
-/** Freezes deeply. False if a part cannot be frozen, such as a Map, so that the value must not be shared. */
-function freeze(value: unknown): boolean {
-  if (typeof value !== "object" || value === null) return true;
-  if (!Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype) return false;
-  return Object.isFrozen(value) || Object.values(Object.freeze(value)).map(freeze).every(Boolean);
 }

@@ -6,6 +6,7 @@ import { argumentsOf, type Call, resultOf } from "../../api/named/call.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { callOf, fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
+import { fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
 import type { Catalog } from "../catalog.ts";
 import { linked } from "../linked-signal.ts";
 import type { Operation, Wait } from "./history.ts";
@@ -57,7 +58,7 @@ export function requesting(
  * called agent stores the result in the same commit as the effect. Nothing else may refer to `call`.
  */
 export function calling(
-  parts: RunParts & { readonly catalog: Catalog },
+  parts: RunParts & Parameters<typeof fetchedAnswer>[0] & { readonly catalog: Catalog },
   run: Run,
   target: number,
   call: Call,
@@ -78,6 +79,8 @@ export function calling(
       answer = await send(run, wait, options.signal, (signal) =>
         cell.ask(target, message, signal === undefined ? options : { ...options, signal }),
       );
+      const large = largeReplyOf(answer);
+      if (large !== undefined) answer = await fetchedAnswer(parts, target, large);
     } catch (error) {
       // The agent's next node knows whether the call has run.
       if (retries === 0 || Object(error).code !== "MESH_CALL_UNCERTAIN") throw error;

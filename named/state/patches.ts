@@ -1,11 +1,12 @@
 /**
  * The state of a patched record: the changes since a revision that the store has. The store has only whole states, so
  * patches occur in snapshots alone. They are one MessagePack array: that revision, and then for each commit its
- * revision and its edits (`state-diff.ts`).
+ * revision and its edits (`api/protocol/edits.ts`).
  */
+
+import { applyEdits, type Edit } from "../../api/protocol/edits.ts";
 import { createRecord, readHead, rowsIn, scheduleIn } from "./record.ts";
 import type { StateCodec } from "./state-codec.ts";
-import { applyEdits, type Edit } from "./state-diff.ts";
 
 /** MessagePack's markers, and the bytes of both with their values. */
 const [ARRAY_32, FLOAT_64] = [0xdd, 0xcb];

@@ -1,4 +1,5 @@
-/** Finds what an action has changed in its copy of a state, as edits that {@link applyEdits} repeats. */
+/** Finds what an action has changed in its copy of a state, as edits that `applyEdits` repeats. */
+import { type Edit, EditType } from "../../api/protocol/edits.ts";
 import {
   checkDense,
   isObject,
@@ -12,9 +13,7 @@ import {
   treeOf,
 } from "./state-tree.ts";
 
-/** `[SET, ...path, value]`, `[DELETE, ...path]` or `[SPLICE, ...path, index, deleted, items]`. They are stored. */
-export type Edit = readonly unknown[];
-const [SET, DELETE, SPLICE] = [0, 1, 2];
+const { SET, DELETE, SPLICE } = EditType;
 
 /** Up to this many new objects, searching the copies for each is faster than looking each copy up. */
 const FEW_OBJECTS = 16;
@@ -296,28 +295,4 @@ function splice(
 ): void {
   edits.push([SPLICE, ...path.slice(0, depth), index, deleted, items]);
   for (const item of items) next.push(treeOf(item, moved, depth + 1));
-}
-
-/** Repeats edits on a decoded state, which it changes. Returns the state. */
-export function applyEdits(state: unknown, stored: readonly Edit[]): unknown {
-  const root = new Map([[0, state]]);
-  const childOf = (parent: unknown, key: unknown): unknown =>
-    parent instanceof Map ? parent.get(key) : Reflect.get(parent as object, key as string);
-  for (const [type, ...rest] of stored) {
-    if (type === SPLICE) {
-      const [index, deleted, items] = rest.splice(-3) as [number, number, unknown[]];
-      const list = [0, ...rest].reduce(childOf, root) as unknown[];
-      const tail = list.splice(index).slice(deleted);
-      for (const item of [...items, ...tail]) list.push(item);
-      continue;
-    }
-    const value = type === SET ? rest.pop() : undefined;
-    const steps = [0, ...rest];
-    const key = steps.pop();
-    const parent = steps.reduce(childOf, root);
-    if (parent instanceof Map) type === SET ? parent.set(key, value) : parent.delete(key);
-    else if (type === SET) Reflect.set(parent as object, key as string, value);
-    else Reflect.deleteProperty(parent as object, key as string);
-  }
-  return root.get(0);
 }

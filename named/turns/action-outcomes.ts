@@ -11,6 +11,7 @@ import { FrameKind } from "../../mailbox/frame.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
+import type { LargeResults } from "../calls/large-results.ts";
 import { isOutage } from "../events/notices.ts";
 import type { ConcurrentReads } from "../reads/concurrent-reads.ts";
 import type { Run } from "../runs/run.ts";
@@ -40,6 +41,7 @@ export type StateInspector = (name: string, kind: string, state: unknown) => str
 export interface OutcomeParts
   extends Pick<ContextParts, "thread" | "codec" | "store" | "callMain" | "events"> {
   readonly reads: ConcurrentReads;
+  readonly results: LargeResults;
   readonly committer: Committer;
   readonly streams: StreamHost;
   readonly table: NameTable;
@@ -230,20 +232,28 @@ export class ActionOutcomes {
   }
 
   /** Throws if the caller could not be sent the result, which must be known before the commit. */
-  resultOutcome({ cell, events, isUnchangedCall }: Transaction, result: unknown): TurnAnswer {
+  resultOutcome(
+    { activation, cell, events, isUnchangedCall }: Transaction,
+    result: unknown,
+  ): TurnAnswer {
     const kind = this.frameKind(cell);
-    const position = kind === FrameKind.ASK ? events?.events.at(-1)?.position : undefined;
+    const position =
+      kind === FrameKind.ASK
+        ? (events?.events.at(-1)?.position ?? activation.subscribers?.heardPosition)
+        : undefined;
     const isMarked = isUnchangedCall && kind === FrameKind.ASK;
     if (position === undefined && !isMarked) {
       if (result === undefined || kind === FrameKind.TELL) return undefined;
       if (typeof result === "number" || typeof result === "boolean") return ready(result);
     }
+    if (kind === FrameKind.ASK) {
+      const reply = isMarked ? { result, isUnchanged: true } : resultReply(result, position);
+      return ready(this.#parts.results.fit(reply, position));
+    }
     const { codec, plan } = this.#thread;
-    let reply = kind === FrameKind.ASK ? resultReply(result, position) : result;
-    if (isMarked) reply = { result, isUnchanged: true };
-    const bytes = codec.encode(reply, "answer");
+    const bytes = codec.encode(result, "answer");
     if (bytes > plan.maxPayloadBytes) throw new PayloadTooLargeError(bytes, plan.maxPayloadBytes);
-    return ready(reply);
+    return ready(result);
   }
 
   /** An error as the answer of an ask, or as the refusal of any other message. */

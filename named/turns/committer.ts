@@ -63,6 +63,8 @@ export interface CommitterParts {
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
   readonly events: EventHost;
+  /** Called in the cycle of each commit that changes an agent. */
+  readonly onChange: (agent: string) => void;
 }
 
 /**
@@ -105,6 +107,7 @@ export class Committer implements SnapshotListener {
     const activation = state as Activation;
     this.watchDisk(activation);
     if (activation.subscribers !== undefined) this.#parts.events.publish(activation.subscribers);
+    this.#parts.onChange(activation.name);
   }
 
   /** Notes that the journal may not have the agent's snapshot on disk yet. */
@@ -366,7 +369,11 @@ export class Committer implements SnapshotListener {
     const { activation, sends, answer } = transaction;
     if (record !== undefined) this.#adopt(transaction, record, snapshot);
     if (activation.snapshot === undefined) activation.isUnsaved = true;
-    if (activation.subscribers !== undefined) this.#parts.events.apply(transaction);
+    if (activation.subscribers !== undefined) {
+      this.#parts.events.apply(transaction);
+      // Volatile events may come without a snapshot.
+      if (record === undefined) this.#parts.events.publish(activation.subscribers);
+    }
     if (transaction.fields !== activation.fields || transaction.isDestroying) {
       activation.fields = transaction.fields;
       this.#parts.writeBehind.noteFields(activation);

@@ -16,6 +16,7 @@ import type { StepContext, StepOptions } from "../../api/named/steps.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
 import type { FeatureRequest } from "../calls/code-features.ts";
+import { type FetchRequest, fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
 import { type Caller, type GetOptions, type Stubs, unknownKind } from "../calls/stubs.ts";
 import type { Catalog, KindEntry } from "../catalog.ts";
 import type { EventHost } from "../events/event-host.ts";
@@ -47,7 +48,9 @@ export interface ContextParts extends RunParts {
   readonly store: StoreAccess;
   readonly events: EventHost;
   /** See `NamedHostOptions.callMain`. */
-  readonly callMain: (request: GroupRequest | EventRequest | FeatureRequest) => Promise<unknown>;
+  readonly callMain: (
+    request: GroupRequest | EventRequest | FeatureRequest | FetchRequest,
+  ) => Promise<unknown>;
   readonly newId: () => string;
   readonly model: ThreadModel | undefined;
 }
@@ -325,7 +328,9 @@ class ActionCaller implements Caller {
     const transaction = this.#transaction;
     transaction.openWaits++;
     try {
-      return await transaction.cell.ask(target, call, options);
+      const answer = await transaction.cell.ask(target, call, options);
+      const large = largeReplyOf(answer);
+      return large === undefined ? answer : await fetchedAnswer(this.#parts, target, large);
     } finally {
       transaction.endWait();
     }

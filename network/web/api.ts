@@ -27,7 +27,7 @@ export interface ClientRequest<User = ClientUser> {
   readonly user: User;
   /**
    * `all` and `find` are asked about as a whole first, and then for each agent: `all` as a "call", and `find` and the
-   * `where` of `all` as a "match". One-way calls and POST are a "call" too.
+   * `where` of `all` as a "match". One-way calls, watches and POST are a "call" too.
    */
   readonly type: "call" | "stream" | "subscribe" | "all" | "find" | "match";
   readonly kind: string;
@@ -57,7 +57,9 @@ export interface ClientLimits {
   readonly maxResultBytes: number;
   /** MESH_SUBSCRIPTION_LIMIT. Default 1,000. */
   readonly maxSubscriptions: number;
-  /** Unsent bytes at which the connection is dropped (MESH_SLOW_READER). Default 8 MiB. */
+  /** MESH_WATCH_LIMIT. Default 1,000. */
+  readonly maxWatches: number;
+  /** Unsent bytes at which the connection is dropped (MESH_SLOW_READER); large results may take 16 times as much. Default 8 MiB. */
   readonly maxBufferedBytes: number;
   /** Requests of any type, and one user's POST requests (MESH_RATE_LIMIT). Default 100,000. */
   readonly requestsPerSecond: number;

@@ -5,6 +5,7 @@ import type { Access, Principal } from "./access.ts";
 import { errorText } from "./answers.ts";
 import type { Credentials } from "./api.ts";
 import { limitError, Rate } from "./limits.ts";
+import { LongFrames, PART_LENGTH } from "./long-frames.ts";
 import type { OutgoingMessage, WebOutbox } from "./outbox.ts";
 import { badFrame, parseFrames } from "./parse-frames.ts";
 import type { SessionLink, WebSession } from "./session.ts";
@@ -18,10 +19,16 @@ const MAX_HELLO_LENGTH = 16 * 1024;
 const IDLE_FRAME_BYTES = 4096;
 /** A batch of this many characters is sent without waiting for the end of the turn. */
 const BATCH_LENGTH = 64 * 1024;
+/** With more unsent bytes than this, a client is behind: it gets no volatile events, and its watches skip values. */
+const BEHIND_BYTES = 16 * 1024;
+/** The long frames that wait may have this many times `maxBufferedBytes`. */
+const LONG_FRAMES_FACTOR = 16;
 
 /** An ordered connection to a client, which may be lost at any time. */
 export interface ClientTransport {
   write(message: OutgoingMessage): void;
+  /** Calls `then` in a later turn, once the network has taken what was written. */
+  whenSent(then: () => void): void;
   /** Ends the connection after what was written. */
   end(mayRetry: boolean): void;
   /** Written, but not yet taken by the network. */
@@ -50,6 +57,10 @@ export class ClientConnection implements SessionLink {
   #session: WebSession | undefined;
   #unsent: string[] | undefined;
   #unsentLength = 0;
+  #readsParts = false;
+  /** Made on first use. */
+  #long: LongFrames | undefined;
+  #isDraining = false;
   #silentMs = 0;
   /** Bytes that have yet to be counted. Negative while values are smaller than the message that brought them. */
   #owedBytes = 0;
@@ -99,7 +110,48 @@ export class ClientConnection implements SessionLink {
     this.#owedBytes += size;
   }
 
-  send(frame: string): void {
+  send(frame: string, agent?: string): void {
+    if (agent === undefined || !(this.#isLong(frame) || this.#long?.has(agent))) {
+      this.#batch(frame);
+      return;
+    }
+    const { limits } = this.#host.access;
+    this.#long ??= new LongFrames();
+    this.#long.add(agent, frame);
+    if (this.#long.length <= LONG_FRAMES_FACTOR * limits.maxBufferedBytes) this.#drain();
+    else this.close(limitError(limits, "maxBufferedBytes"));
+  }
+
+  /** Events are small enough to go whole, and count toward the ordinary limit. */
+  #isLong(frame: string): boolean {
+    return frame.length > PART_LENGTH && this.#readsParts && !frame.startsWith('["event"');
+  }
+
+  holds(agent?: string): boolean {
+    return agent === undefined ? Boolean(this.#long?.length) : this.#long?.has(agent) === true;
+  }
+
+  isBehind(agent: string): boolean {
+    const isBehind = (this.#transport?.bufferedBytes ?? 0) > BEHIND_BYTES || this.holds(agent);
+    if (isBehind) this.#drain();
+    return isBehind;
+  }
+
+  /** Sends more of what waits, when the network has taken the rest. */
+  #drain(): void {
+    if (this.#isDraining) return;
+    this.#isDraining = true;
+    this.flush();
+    this.#transport?.whenSent(() => {
+      this.#isDraining = false;
+      if (this.#transport === undefined) return;
+      for (const frame of this.#long?.take() ?? []) this.#batch(frame);
+      this.#session?.catchUp();
+      if (this.holds()) this.#drain();
+    });
+  }
+
+  #batch(frame: string): void {
     if (this.#unsent === undefined) {
       this.#unsent = [frame];
       this.#host.outbox.schedule(this);
@@ -171,7 +223,8 @@ export class ClientConnection implements SessionLink {
     const [hello, next] = parseFrames(message);
     if (headers === undefined || hello[0] !== "hello" || next !== undefined)
       throw badFrame("expected one hello, and nothing else before the welcome");
-    const [, version, secret, token] = hello;
+    const [, version, secret, token, readsParts] = hello;
+    this.#readsParts = readsParts === true;
     if (version !== CLIENT_PROTOCOL_VERSION)
       throw badFrame(`hello.version: expected ${CLIENT_PROTOCOL_VERSION}, got ${version}`);
     const principal = await access.authenticate({ token: token ?? undefined, headers });

@@ -51,9 +51,16 @@ export class ClientEndpoint implements ConnectionHost {
     const streams = named.kinds.flatMap(({ name, actions }) =>
       Object.keys(actions).flatMap((action) => (actions[action].stream ? `${name}:${action}` : [])),
     );
-    const { maxMessageBytes, maxCalls } = limits;
+    const { maxMessageBytes, maxCalls, maxWatches } = limits;
     const remoteKinds = named.kinds.filter(({ remote }) => remote).map(({ name }) => name);
-    const welcome: ClientWelcome = { maxMessageBytes, maxCalls, timeoutMs, streams, remoteKinds };
+    const welcome: ClientWelcome = {
+      maxMessageBytes,
+      maxCalls,
+      maxWatches,
+      timeoutMs,
+      streams,
+      remoteKinds,
+    };
     this.welcome = JSON.stringify(welcome);
   }
 
@@ -135,10 +142,15 @@ export class ClientEndpoint implements ConnectionHost {
   }
 
   /** Closes every connection, and tells the clients to return. */
+  closeConnections(reason: MeshError): void {
+    for (const connection of this.#connections) connection.close(reason);
+  }
+
+  /** The same, and takes no more. */
   stop(): void {
     this.#stopped = new MeshError("MESH_STOPPED", "the server is stopping");
     this.#cancelTick?.();
-    for (const connection of this.#connections) connection.close(this.#stopped);
+    this.closeConnections(this.#stopped);
     for (const session of this.#sessions.values()) this.#end(session);
   }
 

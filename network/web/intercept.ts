@@ -8,6 +8,8 @@ import { Server as TlsServer } from "node:tls";
 export interface Interceptor {
   request(request: IncomingMessage): ((response: ServerResponse) => unknown) | undefined;
   upgrade(request: IncomingMessage): ((socket: Duplex, head: Buffer) => unknown) | undefined;
+  /** Called by `server.close()`, which would wait for upgraded connections without end. */
+  onClose(): void;
 }
 
 /**
@@ -15,7 +17,7 @@ export interface Interceptor {
  * listeners, which may be added later, from answering too.
  */
 export function intercept(server: Server, routes: Interceptor): () => void {
-  const { emit } = server;
+  const { emit, close } = server;
   let interceptor: Interceptor | undefined = routes;
   const wrapper = (event: string, ...args: [IncomingMessage, Duplex, Buffer]): boolean => {
     const handler = (event === "request" || event === "upgrade") && interceptor?.[event](args[0]);
@@ -25,6 +27,11 @@ export function intercept(server: Server, routes: Interceptor): () => void {
     return true;
   };
   server.emit = wrapper as Server["emit"];
+  const closer: Server["close"] = (callback) => {
+    interceptor?.onClose();
+    return close.call(server, callback);
+  };
+  server.close = closer;
   server.on("upgrade", onOtherUpgrade);
   // An HTTP/2 server emits requests only once it has had a listener for them.
   if (server.listenerCount("stream") === 0) server.on("request", ignore).off("request", ignore);
@@ -32,6 +39,7 @@ export function intercept(server: Server, routes: Interceptor): () => void {
     interceptor = undefined;
     server.off("upgrade", onOtherUpgrade);
     if (server.emit === wrapper) server.emit = emit;
+    if (server.close === closer) server.close = close;
   };
 }
 

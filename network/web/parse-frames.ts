@@ -36,6 +36,7 @@ const FRAMES = new Map<unknown, readonly Field[]>(
       ["events", "an array of names", (names) => Array.isArray(names) && names.every(isText)],
       ["after", "a position or null", (after) => after === null || Number.isFinite(after)],
     ],
+    watch: [...AGENT, text("action"), value("args")],
     read: [ID, count("consumed")],
     resume: [ID, count("consumed"), count("received")],
     cancel: [ID],

@@ -74,6 +74,7 @@ export function serveClients(
       if (asked !== path && asked !== prefix) return undefined;
       return (socket, head) => sockets.accept(request, socket, head, trustOf(request, origins));
     },
+    onClose: () => sockets.dismiss(),
   });
 
   let closing: Promise<void> | undefined;

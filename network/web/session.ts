@@ -7,6 +7,7 @@ import {
   type RequestFrame,
   type StreamFrame,
   type SubscribeFrame,
+  type WatchFrame,
 } from "../../api/protocol/client-frames.ts";
 import { ValueDecoder } from "../../api/protocol/json-values.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
@@ -18,10 +19,16 @@ import { limitError, Rate } from "./limits.ts";
 import { badFrame } from "./parse-frames.ts";
 import { ServedStream } from "./stream.ts";
 import { ServedSubscription, type SubscriptionOwner } from "./subscription.ts";
+import { ServedWatch, type WatchOwner } from "./watch.ts";
 
 /** The connection that a session has now. */
 export interface SessionLink {
-  send(frame: string): void;
+  /** Frames with the same `agent` keep their order. Others may pass a long one. */
+  send(frame: string, agent?: string): void;
+  /** Whether a long frame of this agent, or of any, is still being sent. */
+  holds(agent?: string): boolean;
+  /** Whether the client has yet to take much. If so, {@link WebSession.catchUp} is called later. */
+  isBehind(agent: string): boolean;
   /** Counts toward the limit on bytes a second: a decoded value of this size, or else a frame that did no work. */
   charge(size?: number): void;
   /** Tells the client the reason, and closes the connection. */
@@ -30,9 +37,9 @@ export interface SessionLink {
 
 /**
  * The requests of one client on this server. Calls and streams outlast a connection here, while subscriptions are
- * resumed at their agents. Tables are made on first use, because most clients are idle.
+ * resumed at their agents, and watches begin again. Tables are made on first use, because most clients are idle.
  */
-export class WebSession implements Principal, SubscriptionOwner {
+export class WebSession implements Principal, SubscriptionOwner, WatchOwner {
   user: unknown;
   readonly identity: string;
   readonly isNamed: boolean;
@@ -46,6 +53,9 @@ export class WebSession implements Principal, SubscriptionOwner {
   /** Running calls. Only those with a signal have a controller. */
   #calls: Map<number, AbortController | undefined> | undefined;
   #streams: Map<number, ServedStream> | undefined;
+  #watches: Map<number, ServedWatch> | undefined;
+  /** The watches that have a result which the client lacks. */
+  #postponed: Set<ServedWatch> | undefined;
   /** By channel. */
   #subscriptions: (ServedSubscription | undefined)[] | undefined;
   /** The subscriptions of earlier connections that have not been resumed, by id. */
@@ -73,8 +83,33 @@ export class WebSession implements Principal, SubscriptionOwner {
     this.#restartsSubscriptions = wasDisconnected;
   }
 
-  send(frame: string): void {
-    this.link?.send(frame);
+  send(frame: string, agent?: string): void {
+    this.link?.send(frame, agent);
+  }
+
+  isBehind(agent: string): boolean {
+    return this.link?.isBehind(agent) === true;
+  }
+
+  postpones(watch: ServedWatch): boolean {
+    if (!this.isBehind(watch.agent)) return false;
+    this.#postponed ??= new Set();
+    this.#postponed.add(watch);
+    return true;
+  }
+
+  forget(watch: ServedWatch): void {
+    if (this.#watches?.get(watch.id) === watch) this.#watches.delete(watch.id);
+    this.#postponed?.delete(watch);
+  }
+
+  /** Sends the postponed results of an agent's watches, or else of all that would not wait behind a long frame. */
+  catchUp(agent?: string): void {
+    for (const watch of this.#postponed ?? []) {
+      if (agent === undefined ? this.link?.holds(watch.agent) : watch.agent !== agent) continue;
+      this.#postponed?.delete(watch);
+      watch.catchUp();
+    }
   }
 
   /** Handles a frame. A failure ends only its request. */
@@ -124,6 +159,7 @@ export class WebSession implements Principal, SubscriptionOwner {
     if (graceMs === undefined)
       for (const subscription of this.#detached?.values() ?? []) void subscription.end();
     this.#subscriptions = undefined;
+    for (const watch of this.#watches?.values() ?? []) watch.close();
     for (const stream of this.#streams?.values() ?? []) stream.pause();
   }
 
@@ -133,7 +169,7 @@ export class WebSession implements Principal, SubscriptionOwner {
     this.#streams = undefined;
   }
 
-  #open(frame: ClientCallFrame | StreamFrame | SubscribeFrame, nowMs: number): void {
+  #open(frame: ClientCallFrame | StreamFrame | SubscribeFrame | WatchFrame, nowMs: number): void {
     const { limits } = this.#access;
     // A resent call that is still running will be answered on this connection.
     if (this.#calls?.has(frame[1])) {
@@ -144,9 +180,14 @@ export class WebSession implements Principal, SubscriptionOwner {
     if (!this.#rate.take(1, limits.requestsPerSecond, nowMs))
       throw limitError(limits, "requestsPerSecond");
     if (frame[0] === "call") this.#call(frame);
-    else if (this.#streams?.has(frame[1]) || this.#subscriptionOf(frame[1]))
+    else if (
+      this.#streams?.has(frame[1]) ||
+      this.#watches?.has(frame[1]) ||
+      this.#subscriptionOf(frame[1])
+    )
       throw badFrame(`id: ${frame[1]} is in use`);
     else if (frame[0] === "subscribe") this.#subscribe(frame);
+    else if (frame[0] === "watch") this.#watch(frame);
     else this.#stream(frame);
   }
 
@@ -162,8 +203,10 @@ export class WebSession implements Principal, SubscriptionOwner {
     if (abort !== undefined) options.signal = abort.signal;
     if (options.oneWay !== true) options.timeoutMs = Math.min(timeoutMs, limits.maxTimeoutMs);
     const answer = (frame: string): void => {
+      const agent = `${kind}:${key}`;
       calls.delete(id);
-      this.send(frame);
+      this.catchUp(agent);
+      this.send(frame, agent);
     };
     const request = { user, type: "call", kind, key, action } as const;
     const fail = (error: unknown): void => answer(this.#errorFrame(id, error, request));
@@ -203,7 +246,7 @@ export class WebSession implements Principal, SubscriptionOwner {
     const stream = new ServedStream(
       id,
       readAhead,
-      (frame) => this.send(frame),
+      (frame) => this.send(frame, `${kind}:${key}`),
       (error) => this.#errorFrame(id, error, request),
     );
     this.#streams.set(id, stream);
@@ -248,11 +291,17 @@ export class WebSession implements Principal, SubscriptionOwner {
     const { user } = this;
     const { limits, named } = this.#access;
     this.#subscriptions ??= [undefined];
-    const free = this.#subscriptions.indexOf(undefined);
+    // Events of a channel's earlier subscription may still wait behind a long frame.
+    const free = this.link?.holds() ? -1 : this.#subscriptions.indexOf(undefined);
     const channel = free < 0 ? this.#subscriptions.length : free;
     if (channel >= limits.maxSubscriptions) throw limitError(limits, "maxSubscriptions");
-    const subscription = new ServedSubscription(this, id, channel, events, (error) =>
-      this.#errorFrame(id, error, { kind, key }),
+    const subscription = new ServedSubscription(
+      this,
+      id,
+      channel,
+      `${kind}:${key}`,
+      events,
+      (error) => this.#errorFrame(id, error, { kind, key }),
     );
     this.#subscriptions[channel] = subscription;
     const fail = (error: unknown): void => subscription.onError(error);
@@ -266,13 +315,35 @@ export class WebSession implements Principal, SubscriptionOwner {
     });
   }
 
+  #watch([, id, kind, key, action, encoded]: WatchFrame): void {
+    const { user } = this;
+    const { limits, named, errors } = this.#access;
+    this.#watches ??= new Map();
+    if (this.#watches.size >= limits.maxWatches) throw limitError(limits, "maxWatches");
+    const args = this.#decode(encoded, "args") as unknown[];
+    const request = { user, type: "call", kind, key, action } as const;
+    const watch = new ServedWatch(this, id, `${kind}:${key}`, (error) =>
+      errors.explain(error, request),
+    );
+    this.#watches.set(id, watch);
+    const open = (): (() => void) => {
+      this.#access.checkCall(kind, action, args, false);
+      return named.port.watch(kind, key, action, args, { user, session: this.#secret }, watch);
+    };
+    this.#admit(
+      request,
+      (error) => watch.onEnd(error),
+      () => watch.start(open),
+    );
+  }
+
   #resume(id: number, consumed: number, received: number): void {
     const stream = this.#streams?.get(id);
     if (stream === undefined) {
       const text = "the connection was lost and this request cannot be resumed; it may have run";
       throw new MeshError("MESH_CALL_UNCERTAIN", text);
     }
-    stream.resume(received, (frame) => this.send(frame));
+    stream.resume(received);
     stream.read(consumed);
     this.link?.charge();
   }
@@ -280,7 +351,9 @@ export class WebSession implements Principal, SubscriptionOwner {
   async #cancel(id: number): Promise<void> {
     const stream = this.#streams?.get(id);
     const subscription = this.#subscriptionOf(id);
-    if (!stream && !subscription) this.link?.charge();
+    const watch = this.#watches?.get(id);
+    if (!stream && !subscription && !watch) this.link?.charge();
+    watch?.close();
     if (this.#calls?.has(id)) return this.#calls.get(id)?.abort();
     this.#streams?.delete(id);
     if (subscription?.isClosing) return this.link?.charge();
@@ -290,7 +363,7 @@ export class WebSession implements Principal, SubscriptionOwner {
       await stream.cancel();
       this.#closing--;
     }
-    this.send(resultFrame(id));
+    this.send(resultFrame(id), subscription?.agent);
   }
 
   #errorFrame(id: number, thrown: unknown, subject?: Subject): string {

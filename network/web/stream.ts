@@ -9,8 +9,9 @@ export class ServedStream {
   readonly #readAhead: number;
   readonly #errorFrame: (error: unknown) => string;
   readonly #abort = new AbortController();
-  /** Undefined from the loss of a connection until `resume`. */
-  #send: ((frame: string) => void) | undefined;
+  readonly #send: (frame: string) => void;
+  /** From the loss of a connection until `resume`. */
+  #isPaused = false;
   #source: AsyncIterator<unknown> | undefined;
   /** The frames after the first `#consumed`. */
   readonly #kept: string[] = [];
@@ -54,14 +55,14 @@ export class ServedStream {
   }
 
   pause(): void {
-    this.#send = undefined;
+    this.#isPaused = true;
   }
 
   /** If paused, resends the frames after the first `received`. */
-  resume(received: number, send: (frame: string) => void): void {
-    if (this.#send !== undefined) return;
-    this.#send = send;
-    for (const frame of this.#kept.slice(received - this.#consumed)) send(frame);
+  resume(received: number): void {
+    if (!this.#isPaused) return;
+    this.#isPaused = false;
+    for (const frame of this.#kept.slice(received - this.#consumed)) this.#send(frame);
   }
 
   /** Sends nothing more. Resolves when the source has closed, and never rejects. */
@@ -99,6 +100,6 @@ export class ServedStream {
   #emit(frame: string): void {
     this.#kept.push(frame);
     this.#keptLength += frame.length;
-    this.#send?.(frame);
+    if (!this.#isPaused) this.#send(frame);
   }
 }

@@ -21,7 +21,9 @@ function eventFrame(event: AgentEvent, channel: number): string {
 
 /** The session of a subscription. */
 export interface SubscriptionOwner {
-  send(frame: string): void;
+  send(frame: string, agent: string): void;
+  /** Whether the client has yet to take much of what was sent. */
+  isBehind(agent: string): boolean;
   /** The subscription has ended, so its channel is free. */
   release(subscription: ServedSubscription): void;
 }
@@ -30,6 +32,7 @@ export interface SubscriptionOwner {
 export class ServedSubscription implements EventListener {
   readonly id: number;
   readonly channel: number;
+  readonly agent: string;
   isClosing = false;
   readonly #names: readonly string[];
   readonly #errorFrame: (error: unknown) => string;
@@ -45,6 +48,7 @@ export class ServedSubscription implements EventListener {
     owner: SubscriptionOwner,
     id: number,
     channel: number,
+    agent: string,
     names: readonly string[],
     errorFrame: (error: unknown) => string,
   ) {
@@ -52,6 +56,7 @@ export class ServedSubscription implements EventListener {
     this.#owner = owner;
     this.id = id;
     this.channel = channel;
+    this.agent = agent;
     this.#names = [...new Set(names)];
   }
 
@@ -80,6 +85,11 @@ export class ServedSubscription implements EventListener {
   }
 
   onEvent(event: AgentEvent): void {
+    if (
+      event.isVolatile &&
+      (!this.#names.includes(event.name) || this.#owner?.isBehind(this.agent))
+    )
+      return;
     this.#skipped = this.#names.includes(event.name) ? undefined : event.position;
     if (this.#skipped !== undefined) return;
     try {
@@ -96,7 +106,7 @@ export class ServedSubscription implements EventListener {
 
   onError(error: unknown): void {
     this.#owner?.release(this);
-    this.#owner?.send(this.#errorFrame(error));
+    this.#owner?.send(this.#errorFrame(error), this.agent);
     this.#owner = undefined;
   }
 
@@ -128,7 +138,7 @@ export class ServedSubscription implements EventListener {
   }
 
   #send(frame: string): void {
-    if (this.#early === undefined) this.#owner?.send(frame);
+    if (this.#early === undefined) this.#owner?.send(frame, this.agent);
     else this.#early.push(frame);
   }
 }

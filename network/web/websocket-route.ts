@@ -1,7 +1,14 @@
 /** Carries the client protocol over WebSockets. */
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
-import { framed, ServedSocket, SocketServer, WebSocket } from "../../platform/websocket.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import {
+  framed,
+  ServedSocket,
+  SHUTDOWN_MS,
+  SocketServer,
+  WebSocket,
+} from "../../platform/websocket.ts";
 import type { ClientConnection, ClientTransport } from "./connection.ts";
 import type { ClientEndpoint } from "./endpoint.ts";
 import { credentialHeaders, originError, type Trust } from "./origins.ts";
@@ -22,6 +29,10 @@ class ClientSocket extends ServedSocket implements ClientTransport {
   write(message: OutgoingMessage): void {
     message.bytes ??= framed(message.text);
     if (this.readyState === WebSocket.OPEN) this.stream.write(message.bytes);
+  }
+
+  whenSent(then: () => void): void {
+    if (this.readyState === WebSocket.OPEN) this.stream.write("", () => setImmediate(then));
   }
 
   end(mayRetry: boolean): void {
@@ -63,6 +74,15 @@ export class WebSocketRoute {
     this.#server.accept(request, stream, head, (socket) => {
       socket.connection = this.#endpoint.open(socket, credentialHeaders(request.headers, trust));
     });
+  }
+
+  /** Sends the clients away, and cuts off those that do not answer. */
+  dismiss(): void {
+    this.#endpoint.closeConnections(new MeshError("MESH_STOPPED", "the server is closing"));
+    const sockets = [...this.#server.sockets];
+    setTimeout(() => {
+      for (const socket of sockets) socket.terminate();
+    }, SHUTDOWN_MS).unref();
   }
 
   /** Stops the endpoint, and cuts off the clients that do not answer. */

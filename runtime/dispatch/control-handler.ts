@@ -113,6 +113,10 @@ export class ControlHandler {
         return this.#dispatcher.hooks.named?.syncIndex(request);
       case "check-access":
         return this.#dispatcher.hooks.named?.checkAccess(request);
+      case "watch-reads":
+        return this.#dispatcher.hooks.named?.watchReads(request);
+      case "result-part":
+        return this.#dispatcher.hooks.named?.resultPart(request);
       case "inspect-named":
         return this.#dispatcher.hooks.named?.details(request.name);
       case "count-calls":

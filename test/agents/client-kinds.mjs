@@ -15,6 +15,7 @@ export const room = defineKind({
   },
   actions: {
     state: (ctx) => ctx.state,
+    lines: { read: (ctx) => ctx.state.lines },
     echo: (_, value) => value,
     who: (ctx) => ctx.caller.user,
     sweep: () => "swept",

@@ -38,7 +38,7 @@ export const feed = defineKind({
     },
     *large(ctx) {
       try {
-        yield "x".repeat(100_000);
+        yield "x".repeat(17 * 2 ** 20);
       } finally {
         ctx.state.closed++;
       }

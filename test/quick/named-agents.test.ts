@@ -107,7 +107,7 @@ describe("a mesh with only kinds", () => {
   test("rolls back when the result or the state cannot be copied", async () => {
     const cases = {
       MESH_UNSUPPORTED_VALUE: (ctx) => void (ctx.state.bad = () => 1),
-      MESH_PAYLOAD_TOO_LARGE: (ctx) => (ctx.state.bad = "x".repeat(70_000)),
+      MESH_PAYLOAD_TOO_LARGE: (ctx) => (ctx.state.bad = "x").repeat(17 * 2 ** 20),
       MESH_SEND_LIMIT: (ctx) => {
         for (ctx.state.bad = 0; ; ) ctx.get("counter", "never", { oneWay: true }).add();
       },

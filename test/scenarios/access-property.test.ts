@@ -59,6 +59,9 @@ const WAYS = {
     client.subscribe("board", key, { changed: got }, { onError() {} }),
   subscribeAsUser: ({ mesh, id, key }, got) =>
     mesh.subscribe("board", key, { changed: got }, { user: { id } }),
+  watch: async ({ client, key }, got) => (await client.watch("board", key).state()).subscribe(got),
+  watchAsUser: async ({ mesh, id, key }, got) =>
+    (await mesh.watch("board", key, { user: { id } }).state()).subscribe(got),
   setMembers: ({ client, key, members }, got) =>
     client.get("board", key).setMembers(members).then(got),
   remove: ({ client, key, n }, got) => n < 10 && client.get("board", key).remove().then(got),
@@ -152,6 +155,15 @@ test("no user receives a value or causes a change that the rule forbade at that 
   const { oneWay, ...answering } = WAYS;
   expect([...received].sort()).toEqual(Object.keys(answering).sort());
   expect([...refused]).toEqual(
-    expect.arrayContaining(["call", "read", "keyed", "stream", "post", "asUser", "subscribe"]),
+    expect.arrayContaining([
+      "call",
+      "read",
+      "keyed",
+      "stream",
+      "post",
+      "asUser",
+      "subscribe",
+      "watch",
+    ]),
   );
 }, 600_000);

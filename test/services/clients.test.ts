@@ -216,7 +216,7 @@ async function cluster(kinds = CLIENT_KINDS) {
   return { start: (name) => createMesh(optionsOf(name)), startProgram };
 }
 
-/** Counts up in eight rooms, and listens to them. `optionsOf` gives the options of a call. */
+/** Counts up in eight rooms, and listens to and watches them. `optionsOf` gives the options of a call. */
 async function talk(mesh, prefix, subscribing = {}, optionsOf = (_) => ({})) {
   let isTalking = true;
   onTestFinished(() => {
@@ -230,14 +230,18 @@ async function talk(mesh, prefix, subscribing = {}, optionsOf = (_) => ({})) {
       { line: (n) => heard.push(n) },
       { ...subscribing, onGap: () => heard.push("gap") },
     );
+    const lines = await mesh.watch("room", key, subscribing).lines();
+    const lengths = [];
+    lines.subscribe(({ length }) => lengths.push(length));
     const count = async () => {
       for (let n = 1; isTalking; n++) {
         const room = mesh.get("room", key, { timeoutMs: 90_000, ...optionsOf(n) });
         answers.push(await room.say(n).catch(String));
+        if (lines.error === undefined) expect(lines.value).toHaveLength(n);
         await new Promise((resolve) => setTimeout(resolve, 20));
       }
     };
-    return { key, heard, answers, counting: count() };
+    return { key, heard, answers, lines, lengths, counting: count() };
   };
   const rooms = await Promise.all(numbers(8).map((n) => enter(prefix + n)));
   return {
@@ -254,10 +258,12 @@ async function talk(mesh, prefix, subscribing = {}, optionsOf = (_) => ({})) {
     /** Each call has run once, and each event was heard once, in order, or is covered by a gap. */
     async check() {
       isTalking = false;
-      for (const { key, heard, answers, counting } of rooms) {
+      for (const { key, heard, answers, lines, lengths, counting } of rooms) {
         await counting;
         const all = numbers(answers.length);
         expect(answers).toEqual(all);
+        await expect.poll(() => lines.value, { timeout: 60_000 }).toEqual(all);
+        expect(lengths).toEqual(lengths.toSorted((a, b) => a - b));
         expect(await mesh.get("room", key).state()).toMatchObject({ lines: all, online: ["ada"] });
         expect(heard.filter((n) => n !== "gap")).toEqual(all.filter((n) => heard.includes(n)));
         expect(

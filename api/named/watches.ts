@@ -1,0 +1,71 @@
+// Kept in the declarations: they use AsyncDisposable, which the default libraries of tsc lack.
+/// <reference lib="esnext.disposable" preserve="true" />
+import type { ArgumentsOf, KindAt, KindName, ResultOf, UntypedKinds } from "./handle.ts";
+import type { Kind } from "./kind.ts";
+
+/** The result of a `read` action, kept up to date. It is a Svelte store. */
+export interface Watch<Value = unknown> extends AsyncDisposable {
+  /** The latest result. It is frozen, and the parts that a change leaves alone keep their identity. */
+  readonly value: Value;
+  /** Set while the read fails, and after MESH_FORBIDDEN, which closes the watch. `value` is then the last result. */
+  readonly error: (Error & { readonly code?: string }) | undefined;
+  /** While it is "offline", `value` may be out of date. */
+  readonly status: "live" | "offline" | "closed";
+  /** Calls `listener` now, and at each change of `value` or `error`. Returns a function that stops that. */
+  subscribe(listener: (value: Value, error: Watch["error"]) => unknown): () => void;
+  /** No listener is called after it. */
+  close(): Promise<void>;
+}
+
+/** Options of `watch`. */
+export interface WatchOptions {
+  /** The time for the first value, ms. Default: that of a call. */
+  readonly timeoutMs?: number;
+  /** Closes the watch, or before its first value rejects with the signal's reason. */
+  readonly signal?: AbortSignal;
+  /** Resolves even if the first read fails or is late, with `error` set and no `value` yet. Default false. */
+  readonly allowError?: boolean;
+  /** Called when `status` changes. */
+  readonly onStatus?: (status: Watch["status"]) => unknown;
+  /** Only in the mesh's own process: watches as this user, as the option `user` of `get` does. */
+  readonly user?: unknown;
+}
+
+/** The names of a kind's `read` actions. */
+export type ReadName<Of extends Kind> = string extends keyof Of["actions"]
+  ? string
+  : {
+      [Name in keyof Of["actions"] & string]: Of["actions"][Name] extends { read: unknown }
+        ? Name
+        : never;
+    }[keyof Of["actions"] & string];
+
+/** A named agent with one method for each `read` action. `Missing` is added to the type of a value. */
+export type WatchHandle<Of extends Kind, Missing = never> = {
+  readonly [Name in ReadName<Of> & keyof Of["actions"]]: (
+    ...args: ArgumentsOf<Of["actions"][Name]>
+  ) => Promise<Watch<ResultOf<Of["actions"][Name]> | Missing>>;
+};
+
+/** Access to the reads of named agents as live values. */
+export interface WatchAccess<Kinds = UntypedKinds> {
+  /**
+   * A handle whose calls resolve with a {@link Watch} of a `read` action, once it has its first value. They create no
+   * agent, and reject with what the read threw, MESH_FORBIDDEN, MESH_NOT_A_READ, MESH_WATCH_LIMIT or MESH_TIMEOUT.
+   *
+   * @example
+   * const cards = await client.watch("board", "plans").cards("todo");
+   * cards.subscribe(show);
+   */
+  watch<Name extends KindName<Kinds>>(
+    kind: Name,
+    key: string,
+    options?: WatchOptions & { readonly allowError?: false },
+  ): WatchHandle<KindAt<Kinds, Name>>;
+  /** The same for a watch that may have no value yet. */
+  watch<Name extends KindName<Kinds>>(
+    kind: Name,
+    key: string,
+    options: WatchOptions,
+  ): WatchHandle<KindAt<Kinds, Name>, undefined>;
+}

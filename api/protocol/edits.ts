@@ -1,0 +1,75 @@
+/** Changes of a value as data. Stored states and watched reads both use them. */
+
+/** `[SET, ...path, value]`, `[DELETE, ...path]` or `[SPLICE, ...path, index, deleted, items]`. They are stored. */
+export type Edit = readonly unknown[];
+/** The first element of an {@link Edit}. */
+export const EditType = { SET: 0, DELETE: 1, SPLICE: 2 } as const;
+
+/** Items that are passed to one call as arguments. */
+const CHUNK = 8192;
+
+/** The member of an object, list or Map. */
+export function memberOf(parent: object, key: unknown): unknown {
+  return parent instanceof Map ? parent.get(key) : parent[key as keyof object];
+}
+
+function put(parent: object, key: unknown, value: unknown): void {
+  if (parent instanceof Map) parent.set(key, value);
+  else Reflect.set(parent, key as string, value);
+}
+
+/** The value after the edits. It shares what they leave alone with `value`. `copies` gets the objects that are new. */
+export function applyEdits(
+  value: unknown,
+  edits: readonly Edit[],
+  copies: Set<object> = new Set(),
+): unknown {
+  const root = new Map([[0, value]]);
+  const open = (parent: object, key: unknown): object => {
+    const old = memberOf(parent, key) as object;
+    if (copies.has(old)) return old;
+    // V8's `slice` takes forty times as long for a frozen list.
+    const copy = Array.isArray(old)
+      ? Array.from(old)
+      : old instanceof Map
+        ? new Map(old)
+        : { ...old };
+    copies.add(copy);
+    put(parent, key, copy);
+    return copy;
+  };
+  for (const [type, ...rest] of edits) {
+    const path = [0, ...rest];
+    if (type === EditType.SPLICE) {
+      const [index, deleted, items] = path.splice(-3) as [number, number, unknown[]];
+      const list = path.reduce<object>(open, root) as unknown[];
+      list.splice(index, deleted);
+      for (let at = 0; at < items.length; at += CHUNK)
+        list.splice(index + at, 0, ...items.slice(at, at + CHUNK));
+      continue;
+    }
+    const member = type === EditType.SET ? path.pop() : undefined;
+    const key = path.pop();
+    const parent = path.reduce<object>(open, root);
+    if (type === EditType.SET) put(parent, key, member);
+    else if (parent instanceof Map) parent.delete(key);
+    else Reflect.deleteProperty(parent, key as string);
+  }
+  return root.get(0);
+}
+
+/** {@link applyEdits} for a value that is shared, and so is frozen. It freezes the edits too. */
+export function applyFrozen(value: unknown, edits: readonly Edit[]): unknown {
+  const copies = new Set<object>();
+  freeze(edits);
+  const next = applyEdits(value, edits, copies);
+  for (const copy of copies) Object.freeze(copy);
+  return next;
+}
+
+/** Freezes deeply. False if a part cannot be frozen, such as a Map. */
+export function freeze(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return true;
+  if (!Array.isArray(value) && Object.getPrototypeOf(value) !== Object.prototype) return false;
+  return Object.isFrozen(value) || Object.values(Object.freeze(value)).map(freeze).every(Boolean);
+}

@@ -1,0 +1,175 @@
+/** Results that do not fit a message. The worker keeps their bytes, and the caller's main thread fetches them in parts. */
+import type { ControlSender } from "../../actors/messaging/control-sender.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import type { ResultPartRequest } from "../../actors/thread/control-requests.ts";
+import { MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
+import type { Answer } from "../../api/actor/result.ts";
+import type { LargeReply } from "../../api/named/call.ts";
+import { MAX_STATE_BYTES } from "../state/record.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+
+/** What a reply may have besides a result or a part, bytes. */
+export const ENVELOPE_BYTES = 256;
+/** Limit on the results that a worker keeps, bytes. */
+const MAX_KEPT_BYTES = 256 * 1024 * 1024;
+/** A result that is not asked for during one such period is dropped, ms. */
+const KEEP_MS = 30_000;
+/** Parts of one result that are asked for at a time, and how long each may take, ms. */
+const [WINDOW, PART_MS] = [4, 10_000];
+
+/** A worker asks main to fetch a result for one of its actions. */
+export interface FetchRequest {
+  readonly type: "fetch result";
+  readonly target: number;
+  readonly reply: LargeReply;
+}
+
+interface KeptResult {
+  readonly id: string;
+  readonly bytes: Buffer;
+  readers: number;
+  isUsed: boolean;
+}
+
+/** The reply of an answer, if it stands for one that has to be fetched. */
+export function largeReplyOf(answer: Answer): LargeReply | undefined {
+  const reply = answer.state === 1 ? (answer.value as Partial<LargeReply> | null) : undefined;
+  return typeof reply === "object" && reply?.large !== undefined
+    ? (reply as LargeReply)
+    : undefined;
+}
+
+/** For an action: the answer that a {@link LargeReply} from the coordinator `target` stands for. */
+export async function fetchedAnswer(
+  {
+    callMain,
+    codec,
+  }: { callMain(request: FetchRequest): Promise<unknown>; readonly codec: StateCodec },
+  target: number,
+  reply: LargeReply,
+): Promise<Answer> {
+  const bytes = await callMain({ type: "fetch result", target, reply });
+  return { state: 1, value: codec.decode(bytes as Uint8Array) };
+}
+
+/** The encoding of a result in the thread's scratch buffer. Throws MESH_PAYLOAD_TOO_LARGE. */
+export function encodeResult({ codec }: Pick<ThreadContext, "codec">, value: unknown): Uint8Array {
+  const length = codec.encodeKeyed(value, "answer");
+  if (length <= MAX_STATE_BYTES + ENVELOPE_BYTES) return codec.bytes.subarray(0, length);
+  const text = `the result is ${length} bytes, at most ${MAX_STATE_BYTES}; return it in pages`;
+  throw new MeshError("MESH_PAYLOAD_TOO_LARGE", text);
+}
+
+/** The worker's end. */
+export class LargeResults {
+  readonly #thread: ThreadContext;
+  readonly #newId: () => string;
+  readonly #kept = new Map<string, KeptResult>();
+  #latest: KeptResult | undefined;
+  #bytes = 0;
+  #isSweeping = false;
+
+  constructor(thread: ThreadContext, newId: () => string) {
+    this.#thread = thread;
+    this.#newId = newId;
+  }
+
+  /** A reply that fits a message: `reply` itself, or a {@link LargeReply}. Throws MESH_PAYLOAD_TOO_LARGE and MESH_BUSY. */
+  fit(reply: unknown, position: number | undefined): unknown {
+    const { codec, plan, view } = this.#thread;
+    const length = codec.encode(reply, "answer");
+    if (length <= plan.maxPayloadBytes) return reply;
+    // A caller on a node of an earlier release could not fetch it.
+    if (view.names?.peersReadPatches === false)
+      throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
+    return { ...this.keep(encodeResult(this.#thread, reply)), position };
+  }
+
+  /** Keeps a copy until it has been fetched. Throws MESH_BUSY. */
+  keep(bytes: Uint8Array): LargeReply {
+    // Many pages that open at once read the same.
+    if (this.#latest?.bytes.equals(bytes) !== true) {
+      if (this.#bytes > MAX_KEPT_BYTES) {
+        const text = `large results of ${MAX_KEPT_BYTES} bytes wait for their callers; retry later`;
+        throw new MeshError("MESH_BUSY", text);
+      }
+      this.#latest = { id: this.#newId(), bytes: Buffer.from(bytes), readers: 0, isUsed: true };
+      this.#kept.set(this.#latest.id, this.#latest);
+      this.#bytes += bytes.length;
+      if (!this.#isSweeping) this.#sweep();
+    }
+    const kept = this.#latest as KeptResult;
+    kept.readers++;
+    kept.isUsed = true;
+    return { large: kept.id, length: bytes.length };
+  }
+
+  /** Has no `bytes` if the result is gone. */
+  part({ id, from, to }: ResultPartRequest): { readonly bytes?: Uint8Array } {
+    const kept = this.#kept.get(id);
+    if (kept === undefined) return {};
+    kept.isUsed = true;
+    if (to >= kept.bytes.length && --kept.readers === 0) this.#drop(kept);
+    return { bytes: kept.bytes.subarray(from, to) };
+  }
+
+  #drop(kept: KeptResult): void {
+    this.#kept.delete(kept.id);
+    this.#bytes -= kept.bytes.length;
+    if (this.#latest === kept) this.#latest = undefined;
+  }
+
+  #sweep(): void {
+    const { wheel, ports } = this.#thread;
+    for (const kept of this.#kept.values()) {
+      if (!kept.isUsed) this.#drop(kept);
+      kept.isUsed = false;
+    }
+    this.#isSweeping = this.#kept.size > 0;
+    if (this.#isSweeping)
+      wheel.schedule(ports.clock.nowMs() + KEEP_MS, { onTimer: () => this.#sweep() }, 0);
+  }
+}
+
+/** Main's end. */
+export class ResultFetcher {
+  readonly #requests: Pick<ControlSender, "ask">;
+  readonly #partBytes: number;
+  /** By coordinator, its latest fetch. They take turns, which limits the parts that are on their way. */
+  readonly #latest = new Map<number, Promise<unknown>>();
+
+  constructor(requests: Pick<ControlSender, "ask">, maxPayloadBytes: number) {
+    this.#requests = requests;
+    this.#partBytes = maxPayloadBytes - ENVELOPE_BYTES;
+  }
+
+  /** The encoded reply, from the worker of the coordinator `target`. Rejects with MESH_CALL_UNCERTAIN. */
+  fetch(target: number, reply: LargeReply): Promise<Uint8Array> {
+    const fetched = Promise.resolve(this.#latest.get(target)).then(() =>
+      this.#fetch(target, reply),
+    );
+    const ignore = (): void => {};
+    this.#latest.set(target, fetched.then(ignore, ignore));
+    return fetched;
+  }
+
+  async #fetch(target: number, { large: id, length }: LargeReply): Promise<Uint8Array> {
+    const whole = new Uint8Array(length);
+    let next = 0;
+    const work = async (): Promise<void> => {
+      while (next < length) {
+        const from = next;
+        next += this.#partBytes;
+        const request = { verb: "result-part", id, from, to: next } as const;
+        const { bytes } = Object(await this.#requests.ask(target, request, PART_MS));
+        if (bytes === undefined) {
+          const text = "the call has run, but its large result was lost in a restart or a move";
+          throw new MeshError("MESH_CALL_UNCERTAIN", text);
+        }
+        whole.set(bytes, from);
+      }
+    };
+    await Promise.all(Array.from({ length: WINDOW }, work));
+    return whole;
+  }
+}

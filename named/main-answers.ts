@@ -1,0 +1,53 @@
+import { coordinatorOfName } from "../actors/thread/addresses.ts";
+import type { Answer } from "../api/actor/result.ts";
+import { agentOf, type Call } from "../api/named/call.ts";
+import type { Topology } from "../coordination/topology/topology.ts";
+import { fieldsOf, headerOf } from "./calls/call-header.ts";
+import { largeReplyOf, type ResultFetcher } from "./calls/large-results.ts";
+import type { AnswerOrder } from "./events/answer-order.ts";
+import type { StateCodec } from "./state/state-codec.ts";
+import type { WatchHub } from "./watches/watch-hub.ts";
+
+/** The dependencies of {@link completeAnswer}. */
+export interface AnswerParts {
+  readonly topology: Topology;
+  readonly codec: StateCodec;
+  readonly fetcher: ResultFetcher;
+  readonly order: AnswerOrder;
+  readonly watches: WatchHub;
+}
+
+/**
+ * Withholds an answer that has reached main until it is whole and `confirmed`, its caller's watches show the call, and
+ * the agent's earlier answers and events have been handed over. Undefined if there is nothing to wait for.
+ */
+export function completeAnswer(
+  parts: AnswerParts,
+  answer: Answer,
+  call: Call,
+  confirmed?: Promise<Answer>,
+): Promise<Answer> | undefined {
+  if (answer.state !== 1) return confirmed;
+  const { order, watches } = parts;
+  const agent = agentOf(call);
+  const reply = answer.value as { readonly position?: number } | null;
+  const position = (typeof reply === "object" ? reply?.position : 0) ?? 0;
+  const shown = watches.isActive
+    ? watches.current(agent, fieldsOf(headerOf(call)).ticket?.session ?? "")
+    : undefined;
+  const isReady = (shown ?? confirmed ?? largeReplyOf(answer)) === undefined;
+  if (isReady && order.mayPass(agent, position)) return undefined;
+  return order.hold(agent, position, wholeAnswer(parts, agent, answer, [shown, confirmed]));
+}
+
+async function wholeAnswer(
+  { topology, codec, fetcher }: AnswerParts,
+  agent: string,
+  answer: Answer,
+  waits: readonly unknown[],
+): Promise<Answer> {
+  const large = largeReplyOf(answer);
+  const fetched = large && fetcher.fetch(coordinatorOfName(topology, agent), large);
+  const [bytes] = await Promise.all([fetched, ...waits]);
+  return bytes === undefined ? answer : { state: 1, value: codec.decode(bytes) };
+}

@@ -1,0 +1,86 @@
+import { MeshError } from "../../api/actor/errors.ts";
+import { isRefusal } from "../../api/actor/refusal.ts";
+import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
+import type { CallOrigin } from "../../api/named/kind-context.ts";
+import { EditType } from "../../api/protocol/edits.ts";
+import { diffValues } from "../../api/protocol/value-diff.ts";
+import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
+import { errorReply } from "../calls/calls.ts";
+import { encodeResult } from "../calls/large-results.ts";
+import { CommittedContext } from "../reads/read-context.ts";
+import type { NamedThread } from "../thread.ts";
+import type { ViewReport } from "./protocol.ts";
+
+const NO_VALUE = Symbol("no value");
+
+/** The `ctx` of a watched read. */
+export class WatchContext extends CommittedContext {
+  /** The read has asked for its caller, so other users cannot share its result. */
+  isPersonal = false;
+
+  override get caller(): CallOrigin {
+    this.isPersonal = true;
+    return super.caller;
+  }
+}
+
+/** The result of a read as one hub has it. */
+export class WatchView {
+  readonly id: number;
+  /** It has failed for a reason that may pass without a commit. */
+  isTroubled = false;
+  readonly #thread: NamedThread;
+  #value: unknown = NO_VALUE;
+  #error: string | undefined;
+
+  constructor(thread: NamedThread, id: number) {
+    this.#thread = thread;
+    this.id = id;
+  }
+
+  /** What the hub needs to have this result. */
+  succeed(result: unknown): ViewReport {
+    try {
+      if (isRefusal(result)) throw result;
+      const value = this.#retain(result, 0);
+      const edits =
+        this.#value === NO_VALUE ? [[EditType.SET, value]] : diffValues(this.#value, value);
+      const bytes = edits.length > 0 && new Uint8Array(encodeResult(this.#thread, edits));
+      this.#value = value;
+      this.#error = undefined;
+      this.isTroubled = false;
+      return { id: this.id, ...(bytes && { edits: bytes }) };
+    } catch (error) {
+      return this.fail(error);
+    }
+  }
+
+  /** The same for an error. */
+  fail(thrown: unknown): ViewReport {
+    const error = errorReply(thrown, Number.POSITIVE_INFINITY);
+    const { name, code, message = String(thrown) } = Object(thrown);
+    const text = `${name} ${code} ${message} ${error.refusal?.dataText}`;
+    const isNew = text !== this.#error;
+    this.#value = NO_VALUE;
+    this.#error = text;
+    this.isTroubled = thrown instanceof MeshError && !isRefusal(thrown);
+    return { id: this.id, ...(isNew && { error }) };
+  }
+
+  /** A copy that no later read can change. It shares the frozen parts of the state, which makes the next diff cheap. */
+  #retain(value: unknown, depth: number): unknown {
+    if (typeof value !== "object" || value === null) return value;
+    if (depth > MAX_DEPTH)
+      throw new UnsupportedValueError("result", "is circular, or nested too deeply to be watched");
+    const isList = Array.isArray(value);
+    if (!isList && Object.getPrototypeOf(value) !== Object.prototype) {
+      const { codec } = this.#thread;
+      return codec.decodeOwn(codec.encodeKeyed(value, "result"));
+    }
+    if (Object.isFrozen(value)) return value;
+    if (isList) return Array.from(value, (item) => this.#retain(item, depth + 1));
+    const copy: Record<string, unknown> = { ...value };
+    for (const key in copy) copy[key] = this.#retain(copy[key], depth + 1);
+    return copy;
+  }
+}

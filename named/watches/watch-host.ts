@@ -1,0 +1,255 @@
+import type { WatchRequest } from "../../actors/thread/control-requests.ts";
+import { sectorOfName } from "../../actors/thread/names.ts";
+import { isThenable } from "../../actors/turns/awaiting-turns.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { actionOf, argumentsOf, type Call } from "../../api/named/call.ts";
+import type { CallOrigin } from "../../api/named/client-port.ts";
+import { admits } from "../access/rule.ts";
+import type { Activation } from "../activation.ts";
+import { ENVELOPE_BYTES, type LargeResults } from "../calls/large-results.ts";
+import { unknownAction } from "../calls/stubs.ts";
+import type { KindEntry } from "../catalog.ts";
+import type { Directory } from "../directory.ts";
+import type { EventHost, EventParts } from "../events/event-host.ts";
+import { CommittedContext, runRead } from "../reads/read-context.ts";
+import { committed, pause, thawed, within } from "../thread.ts";
+import {
+  READ_MS,
+  RENEW_MS,
+  type ViewReport,
+  type WatchReply,
+  type WatchReport,
+} from "./protocol.ts";
+import { WatchContext, WatchView } from "./view.ts";
+
+/** The watches of a hub that has not asked for one such period are dropped, ms. */
+const EXPIRY_MS = 4 * RENEW_MS;
+/** Reads give the thread back to other work after this time, ms. */
+const SLICE_MS = 20;
+
+/** The dependencies of {@link WatchHost}. */
+export interface WatchParts extends EventParts {
+  readonly directory: Directory;
+  readonly events: EventHost;
+  readonly results: LargeResults;
+  /** Whether the agent can be read without a turn: it is loaded, and its `onLoad` has run. */
+  isReady(activation: Activation): boolean;
+  isOnDisk(activation: Activation): boolean;
+}
+
+type Outcome = { readonly result: unknown } | { readonly error: unknown };
+
+interface Watcher {
+  readonly id: number;
+  readonly call: Call;
+  readonly origin: CallOrigin;
+  /** The encodings of the two. */
+  readonly callKey: string;
+  readonly userKey: string;
+  /** Undefined until it has been evaluated. */
+  view: WatchView | undefined;
+}
+
+/** The watches that one hub has of one agent. */
+class HubWatches {
+  readonly watchers = new Map<number, Watcher>();
+  /** By the key of the call, followed by that of the user if the read asks for its caller. */
+  views = new Map<string, WatchView>();
+  lastView = 0;
+  /** The id of the hub's latest request. */
+  request = 0;
+  isUsed = true;
+  /** The agent has committed since the last evaluation began, and the hub has been told. */
+  hasChanged = false;
+  hasNewWatchers = false;
+}
+
+/** A worker's end of watches. They are kept by name and only in memory, so they neither create an agent nor keep it loaded. */
+export class WatchHost {
+  readonly #parts: WatchParts;
+  /** By agent and hub. */
+  readonly #agents = new Map<string, Map<string, HubWatches>>();
+  #isSweeping = false;
+  #sliceEndMs = 0;
+  #pause: Promise<void> | undefined;
+
+  constructor(parts: WatchParts) {
+    this.#parts = parts;
+  }
+
+  /** Call it in the cycle of each commit. */
+  onCommit(agent: string): void {
+    if (this.#agents.size === 0) return;
+    for (const [hub, watches] of this.#agents.get(agent) ?? []) {
+      if (!watches.hasChanged) this.#parts.events.post({ agent, hub, notice: { type: "changed" } });
+      watches.hasChanged = true;
+    }
+  }
+
+  /** Answers a hub. Rejects if the agent's sector is not here, or its commits cannot be confirmed. */
+  async answer(request: WatchRequest): Promise<WatchReply> {
+    const { thread, directory, results, callMain } = this.#parts;
+    const { agent } = request;
+    // Not within the cycle that has brought the request.
+    await thawed(thread);
+    if (!directory.isOpen(sectorOfName(agent, thread.view.topology.sectors)))
+      throw new Error("the sector is moving");
+    const watches = this.#register(request);
+    if (watches === undefined) return { status: "forgotten" };
+    const isTroubled = (): boolean => [...watches.views.values()].some((view) => view.isTroubled);
+    if (
+      watches.watchers.size === 0 ||
+      !(watches.hasChanged || watches.hasNewWatchers || isTroubled())
+    )
+      return { status: "unchanged" };
+    const activation = directory.find(agent);
+    if (activation === undefined || !this.#parts.isReady(activation)) return { status: "unloaded" };
+    const report = await this.#evaluate(watches, activation);
+    // No watcher may see what a crash or a takeover could still undo.
+    if (!this.#parts.isOnDisk(activation)) await committed(thread);
+    if (thread.plan.hasNodes) await callMain({ type: "confirm" });
+    if (this.#agents.get(agent)?.get(request.hub) !== watches)
+      throw new Error("the sector has left");
+    const bytes = this.#parts.codec.copyOf(report, "result");
+    const fits = bytes.length <= thread.plan.maxPayloadBytes - ENVELOPE_BYTES;
+    return { status: "changed", report: fits ? bytes : results.keep(bytes) };
+  }
+
+  /** Sends the hubs after a sector that leaves, and forgets its watches. */
+  release(sector: number): void {
+    const { sectors } = this.#parts.thread.view.topology;
+    for (const agent of this.#agents.keys()) {
+      if (sectorOfName(agent, sectors) !== sector) continue;
+      this.onCommit(agent);
+      this.#agents.delete(agent);
+    }
+  }
+
+  /** Undefined if the worker does not have what the hub has told it before. */
+  #register({ agent, hub, id, after, added, removed }: WatchRequest): HubWatches | undefined {
+    const { codec } = this.#parts;
+    const hubs = this.#agents.get(agent) ?? new Map<string, HubWatches>();
+    const watches = after === 0 ? new HubWatches() : hubs.get(hub);
+    if (watches?.request !== after) return undefined;
+    watches.request = id;
+    watches.isUsed = true;
+    watches.hasNewWatchers ||= added.length > 0;
+    for (const each of removed) watches.watchers.delete(each);
+    for (const [each, call, origin] of added)
+      watches.watchers.set(each, {
+        id: each,
+        call: codec.decode(call) as Call,
+        origin: codec.decode(origin) as CallOrigin,
+        callKey: Buffer.from(call).toString("latin1"),
+        userKey: Buffer.from(origin).toString("latin1"),
+        view: undefined,
+      });
+    this.#agents.set(agent, hubs.set(hub, watches));
+    if (watches.watchers.size === 0) this.#forget(agent, hub);
+    if (!this.#isSweeping) this.#sweep();
+    return watches;
+  }
+
+  #forget(agent: string, hub: string): void {
+    const hubs = this.#agents.get(agent);
+    if (hubs?.delete(hub) && hubs.size === 0) this.#agents.delete(agent);
+  }
+
+  #sweep(): void {
+    for (const [agent, hubs] of this.#agents)
+      for (const [hub, watches] of hubs) {
+        if (!watches.isUsed) this.#forget(agent, hub);
+        watches.isUsed = false;
+      }
+    this.#isSweeping = this.#agents.size > 0;
+    if (this.#isSweeping) void pause(this.#parts.thread, EXPIRY_MS).then(() => this.#sweep());
+  }
+
+  async #evaluate(watches: HubWatches, activation: Activation): Promise<WatchReport> {
+    const { thread, directory } = this.#parts;
+    watches.hasChanged = false;
+    watches.hasNewWatchers = false;
+    activation.usedMs = thread.ports.clock.nowMs();
+    this.#sliceEndMs = activation.usedMs + SLICE_MS;
+    const refused = this.#refuse(watches, activation);
+    const earlier = watches.views;
+    const views: ViewReport[] = [];
+    const moved: [number, number][] = [];
+    watches.views = new Map();
+    /** Runs the read for the first of watchers with equal arguments. Returns those that cannot share its result. */
+    const share = async (group: readonly Watcher[]): Promise<Watcher[]> => {
+      const [{ call, origin, callKey, userKey }] = group;
+      while (thread.ports.clock.nowMs() > this.#sliceEndMs) await this.#nextSlice();
+      const ctx = new WatchContext(this.#parts, activation, origin);
+      let outcome = this.#read(ctx, activation, call);
+      if (outcome instanceof Promise) outcome = await outcome;
+      // A read that asks for one user's identity may, after a commit, not ask for the next one's.
+      const key = ctx.isPersonal || watches.views.has(callKey) ? callKey + userKey : callKey;
+      const view = earlier.get(key) ?? new WatchView(thread, ++watches.lastView);
+      watches.views.set(key, view);
+      views.push("error" in outcome ? view.fail(outcome.error) : view.succeed(outcome.result));
+      return group.filter((watcher) => {
+        if (ctx.isPersonal && watcher.userKey !== userKey) return true;
+        if (watcher.view !== view) moved.push([watcher.id, view.id]);
+        watcher.view = view;
+        return false;
+      });
+    };
+    await Promise.all(
+      groupsOf(watches.watchers.values(), "callKey").map(async (group) =>
+        Promise.all(groupsOf(await share(group), "userKey").map(share)),
+      ),
+    );
+    if (!watches.hasChanged) return { views, moved, refused };
+    // A read that awaited may have seen the commits since the rule was asked.
+    if (directory.find(activation.name) !== activation) throw new Error("the agent has restarted");
+    return { views, moved, refused: [...refused, ...this.#refuse(watches, activation)] };
+  }
+
+  /** Removes and returns the watchers that the kind's `allow` refuses now. */
+  #refuse({ watchers }: HubWatches, activation: Activation): number[] {
+    const ctx = new CommittedContext(this.#parts, activation);
+    const refused: number[] = [];
+    for (const { id, origin, call } of watchers.values())
+      if (!admits(this.#parts, activation, origin, call, ctx)) refused.push(id);
+    for (const id of refused) watchers.delete(id);
+    return refused;
+  }
+
+  #read(ctx: WatchContext, activation: Activation, call: Call): Outcome | Promise<Outcome> {
+    const { thread, codec } = this.#parts;
+    const { reads, outline } = activation.kind as KindEntry;
+    const late = (): Error =>
+      new MeshError("MESH_TIMEOUT", `a watched read of ${activation.name} took over ${READ_MS} ms`);
+    try {
+      const read = reads?.get(actionOf(call) as string);
+      // During an upgrade, another node may have it.
+      if (read === undefined) throw unknownAction(outline, actionOf(call));
+      const result = runRead(read, ctx, codec.clone(argumentsOf(call)) as unknown[]);
+      if (!isThenable(result)) return { result };
+      return within(thread, READ_MS, Promise.resolve(result), late).then(
+        (value) => ({ result: value }),
+        (error) => ({ error }),
+      );
+    } catch (error) {
+      return { error };
+    }
+  }
+
+  #nextSlice(): Promise<void> {
+    const { thread } = this.#parts;
+    this.#pause ??= pause(thread, 0).then(() => {
+      this.#pause = undefined;
+      this.#sliceEndMs = thread.ports.clock.nowMs() + SLICE_MS;
+    });
+    return this.#pause;
+  }
+}
+
+function groupsOf(watchers: Iterable<Watcher>, field: "callKey" | "userKey"): Watcher[][] {
+  const groups = new Map<string, Watcher[]>();
+  for (const watcher of watchers)
+    if (groups.get(watcher[field])?.push(watcher) === undefined)
+      groups.set(watcher[field], [watcher]);
+  return [...groups.values()];
+}

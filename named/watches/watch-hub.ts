@@ -1,0 +1,145 @@
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
+import { checkKey, sectorOfName } from "../../actors/thread/names.ts";
+import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
+import { type Call, resultOf } from "../../api/named/call.ts";
+import type { WatchListener, WatchOrigin } from "../../api/named/client-port.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
+import type { ResultFetcher } from "../calls/large-results.ts";
+import { Verb } from "../calls/protocol.ts";
+import { unknownAction } from "../calls/stubs.ts";
+import type { WatchNotice } from "../events/notices.ts";
+import type { NamedMain } from "../main.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+import { userOf } from "../users.ts";
+import { READ_MS, type WatchReply } from "./protocol.ts";
+import { WatchedAgent, type WatchMember, type WatchPorts } from "./watched-agent.ts";
+
+/** The watches of one agent on one node, and the encoded name, arguments and user of each, bytes. */
+const [MAX_WATCHES, MAX_WATCH_BYTES] = [100_000, 16 * 1024];
+/** What a request has besides its watchers, bytes. */
+const REQUEST_BYTES = 768;
+const REQUEST_MS = READ_MS + 2000;
+
+/** The dependencies of {@link WatchHub}. */
+export interface WatchHubParts {
+  readonly main: NamedMain;
+  readonly codec: StateCodec;
+  readonly fetcher: ResultFetcher;
+  readonly later: Scheduler;
+  /** The id by which workers know this hub. */
+  hubId(): string;
+}
+
+/** The watches that are open on this node, on its main thread. */
+export class WatchHub {
+  readonly #parts: WatchHubParts;
+  readonly #ports: WatchPorts;
+  readonly #agents = new Map<string, WatchedAgent>();
+  #lastId = 0;
+  #isClosed = false;
+
+  constructor(parts: WatchHubParts) {
+    const { main, codec, fetcher, later, hubId } = parts;
+    const { view, plan, ports } = main.thread;
+    this.#parts = parts;
+    this.#ports = {
+      later,
+      clock: ports.clock,
+      roomBytes: plan.maxPayloadBytes - REQUEST_BYTES,
+      newId: () => ++this.#lastId,
+      decode: (bytes) => codec.decode(bytes),
+      onIdle: (agent) => this.#agents.delete(agent),
+      async ask(request) {
+        const target = coordinatorOfName(view.topology, request.agent);
+        const silent = (why = "no answer"): never => {
+          throw new MeshError("MESH_UNDELIVERABLE", `${request.agent} cannot be read now: ${why}`);
+        };
+        const send = async (): Promise<unknown> =>
+          main.requests.ask(target, { verb: "watch-reads", hub: hubId(), ...request }, REQUEST_MS);
+        const reply = ((await send().catch(({ message }) => silent(message))) ??
+          silent()) as WatchReply;
+        if (reply.status !== "changed" || reply.report instanceof Uint8Array) return reply;
+        return { ...reply, report: await fetcher.fetch(target, reply.report) };
+      },
+      async load(agent) {
+        const call: Call = [agent, Verb.LOAD];
+        const target = coordinatorOfName(view.topology, agent);
+        const answer = await main.ingress.ask(target, call, { timeoutMs: CALL_TIMEOUT_MS });
+        return resultOf(answer as never, [agent, "its load"]);
+      },
+    };
+  }
+
+  /** See `ClientPort.watch`. */
+  watch(
+    kind: KindOutline,
+    key: string,
+    action: string,
+    args: readonly unknown[],
+    origin: WatchOrigin,
+    listener: WatchListener,
+  ): () => void {
+    const { codec } = this.#parts;
+    const agent = `${kind.name}:${key}`;
+    if (this.#isClosed) throw new MeshStoppedError();
+    checkKey(key);
+    if (!kind.remote && !Object.hasOwn(kind.actions, action)) throw unknownAction(kind, action);
+    if (kind.actions[action]?.reads !== true) {
+      const text = `${kind.name}.${action} cannot be watched, because it is no read; write it as { read: (ctx) => … }`;
+      throw new MeshError("MESH_NOT_A_READ", text);
+    }
+    const member: WatchMember = {
+      id: ++this.#lastId,
+      session: origin.session ?? "",
+      action,
+      call: codec.copyOf([kind.name, action, ...args], "arguments"),
+      origin: codec.copyOf(userOf(origin), "user"),
+      listener,
+      view: undefined,
+      shown: undefined,
+    };
+    const bytes = member.call.length + member.origin.length;
+    const maxBytes = Math.min(MAX_WATCH_BYTES, this.#ports.roomBytes);
+    const count = this.#agents.get(agent)?.members.size ?? 0;
+    if (bytes > maxBytes || count >= MAX_WATCHES) {
+      const text = `${agent} takes ${MAX_WATCHES} watches on a node, each with ${maxBytes} bytes of arguments and user; it has ${count}, and this one has ${bytes}`;
+      throw new MeshError("MESH_WATCH_LIMIT", text);
+    }
+    const watched = this.#agents.get(agent) ?? new WatchedAgent(agent, this.#ports);
+    this.#agents.set(agent, watched);
+    watched.add(member);
+    return () => watched.remove(member);
+  }
+
+  /** Whether any watch is open. */
+  get isActive(): boolean {
+    return this.#agents.size > 0;
+  }
+
+  /** See {@link WatchedAgent.current}. */
+  current(agent: string, session: string): Promise<void> | undefined {
+    return this.#agents.get(agent)?.current(session);
+  }
+
+  take(agent: string, notice: WatchNotice): void {
+    const { sectors } = this.#parts.main.thread.view.topology;
+    if (notice.type === "changed") this.#agents.get(agent)?.refresh();
+    else
+      for (const [name, watched] of this.#agents)
+        if (notice.sectors.includes(sectorOfName(name, sectors))) watched.onRestart();
+  }
+
+  /** Asks about every watched agent now, because notices may have been lost. */
+  refresh(): void {
+    for (const watched of this.#agents.values()) watched.refresh();
+  }
+
+  /** Ends all requests and waits, because the mesh stops. */
+  close(): void {
+    this.#isClosed = true;
+    for (const watched of this.#agents.values()) watched.close();
+    this.#agents.clear();
+  }
+}
