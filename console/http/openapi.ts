@@ -28,7 +28,11 @@ export function openapiOf(commands: readonly MeshCommand[]): Json {
     "/healthz": { get: open("healthz", "Whether the process answers.", JSON_TYPE) },
     "/readyz": {
       get: {
-        ...open("readyz", "Whether the mesh runs and this node can serve: 200, or else 503.", JSON_TYPE),
+        ...open(
+          "readyz",
+          "Whether the mesh runs and this node can serve: 200, or else 503.",
+          JSON_TYPE,
+        ),
       },
     },
     "/metrics": {
