@@ -1,9 +1,9 @@
 // npm run prove -- [--full] [--seed N] [--seeds N] [--write] [NAME…]
 //
 // Runs the proofs and prints their results. When all are run, or with --write, each
-// replaces its section of docs/proof.md as soon as it finishes.
+// replaces its result in docs/proof.md and results.md as soon as it finishes.
 import { parseArgs } from "node:util";
-import { tableOf, writeSection } from "./proof-page.ts";
+import { tableOf, writeResult } from "./proof-page.ts";
 import { proofs } from "./proofs.ts";
 
 const HELP = `Usage: npm run prove -- [options] [name ...]
@@ -77,7 +77,7 @@ async function prove({ names, isFull, writes, seed, seeds }: Wanted): Promise<nu
     const tell = (line: string): unknown => process.stdout.write(`  ${line}\n`);
     const rows = await proof.run({ full: isFull, seed, seeds, tell });
     process.stdout.write(`${tableOf(rows)}\n`);
-    if (writes) writeSection(proofs, proof, rows, `npm run prove -- ${how} ${proof.name}`);
+    if (writes) writeResult(proofs, proof, rows, `npm run prove -- ${how} ${proof.name}`);
     broken += rows.filter(({ holds }) => !holds).length;
   }
   process.stdout.write(broken === 0 ? "\nall hold\n" : `\n${broken} DO NOT HOLD\n`);

@@ -1,0 +1,112 @@
+// The wording of docs/proof.md. A proof without a summary is shown in the words of its rows.
+
+export interface Summary {
+  readonly done: string;
+  /** The nouns whose numbers are added up from the `count` of the rows. */
+  readonly counted: readonly string[];
+  /** Shown only if every row holds, so it must claim no more than they check. */
+  readonly held: string;
+}
+
+export const SUMMARIES: Readonly<Record<string, Summary>> = {
+  "ordinary-day": {
+    done: "bursts at 30,000 fixed and 30,000 named agents, some faulty, then `kill -9`",
+    counted: ["asks", "one-way calls"],
+    held: "every healthy agent was served; no state was wrong",
+  },
+  interleavings: {
+    done: "the shared-memory protocols stepped through their interleavings, with thread deaths",
+    counted: ["states", "mutants"],
+    held: "no error; every mutant was found",
+  },
+  "worker-kills": {
+    done: "workers killed under load",
+    counted: ["deaths", "messages"],
+    held: "none lost, torn, reordered or handled twice",
+  },
+  "power-cuts": {
+    done: "simulated power cuts while the journal, conflict log and frozen files are written",
+    counted: ["cuts"],
+    held: "nothing acknowledged was lost, except by a control that does not sync",
+  },
+  "process-kills": {
+    done: "`kill -9` during the same writes",
+    counted: ["kills", "acknowledged"],
+    held: "none lost",
+  },
+  "durable-kills": {
+    done: "`kill -9` of a mesh under durable load",
+    counted: ["kills", "messages"],
+    held: "none lost, reordered or applied twice",
+  },
+  "node-kills": {
+    done: "`kill -9` of a node under durable load, also with its disk",
+    counted: ["kills", "messages"],
+    held: "none lost or applied twice; its agents answered within 5 s",
+  },
+  "server-kills": {
+    done: "NATS servers and PostgreSQL killed",
+    counted: ["messages", "conflicts"],
+    held: "none lost or applied twice",
+  },
+  revocations: {
+    done: "a sending agent revoked on another node",
+    counted: ["revocations"],
+    held: "its messages were refused within 1 s",
+  },
+  "node-storms": {
+    done: "three simulated nodes killed, paused and cut off",
+    counted: ["seeds", "takeovers"],
+    held: "no message lost; no sector had two holders",
+  },
+  "simulated-seeds": {
+    done: "simulated storms of all faults",
+    counted: ["seeds"],
+    held: "every invariant",
+  },
+  "simulated-hour": {
+    done: "long simulations, with and without faults",
+    counted: ["events"],
+    held: "every invariant and KPI target",
+  },
+  "journal-storms": {
+    done: "simulated crashes and failed writes of the journal",
+    counted: ["seeds", "acknowledged"],
+    held: "none lost, reordered or applied twice",
+  },
+  forgeries: {
+    done: "forged, altered, replayed and expired messages",
+    counted: ["messages"],
+    held: "none accepted; no valid one refused",
+  },
+  renewals: {
+    done: "all keys renewed under load",
+    counted: ["messages"],
+    held: "none lost, refused or handled twice",
+  },
+  "hostile-memory": {
+    done: "another thread flips bits in a signed lane",
+    counted: ["frames"],
+    held: "none delivered altered",
+  },
+  "malformed-input": {
+    done: "malformed files, frames, commands and requests",
+    counted: ["cases"],
+    held: "no crash",
+  },
+  "operator-days": {
+    done: "scripted attacks by operators, and ordinary days",
+    counted: ["variants", "days"],
+    held: "every attack was found; no false alarm",
+  },
+  "timing-attacks": {
+    done: "a tenth of the agents misreport their timing; honest runs",
+    counted: ["attacks", "runs"],
+    held: "every attack was found within 10 s; no false alarm",
+  },
+  containers: {
+    done: "the Docker commands of [Deployment](deployment.md)",
+    counted: ["lines"],
+    held: "all worked as described",
+  },
+};
