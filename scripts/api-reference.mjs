@@ -23,11 +23,17 @@ The names that you can import, by task. [Supporting types](api-types.md) has the
 `;
 const TYPES_HEAD = `# Supporting types
 
-The declarations in the [API reference](api.md) mention these, but they are not for import. \`npm run api\` generates this page.
+The declarations in the [API reference](api.md) mention these, but they are not for import. Types that serve only the compiler or the
+runtime are left out. \`npm run api\` generates this page.
 
 ## Declarations
 
 `;
+/** Files that describe the inside of a frozen file. The types that only they mention are left out. */
+const OPAQUE_FILES = /^api\/mesh\/cut\.ts|actor-resource/;
+/** Types that no program reads or writes: they check `defineKind` and `defineAgent`, or connect `attachMesh` to a mesh. */
+const INTERNAL_NAMES =
+  /^(Checked.*|ActionsOf|ActorTypes|AgentDefinition|PlainAction|AnyGenerator|KindAt|ReadyOf|ClientPort)$/;
 /** The names that the guides use. They also come first in their sections. */
 const MAX_USED = new Map([
   ["defineKind", "define the state and actions of named agents"],
@@ -145,9 +151,9 @@ class Reference {
     });
     const named = [];
     for (let fresh = [...known.values()]; fresh.length > 0; ) {
-      const symbols = fresh.flatMap(({ nodes }) =>
-        this.#checker.getSymbolAtLocation(nodes.flatMap(mentions)),
-      );
+      const symbols = fresh
+        .filter(({ name, file }) => name !== "ClientPort" && !OPAQUE_FILES.test(file))
+        .flatMap(({ nodes }) => this.#checker.getSymbolAtLocation(nodes.flatMap(mentions)));
       fresh = [];
       for (const symbol of new Set(symbols)) {
         const entry = symbol === undefined ? undefined : this.#entry(symbol, symbol.name);
@@ -155,7 +161,7 @@ class Reference {
         known.set(entry.key, entry);
         fresh.push(entry);
       }
-      named.push(...fresh);
+      named.push(...fresh.filter((entry) => !isInternal(entry)));
     }
     return { exported, subpaths, named: named.sort((a, b) => (a.name < b.name ? -1 : 1)) };
   }
@@ -183,6 +189,13 @@ class Reference {
 function isImportable({ name, nodes }) {
   const types = [SyntaxKind.InterfaceDeclaration, SyntaxKind.TypeAliasDeclaration];
   return name in built || nodes.every(({ kind }) => types.includes(kind));
+}
+
+/** A conditional or mapped type is a computation, of which an editor shows only the result. */
+function isInternal({ name, nodes: [{ kind, type }] }) {
+  if (INTERNAL_NAMES.test(name)) return true;
+  const computations = [SyntaxKind.ConditionalType, SyntaxKind.MappedType];
+  return kind === SyntaxKind.TypeAliasDeclaration && computations.includes(type.kind);
 }
 
 function isOurs(path) {

@@ -1,5 +1,5 @@
-// Draws docs/prediction-*.svg by running the mesh's predictor over the measured delays in examples/traces. Needs the
-// build. It is deterministic: the same traces and predictor give the same files.
+// Draws bench/pictures/prediction-*.svg by running the mesh's predictor over the measured delays in examples/traces.
+// Needs the build. It is deterministic: the same traces and predictor give the same files.
 //   node scripts/prediction-plots.mjs [FOLDER]
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +10,7 @@ import { createPredictor } from "../dist/coordination/index.js";
 import { legend, Panel, sheet, text } from "./chart.mjs";
 
 const ROOT = fileURLToPath(new URL("../", import.meta.url));
-const [folder = join(ROOT, "docs")] = process.argv.slice(2);
+const [folder = join(ROOT, "bench/pictures")] = process.argv.slice(2);
 const TRACE_FOLDER = join(ROOT, "examples/traces");
 const AGENTS = 280;
 const ROUNDS = 120;

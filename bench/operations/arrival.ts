@@ -32,7 +32,7 @@ const MESSAGES = parameter("arrival messages of a stream at most", { smoke: 120,
 const TIMED = parameter("arrival agents timed", { smoke: 300, full: 30_000 });
 const SEED = 1;
 const CLASSES = ["A", "B", "C", "D", "E"] as const;
-const PLOT = fileURLToPath(packageUrl("docs/arrival.svg"));
+const PLOT = fileURLToPath(packageUrl("bench/pictures/arrival.svg"));
 const SHIFTED = "+shifts";
 
 const half = process.argv.includes("--tuning") ? "tuning" : "held-out";

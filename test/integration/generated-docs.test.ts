@@ -61,7 +61,8 @@ test("the prediction plots match the predictor's output", () => {
     );
     for (const name of names) {
       const now = readFileSync(join(folder, name), "utf8");
-      assert.isTrue(now === written(name), `docs/${name} is out of date: npm run plots`);
+      const picture = written(`../bench/pictures/${name}`);
+      assert.isTrue(now === picture, `bench/pictures/${name} is out of date: npm run plots`);
     }
   } finally {
     rmSync(folder, { recursive: true, force: true });

@@ -1,7 +1,12 @@
 import { expect, test } from "vitest";
 import { summaryOf } from "../proofs/proof-page.ts";
 
-const row = { fault: "kill", count: "10 kills, 1,797 acknowledged", outcome: "0 lost", holds: true };
+const row = {
+  fault: "kill",
+  count: "10 kills, 1,797 acknowledged",
+  outcome: "0 lost",
+  holds: true,
+};
 
 test("a summary adds up the counts of its rows", () => {
   expect(summaryOf("process-kills", [row, row])[1]).toBe("20 kills, 3,594 acknowledged");

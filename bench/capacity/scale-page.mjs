@@ -1,15 +1,15 @@
-// Measures a mesh's cost by size in the simulator, and writes the results to docs/performance.md and docs/scale.svg.
+// Measures a mesh's cost by size in the simulator, and writes the results to bench/notes.md and its picture.
 // Needs the build and an otherwise idle machine, or the CPU times are skewed. Prints each result as JSON.
-//   node scripts/scale-page.mjs
+//   npm run scale
 import { readFileSync, writeFileSync } from "node:fs";
 import { cpus } from "node:os";
 import { fileURLToPath } from "node:url";
-import { nodesFormula } from "../dist/bench/capacity/scale-formula.js";
-import { askProcess } from "../dist/bench/harness/processes.js";
-import { legend, Panel, sheet } from "./chart.mjs";
+import { nodesFormula } from "../../dist/bench/capacity/scale-formula.js";
+import { askProcess } from "../../dist/bench/harness/processes.js";
+import { legend, Panel, sheet } from "../../scripts/chart.mjs";
 
-const PAGE = fileURLToPath(new URL("../docs/performance.md", import.meta.url));
-const PICTURE = fileURLToPath(new URL("../docs/scale.svg", import.meta.url));
+const PAGE = fileURLToPath(new URL("../notes.md", import.meta.url));
+const PICTURE = fileURLToPath(new URL("../pictures/scale.svg", import.meta.url));
 const MARKS = /(<!-- figures: begin -->\n).*(\n<!-- figures: end -->)/s;
 
 const SIZES = [3_000, 10_000, 30_000, 100_000, 300_000, 1_000_000];
