@@ -48,7 +48,13 @@ export async function openStore(
   if (!existsSync(shared)) replaceFile(shared, new Uint8Array(0));
   const { mesh = "mesh" } = nodes;
   const { PostgresStore } = await import("../named/stores/postgres-store.ts");
-  return PostgresStore.open({ plan: plan as StorePlan, mesh, sectors: topology.sectors, isCopied });
+  return PostgresStore.open({
+    plan: plan as StorePlan,
+    mesh,
+    sectors: topology.sectors,
+    directory: folder,
+    isCopied,
+  });
 }
 
 async function withAgentsOf(from: MeshOptions["from"], store: AgentStore): Promise<AgentStore> {

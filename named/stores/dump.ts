@@ -62,10 +62,10 @@ export const FIRST_ROWS: KeyRange = { from: "\0", to: HIGHEST, reverse: false, l
  * Makes a dump whose `write` may use a temporary file in `directory`. `write` is called at once. Rejects with its error.
  */
 export async function dumpThroughFile(
-  directory: string,
+  directory: string | undefined,
   write: (fd: number | undefined) => Promise<readonly DumpPart[]>,
 ): Promise<Dump> {
-  const fd = openUnnamedFile(directory);
+  const fd = directory === undefined ? undefined : openUnnamedFile(directory);
   if (fd === undefined) return (await write(undefined)) as Dump;
   try {
     return fileChunks(fd, await write(fd));

@@ -11,7 +11,14 @@ import {
 import { migrate } from "../../supervisors/conflicts/store/postgres-schema.ts";
 import type { StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
 import { hasRows } from "../state/record.ts";
-import { type Dump, DumpWriter, FIRST_ROWS, readDump } from "./dump.ts";
+import {
+  type Dump,
+  type DumpPart,
+  DumpWriter,
+  dumpThroughFile,
+  FIRST_ROWS,
+  readDump,
+} from "./dump.ts";
 import type { IndexHit } from "./index-entries.ts";
 import { blobOf, type KeyRange } from "./ordered-keys.ts";
 import { columnsOf, entryColumnsOf, SQL, saveColumnsOf } from "./postgres-queries.ts";
@@ -31,7 +38,7 @@ import type { AgentStore, DueAgent, DueQuery, SharedStore, StoredAgent, Swap } f
 const STATEMENT_MS = 60_000;
 const CLOSE_MS = 5_000;
 /** Agents in one page of a dump. */
-const PAGE = 2048;
+const PAGE = 512;
 /** JIT compilation would outlast these statements. Due times must come back exactly. */
 const SETTINGS = { jit: "off", extra_float_digits: 3 };
 
@@ -42,6 +49,8 @@ export interface PostgresStoreOptions {
   readonly plan: StorePlan;
   readonly mesh: string;
   readonly sectors: number;
+  /** For the temporary file of a dump. Without it, dumps stay in memory. */
+  readonly directory?: string;
   /** Whether other nodes could recover all that this node's journal has on disk. Otherwise `save` rejects. */
   readonly isCopied?: () => boolean;
 }
@@ -170,7 +179,10 @@ export class PostgresStore implements AgentStore, SharedStore {
   }
 
   dump(): Promise<Dump> {
-    const writer = new DumpWriter();
+    return dumpThroughFile(this.#options.directory, (fd) => this.#dumpInto(new DumpWriter(fd)));
+  }
+
+  #dumpInto(writer: DumpWriter): Promise<readonly DumpPart[]> {
     return this.#transaction("ISOLATION LEVEL REPEATABLE READ READ ONLY", async (query) => {
       for (let after: PgValue = Buffer.alloc(0), found = PAGE; found === PAGE; ) {
         const rows = await query(SQL.dumpAgents, after, PAGE);
@@ -189,7 +201,7 @@ export class PostgresStore implements AgentStore, SharedStore {
         writer.addBody({ name, revision, body: row.body as Buffer });
         [row] = await query(SQL.dumpBody, row.name as Buffer, revision);
       }
-      return writer.finish();
+      return writer.flush();
     });
   }
 

@@ -26,6 +26,8 @@ import {
 const { O_RDONLY, O_NONBLOCK = 0 } = constants;
 /** A cut's small chunks are combined into writes of about this size, bytes. */
 const WRITE_BYTES = 1024 * 1024;
+/** Stored bytes between two reports of progress. */
+const PROGRESS_BYTES = 128 * 1024 * 1024;
 const PART = /\.(\d+)\.part$/;
 
 /** The path of a frozen file in a data directory, named after the time of the freeze. */
@@ -56,9 +58,13 @@ async function beginningOf(path: string): Promise<Uint8Array> {
 
 /**
  * Writes a cut atomically (temporary file, sync, rename), so that after a crash the path has either its old contents or
- * the whole cut. Returns the length in bytes.
+ * the whole cut. Returns the length in bytes. `onProgress` is called after every 128 MiB of stored agents.
  */
-export async function writeCut(path: string, cut: Cut): Promise<number> {
+export async function writeCut(
+  path: string,
+  cut: Cut,
+  onProgress?: (bytes: number, totalBytes: number) => void,
+): Promise<number> {
   await assertReplaceable(path);
   const directory = dirname(path);
   await makeFolder(directory);
@@ -74,8 +80,12 @@ export async function writeCut(path: string, cut: Cut): Promise<number> {
       if (bytes > MAX_CUT_BYTES) throw new CutError(path, `more than ${MAX_CUT_BYTES} bytes`);
       await file.writeFile(piece);
     }
-    for (const chunk of stored?.chunks ?? []) await file.writeFile(chunk);
-    bytes += stored?.length ?? 0;
+    const total = bytes + (stored?.length ?? 0);
+    for (const chunk of stored?.chunks ?? []) {
+      await file.writeFile(chunk);
+      bytes += chunk.length;
+      if (bytes % PROGRESS_BYTES < chunk.length) onProgress?.(bytes, total);
+    }
     await file.sync();
     await file.close();
     await rename(part, path);

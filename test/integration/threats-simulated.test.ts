@@ -8,7 +8,7 @@ import { QUESTION } from "../../testing/simulator/remote-agent.ts";
 import { shapeOf } from "../../testing/simulator/shape.ts";
 import { type MeshInUse, simulate } from "../../testing/simulator/simulation.ts";
 import { PLAYBOOKS } from "../proofs/operator-trials.ts";
-import { attackTiming } from "../proofs/timing-trials.ts";
+import { attackTiming, MAX_LOCK_MS } from "../proofs/timing-trials.ts";
 import { printedSeed, randomOf } from "../support/mesh.ts";
 import { ADA, stepAct } from "../support/operator-playbooks.ts";
 import { profile } from "../support/simulated.ts";
@@ -163,11 +163,11 @@ test("a flood is reported within a second, and so is its end", async () => {
   });
 }, 60_000);
 
-test("a tenth of the agents lie about timing: locked within 10 s, and honest ones stay READY by T", async () => {
+test("a tenth of the agents lie about timing: locked within 10 s of their reports, and honest ones stay READY by T", async () => {
   const { lockedMs, during, liars } = await attackTiming(seed, 0.1);
   expect(liars).toBeGreaterThan(0.06);
   expect(lockedMs).toBeGreaterThan(0);
-  expect(lockedMs).toBeLessThanOrEqual(10_000);
+  expect(lockedMs).toBeLessThanOrEqual(MAX_LOCK_MS);
   // Compared with the same operations without lies; `npm run prove` covers the other ways to lie.
   const honest = await attackTiming(seed, 1);
   expect(honest.lockedMs).toBeUndefined();

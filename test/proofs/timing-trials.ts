@@ -10,6 +10,11 @@ const AGENTS = 600;
 /** One agent in ten is a bookkeeper and reports no timing, so this share of the others is a tenth of all agents. */
 const LIARS = 0.1112;
 const PAUSE_MS = 20_000;
+/**
+ * The longest time from the first lie to the lock, ms. The detector needs reports, so its 10 s count from when each
+ * colluding agent has reported once. Every operation asks all of them.
+ */
+export const MAX_LOCK_MS: number = PAUSE_MS + 10_000;
 const OPERATIONS = 15;
 const traces = await loadTraceMix();
 

@@ -3,6 +3,7 @@
 import { resolve } from "node:path";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { backupsOf } from "../../../platform/files/data-paths.ts";
+import { closeChunks } from "../../../platform/files/file-chunks.ts";
 import {
   type FrontEndCommand,
   frontEndCommand,
@@ -26,6 +27,8 @@ import { type Column, table } from "../../terminal/table.ts";
 import { type Backup, listBackups, type Restored, restoreBackup, writeBackup } from "./backups.ts";
 
 const ACTIONS = ["now", "list"] as const;
+
+type Tell = ((progress: string) => void) | undefined;
 
 const COLUMNS: readonly Column[] = [
   { heading: "BACKUP" },
@@ -77,17 +80,20 @@ export const backupCommand: MeshCommand = meshCommand({
   run: async ({ mesh, tell }, { action = "now", to, stop }): Promise<Outcome> => {
     const folder = folderOf(mesh.dataDir, to);
     if (action === "list") return listOf(folder);
-    return stop === true ? backUpAndStop(mesh, folder) : backUp(mesh, folder, tell);
+    return stop === true ? backUpAndStop(mesh, folder, tell) : backUp(mesh, folder, tell);
   },
   withoutMesh: (dataDir, { action, to }) =>
     action === "list" ? listOf(folderOf(dataDir, to)) : undefined,
   render: renderOutcome,
 });
 
-async function backUp(mesh: Mesh, folder: string, tell?: (text: string) => void): Promise<Outcome> {
+async function backUp(mesh: Mesh, folder: string, tell: Tell): Promise<Outcome> {
   const { stoodMs, ...snapshot } = await mesh.liveCut();
-  tell?.("the mesh has resumed; writing its state");
-  const backup = await writeBackup(folder, { ...snapshot, dataDir: mesh.dataDir });
+  tell?.("writing the mesh's state");
+  const backup = await writeBackup(folder, { ...snapshot, dataDir: mesh.dataDir }, tell).finally(
+    // The temporary copy of the stored agents would fill the disk until it is collected. A frozen mesh keeps its own.
+    () => stoodMs > 0 && closeChunks(snapshot.cut.stored),
+  );
   const { nodes, store } = mesh.status();
   const others = store?.kind === "postgres" ? [] : (nodes?.nodes.filter(({ here }) => !here) ?? []);
   return {
@@ -98,12 +104,12 @@ async function backUp(mesh: Mesh, folder: string, tell?: (text: string) => void)
 }
 
 /** If the backup fails, the mesh continues as it was. */
-async function backUpAndStop(mesh: Mesh, folder: string): Promise<Outcome> {
+async function backUpAndStop(mesh: Mesh, folder: string, tell: Tell): Promise<Outcome> {
   const { state, frozen = [] } = mesh.status();
   let outcome: Outcome;
   try {
     if (state !== "frozen" || frozen.length === 0) await mesh.freeze("all", { file: false });
-    outcome = await backUp(mesh, folder);
+    outcome = await backUp(mesh, folder, tell);
     if (mesh.status().state !== "frozen")
       throw new ConsoleError(
         "CONSOLE_BACKUP",

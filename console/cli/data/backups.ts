@@ -30,7 +30,8 @@ import {
 } from "../../../api/mesh/cut.ts";
 import { VACANT_SLOT } from "../../../coordination/registry/agent-state.ts";
 import { createTopology, isNamedRow } from "../../../coordination/topology/topology.ts";
-import { countNamed } from "../../../named/stores/cut-counts.ts";
+import { countNamedInSteps } from "../../../named/stores/cut-counts.ts";
+import { closeChunks } from "../../../platform/files/file-chunks.ts";
 import { makeFolder } from "../../../platform/files/make-directory.ts";
 import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
 import { packageVersion } from "../../../platform/version.ts";
@@ -39,6 +40,7 @@ import { countStates } from "../../../storage/freeze/cut-states.ts";
 import { copyLog } from "../../../supervisors/conflicts/store/log-copier.ts";
 import { adoptLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
 import { ConsoleError, errorMessageOf } from "../../terminal/exit.ts";
+import { formatBytes } from "../../terminal/format.ts";
 
 const STATE = "state.mesh";
 const MANIFEST = "manifest.json";
@@ -96,18 +98,22 @@ export async function writeBackup(
     sectorsByNode,
     dataDir,
   }: Omit<LiveCut, "stoodMs"> & { readonly dataDir: string | undefined },
+  tell?: (progress: string) => void,
 ): Promise<Backup> {
   const name = new Date(cut.takenMs).toISOString().replaceAll(":", "-");
   await makeFolder(folder, 0o700);
   const { path, part } = await newPlace(join(folder, name));
   try {
-    await writeCut(join(part, STATE), cut);
+    const bytes = await writeCut(join(part, STATE), cut, (written, total) =>
+      tell?.(`wrote ${formatBytes(written)} of ${formatBytes(total)}`),
+    );
+    tell?.(`verifying ${formatBytes(bytes)}`);
     const entries = dataDir === undefined ? undefined : await copyLog(dataDir, part);
     const manifest: Manifest = {
       version: VERSION,
       takenMs: cut.takenMs,
       madeBy: packageVersion(),
-      ...agentsIn(cut),
+      ...(await agentsIn(cut)),
       ...(sectorsByNode && { sectorsByNode }),
       messages: cut.messages.length,
       conflictEntries: entries ?? null,
@@ -140,8 +146,12 @@ export async function verifyBackup(path: string): Promise<Backup> {
       throw broken(path, `${name} is corrupt: ${bytes} bytes were written, ${found.bytes} found`);
   }
   const cut = await readCut(join(path, STATE));
-  if (manifest.sectorsByNode !== undefined) checkCoverage(cut, manifest.sectorsByNode);
-  return { ...manifest, ...(manifest.named === undefined && agentsIn(cut)), path };
+  try {
+    if (manifest.sectorsByNode !== undefined) checkCoverage(cut, manifest.sectorsByNode);
+    return { ...manifest, ...(manifest.named === undefined && (await agentsIn(cut))), path };
+  } finally {
+    closeChunks(cut.stored);
+  }
 }
 
 /** Lists the backups in a directory from their manifests, newest first. Other entries are skipped. */
@@ -278,11 +288,11 @@ function broken(path: string, message: string): ConsoleError {
 }
 
 /** Counts existing agents, without the vacant slots reserved for growth. */
-function agentsIn(cut: Cut): Pick<Manifest, "agents" | "snapshots" | "named"> {
+async function agentsIn(cut: Cut): Promise<Pick<Manifest, "agents" | "snapshots" | "named">> {
   const topology = createTopology(cut.topology);
   const fixed = cut.registry.columns.state
     .subarray(0, topology.agents)
     .filter((state, row) => state !== VACANT_SLOT && !isNamedRow(topology, row));
-  const named = countNamed(cut);
+  const named = await countNamedInSteps(cut);
   return { agents: fixed.length, snapshots: countStates(cut).snapshots, ...(named && { named }) };
 }
