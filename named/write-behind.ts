@@ -13,6 +13,8 @@ import { committed, type NamedThread, pause, retryDelayMs, thawed } from "./thre
 /** Limits of one transaction of the store. */
 const BATCH_AGENTS = 2048;
 const BATCH_BYTES = 1024 * 1024;
+/** Records that are completed from the store at a time. */
+const READS = 32;
 /** Share of custody that snapshots may fill before they are moved to the store. */
 const SNAPSHOT_SHARE = 1 / 8;
 /** Space in the journal's ring for the entry that drops one snapshot, bytes. */
@@ -92,7 +94,10 @@ export class WriteBehind {
 
   /** Resolves when the store has these agents, by default all, as they are now. Rejects with the store's error. */
   flush(agents: Iterable<Activation> = this.#parts.directory.activations): Promise<void> {
-    for (const activation of agents) if (this.isBehind(activation)) this.save(activation);
+    // In the order of the store's indexes, so that a batch rewrites few of their pages.
+    const behind = [...agents].filter((activation) => this.isBehind(activation));
+    for (const activation of behind.sort((a, b) => (a.name < b.name ? -1 : 1)))
+      this.save(activation);
     return this.#saved();
   }
 
@@ -187,14 +192,19 @@ export class WriteBehind {
         batch.delete(activation);
         postponed.push(activation);
       }
-      for (const [activation, stored] of batch) {
-        const { record } = stored;
-        if (!record || !(hasRows(record) || isPatched(record) || activation.kind?.fields)) continue;
+      const complete = async ([activation, stored]: [Activation, StoredAgent]): Promise<void> => {
         const contents = await this.#parts.contents.of(stored, activation.kind);
         // Patches without their state stay where they are. The agent's next load reports them.
         if (isPatched(contents.record as Uint8Array)) batch.delete(activation);
         else batch.set(activation, contents);
-      }
+      };
+      const incomplete = [...batch].filter(
+        ([{ kind }, { record }]) =>
+          record && (hasRows(record) || isPatched(record) || kind?.fields),
+      );
+      // After a crash, each may have to read its state from the store.
+      for (let at = 0; at < incomplete.length; at += READS)
+        await Promise.all(incomplete.slice(at, at + READS).map(complete));
       await thawed(this.#thread);
       // Their sector has left meanwhile, and its next holder may not have these changes.
       for (const activation of batch.keys())
