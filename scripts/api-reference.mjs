@@ -13,6 +13,7 @@ const ROOT = fileURLToPath(new URL("../", import.meta.url));
 const SUBPATHS = new Map([
   ["mesh-30k/testing", "testing/index.ts"],
   ["mesh-30k/client", "client/node.ts"],
+  ["mesh-30k/react", "client/react.ts"],
   ["mesh-30k/client/nats", "client/nats.ts"],
 ]);
 const HEAD = `# API reference
@@ -46,6 +47,8 @@ const MAX_USED = new Map([
   ["defineTool", "give a language model a tool"],
   ["attachMesh", "serve clients on an HTTP server"],
   ["connectMesh", "connect from a browser or another process"],
+  ["WatchAccess", "watch a read"],
+  ["meshHooks", "use React"],
   ["joinMesh", "join as a device"],
   ["testMesh", "test in virtual time"],
 ]);
@@ -53,7 +56,7 @@ const MAX_USED = new Map([
 const TASKS = [
   ["Define and call named agents", /named\/(kind|handle|named-agents|standard-schema)/],
   ["Start and stop a mesh", /create-mesh|mesh-api|deploys|value-modes/],
-  ["Send events and serve clients", /named\/events|^network\/web\//],
+  ["Serve clients: watches and events", /named\/(events|watches)|^network\/web\//],
   ["Use tables and workflows", /named\/(tables|queries|steps)/],
   ["Call language models", /llm/],
   ["Act at T", /named\/(all|every)|operation-api|task-api|arrival|quorum|delegation|prediction/],

@@ -129,6 +129,7 @@ async function bundleClient() {
     one("index", "index", { platform: "neutral", external: PACKAGES }),
     one("node", "node", { platform: "node", external: PACKAGES }),
     one("nats", "nats", { platform: "neutral", external: PACKAGES }),
+    one("react", "react", { platform: "neutral", external: PACKAGES }),
     // For pages without a bundler, so they include their dependencies.
     one("standalone", "standalone", { platform: "browser" }, { minify: true }),
     one("mesh/browser", "connect", { platform: "browser" }, { minify: true }),

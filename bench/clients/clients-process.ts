@@ -1,4 +1,4 @@
-// The clients of a bench. They report when all have connected, and whenever all have got an event.
+// The clients of a bench. They report when all have connected, and whenever all have got an event or a change.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { io } from "socket.io-client";
@@ -31,7 +31,9 @@ async function connect(number: number): Promise<void> {
     await new Promise<void>((resolve) => socket.once("connect", resolve));
   } else {
     const mesh = await connectMesh({ url, token: `user-${number}` });
-    if (work === "event") await mesh.subscribe(kind, "lobby", { line });
+    if (kind === "cards")
+      (await mesh.watch(kind, "lobby").all()).subscribe((board) => board.round >= 0 && line(board));
+    else if (work === "event") await mesh.subscribe(kind, "lobby", { line });
   }
 }
 

@@ -8,8 +8,12 @@ const SIZES = {
   calls: parameter("clients.calls calls", { smoke: 128, full: 60_000 }),
   idle: parameter("clients.idle connections", { smoke: 200, full: 10_000 }),
 };
+const WATCHERS = parameter("clients.watch watchers", { smoke: 10, full: 1000 });
 const RULE_CALLS = parameter("allow.calls calls a round", { smoke: 128, full: 3840 });
 const SETTLE_MS = parameter("clients.idle settling ms", { smoke: 0, full: 7_000 });
+const TIME = { unit: "ms", better: "less" } as const;
+/** For each client and event. */
+const BYTES = { unit: "B", better: "less" } as const;
 
 function on(
   server: ClientsQuestion["server"],
@@ -37,9 +41,17 @@ export const CLIENTS: readonly Bench[] = [
   {
     name: "clients.event",
     question: "How long does one event take to reach the handlers of 10,000 subscribers?",
-    metrics: { time: { unit: "ms", better: "less" } },
+    metrics: { time: TIME, bytes: BYTES },
     ours: on("mesh", "event"),
     peers: { "bare ws": on("ws", "event"), "Socket.IO": on("socket.io", "event") },
+  },
+  {
+    name: "clients.watch",
+    question:
+      "What does one changed card of a 400 kB board cost, for each of 1,000 watchers and until all have it?",
+    metrics: { time: TIME, bytes: BYTES },
+    ours: on("mesh", "event", "cards", WATCHERS),
+    peers: { "small event": on("mesh", "event", "room", WATCHERS) },
   },
   {
     name: "clients.calls",
@@ -59,7 +71,7 @@ export const CLIENTS: readonly Bench[] = [
   {
     name: "allow.event",
     question: "How much does it delay an event for 10,000 users, when it checks each one?",
-    metrics: { time: { unit: "ms", better: "less" } },
+    metrics: { time: TIME, bytes: BYTES },
     ours: on("mesh", "event", "guarded"),
     peers: { "no rule": on("mesh", "event", "open") },
   },

@@ -2,7 +2,7 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import type { AddressInfo, Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { attachMesh, createMesh, type MeshWithKinds } from "../../index.ts";
@@ -15,7 +15,7 @@ import { callRate, shareUnderRule } from "./calls.ts";
 export interface ClientsQuestion {
   readonly server: "mesh" | "embedded" | "ws" | "socket.io";
   readonly work: "event" | "calls" | "idle";
-  readonly kind: "room" | "open" | "guarded";
+  readonly kind: "room" | "open" | "guarded" | "cards";
   /** Connections, or calls. */
   readonly size: number;
   /** Time for a mesh to start its spare thread, which is not the memory of connections. */
@@ -28,6 +28,7 @@ const [WARM_ROUNDS, ROUNDS] = [4, 11];
 const asked = question<ClientsQuestion>();
 const { server, work, kind, size, settleMs, dataDir } = asked;
 const http = createServer();
+const sockets: Socket[] = [];
 let mesh: MeshWithKinds | undefined;
 
 /** Returns the function that sends an event to all clients. */
@@ -66,6 +67,7 @@ async function measure(): Promise<Record<string, number>> {
     return { share: await shareUnderRule(mesh as MeshWithKinds, size) };
   if (server === "embedded") return { perSecond: await callRate(mesh as MeshWithKinds, size) };
   await once(http.listen(0, "127.0.0.1"), "listening");
+  if (work === "event") http.on("connection", (socket) => sockets.push(socket));
   if (work === "idle" && mesh) await delay(settleMs);
   const before = await memory();
   const url = `ws://127.0.0.1:${(http.address() as AddressInfo).port}`;
@@ -79,6 +81,8 @@ async function measure(): Promise<Record<string, number>> {
   // The heap is resident, so a smaller growth of the process only shows that it reused free memory.
   if (work === "idle") return { heap: grown / size, rss: Math.max(grown, rss - before.rss) / size };
   const times: number[] = [];
+  const sent = (): number => sockets.reduce((sum, { bytesWritten }) => sum + bytesWritten, 0);
+  const sentBefore = sent();
   for (let round = 0; round < WARM_ROUNDS + ROUNDS; round++) {
     const startMs = performance.now();
     await Promise.all([
@@ -87,7 +91,8 @@ async function measure(): Promise<Record<string, number>> {
     ]);
     if (round >= WARM_ROUNDS) times.push(performance.now() - startMs);
   }
-  return { time: times.sort((a, b) => a - b)[ROUNDS >> 1] };
+  const bytes = (sent() - sentBefore) / size / (WARM_ROUNDS + ROUNDS);
+  return { time: times.sort((a, b) => a - b)[ROUNDS >> 1], bytes };
 }
 
 // The clients exit with this process.

@@ -1,16 +1,31 @@
 /** `init`: writes the project of the getting-started guide. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { packageUrl } from "../../platform/package-files.ts";
 import { packageVersion } from "../../platform/version.ts";
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
-import { text } from "../command/values.ts";
+import { flag, text } from "../command/values.ts";
 import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
-const SOURCES = ["kinds.js", "kinds.test.js", "server.js", "index.html"];
+/** The files of each project, under `examples/`, and what its package.json has besides. */
+const KINDS = ["starter/kinds.js", "starter/kinds.test.js"];
+const PLAIN = { sources: [...KINDS, "starter/server.js", "starter/index.html"], manifest: {} };
+const REACT = {
+  sources: [
+    ...KINDS,
+    ...["server.js", "index.html", "main.jsx", "vite.config.js"].map(
+      (name) => `starter-react/${name}`,
+    ),
+  ],
+  manifest: {
+    scripts: { start: "node server.js --built", build: "vite build" },
+    dependencies: { express: "^5.3.0", react: "^19.3.1", "react-dom": "^19.3.1" },
+    devDependencies: { "@vitejs/plugin-react": "^6.4.0", vite: "^8.3.8" },
+  },
+};
 
-/** `init [DIRECTORY]`. Fails with CONSOLE_INIT. */
+/** `init [DIRECTORY] [--react]`. Fails with CONSOLE_INIT. */
 export const initCommand: FrontEndCommand = frontEndCommand({
   name: "init",
   help: "Write a small project: a stored agent, a server, a web page and a test.",
@@ -23,25 +38,38 @@ export const initCommand: FrontEndCommand = frontEndCommand({
       place: "positional",
       value: "dir",
     },
+    react: { schema: flag().optional(), help: "write the page in React, built by Vite" },
   },
-  examples: ["init", "init lamps"],
+  examples: ["init", "init lamps", "init lamps --react"],
   run: ({ cwd }, args) => {
     const directory = resolve(cwd, args.directory ?? ".");
     try {
-      return { directory, files: writeProject(directory) };
+      const { manifest, sources } = args.react ? REACT : PLAIN;
+      const files = writeProject(directory, sources, manifest);
+      const packages = args.react ? "express react react-dom vite @vitejs/plugin-react " : "";
+      const install = args.react && files.includes("package.json") ? "" : ` ${packages}mesh-30k`;
+      return {
+        directory,
+        files,
+        next: `npm install${install} && node --test && node --watch server.js`,
+      };
     } catch (error) {
       throw new ConsoleError("CONSOLE_INIT", `init: ${directory}: ${errorMessageOf(error)}`);
     }
   },
-  render: ({ directory, files }) =>
+  render: ({ directory, files, next }) =>
     `wrote ${files.join(", ")} in ${escapeControls(directory)}\n` +
-    "next, in that directory: npm install mesh-30k && node --test && node --watch server.js",
+    `next, in that directory: ${next}`,
 });
 
 /** Returns the names of the files that it wrote. */
-function writeProject(directory: string): string[] {
+function writeProject(
+  directory: string,
+  sources: string[],
+  more: Partial<typeof REACT.manifest>,
+): string[] {
   const exists = (name: string): boolean => existsSync(join(directory, name));
-  const taken = SOURCES.filter(exists);
+  const taken = sources.map((path) => basename(path)).filter(exists);
   if (taken.length > 0)
     throw new Error(`it already has ${taken.join(", ")}; name a new directory, as in: init lamps`);
   if (
@@ -52,13 +80,22 @@ function writeProject(directory: string): string[] {
   const manifest = {
     private: true,
     type: "module",
-    scripts: { start: "node server.js", dev: "node --watch server.js", test: "node --test" },
-    dependencies: { "mesh-30k": `^${packageVersion()}` },
+    scripts: {
+      start: "node server.js",
+      dev: "node --watch server.js",
+      test: "node --test",
+      ...more.scripts,
+    },
+    dependencies: { "mesh-30k": `^${packageVersion()}`, ...more.dependencies },
+    devDependencies: more.devDependencies,
   };
   const files = [
-    ...SOURCES.map((name) => [name, readFileSync(packageUrl(`examples/starter/${name}`), "utf8")]),
+    ...sources.map((path) => [
+      basename(path),
+      readFileSync(packageUrl(`examples/${path}`), "utf8"),
+    ]),
     ["package.json", `${JSON.stringify(manifest, null, 2)}\n`],
-    [".gitignore", "node_modules/\n.mesh-30k/\n"],
+    [".gitignore", "node_modules/\n.mesh-30k/\ndist/\n"],
   ].filter(([name]) => !exists(name));
   mkdirSync(directory, { recursive: true });
   for (const [name, content] of files)

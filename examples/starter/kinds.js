@@ -1,8 +1,7 @@
-import { defineKind, event, refuse } from "mesh-30k";
+import { defineKind, refuse } from "mesh-30k";
 
 export const lamp = defineKind({
   state: () => ({ color: "gray", changes: 0 }),
-  events: { changed: event() },
   allow: (ctx) => ["porch", "hall", "attic"].includes(ctx.key),
   actions: {
     status: { read: (ctx) => ctx.state },
@@ -10,7 +9,6 @@ export const lamp = defineKind({
       if (!["gray", "gold", "green"].includes(color)) throw refuse("NO_COLOR", `no color ${color}`);
       ctx.state.color = color;
       ctx.state.changes++;
-      ctx.emit("changed", ctx.state);
     },
   },
 });

@@ -18,13 +18,12 @@ test("a browser can use only the three lamps, and only their colors", async () =
 
 test("all lamps change at T, and not before", async () => {
   const mesh = await testMesh({ kinds });
-  const colors = [];
-  for (const key of ["porch", "hall"])
-    await mesh.subscribe("lamp", key, { changed: ({ color }) => colors.push(color) });
+  for (const key of ["porch", "hall"]) await mesh.get("lamp", key).set("gold");
+  const porch = await mesh.watch("lamp", "porch").status();
   const result = mesh.all("lamp", { at: "in 1s" }).set("green");
   await mesh.advance(990);
-  assert.deepEqual(colors, []);
+  assert.equal(porch.value.color, "gold");
   await mesh.advance(20);
-  assert.deepEqual(colors, ["green", "green"]);
+  assert.equal(porch.value.color, "green");
   assert.equal((await result).ready, 2);
 });

@@ -9,6 +9,8 @@ const mesh = await createMesh({
   dataDir: ".mesh-30k",
   log: "warn",
 });
+// A call creates an agent, and a watch does not.
+for (const key of ["porch", "hall", "attic"]) await mesh.get("lamp", key).status();
 const server = createServer(async (_request, response) => {
   response.setHeader("content-type", "text/html; charset=utf-8");
   response.end(await readFile(new URL("./index.html", import.meta.url)));

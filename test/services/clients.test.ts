@@ -5,12 +5,12 @@ import { readFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { openBrowser } from "../../bench/harness/browser.ts";
 import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { attachMesh, createMesh } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";
 import { kindsModule, temporaryDirectory } from "../support/named.ts";
+import { browse, startServer, textOf } from "../support/pages.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { Program } from "../support/program.ts";
 import { testWith } from "../support/programs.ts";
@@ -19,40 +19,8 @@ import { CLIENT_KINDS, connectTo, POLICY, serve } from "../support/served-client
 import { blocksOf, consoleOf, fileName } from "../support/snippets.ts";
 
 const numbers = (length) => Array.from({ length }, (_, i) => i + 1);
-const textOf = (page, selector) =>
-  expect.poll(() => page.textContent(selector), { timeout: 40_000 });
-
-async function startExample(name, cwd = temporaryDirectory(), PORT = 0) {
-  const child = spawn(process.execPath, [join(ROOT, "examples", name, "server.js")], {
-    cwd,
-    env: { ...process.env, PORT },
-  });
-  const ended = once(child, "close");
-  const kill = async () => void (child.kill("SIGKILL") && (await ended));
-  onTestFinished(kill);
-  const [said] = await Promise.race([
-    once(child.stdout, "data"),
-    ended.then(() => expect.fail(`${name} has ended`)),
-  ]);
-  return { kill, cwd, port: Number(/:(\d+)\//.exec(said)[1]) };
-}
-
-/** Opens pages, none of which may throw. */
-async function browse() {
-  const browser = await openBrowser();
-  const errors = [];
-  onTestFinished(async () => {
-    await browser.close();
-    expect(errors).toEqual([]);
-  });
-  return async (port, hash = "", script = "") => {
-    const page = await browser.newPage();
-    page.on("pageerror", ({ message }) => errors.push(message));
-    await page.addInitScript(script);
-    await page.goto(`http://127.0.0.1:${port}/#${hash}`);
-    return page;
-  };
-}
+const startExample = (name, cwd = temporaryDirectory(), port = 0) =>
+  startServer([join(ROOT, "examples", name, "server.js")], cwd, port);
 
 testWith("chromium")("the starter's lamps change in all windows, and survive a kill", async () => {
   const [server, open] = await Promise.all([startExample("starter"), browse()]);

@@ -2,40 +2,25 @@ import { connectMesh } from "/mesh/client.js";
 
 const $ = (selector) => document.querySelector(selector);
 const report = (error) => $("#status").replaceChildren(error.message);
-const showOnline = (names) => $("#online").replaceChildren(names.join(", "));
+const lineOf = ({ user, text }) =>
+  Object.assign(document.createElement("div"), { textContent: `${user}: ${text}` });
 
 let mesh;
 let room;
-let subscription;
-/** By number, because a line may come both as an event and in the history. */
-const lines = new Map();
-
-function showLines(...added) {
-  for (const { number, user, text } of added)
-    lines.set(
-      number,
-      Object.assign(document.createElement("div"), { textContent: `${user}: ${text}` }),
-    );
-  const numbers = [...lines.keys()].sort((a, b) => a - b);
-  for (const number of numbers.splice(0, numbers.length - 100)) lines.delete(number);
-  $("#lines").replaceChildren(...numbers.map((number) => lines.get(number)));
-}
+let opened = [];
 
 async function enterRoom() {
   const name = location.hash.slice(1) || "lobby";
-  await subscription?.close();
-  lines.clear();
+  for (const each of opened) await each.close();
   room = mesh.get("room", name);
   $("#room").textContent = name;
-  const catchUp = async () => {
-    const seen = await room.look();
-    showLines(...seen.lines);
-    showOnline(seen.online);
-  };
-  // Subscribe first, so that nothing falls between the history and the events.
-  const handlers = { line: showLines, online: showOnline };
-  subscription = await mesh.subscribe("room", name, handlers, { onGap: catchUp });
-  await catchUp();
+  const look = await mesh.watch("room", name).look();
+  look.subscribe(({ lines, online }) => {
+    $("#lines").replaceChildren(...lines.map(lineOf));
+    $("#online").replaceChildren(online.join(", "));
+  });
+  // The room counts its subscribers as online.
+  opened = [look, await mesh.subscribe("room", name, {})];
 }
 
 async function logIn({ user, password }) {

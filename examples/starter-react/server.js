@@ -1,0 +1,39 @@
+// `node server.js` serves the page through Vite. With `--built`, it serves what `vite build` has written.
+import { once } from "node:events";
+import { createServer } from "node:http";
+import express from "express";
+import { attachMesh, createMesh } from "mesh-30k";
+// The workers load the kinds. This import lets `node --watch` see their changes.
+import "./kinds.js";
+
+const mesh = await createMesh({
+  kinds: new URL("./kinds.js", import.meta.url),
+  dataDir: ".mesh-30k",
+  log: "warn",
+});
+// A call creates an agent, and a watch does not.
+for (const key of ["porch", "hall", "attic"]) await mesh.get("lamp", key).status();
+
+const app = express();
+const server = createServer(app);
+if (process.argv.includes("--built")) app.use(express.static("dist"));
+else {
+  const vite = await import("vite");
+  const options = {
+    // The default loader writes a file, which would make `node --watch` restart.
+    configLoader: "native",
+    server: {
+      middlewareMode: true,
+      ws: { server },
+      fs: { deny: ["**/.mesh-30k/**", "**/.git/**", ".env*", ".npmrc", "*.{crt,key,pem}"] },
+    },
+  };
+  app.use((await vite.createServer(options)).middlewares);
+}
+// Every visitor may do what a kind's `allow` admits. Add `authenticate` before you serve other machines.
+await attachMesh(mesh, server, { errors: "refusals" });
+await once(server.listen(Number(process.env.PORT ?? 3000), "127.0.0.1"), "listening");
+
+for (const signal of ["SIGINT", "SIGTERM"])
+  process.once(signal, () => mesh.stop().then(() => process.exit()));
+console.log(`Open http://127.0.0.1:${server.address().port}/ in two windows`);

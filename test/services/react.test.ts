@@ -1,0 +1,94 @@
+// The React examples in a browser, served by Vite in development, where StrictMode runs each effect twice.
+import { cpSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { expect } from "vitest";
+import { browse, startServer, textOf } from "../support/pages.ts";
+import { testWith } from "../support/programs.ts";
+import { projectWith, ROOT } from "../support/project.ts";
+
+const test = testWith("chromium");
+const PACKAGES = ["@vitejs", "express", "fastify", "react", "react-dom", "tsx", "vite", "zod"];
+
+function project() {
+  const made = projectWith({});
+  for (const name of PACKAGES)
+    symlinkSync(join(ROOT, "node_modules", name), join(made.directory, "node_modules", name));
+  return made;
+}
+
+test("the board has logins, members, presence, cursors and optimistic moves", async () => {
+  const { directory, node } = project();
+  cpSync(join(ROOT, "examples/board"), directory, { recursive: true });
+  const start = (port) => startServer(["--import", "tsx", "server.ts"], directory, port);
+  const [server, open, types] = await Promise.all([
+    start(0),
+    browse(),
+    node(join(ROOT, "node_modules/typescript/bin/tsc")),
+  ]);
+  expect([types.code, types.stdout]).toEqual([0, ""]);
+  const submit = async (scope, fields) => {
+    for (const [label, text] of Object.entries(fields)) await scope.getByLabel(label).fill(text);
+    await scope.getByLabel(Object.keys(fields)[0]).press("Enter");
+  };
+  const [ada, bob] = [await open(server.port), await open(server.port, "ada")];
+  const sent = [];
+  ada.on("websocket", (socket) => socket.on("framesent", ({ payload }) => sent.push(payload)));
+  await submit(ada, { Name: "ada", Password: "one" });
+  await submit(ada.locator("#todo"), { "New card": "<b>Ship</b>" });
+  await submit(bob, { Name: "ada", Password: "two" });
+  await textOf(bob, "[role=alert]").toBe("wrong password");
+  await submit(bob, { Name: "bob", Password: "two" });
+  await textOf(bob, "h1").toBe("You are not a member");
+  await submit(ada, { Invite: "bob" });
+  await textOf(ada, "#members .away b").toBe("bob");
+  await bob.reload();
+  await textOf(bob, "#todo li p").toBe("<b>Ship</b>");
+  await textOf(ada, "#members .online:last-child b").toBe("bob");
+  // Three components use two reads.
+  expect(
+    sent
+      .join()
+      .match(/"(watch|subscribe)"/g)
+      .sort(),
+  ).toEqual(['"subscribe"', '"watch"', '"watch"']);
+
+  await bob.locator("#done").hover();
+  await textOf(ada, ".cursor").toBe("bob");
+  await bob.locator("#todo li").dragTo(bob.locator("#doing"));
+  await textOf(ada, "#doing li p").toBe("<b>Ship</b>");
+
+  // Fastify's `onClose` stops the mesh, and the process ends although tabs are open.
+  expect(await server.stop()).toBe(0);
+  await textOf(ada, ".status").toBe("offline");
+  await ada.getByLabel("to Done").click();
+  await textOf(ada, "#done li p").toBe("<b>Ship</b>");
+  // Vite would reload the pages when its server returns.
+  for (const page of [ada, bob]) await page.route("**/", (route) => route.abort("aborted"));
+  await start(server.port);
+  await textOf(bob, "#done li p").toBe("<b>Ship</b>");
+
+  await ada.getByLabel("Remove bob").click();
+  await textOf(bob, "h1").toBe("You are not a member");
+}, 180_000);
+
+test("init --react writes a project that runs in development, and built", async () => {
+  const { directory, node } = project();
+  expect((await node(join(ROOT, "runtime/index.js"), "init", "--react")).stdout).toMatch(
+    /main\.jsx/,
+  );
+  const [built, open, server] = await Promise.all([
+    node("node_modules/vite/bin/vite.js", "build"),
+    browse(),
+    startServer(["server.js"], directory),
+  ]);
+  expect(built.code).toBe(0);
+  const page = await open(server.port);
+  await page.getByText("attic").click();
+  await textOf(page, "#lamps").toContain("attic: gold (1)");
+  const data = await fetch(`http://127.0.0.1:${server.port}/.mesh-30k/agents.sqlite`);
+  expect(await data.text()).not.toMatch(/^SQLite/);
+  await server.stop();
+  const next = await open((await startServer(["server.js", "--built"], directory)).port);
+  await next.click("#all");
+  await textOf(next, "#lamps").toBe("porch: green (1)hall: green (1)attic: green (2)");
+}, 180_000);
