@@ -64,7 +64,9 @@ export interface NamedClientOptions {
   /** Only with remote kinds. */
   readonly enrolments?: EnrolmentSource | undefined;
   /** On several nodes: withholds a result until it would survive the loss of this node, for up to `timeoutMs`. */
-  readonly confirm?: (<T>(result: Promise<T>, timeoutMs: number) => Promise<T>) | undefined;
+  readonly confirm?:
+    | (<T>(result: Promise<T>, timeoutMs: number, sinceMs?: number) => Promise<T>)
+    | undefined;
   /** Calls a function once all promise callbacks have run. For virtual time. */
   readonly soon?: ((run: () => void) => void) | undefined;
 }
@@ -270,7 +272,11 @@ export class NamedClient implements NamedAgents {
     if (request.type === "group") return this.#server.serve(request);
     if (request.type === "fetch result") return this.#fetcher.fetch(request.target, request.reply);
     if (request.type === "deliver") this.#readAnswers();
-    if (request.type !== "restarted") await this.#confirm(Promise.resolve(), CALL_TIMEOUT_MS);
+    // Notices may have waited at their worker throughout a takeover.
+    const oldest =
+      request.type === "deliver" ? request.notices.find(({ madeMs }) => madeMs) : undefined;
+    if (request.type !== "restarted")
+      await this.#confirm(Promise.resolve(), CALL_TIMEOUT_MS, oldest?.madeMs);
     return request.type === "confirm" ? undefined : this.events.relay.serve(request);
   }
 

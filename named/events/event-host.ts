@@ -186,14 +186,17 @@ export class EventHost {
   apply({ activation, events: changes, volatile, isDestroying }: Transaction): void {
     const subscribers = activation.subscribers as Subscribers;
     const { name: agent } = activation;
+    const madeMs = this.#parts.thread.ports.clock.nowMs();
     const broadcast = (notice: Notice): void => {
-      for (const hub of subscribers.hubs.keys()) subscribers.unsent.push({ agent, hub, notice });
+      for (const hub of subscribers.hubs.keys())
+        subscribers.unsent.push({ agent, hub, notice, madeMs });
     };
     if (changes !== undefined) {
       subscribers.position = changes.position;
       if (changes.joining !== undefined) subscribers.add(changes.joining);
       if (changes.leaving !== undefined) subscribers.remove(changes.leaving.id);
-      for (const [hub, notice] of changes.notices) subscribers.unsent.push({ agent, hub, notice });
+      for (const [hub, notice] of changes.notices)
+        subscribers.unsent.push({ agent, hub, notice, madeMs });
     }
     const between = volatile?.events ?? [];
     let position = subscribers.position - (changes?.events.length ?? 0);

@@ -23,6 +23,8 @@ const MISSED_HEARTBEATS = 4;
 const RETRY = { firstMs: 100, mostMs: SWEEP_MS };
 /** Ended subscriptions whose reason is kept, for subscribers that were offline. */
 const MAX_ENDED = 100_000;
+/** Earlier ids of this hub that agents may still have. */
+const MAX_FORMER_IDS = 16;
 /** Errors that say nothing of whether the agent has run a call. */
 const TRANSIENT: readonly unknown[] = [
   "MESH_TIMEOUT",
@@ -55,6 +57,7 @@ export class EventHub {
   readonly #feeds = new Map<string, Feed>();
   /** By id. */
   readonly #ended = new Map<string, Error>();
+  #formerIds: readonly string[] = [];
   #isChecking = false;
   #isClosed = false;
 
@@ -95,7 +98,7 @@ export class EventHub {
       else this.#fail(feed, member, error as Error);
       throw error;
     }
-    if (member.state === "joining") {
+    if (member.state === "joining" || this.#hasFormerId(member)) {
       member.state = "behind";
       void this.#repair(feed, member, 0);
     }
@@ -137,6 +140,13 @@ export class EventHub {
     return false;
   }
 
+  /** Call when this node has rejoined under a new id. Agents send nothing to the former one, so all subscriptions resume. */
+  onRejoined(formerId: string): void {
+    this.#formerIds = [formerId, ...this.#formerIds].slice(0, MAX_FORMER_IDS);
+    for (const feed of this.#feeds.values())
+      for (const member of feed.members.values()) feed.markBehind(member);
+  }
+
   /** Ends all waits and retries, because the mesh stops. Agents keep the subscriptions, for clients that resume. */
   close(): void {
     this.#isClosed = true;
@@ -146,8 +156,10 @@ export class EventHub {
   async #join(feed: Feed, member: Member, isRepair: boolean): Promise<number> {
     const { id, origin, position: after, hub: before } = member;
     const hub = this.#ports.id();
-    // A node that rejoins has a new id, and takes over its own subscriptions.
-    const request: JoinRequest = { id, hub, after, isRepair: isRepair && hub === before };
+    const request: JoinRequest =
+      isRepair && hub !== before
+        ? { id, hub, after, isRepair: false, formerHubs: [before, ...this.#formerIds] }
+        : { id, hub, after, isRepair };
     if (!isRepair) member.hub = hub;
     const mustExist = isRepair || (after !== undefined && after >= this.#ports.keptSince);
     const header = mustExist ? { ...origin, mustExist } : origin;
@@ -196,10 +208,16 @@ export class EventHub {
     } catch (error) {
       if (!isTransient(error) && !this.#isClosed) this.#fail(feed, member, error as Error);
     }
+    if (this.#hasFormerId(member)) member.state = "behind";
     if (member.state === "behind")
       this.#ports.later(backOffMs(RETRY, failures + 1), () =>
         this.#repair(feed, member, failures + 1),
       );
+  }
+
+  /** Its request was made before this node rejoined, or the answer was lost. */
+  #hasFormerId({ state, hub }: Member): boolean {
+    return state === "live" && hub !== this.#ports.id();
   }
 
   #detach(feed: Feed, member: Member, graceMs: number): void {

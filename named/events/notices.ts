@@ -25,6 +25,8 @@ export interface JoinRequest {
   readonly after: number | undefined;
   /** The hub asks, not the subscriber, so it must not take the subscription from another hub. */
   readonly isRepair: boolean;
+  /** The same for a hub that has rejoined: it may take the subscription only from these, its earlier ids. */
+  readonly formerHubs?: readonly string[];
 }
 
 /** An event. Those of one agent have consecutive positions, except that a volatile one has that of the event before it. */
@@ -63,6 +65,8 @@ export interface Posted {
   readonly agent: string;
   readonly hub: string;
   readonly notice: Notice;
+  /** When its action committed, in ms of the sender's clock. A takeover since then has undone that action. */
+  readonly madeMs?: number;
 }
 
 /** What a worker asks of main, which first waits until no takeover can undo the node's commits so far. */

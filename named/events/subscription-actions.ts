@@ -79,12 +79,13 @@ export class SubscriptionActions {
   /** Returns the position after which the subscriber gets events. */
   #join(transaction: Transaction, request: JoinRequest): number {
     const { activation, cell, header } = transaction;
-    const { id, hub, after, isRepair } = request;
+    const { id, hub, after, isRepair, formerHubs } = request;
     const { byId, position, revoked } = subscribersOf(transaction);
     const known = byId.get(id);
     // Its user may be allowed again, but must not get the events of the time between.
     if (revoked.has(id)) throw forbidden(activation.name);
-    if (known !== undefined && known.hub !== hub && isRepair)
+    const isElsewhere = known !== undefined && known.hub !== hub;
+    if (isElsewhere && (isRepair || formerHubs?.includes(known.hub) === false))
       throw new MeshError(
         "MESH_SUBSCRIPTION_MOVED",
         "the subscription was resumed on another node",

@@ -52,6 +52,7 @@ type PassedPorts = Pick<
   | "isFresh"
   | "onPeerProtocol"
   | "onOutage"
+  | "onRejoined"
 >;
 
 /** The ports that the mesh provides to {@link openNode}. */

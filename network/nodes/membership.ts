@@ -78,6 +78,8 @@ export interface MembershipPorts {
   readonly onConfig: (config: SharedConfig) => void;
   /** Called when this node stops or resumes serving. */
   readonly onOutage?: (outage: NodeOutage | undefined) => void;
+  /** Called when this node was declared dead, and continues under a new key. */
+  readonly onRejoined?: (formerKey: string) => void;
   /** Called regularly, with the lowest `protocol` among the live nodes. */
   readonly onPeerProtocol?: (lowest: number) => void;
   /** The cut that the mesh starts from. */
@@ -112,6 +114,8 @@ export class Membership {
   #onDeclaredDead = Promise.resolve();
   /** Number of buckets seen so far. */
   #buckets = 0;
+  /** {@link key} at the last poll. */
+  #polledKey: string | undefined;
   #rowsAtMs = 0;
   #gossipAtMs = 0;
   #hasBegun = false;
@@ -249,6 +253,9 @@ export class Membership {
     this.#states.poll();
     this.#openLink();
     this.#peers.tick(nowMs);
+    const formerKey = this.#polledKey ?? this.key;
+    this.#polledKey = this.key;
+    if (formerKey !== this.#polledKey) this.#ports.onRejoined?.(formerKey);
     if (nowMs >= this.#rowsAtMs) {
       this.#rowsAtMs = nowMs + ROWS_MS;
       endpoint.sweep();

@@ -112,6 +112,10 @@ export class NodeLayer implements Nodes {
       cut: local.sharedCut && cutStartOf(local.sharedCut),
       isFresh: this.#ports.isFresh,
       onOutage: (outage) => local.events.emit("outage", outage),
+      onRejoined: (formerKey) => {
+        this.#ports.named?.events.hub.onRejoined(formerKey);
+        this.#ports.named?.watches.refresh();
+      },
       onPeerProtocol: (lowest: number) => this.#ports.named?.table.setPeerProtocol(lowest),
       onLoss: (subject: string, error: string) =>
         local.incidents.add({
