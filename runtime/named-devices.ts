@@ -52,12 +52,13 @@ export async function prepareDevices(
   const time = { clock: systemClock, later: systemLater };
   const directory = new DeviceDirectory({ store, isShared: options.nodes !== undefined, ...time });
   let local: LocalDevices;
-  let opened: Devices;
+  let opened: ReturnType<DeviceDirectory["openDevices"]>;
   let log: Log;
   return {
     directory,
     connect(main, named, capabilities) {
       log = main.thread.ports.log;
+      main.listeners.on("outage", (outage) => opened.endpoint.setCutOff(outage?.isLocal === true));
       local = new LocalDevices({
         ...{ thread: main.thread, kinds, shared, named },
         capabilities: [capabilities, main.dispatcher.capabilities],

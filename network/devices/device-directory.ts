@@ -50,7 +50,7 @@ export class DeviceDirectory {
   }
 
   /** Adds the keys and a join endpoint to a hub. */
-  openDevices(hub: DeviceHub, log: Log): Devices {
+  openDevices(hub: DeviceHub, log: Log): Devices & { readonly endpoint: JoinEndpoint } {
     const keys = this.#keys;
     const maxConnections = Math.min(MAX_CONNECTIONS, Math.floor(openFileLimit() * SHARE_OF_FILES));
     const endpoint = new JoinEndpoint({ ...this.#ports, hub, keys, maxConnections, log });

@@ -1,6 +1,7 @@
 import { Server } from "node:net";
 import { InvalidOptionError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { NodeOutage } from "../../api/mesh/node-api.ts";
 import { CLIENT_PATH } from "../../api/protocol/client-frames.ts";
 import { checkOptions } from "../../client/options.ts";
 import { systemClock } from "../../platform/clock.ts";
@@ -9,6 +10,7 @@ import { Access, POLICY_RULES } from "./access.ts";
 import type { AttachOptions, MeshClients } from "./api.ts";
 import { sendClientScript } from "./client-script.ts";
 import { ClientEndpoint } from "./endpoint.ts";
+import { TransientError } from "./error-audience.ts";
 import { intercept } from "./intercept.ts";
 import { isOrigin, trustOf } from "./origins.ts";
 import { PostRoute } from "./post-route.ts";
@@ -35,6 +37,12 @@ export const ATTACH_RULES: typeof POLICY_RULES = {
 
 const isOver = (state: string): boolean => state === "stopping" || state === "stopped";
 
+/** What clients are told while other nodes can serve them, and this one cannot. */
+const refusalIn = (outage: NodeOutage | undefined): TransientError | undefined =>
+  outage?.isLocal
+    ? new TransientError("MESH_DISCONNECTED", "this node is cut off; connect to another")
+    : undefined;
+
 /** Implements `attachMesh`. */
 export function serveClients(
   mesh: Mesh,
@@ -50,13 +58,19 @@ export function serveClients(
       "an http.Server, as app.listen() returns",
     );
   checkOptions(options, ATTACH_RULES);
-  if (isOver(mesh.status().state)) throw new MeshStoppedError();
+  const { state, nodes } = mesh.status();
+  if (isOver(state)) throw new MeshStoppedError();
   const { path = CLIENT_PATH, origins = [], allowHeaders = [], ...policy } = options;
   const access = new Access({ named, clock: systemClock, later: systemLater }, policy);
   const endpoint = new ClientEndpoint(access, setImmediate);
   const sockets = new WebSocketRoute(endpoint);
   const posts = new PostRoute(access, allowHeaders);
   const prefix = `${path}/`;
+  let refusal = refusalIn(nodes?.outage);
+  const stopFollowing = mesh.on("outage", (outage) => {
+    refusal = refusalIn(outage);
+    if (refusal !== undefined) endpoint.closeConnections(refusal);
+  });
 
   const release = intercept(server, {
     request(request) {
@@ -67,12 +81,14 @@ export function serveClients(
         return (response) => sendClientScript(request, response);
       const segments = rest.split("/");
       if ((method !== "POST" && method !== "OPTIONS") || segments.length !== 3) return undefined;
-      return (response) => posts.answer(request, response, segments, trustOf(request, origins));
+      return (response) =>
+        posts.answer(request, response, segments, trustOf(request, origins), refusal);
     },
     upgrade(request) {
       const asked = request.url?.split("?", 1)[0];
       if (asked !== path && asked !== prefix) return undefined;
-      return (socket, head) => sockets.accept(request, socket, head, trustOf(request, origins));
+      return (socket, head) =>
+        sockets.accept(request, socket, head, trustOf(request, origins), refusal);
     },
     onClose: () => sockets.dismiss(),
   });
@@ -82,6 +98,7 @@ export function serveClients(
     if (closing !== undefined) return closing;
     release();
     stopWatching();
+    stopFollowing();
     closing = sockets.close();
     return closing;
   };

@@ -63,11 +63,18 @@ export class WebSocketRoute {
     });
   }
 
-  /** Completes or refuses an upgrade request. */
-  accept(request: IncomingMessage, stream: Duplex, head: Buffer, trust: Trust): void {
-    if (trust === "none") {
-      const { message } = originError(request.headers);
-      const lines = "HTTP/1.1 403 Forbidden\r\nconnection: close\r\ncontent-type: text/plain";
+  /** Completes or refuses an upgrade request. With a `refusal`, the client is told to try again. */
+  accept(
+    request: IncomingMessage,
+    stream: Duplex,
+    head: Buffer,
+    trust: Trust,
+    refusal?: MeshError,
+  ): void {
+    if (trust === "none" || refusal !== undefined) {
+      const { message } = refusal ?? originError(request.headers);
+      const status = refusal ? "503 Service Unavailable" : "403 Forbidden";
+      const lines = `HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-type: text/plain`;
       stream.on("error", () => {}).end(`${lines}\r\n\r\n${message}\n`, () => stream.destroy());
       return;
     }

@@ -1,9 +1,13 @@
 // Operations, backups and stops while the sectors of named agents move between nodes.
+
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, vi } from "vitest";
 import { NatsServer } from "../../bench/harness/nats-server.ts";
-import { createMesh, readCut } from "../../dist/index.js";
+import { connectMesh } from "../../dist/client/node.js";
+import { attachMesh, createMesh, readCut } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
@@ -16,11 +20,12 @@ const test = testWith("nats-server", "postgresql");
 const KEYS = Array.from({ length: 40 }, (_, i) => `k${i}`);
 const SECRET = "s".repeat(32);
 const LONG_MS = 180_000;
-const KINDS = `import { defineKind } from "${new URL("../../dist/index.js", import.meta.url)}";
+const KINDS = `import { defineKind, event } from "${new URL("../../dist/index.js", import.meta.url)}";
 export const counter = defineKind({
   state: () => ({ count: 0 }),
   index: ({ count }) => ({ count }),
-  actions: { add: (ctx) => ++ctx.state.count, read: (ctx) => ctx.state.count },
+  events: { added: event() },
+  actions: { add: (ctx) => ctx.emit("added", ++ctx.state.count), read: (ctx) => ctx.state.count },
 });`;
 let postgres: PostgresServer;
 let nats: NatsServer;
@@ -42,9 +47,9 @@ function newMesh() {
   const storeAt = (port) =>
     `${postgres.url(mesh).replace(`:${postgres.port}`, `:${port}`)}?password=${encodeURIComponent(OWNER_PASSWORD)}`;
   const common = { kinds, maxActive: 400, workers: 1, watchdogMs: 60_000, log: "silent" };
-  async function start(name, { port = postgres.port, ...nodes } = {}) {
+  async function start(name, { port = postgres.port, remoteKinds, ...nodes } = {}) {
     const node = await createMesh({
-      ...{ ...common, dataDir: join(root, name), store: storeAt(port) },
+      ...{ ...common, dataDir: join(root, name), store: storeAt(port), remoteKinds },
       nodes: {
         join: nats.url,
         mesh,
@@ -154,9 +159,11 @@ test(
     const { start } = newMesh();
     const cables = { store: await Cable.to(postgres.port), nats: await Cable.to(nats.port) };
     onTestFinished(() => Promise.all(Object.values(cables).map((cable) => cable.close())));
+    const remoteKinds = { lamp: { joinToken: SECRET } };
     const [one, two] = await Promise.all([
-      start("one", { expected: 2, leaseMs: 4000 }),
+      start("one", { expected: 2, leaseMs: 4000, remoteKinds }),
       start("two", {
+        remoteKinds,
         expected: 2,
         leaseMs: 2000,
         port: cables.store.port,
@@ -165,6 +172,15 @@ test(
     ]);
     await each(two, "add");
     const outage = () => two.nodes.status().outage;
+    const server = createServer();
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => void server.close());
+    await attachMesh(two, server, { allow: () => true });
+    const url = `://127.0.0.1:${server.address().port}/mesh`;
+    const client = await connectMesh({ url: `ws${url}`, onStatus() {} });
+    onTestFinished(() => client.close());
+    const heard = [];
+    await two.subscribe("counter", KEYS[0], { added: (count) => heard.push(count) });
     for (const [of, cable] of Object.entries(cables)) {
       cable.cut();
       await expect.poll(outage, { timeout: 90_000 }).toEqual({ of, isLocal: true });
@@ -172,6 +188,14 @@ test(
         await expect(two.find("counter", { count: 1 }).next()).rejects.toMatchObject({
           code: "MESH_STORE",
         });
+      await until("the client is sent away", () => client.status === "offline", 90_000);
+      expect((await fetch(`http${url}/counter/k0/read`, { method: "POST" })).status).toBe(503);
+      await expect(connectMesh({ url: `ws${url}`, connectTimeoutMs: 1000 })).rejects.toMatchObject({
+        code: "MESH_UNREACHABLE",
+      });
+      const close = vi.fn();
+      two.devices.endpoint.open({ send() {}, close, bufferedBytes: 0 });
+      expect(close).toHaveBeenCalledWith(expect.any(Number), "busy");
       await until("the takeover", () => one.nodes.status().nodes.length === 1, 90_000);
       await each(one, "add");
       cable.reconnect();
@@ -182,6 +206,9 @@ test(
       );
     }
     expect(await each(two, "read")).toEqual(KEYS.map(() => 3));
+    await until("the client is back", () => client.status === "online", 90_000);
+    const counter = client.get("counter", KEYS[0]);
+    await until("events", () => counter.add().then(() => heard.at(-1) > 3), 90_000);
   },
   LONG_MS,
 );
