@@ -1,5 +1,5 @@
 // Accounts that number their transfers, so that a test can tell exactly which ones took effect, and how often.
-import { defineKind } from "../../dist/index.js";
+import { defineKind, event } from "../../dist/index.js";
 
 /** Its state is too large for the journal. */
 const LARGE = "0";
@@ -35,4 +35,17 @@ export const account = defineKind({
 export const counter = defineKind({
   state: () => ({ count: 0 }),
   actions: { add: (ctx) => ++ctx.state.count, read: (ctx) => ctx.state.count },
+});
+
+/** Lists the calls of clients, and announces each. */
+export const ledger = defineKind({
+  state: () => ({ ids: [] }),
+  events: { booked: event() },
+  actions: {
+    book(ctx, id) {
+      ctx.state.ids.push(id);
+      ctx.emit("booked", id);
+    },
+    ids: { read: (ctx) => ctx.state.ids },
+  },
 });

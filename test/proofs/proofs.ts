@@ -442,19 +442,23 @@ const journalStorms: Proof = {
 
 const partitions: Proof = {
   name: "partitions",
-  question: "With PostgreSQL, does each acknowledged call take effect once, and is no read stale?",
+  question:
+    "With PostgreSQL, does each acknowledged call take effect once, is nothing stale or undone seen, and is each backup whole?",
   run: async ({ full, seed, tell }) => {
     const rounds = full ? [0, 1, 2] : [0];
     const plan = rounds.flatMap((round) =>
       FAULTS.map((fault, i) => [fault, (seed + round + i) % 3]),
     );
-    const { transfers, reads, violation } = await partitionBank(plan, tell);
+    const found = await partitionBank(plan, tell, randomOf(seed));
+    const { transfers, reads, calls, events, backups, backMs, violation } = found;
     return [
       {
         fault: `${plan.length} faults on three nodes: partitions from NATS, PostgreSQL and both, in one or both directions; kills, pauses, database restarts`,
-        count: `${count(transfers, "acknowledged transfers")}, ${count(reads, "reads")}`,
-        outcome: violation ?? "0 lost, 0 twice, 0 stale",
-        holds: violation === undefined,
+        count: `${count(transfers, "acknowledged transfers")}, ${count(reads, "reads")}, ${count(calls, "calls of clients")}, ${count(events, "events")}, ${count(backups, "backups restored")}`,
+        outcome:
+          violation ??
+          `0 lost, 0 twice, 0 stale, 0 undone; with a node cut off, all agents answered within ${(backMs / 1000).toFixed(1)} s`,
+        holds: violation === undefined && backups > 0 && backMs <= 15_000,
       },
     ];
   },

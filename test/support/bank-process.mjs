@@ -1,14 +1,18 @@
 // A mesh with the accounts of `bank-kinds.mjs`, in a process that a test can kill. See `bank.ts`.
+import { createServer } from "node:http";
 import { setTimeout } from "node:timers/promises";
-import { createMesh, readCut } from "../../dist/index.js";
+import { attachMesh, createMesh, readCut, serveMesh } from "../../dist/index.js";
 
-const { from, ...options } = JSON.parse(process.argv[2]);
+const { from, clientPort, ...options } = JSON.parse(process.argv[2]);
 const mesh = await createMesh({
   kinds: new URL("../agents/bank-kinds.mjs", import.meta.url),
   log: "silent",
   ...(from && { from: await readCut(from) }),
   ...options,
 });
+
+if (clientPort !== undefined)
+  await attachMesh(mesh, createServer().listen(clientPort, "127.0.0.1"), { allow: () => true });
 
 const FORMS = [
   ["transfer"],
@@ -20,6 +24,7 @@ const FORMS = [
 const LANES = 8;
 let isResting = false;
 let lanes = [];
+let server;
 
 async function transfers(first, accounts) {
   for (let id = first; !isResting; id += LANES) {
@@ -59,7 +64,19 @@ const actions = {
     await back;
   },
   counter: (key, action) => mesh.get("counter", key, { timeoutMs: 1000 })[action](),
-  sectors: () => mesh.nodes.status().nodes.find(({ here }) => here).sectors,
+  sectors: () => mesh.nodes.status().nodes.find(({ here }) => here)?.sectors,
+  ledgers: (keys) => Promise.all(keys.map((key) => mesh.get("ledger", key).ids())),
+  /** Resolves with the backup's path, or with undefined if the command fails. */
+  async backup() {
+    server ??= await serveMesh(mesh);
+    const headers = { authorization: `Bearer ${server.token}`, "content-type": "application/json" };
+    const response = await fetch(`${server.origin}/v1/commands/backup`, {
+      method: "POST",
+      headers,
+      body: "{}",
+    });
+    return (await response.json()).backup?.path;
+  },
   counts: () => mesh.named.counts(),
   freeze: async (file) => void (await mesh.freeze("all", { file })),
   thaw: async () => void (await mesh.thaw()),

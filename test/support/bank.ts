@@ -66,9 +66,8 @@ export class Bank {
   }
 
   /** Every acknowledged transfer took effect once, no refused one did, and any other did wholly or not at all. */
-  async audit(node, alsoExpected = []) {
-    const idsWith = (wanted) =>
-      [...this.outcomes].flatMap(([id, got]) => (got === wanted ? id : []));
+  async audit(node, alsoExpected = [], outcomes = this.outcomes) {
+    const idsWith = (wanted) => [...outcomes].flatMap(([id, got]) => (got === wanted ? id : []));
     const endMs = performance.now() + PATIENCE_MS / 2;
     let faults = {};
     for (;;) {
@@ -94,7 +93,7 @@ export class Bank {
     );
     const expected = ["acknowledged", "REFUSED", ...UNCERTAIN, ...alsoExpected];
     assert.deepEqual(
-      [...new Set(this.outcomes.values())].filter((got) => !expected.includes(got)),
+      [...new Set(outcomes.values())].filter((got) => !expected.includes(got)),
       [],
     );
   }

@@ -1,10 +1,12 @@
 // The bank on three real nodes with PostgreSQL as their shared store, each behind proxies that can be stalled or cut.
+
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { NatsServer } from "../../bench/harness/nats-server.ts";
+import { freePort, NatsServer } from "../../bench/harness/nats-server.ts";
 import { Bank } from "./bank.ts";
+import { BankClients } from "./bank-clients.ts";
 import { Cable } from "./cable.ts";
 import { pause, until } from "./mesh.ts";
 import { OWNER, OWNER_PASSWORD, PostgresServer } from "./postgres-server.ts";
@@ -24,39 +26,85 @@ export const FAULTS = [
   "database restart",
 ];
 
-/** Applies each `[fault, node]` in turn under load, and checks the history that this process has recorded. */
-export async function partitionBank(plan, tell = (_line) => {}) {
+/**
+ * Applies each `[fault, node]` in turn under load, with a backup at a random moment of it, and checks the history that
+ * this process has recorded. `backMs` is the longest time until all agents answered while a node lacked a server.
+ */
+export async function partitionBank(plan, tell = (_line) => {}, random = Math.random) {
   const cleanUps = [];
   const bank = new Bank((end) => cleanUps.push(end));
   const history = { reads: 0, stale: [], highest: Array(COUNTERS).fill(0), isOver: false };
+  const clients = new BankClients();
+  const backups = [];
+  let backMs = 0;
   let violation: string | undefined;
   try {
+    const ports = { a: await freePort(), b: await freePort(), c: await freePort() };
     const { nodes, postgres } = await startNodes(cleanUps, async (options) => {
-      const process = await bank.start(options);
+      const process = await bank.start({ ...options, clientPort: ports[options.nodes.name] });
       await process.transfer();
       return process;
     });
+    await clients.start(Object.values(ports), cleanUps);
+    const backUp = async (node) => {
+      const before = { outcomes: new Map(bank.outcomes), calls: [...clients.acknowledged] };
+      const path = await node.process.ask("backup").catch(() => {});
+      if (path !== undefined) backups.push({ path, ...before });
+    };
     const probes = nodes.flatMap((node) =>
       ["add", "read"].map((action) => probe(node, action, history)),
     );
     for (const [fault, victim] of plan) {
       await bank.progress();
-      await inject(fault, nodes[victim], postgres);
+      const backup = pause(random() * (FAULT_MS + LEASE_MS)).then(() =>
+        backUp(nodes[Math.floor(random() * 3)]),
+      );
+      await inject(fault, nodes[victim], postgres, async () => {
+        const [startMs, { process }] = [performance.now(), nodes[(victim + 1) % 3]];
+        await until(`answers in ${fault}`, () => process.ask("read", 60).catch(() => {}), 90_000);
+        backMs = Math.max(backMs, performance.now() - startMs);
+      });
+      await backup;
       await until(`a sector after ${fault}`, () => nodes[victim].process.ask("sectors"), 90_000);
-      tell(`${fault} of node ${victim}: ${bank.acknowledged} transfers, ${history.reads} reads`);
+      tell(
+        `${fault} of node ${victim}: ${bank.acknowledged} transfers, ${history.reads} reads, ${backups.length} backups, back within ${Math.round(backMs)} ms`,
+      );
     }
     await bank.progress();
     history.isOver = true;
-    await Promise.all([...probes, ...nodes.map((node) => node.process.ask("rest"))]);
+    await Promise.all([
+      clients.rest(),
+      ...probes,
+      ...nodes.map((node) => node.process.ask("rest")),
+    ]);
     await bank.audit(nodes[0].process, ["MESH_STORE"]);
     assert.deepEqual(history.stale, []);
     assert.ok(history.reads > 0);
+    await clients.audit(nodes[0].process);
+    await Promise.all(nodes.map((node) => node.process.kill()));
+    for (const { path, outcomes, calls } of backups) {
+      const from = join(path, "state.mesh");
+      const copy = await bank.start({
+        dataDir: join(path, "restored"),
+        from,
+        workers: 1,
+        watchdogMs: 60_000,
+      });
+      await bank.audit(copy, ["MESH_STORE"], outcomes);
+      await clients.audit(copy, { notInBackup: calls });
+      await copy.kill();
+    }
   } catch (error) {
     violation = error.message;
   }
   history.isOver = true;
   for (const cleanUp of cleanUps.reverse()) await cleanUp();
-  return { transfers: bank.acknowledged, reads: history.reads, violation };
+  const seen = {
+    calls: clients.acknowledged.length,
+    events: clients.events.length,
+    backups: backups.length,
+  };
+  return { transfers: bank.acknowledged, reads: history.reads, ...seen, backMs, violation };
 }
 
 /** Three nodes behind proxies. `startProcess` gets the options of `createMesh`. */
@@ -91,8 +139,8 @@ export async function startNodes(cleanUps, startProcess) {
   return { nodes: await Promise.all(["a", "b", "c"].map(startNode)), postgres };
 }
 
-/** Applies one of {@link FAULTS} to a node, and ends it. */
-export async function inject(fault, node, postgres) {
+/** Applies one of {@link FAULTS} to a node, and ends it. A server stays out of its reach until `meanwhile` is done. */
+export async function inject(fault, node, postgres, meanwhile = async () => {}) {
   const [servers, how] = fault.split(" ");
   if (fault === "kill") {
     await node.process.kill();
@@ -110,7 +158,7 @@ export async function inject(fault, node, postgres) {
     const cables = servers.split("+").map((server) => node.cables[server]);
     for (const cable of cables)
       for (const each of how.split("+")) each === "cut" ? cable.cut() : cable.stall(each);
-    await pause(FAULT_MS);
+    await Promise.all([pause(FAULT_MS), meanwhile()]);
     for (const cable of cables) cable.reconnect();
   }
   await pause(LEASE_MS);
