@@ -10,6 +10,8 @@ const MAX_OPEN = 100_000;
 export interface Request {
   /** Only for a call, which counts toward the server's `maxCalls`: its agent. */
   readonly callee?: string;
+  /** A subscription that was open. It is sent first, so that the server keeps results behind the missed events. */
+  readonly resumes?: boolean;
   /**
    * Its frame for this connection. What it throws ends the request. `lostMs`: it was sent before, on a connection that
    * last worked at that `elapsedMs`.
@@ -97,7 +99,8 @@ export class Requests {
   }
 
   online(): void {
-    this.#queue = [...this.#entries.keys()];
+    const rank = (id: number): number => (this.#entries.get(id)?.request.resumes ? 0 : 1);
+    this.#queue = [...this.#entries.keys()].sort((a, b) => rank(a) - rank(b));
     this.#head = this.#sentCalls = 0;
     this.#sendWaiting();
   }

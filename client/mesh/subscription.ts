@@ -64,6 +64,10 @@ export class ClientSubscription implements Request {
     );
   }
 
+  get resumes(): boolean {
+    return this.#opening === undefined;
+  }
+
   frame(id: number): string {
     const { kind, key } = this.#target;
     return JSON.stringify([

@@ -17,6 +17,7 @@ import type { ClientRequest } from "./api.ts";
 import type { Subject } from "./error-audience.ts";
 import { limitError, Rate } from "./limits.ts";
 import { badFrame } from "./parse-frames.ts";
+import { ResumeGate } from "./resume-gate.ts";
 import { ServedStream } from "./stream.ts";
 import { ServedSubscription, type SubscriptionOwner } from "./subscription.ts";
 import { ServedWatch, type WatchOwner } from "./watch.ts";
@@ -66,6 +67,7 @@ export class WebSession implements Principal, SubscriptionOwner, WatchOwner {
   #closing = 0;
   /** The last request that waits for `allow`. */
   #admitting: Promise<void> | undefined;
+  #gate: ResumeGate | undefined;
 
   constructor(
     access: Access,
@@ -204,6 +206,7 @@ export class WebSession implements Principal, SubscriptionOwner, WatchOwner {
     if (options.oneWay !== true) options.timeoutMs = Math.min(timeoutMs, limits.maxTimeoutMs);
     const answer = (frame: string): void => {
       const agent = `${kind}:${key}`;
+      if (this.#gate?.defers(agent, () => answer(frame))) return;
       calls.delete(id);
       this.catchUp(agent);
       this.send(frame, agent);
@@ -306,13 +309,17 @@ export class WebSession implements Principal, SubscriptionOwner, WatchOwner {
     this.#subscriptions[channel] = subscription;
     const fail = (error: unknown): void => subscription.onError(error);
     const asked = { user, type: "subscribe", kind, key } as const;
-    this.#admit(asked, fail, () => {
+    const open = (): void => {
       this.#access.checkEvents(kind, events);
       const restarts = !this.#detached?.delete(id) && this.#restartsSubscriptions;
       const request = { id: `${this.key}.${id}`, user, after: after ?? undefined, restarts };
       const listen = (): Promise<Listening> => named.port.listen(kind, key, request, subscription);
-      subscription.start(() => this.#access.queue(this, asked, listen));
-    });
+      const opened = subscription.start(() => this.#access.queue(this, asked, listen));
+      if (after === null || opened === undefined) return;
+      this.#gate ??= new ResumeGate(this.#access.later);
+      this.#gate.hold(subscription.agent, opened);
+    };
+    this.#admit(asked, fail, open, after !== null);
   }
 
   #watch([, id, kind, key, action, encoded]: WatchFrame): void {
@@ -386,23 +393,38 @@ export class WebSession implements Principal, SubscriptionOwner, WatchOwner {
     }
   }
 
-  /** Starts a request once it is allowed. Requests start in the order of their arrival, however long `allow` takes. */
-  #admit(request: ClientRequest<unknown>, fail: (error: unknown) => void, start: () => void): void {
+  /**
+   * Starts a request once it is allowed. Requests start in the order of their arrival, however long `allow` takes. Only
+   * one that resumes a subscription passes those at the {@link ResumeGate}.
+   */
+  #admit(
+    request: ClientRequest<unknown>,
+    fail: (error: unknown) => void,
+    start: () => void,
+    isResume = false,
+  ): void {
     const refuse = (error: unknown): void => {
       fail(error);
       this.link?.charge();
     };
+    const pass = (): void => {
+      try {
+        if (isResume || !this.#gate?.defers(`${request.kind}:${request.key}`, pass)) start();
+      } catch (error) {
+        refuse(error);
+      }
+    };
     try {
       const verdict = this.#access.authorize(request);
       if (verdict === undefined && this.#admitting === undefined) {
-        start();
+        pass();
         return;
       }
       const admitting = Promise.allSettled([verdict, this.#admitting])
         .then(([outcome]) => {
           if (this.#admitting === admitting) this.#admitting = undefined;
           if (outcome.status === "rejected") throw outcome.reason;
-          start();
+          pass();
         })
         .catch(refuse);
       this.#admitting = admitting;

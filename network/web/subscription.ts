@@ -65,9 +65,10 @@ export class ServedSubscription implements EventListener {
     return this.#early === undefined && !this.isClosing;
   }
 
-  /** Listens, unless the subscription has ended. */
-  start(listen: () => Promise<Listening>): void {
+  /** Listens, unless the subscription has ended. Resolves when it has opened or failed. */
+  start(listen: () => Promise<Listening>): Promise<unknown> | undefined {
     if (this.#owner && !this.isClosing) this.#listening = this.#open(listen());
+    return this.#listening;
   }
 
   async #open(opening: Promise<Listening>): Promise<Listening | undefined> {

@@ -184,3 +184,25 @@ test("volatile events keep their place among the others, and are neither resumed
   await mesh.advance(50);
   expect(heard).toEqual([1, "a", 2, "b", 3, 4, "c", "MESH_FORBIDDEN"]);
 });
+
+test.each(["before", "after"])(
+  "a call that was made %s a subscription resolves after the events that an outage withheld",
+  async (when) => {
+    for (let seed = 1; seed <= 5; seed++) {
+      const { mesh, client, inside } = await start({ seed });
+      const seen = [];
+      const own = client.get("board", "a");
+      const call = (action, arg) => own[action](arg).then(() => seen.push(action));
+      if (when === "before") void call("slowly", 1000);
+      await client.subscribe("board", "a", { changed: (version) => seen.push(version) });
+      client.cut();
+      const version = await inside.put(card(1));
+      if (when === "after") void call("version");
+      client.restore();
+      await mesh.advance(10_000);
+      // A result that was lost with the connection comes after all of them.
+      expect(seen).toEqual([version, when === "before" ? "slowly" : "version"]);
+      await mesh.stop();
+    }
+  },
+);
