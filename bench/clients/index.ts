@@ -49,7 +49,7 @@ export const CLIENTS: readonly Bench[] = [
     name: "clients.watch",
     question:
       "What does one changed card of a 400 kB board cost, for each of 1,000 watchers and until all have it?",
-    metrics: { time: TIME, bytes: BYTES },
+    metrics: { time: TIME, bytes: { ...BYTES, goal: 300 } },
     ours: on("mesh", "event", "cards", WATCHERS),
     peers: { "small event": on("mesh", "event", "room", WATCHERS) },
   },
