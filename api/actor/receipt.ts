@@ -1,7 +1,7 @@
 /**
- * The status of a `tell` at its sender. `accepted` guarantees delivery (docs/semantics.md);
+ * The status of a `tell` at its sender. `accepted` guarantees delivery (docs/fixed-reference.md);
  * `waiting` is backpressure: await the receipt before sending more. `dropped` is a dead letter, or a durable send whose
- * turn was rolled back (docs/stored-state.md).
+ * turn was rolled back.
  *
  * `accepted` means written to a lane or to custody, and takes effect with the commit of the sender's cycle. Only
  * durable messages and those in a frozen file survive the process. The limits of `block` and `reject` are checked at

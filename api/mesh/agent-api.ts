@@ -28,7 +28,7 @@ export type AgentKind =
  * environment variables or handles. Linux namespaces block access to other processes, sockets and the network. Node's
  * permission model blocks files, threads and child processes. The code may read its module's directory, except for
  * files that only their owner can read. If the process dies, the agents whose turns it was running fail
- * (docs/semantics.md).
+ * (docs/agents.md).
  *
  * - The process is started on first use, and has 15 s to load the module.
  * - It may only send a `tell`, an `ask` or a log line, in an open turn and in the name of that turn's agent: at most

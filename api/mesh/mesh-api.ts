@@ -527,7 +527,7 @@ export interface BroadcastResult {
   readonly elapsedMs: number;
 }
 
-/** Mailbox limits and overflow policies (docs/semantics.md). */
+/** Mailbox limits and overflow policies (docs/fixed-reference.md). */
 export interface MailboxOptions {
   /** Messages waiting at one agent. Default 1,024. */
   readonly maxMessages?: number;

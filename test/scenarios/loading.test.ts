@@ -15,9 +15,9 @@ import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
+import { blocksOf, fileName } from "../support/snippets.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
-const README = readFileSync(join(ROOT, "README.md"), "utf8");
 /** A file that only this kind of thread loads. */
 const THREADS = {
   main: "lamps.js",
@@ -27,10 +27,15 @@ const THREADS = {
   conflicts: "log-thread.js",
 };
 
-function fileOfReadme(name: string): string {
-  const from = README.indexOf(`// ${name}\n`);
-  return README.slice(from, README.indexOf("```", from));
-}
+const KINDS = blocksOf("README.md").find((block) => fileName(block) === "kinds.js")?.text ?? "";
+const PROGRAM = `
+import { createMesh } from "mesh-30k";
+
+const mesh = await createMesh({ kinds: "./kinds.js", dataDir: ".lamps", log: "silent" });
+for (const key of ["porch", "hall"]) await mesh.get("lamp", key).set("gold");
+await mesh.all("lamp", { at: "in 2s" }).set("green");
+await mesh.stop();
+`;
 
 /** Runs `program` next to the README's kinds. Returns its directory, and the scripts of each kind of thread. */
 async function run(program: string): Promise<{ cwd: string; threads: Record<string, string[]> }> {
@@ -39,7 +44,7 @@ async function run(program: string): Promise<{ cwd: string; threads: Record<stri
   mkdirSync(join(cwd, "node_modules"));
   symlinkSync(ROOT, join(cwd, "node_modules/mesh-30k"));
   writeFileSync(join(cwd, "package.json"), '{ "type": "module" }');
-  writeFileSync(join(cwd, "kinds.js"), fileOfReadme("kinds.js"));
+  writeFileSync(join(cwd, "kinds.js"), KINDS);
   writeFileSync(join(cwd, "lamps.js"), program);
   const coverage = join(cwd, "coverage");
   const env = { ...process.env, NODE_V8_COVERAGE: coverage };
@@ -67,8 +72,8 @@ const classesIn = (paths: string[]): string[] =>
     Array.from(readFileSync(path, "utf8").matchAll(/^\w+ (\w+) = class\b/gm), ([, name]) => name),
   );
 
-test("the README's example loads no model, devices, PostgreSQL, keys or conflict log", async () => {
-  const { threads } = await run(fileOfReadme("lamps.js"));
+test("a mesh of named agents loads no model, devices, PostgreSQL, keys or conflict log", async () => {
+  const { threads } = await run(PROGRAM);
   expect(Object.keys(threads).sort()).toEqual(["journal", "main", "store", "worker"]);
   expect(chunksIn(threads.main)).toEqual([
     "api",
@@ -104,7 +109,7 @@ test("the README's example loads no model, devices, PostgreSQL, keys or conflict
 });
 
 test("a stopped mesh that never needed its conflict log lists no conflicts", async () => {
-  const { cwd } = await run(fileOfReadme("lamps.js").replace(/^.*\bready\b.*\n/gm, ""));
+  const { cwd } = await run(PROGRAM.replace(/^.*mesh\.all.*\n/m, ""));
   expect(existsSync(join(cwd, ".lamps/conflicts.sqlite"))).toBe(false);
 
   const command = [join(ROOT, "runtime/index.js"), "conflicts", "--data", ".lamps", "--json"];
