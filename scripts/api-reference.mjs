@@ -236,7 +236,10 @@ function sectionsOf({ exported, subpaths }) {
 function anchors(headings) {
   const counts = new Map();
   return headings.map((heading) => {
-    const slug = heading.toLowerCase().replaceAll(" ", "-").replaceAll("/", "");
+    const slug = heading
+      .toLowerCase()
+      .replaceAll(/[^\w\- ]/g, "")
+      .replaceAll(" ", "-");
     const before = counts.get(slug) ?? 0;
     counts.set(slug, before + 1);
     return before === 0 ? slug : `${slug}-${before}`;

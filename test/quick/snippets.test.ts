@@ -125,7 +125,10 @@ describe("the snippets of README and docs/", () => {
 
   test("are settings that `start --config` accepts, or alerts on metrics that a mesh exports", () => {
     const fake = new FakeMesh();
-    fake.status_ = { store: { reachable: true, waiting: 0, lost: 0 } } as never;
+    fake.status_ = {
+      store: { reachable: true, waiting: 0, lost: 0 },
+      nodes: { connected: true, copied: true, unhosted: 0, nodes: [] },
+    } as never;
     const metrics = metricsOf(fake.mesh);
     for (const { page, block } of ofLanguage("yaml")) {
       const place = `${page}:${block.line}`;
