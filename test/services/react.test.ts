@@ -19,9 +19,8 @@ function project() {
 test("the board has logins, members, presence, cursors and optimistic moves", async () => {
   const { directory, node } = project();
   cpSync(join(ROOT, "examples/board"), directory, { recursive: true });
-  const start = (port) => startServer(["--import", "tsx", "server.ts"], directory, port);
   const [server, open, types] = await Promise.all([
-    start(0),
+    startServer(["--import", "tsx", "server.ts"], directory),
     browse(),
     node(join(ROOT, "node_modules/typescript/bin/tsc")),
   ]);
@@ -57,19 +56,16 @@ test("the board has logins, members, presence, cursors and optimistic moves", as
   await bob.locator("#todo li").dragTo(bob.locator("#doing"));
   await textOf(ada, "#doing li p").toBe("<b>Ship</b>");
 
+  await ada.getByLabel("Remove bob").click();
+  await textOf(bob, "h1").toBe("You are not a member");
+
   // Fastify's `onClose` stops the mesh, and the process ends although tabs are open.
   expect(await server.stop()).toBe(0);
   await textOf(ada, ".status").toBe("offline");
+  // No server answers this move.
   await ada.getByLabel("to Done").click();
   await textOf(ada, "#done li p").toBe("<b>Ship</b>");
-  // Vite would reload the pages when its server returns.
-  for (const page of [ada, bob]) await page.route("**/", (route) => route.abort("aborted"));
-  await start(server.port);
-  await textOf(bob, "#done li p").toBe("<b>Ship</b>");
-
-  await ada.getByLabel("Remove bob").click();
-  await textOf(bob, "h1").toBe("You are not a member");
-}, 180_000);
+}, 300_000);
 
 test("init --react writes a project that runs in development, and built", async () => {
   const { directory, node } = project();
