@@ -91,7 +91,8 @@ test("a node that leaves or joins loses no work in progress, however long it tak
 });
 
 test("a node that dies during a snapshot does not leave the others paused", async () => {
-  const [a, b] = [start("a"), start("b")];
+  // The busy agent blocks for as long as the default watchdog allows.
+  const [a, b] = [start("a"), start("b", { watchdogMs: 60_000 })];
   await Promise.all([a.ready, b.ready]);
   const hosts = await Promise.all(SECTORS.map((sector) => b.do("hostOf", sector)));
   const busy = `${SECTORS[hosts.indexOf("b")]}/cluster-1/agent-1`;
