@@ -21,7 +21,9 @@ export function callConfirmer(
     const { losses } = endpoint;
     const endMs = clock.nowMs() + timeoutMs;
     const value = await result;
-    while (endpoint.losses === losses && endpoint.lostMs < sinceMs) {
+    const isVoid = (): boolean => endpoint.losses !== losses || endpoint.lostMs >= sinceMs;
+    // A caller that retries before all lost sectors have stopped would only fail again.
+    while (endpoint.losing > 0 || !isVoid()) {
       if (endpoint.losing === 0 && endpoint.isCopied()) return value;
       if (clock.nowMs() >= endMs)
         throw uncertain("the shared store has not confirmed this node's journal");
