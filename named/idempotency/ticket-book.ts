@@ -14,7 +14,7 @@ export const MAX_PACKED_LENGTH = 360;
 
 /** A ticket as its agent gets it. */
 export interface TimedTicket extends CallTicket {
-  /** Of a one-way call: when the mesh took this copy, ms since the epoch. */
+  /** When the mesh took this copy, ms since the epoch. */
   readonly sentMs?: number;
 }
 
@@ -124,12 +124,13 @@ export class TicketBook {
       throw new MeshError("MESH_CLIENT_LIMIT", text);
     }
     let { forgottenMs } = this;
+    // The calls of a backlog age together, however long it has waited in a frozen mesh or a backup.
+    const sentMs = Math.min(ticket.sentMs ?? nowMs, nowMs);
     for (const session of this.#sessions.values()) {
-      // Copies are sent within one window. A second one lets them be late, and the calls of a backlog age together.
+      // Copies are sent within one window. One-way calls have no deadline, so a second one lets them be late.
       const lastCopyMs = session.usedMs + RESEND_WINDOW_MS;
       const isOneWay = session.id.endsWith(ONE_WAY);
-      const isExpired =
-        (isOneWay ? (ticket.sentMs ?? nowMs) - RESEND_WINDOW_MS : nowMs) >= lastCopyMs;
+      const isExpired = sentMs >= lastCopyMs + (isOneWay ? RESEND_WINDOW_MS : 0);
       if (session === own || !isExpired || freed.length > PURGED) break;
       if (isOneWay) forgottenMs = Math.max(forgottenMs, lastCopyMs);
       for (const entry of session.entries) if (freed.push([session, entry]) > PURGED) break;

@@ -188,8 +188,7 @@ export class Access implements AccessPorts {
     const { user, kind, key = "", action } = request;
     const { identity } = principal;
     this.checkCall(kind, action, args, false);
-    const ticket =
-      given && options.oneWay === true ? { ...given, sentMs: wallNowMs(this.clock) } : given;
+    const ticket = given && { ...given, sentMs: wallNowMs(this.clock) };
     const origin: CallOrigin =
       options.idempotencyKey === undefined
         ? { user, ticket }

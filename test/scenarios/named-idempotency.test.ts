@@ -107,6 +107,19 @@ test("a client's resent call returns its first result, and a late copy runs noth
   expect([await ticketed(4, 3), await ticketed(1, 0, "other")]).toEqual([5, 6]);
 });
 
+test("a copy that has waited an hour behind another client's call, as in a backup, runs nothing", async () => {
+  const { mesh, plain } = await start();
+  const sentMs = await mesh.get("account", "clock").now();
+  const call = async (session) => {
+    const ticket = { session, number: 1, settled: 0, sentMs };
+    return (await mesh.named.port.call("account", "a", "add", [1], {}, { ticket })).sum;
+  };
+  expect(await call("tab")).toBe(1);
+  await mesh.advance(3_600_000);
+  expect([await call("other"), await call("tab")]).toEqual([2, 1]);
+  expect((await plain.read()).sum).toBe(2);
+});
+
 describe("a client's one-way call", () => {
   async function withOneWay() {
     const { mesh, plain } = await start();

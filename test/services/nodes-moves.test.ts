@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, vi } from "vitest";
 import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { connectMesh } from "../../dist/client/node.js";
-import { attachMesh, createMesh, readCut } from "../../dist/index.js";
+import { attachMesh, createMesh, readCut, serveMesh } from "../../dist/index.js";
 import { Cable } from "../support/cable.ts";
 import { until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
@@ -179,6 +179,10 @@ test(
     const url = `://127.0.0.1:${server.address().port}/mesh`;
     const client = await connectMesh({ url: `ws${url}`, onStatus() {} });
     onTestFinished(() => client.close());
+    const monitor = await serveMesh(two);
+    onTestFinished(() => monitor.close());
+    const get = (path) =>
+      fetch(monitor.origin + path, { headers: { authorization: `Bearer ${monitor.token}` } });
     const heard = [];
     await two.subscribe("counter", KEYS[0], { added: (count) => heard.push(count) });
     for (const [of, cable] of Object.entries(cables)) {
@@ -188,6 +192,8 @@ test(
         await expect(two.find("counter", { count: 1 }).next()).rejects.toMatchObject({
           code: "MESH_STORE",
         });
+      expect((await get("/readyz")).status).toBe(503);
+      expect(await (await get("/metrics")).text()).toMatch(/^mesh_node_serving 0$/m);
       await until("the client is sent away", () => client.status === "offline", 90_000);
       expect((await fetch(`http${url}/counter/k0/read`, { method: "POST" })).status).toBe(503);
       await expect(connectMesh({ url: `ws${url}`, connectTimeoutMs: 1000 })).rejects.toMatchObject({

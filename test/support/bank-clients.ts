@@ -75,9 +75,10 @@ export class BankClients {
   async #call(client) {
     const calls = [];
     for (let round = 0; !this.#isOver; round++, await pause(100)) {
-      const id = ++this.#lastId;
+      const form = ["plain", "one-way", "keyed"][round % 3];
+      const id = `${form}-${++this.#lastId}`;
       const key = LEDGERS[Math.floor(round / 3) % LEDGERS.length];
-      const options = [{}, { oneWay: true }, { idempotencyKey: String(id) }][round % 3];
+      const options = [{}, { oneWay: true }, { idempotencyKey: id }][round % 3];
       const book = () =>
         client
           .get("ledger", key, options)
@@ -88,7 +89,7 @@ export class BankClients {
           );
       calls.push(book());
       if (options.idempotencyKey) calls.push(pause(500).then(book));
-      if (round % 15 === 0) calls.push(this.#callAll(client, ++this.#lastId));
+      if (round % 15 === 0) calls.push(this.#callAll(client, `timed-${++this.#lastId}`));
     }
     await Promise.all(calls);
   }

@@ -66,7 +66,7 @@ const actions = {
   counter: (key, action) => mesh.get("counter", key, { timeoutMs: 1000 })[action](),
   sectors: () => mesh.nodes.status().nodes.find(({ here }) => here)?.sectors,
   ledgers: (keys) => Promise.all(keys.map((key) => mesh.get("ledger", key).ids())),
-  /** Resolves with the backup's path, or with undefined if the command fails. */
+  /** Resolves with the backup's path, or with the command's error. */
   async backup() {
     server ??= await serveMesh(mesh);
     const headers = { authorization: `Bearer ${server.token}`, "content-type": "application/json" };
@@ -75,7 +75,8 @@ const actions = {
       headers,
       body: "{}",
     });
-    return (await response.json()).backup?.path;
+    const { backup, error } = await response.json();
+    return { path: backup?.path, error };
   },
   counts: () => mesh.named.counts(),
   freeze: async (file) => void (await mesh.freeze("all", { file })),

@@ -24,10 +24,17 @@ export class Bank {
     this.#onEnd = onEnd;
   }
 
-  /** Starts a process with these options of `createMesh`. */
-  async start(options, program = new URL("./bank-process.mjs", import.meta.url)) {
+  /** Starts a process with these options of `createMesh`, whose clocks are `apartMs` ahead. */
+  async start({ apartMs, ...options }, program = new URL("./bank-process.mjs", import.meta.url)) {
     const child = fork(program, [JSON.stringify(options)], {
       execArgv: [],
+      ...(apartMs && {
+        env: {
+          ...process.env,
+          NODE_OPTIONS: `--import ${new URL("./clock-apart.mjs", import.meta.url)}`,
+          CLOCK_APART_MS: String(apartMs),
+        },
+      }),
     });
     this.#onEnd(() => void child.kill("SIGKILL"));
     const closed = once(child, "close");

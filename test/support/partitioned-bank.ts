@@ -48,7 +48,11 @@ export async function partitionBank(plan, tell = (_line) => {}, random = Math.ra
     await clients.start(Object.values(ports), cleanUps);
     const backUp = async (node) => {
       const before = { outcomes: new Map(bank.outcomes), calls: [...clients.acknowledged] };
-      const path = await node.process.ask("backup").catch(() => {});
+      const startMs = performance.now();
+      const { path, error } = await node.process.ask("backup").catch((error) => ({ error }));
+      tell(
+        `  backup on ${nodes.indexOf(node)}, ${Math.round(performance.now() - startMs)} ms: ${path ? "done" : error?.message}`,
+      );
       if (path !== undefined) backups.push({ path, ...before });
     };
     const probes = nodes.flatMap((node) =>
@@ -63,11 +67,12 @@ export async function partitionBank(plan, tell = (_line) => {}, random = Math.ra
         const [startMs, { process }] = [performance.now(), nodes[(victim + 1) % 3]];
         await until(`answers in ${fault}`, () => process.ask("read", 60).catch(() => {}), 90_000);
         backMs = Math.max(backMs, performance.now() - startMs);
+        tell(`  all agents answered after ${Math.round(performance.now() - startMs)} ms`);
       });
       await backup;
       await until(`a sector after ${fault}`, () => nodes[victim].process.ask("sectors"), 90_000);
       tell(
-        `${fault} of node ${victim}: ${bank.acknowledged} transfers, ${history.reads} reads, ${backups.length} backups, back within ${Math.round(backMs)} ms`,
+        `${fault} of node ${victim}: ${bank.acknowledged} transfers, ${history.reads} reads, ${backups.length} backups`,
       );
     }
     await bank.progress();
@@ -87,6 +92,8 @@ export async function partitionBank(plan, tell = (_line) => {}, random = Math.ra
       const copy = await bank.start({
         dataDir: join(path, "restored"),
         from,
+        // Long after its clients could have resent anything.
+        apartMs: 3_600_000,
         workers: 1,
         watchdogMs: 60_000,
       });
