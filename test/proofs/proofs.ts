@@ -21,7 +21,7 @@ import { type HeardAfter, RevokedNodes } from "./revoked-nodes.ts";
 import { serverKills } from "./server-proof.ts";
 import { simulatedHour } from "./simulated-hour.ts";
 import { sweepSeeds } from "./swept-seeds.ts";
-import { attackTiming, honestHalfHour, type TimingTrial } from "./timing-trials.ts";
+import { attackTiming, honestHalfHour, MAX_LOCK_MS, type TimingTrial } from "./timing-trials.ts";
 import { forgeries, hostileMemory, malformedInput, renewals } from "./trust-proofs.ts";
 import { killWorkers } from "./worker-kills.ts";
 import { workflows } from "./workflow-nodes.ts";
@@ -378,7 +378,7 @@ const timingAttacks: Proof = {
     for (const factor of [0.1, 0.3, 3, 10]) {
       const trials: TimingTrial[] = [];
       for (let nth = 0; nth < runs; nth++) trials.push(await attackTiming(seed + nth, factor));
-      const found = trials.filter(({ lockedMs = -1 }) => lockedMs > 0 && lockedMs <= 10_000);
+      const found = trials.filter(({ lockedMs = -1 }) => lockedMs > 0 && lockedMs <= MAX_LOCK_MS);
       const slowest = Math.max(...found.map(({ lockedMs = 0 }) => lockedMs)) / 1000;
       const falls = trials.map(({ during }, nth) => (honest[nth].during - during) * 100);
       const worst = Math.max(...falls);
@@ -386,7 +386,7 @@ const timingAttacks: Proof = {
         fault: `a tenth of 600 agents says that it takes ${factor} times as long as it does`,
         count: count(runs, "attacks"),
         outcome:
-          `${found.length} locked within 10 s, the last after ${slowest.toFixed(1)} s; ` +
+          `${found.length} locked in time, the last after ${slowest.toFixed(1)} s; ` +
           `the honest agents' READY share falls by ${Math.max(0, worst).toFixed(2)} points at worst`,
         holds: found.length === runs && worst <= 1 && falsely === 0,
       });

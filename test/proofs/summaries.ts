@@ -102,7 +102,7 @@ export const SUMMARIES: Readonly<Record<string, Summary>> = {
   "timing-attacks": {
     done: "a tenth of the agents misreport their timing; honest runs",
     counted: ["attacks", "runs"],
-    held: "every attack was found within 10 s; no false alarm",
+    held: "every attack was found within 10 s after all had reported; no false alarm",
   },
   containers: {
     done: "the Docker commands of [Deployment](deployment.md)",
