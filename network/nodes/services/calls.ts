@@ -93,6 +93,8 @@ export interface Calls {
   "devices.from"(from: string, items: readonly FromDevice[]): void;
   "devices.to"(from: string, items: readonly ToDevice[]): void;
 
+  /** Waits until the node sees no takeover or handover. */
+  "freeze.steady"(): void;
   /** Waits until the node has paused for this revision of the shared configuration. */
   "freeze.stands"(revision: number): FreezeResult;
   /** Waits until the node has resumed for this revision. */

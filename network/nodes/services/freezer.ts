@@ -63,6 +63,7 @@ export class DistributedFreezer implements MeshFreezer {
   constructor(ports: DistributedFreezerPorts) {
     this.#ports = ports;
     ports.nodes.handle({
+      "freeze.steady": () => this.#untilSteady(),
       "freeze.stands": (number) => this.#untilPaused(number),
       "freeze.settled": () => this.#settled(),
       "freeze.cut": () => this.#encode(),
@@ -190,7 +191,7 @@ export class DistributedFreezer implements MeshFreezer {
       try {
         return await this.#tryLiveCut();
       } catch (error) {
-        const isMoving = (error as Error).cause instanceof CutError || !this.#isWhole;
+        const isMoving = Object((error as Error).cause).code === "MESH_CUT" || !this.#isSteady;
         const isOverdue = (error as MeshError).code === "MESH_NODE_SILENT";
         if (!isMoving || isOverdue || this.isFrozen || attempt === CUT_ATTEMPTS) throw error;
       }
@@ -198,12 +199,41 @@ export class DistributedFreezer implements MeshFreezer {
     }
   }
 
-  /** Whether the live nodes have all sectors and messages, and are staying. */
-  get #isWhole(): boolean {
+  /** Whether the live nodes have all sectors and messages, and are staying, and this node runs all of its own. */
+  get #isSteady(): boolean {
     const { joined } = this.#ports.nodes;
-    const { nodes, unhosted } = joined.status();
+    const { nodes, unhosted, outage } = joined.status();
     const isLeaving = nodes.some(({ state, sectors }) => state === "draining" && sectors > 0);
-    return unhosted === 0 && !isLeaving && joined.orphanedJournals.length === 0;
+    const runsAll = nodes.find(({ here }) => here)?.sectors === this.#runningSectors.length;
+    return (
+      unhosted === 0 && !isLeaving && runsAll && !outage && joined.orphanedJournals.length === 0
+    );
+  }
+
+  get #runningSectors(): number[] {
+    const { endpoint, nodes } = this.#ports;
+    const all = Array.from({ length: endpoint.topology.sectors }, (_, sector) => sector);
+    return all.filter((sector) => nodes.joined.runs(sector));
+  }
+
+  #untilSteady(): Promise<void> {
+    return this.#waitUntil(
+      () => this.#isSteady,
+      TIMEOUT_MS,
+      "cut: a takeover or handover did not end",
+    );
+  }
+
+  /** A pause would hold up the moves, and so prolong an outage. A node of 0.2.0 answers with another error. */
+  async #untilAllSteady(): Promise<void> {
+    const { nodes } = this.#ports;
+    await this.#untilSteady();
+    const replies = await nodes.askOthers("freeze.steady", [], TIMEOUT_MS + GRACE_MS);
+    const failed = replies.find(({ error }) => error?.code === "MESH_NODE_SILENT");
+    if (failed === undefined) return this.#untilSteady();
+    if (nodes.others.includes(failed.node)) throw failed.error;
+    // The others take over from it now.
+    return this.#untilAllSteady();
   }
 
   async #tryLiveCut(): Promise<LiveCut> {
@@ -211,11 +241,7 @@ export class DistributedFreezer implements MeshFreezer {
     await this.#untilNoLiveCut();
     if (nodes.joined.config.frozen !== null)
       return { ...(this.#cut ?? (await this.#joined())), stoodMs: 0 };
-    await this.#waitUntil(
-      () => this.#isWhole,
-      TIMEOUT_MS,
-      "cut: a takeover or handover did not end",
-    );
+    await this.#untilAllSteady();
     const replies = await this.#ports.nodes.askOthers("freeze.frozen", []);
     const remote = replies.flatMap(({ value = [] }) => value);
     assertNoFrozenParts([...freezer.frozen, ...remote]);
@@ -377,7 +403,14 @@ export class DistributedFreezer implements MeshFreezer {
   async #settled(): Promise<void> {
     const { nodes, endpoint } = this.#ports;
     const isSettled = (): boolean => !nodes.joined.isSending && endpoint.isSettled;
-    await this.#waitUntil(isSettled, SETTLE_MS, "messages between nodes did not arrive");
+    // No move ends during a pause, so a live cut gives up at once.
+    const isMoving = (): boolean => Boolean(nodes.joined.config.passing) && !this.#isSteady;
+    await this.#waitUntil(
+      () => isSettled() || isMoving(),
+      SETTLE_MS,
+      "messages between nodes did not arrive",
+    );
+    if (isMoving()) throw new CutError("sectors", "a takeover or handover has begun");
   }
 
   /** Rejects with MESH_NOT_PRESERVED, whose message begins with `failure`, rather than leave anything out. */
@@ -407,12 +440,11 @@ export class DistributedFreezer implements MeshFreezer {
   }
 
   async #localCut(): Promise<CutPart> {
-    const { freezer, endpoint, nodes } = this.#ports;
+    const { freezer, endpoint } = this.#ports;
     // Other nodes may have sent messages since this one settled.
     await this.#waitUntil(() => endpoint.isSettled, SETTLE_MS);
     const cut = await freezer.settledCut();
-    const all = Array.from({ length: endpoint.topology.sectors }, (_, sector) => sector);
-    return { cut, sectors: all.filter((sector) => nodes.joined.runs(sector)) };
+    return { cut, sectors: this.#runningSectors };
   }
 
   async #encode(): Promise<{ readonly bytes: number; readonly sectors: readonly number[] }> {
