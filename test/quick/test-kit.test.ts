@@ -101,8 +101,12 @@ describe("virtual time", () => {
     const a = mesh.get("counter", "a");
     for (const [count, ms] of [1000, 365 * DAY_MS].entries()) {
       await a.addAfter(ms);
-      await mesh.advance(ms - 1);
+      // An agent is loaded a few seconds before its call is due.
+      const earlyMs = Math.min(ms - 2, 10_000);
+      await mesh.advance(ms - 1 - earlyMs);
       expect(mesh.named.rowOf("counter:a") >= 0).toBe(ms === 1000);
+      await mesh.advance(earlyMs);
+      expect(mesh.named.rowOf("counter:a")).toBeGreaterThanOrEqual(0);
       expect(await a.read()).toBe(count);
       await mesh.advance(1);
       expect(await a.read()).toBe(count + 1);
