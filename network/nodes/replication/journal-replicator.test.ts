@@ -74,3 +74,40 @@ test("a journal that is ahead of its known end is replicated once the end catche
   await copy.replicate();
   expect(tail.isAwaited).toBe(true);
 });
+
+test("a node that is declared dead again while it opens its next log moves on from that one too", async () => {
+  const reads: (() => void)[] = [];
+  const bus = {
+    isStoreUp: true,
+    append: async () => ({ ok: true, revision: 1 }),
+    last: (name: string) =>
+      new Promise<void>((resolve) => (name === "journal-1" ? reads.push(resolve) : resolve())),
+  };
+  const twice = new JournalReplicator({
+    bus: bus as unknown as NodeBus,
+    tail: tail as unknown as JournalTail,
+    clock: { nowMs: () => nowMs },
+    later: (_ms, act) => {
+      setImmediate(act);
+      return () => {};
+    },
+    log,
+    sealed: async () => {},
+    vanished() {},
+    hasLostSeal: () => false,
+    // Until the lost sectors have stopped, which wait for the seal.
+    mayCopy: () => false,
+    renamed: async () => {},
+    register: { has: () => true, enter: async () => {} },
+  });
+  void twice.seal();
+  await expect.poll(() => reads.length).toBe(1);
+  void twice.seal();
+  await new Promise(setImmediate);
+  reads[0]();
+  try {
+    await expect.poll(() => twice.name, { timeout: 5000 }).toBe("journal-2");
+  } finally {
+    await twice.close(false);
+  }
+});

@@ -278,6 +278,8 @@ export class JournalReplicator {
     await bus.append(name, record, undefined);
     this.#isSealed = true;
     while (this.name === name && !this.#isClosed) {
+      // Again, because a step that was still opening this log has cleared it.
+      this.#isSealed = true;
       await this.replicate();
       const ms = this.#isReplicating ? POLL_MS : AGAIN_MS;
       if (this.name === name) await pauseOn(this.#ports.later, ms);
