@@ -37,6 +37,7 @@ export async function partitionBank(plan, tell = (_line) => {}, random = Math.ra
   const clients = new BankClients();
   const backups = [];
   let backMs = 0;
+  let checked = "the mesh";
   let violation: string | undefined;
   try {
     const ports = { a: await freePort(), b: await freePort(), c: await freePort() };
@@ -88,6 +89,7 @@ export async function partitionBank(plan, tell = (_line) => {}, random = Math.ra
     await clients.audit(nodes[0].process);
     await Promise.all(nodes.map((node) => node.process.kill()));
     for (const { path, outcomes, calls } of backups) {
+      checked = `the backup ${path}`;
       const from = join(path, "state.mesh");
       const copy = await bank.start({
         dataDir: join(path, "restored"),
@@ -102,7 +104,7 @@ export async function partitionBank(plan, tell = (_line) => {}, random = Math.ra
       await copy.kill();
     }
   } catch (error) {
-    violation = error.message;
+    violation = `${checked}: ${error.message}`;
   }
   history.isOver = true;
   for (const cleanUp of cleanUps.reverse()) await cleanUp();
