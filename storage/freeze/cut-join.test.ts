@@ -57,6 +57,15 @@ test("states and messages are readable on any node, though each node numbers sha
   });
 });
 
+test("a node's states of sectors that it no longer runs are left out", () => {
+  const stale = [snapshotOf(SECOND, "stale"), snapshotOf(SECOND + 1, "since stored")];
+  const { snapshots } = joinCuts([
+    { cut: cutOf([snapshotOf(0, "own"), ...stale], [], 0), sectors: [0] },
+    { cut: cutOf([snapshotOf(SECOND, "current")], [], 0), sectors: OTHERS },
+  ]);
+  expect(snapshots).toEqual([snapshotOf(0, "own"), snapshotOf(SECOND, "current")]);
+});
+
 test("a sector's rows come from the node that ran it", () => {
   const column = (value: number): Uint8Array => new Uint8Array(rows * 2).fill(value);
   const cut = (value: number) =>

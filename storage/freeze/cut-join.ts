@@ -2,7 +2,7 @@ import { type Cut, type CutCounts, type CutMessage, checkCut } from "../../api/m
 import { arrivalBytes } from "../../coordination/prediction/arrival-columns.ts";
 import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
 import { runsOf } from "../../coordination/topology/growth-plan.ts";
-import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
+import { createTopology, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { Shape } from "../../mailbox/values/shapes.ts";
@@ -49,13 +49,17 @@ export function joinCuts(parts: readonly CutPart[]): Cut {
 
 /** The data of a node's agents, encoded without that node's shape table. */
 function partOf(
-  { cut }: CutPart,
-  { spawnBase }: Topology,
+  { cut, sectors }: CutPart,
+  topology: Topology,
 ): Pick<Cut, "snapshots" | "messages" | "belongings" | "deadLetters"> {
+  const { spawnBase } = topology;
   const readable = translator(cut.shapes);
+  const own = new Set([...sectors, -1]);
+  // A node that has restarted still has its journal's states of sectors that others have continued since.
+  const isOwn = (agent: number): boolean => agent < spawnBase && own.has(sectorOf(topology, agent));
   return {
     snapshots: cut.snapshots
-      .filter(({ agent }) => agent < spawnBase)
+      .filter(({ agent }) => isOwn(agent))
       .map(({ agent, bytes }) => ({ agent, bytes: readable(bytes) })),
     messages: cut.messages
       .filter(({ target }) => target < spawnBase)
@@ -69,7 +73,7 @@ function partOf(
       }
     }),
     belongings: cut.belongings
-      .filter((resource) => !isOfChild(resource, spawnBase))
+      .filter((resource) => isKept(resource, isOwn, spawnBase))
       .map((one) => (one.kind === "timer" ? { ...one, bytes: readable(one.bytes) } : one)),
   };
 }
@@ -88,9 +92,15 @@ function readableMessage<Message extends Pick<CutMessage, "payload" | "sender">>
   };
 }
 
-function isOfChild(resource: ActorResource, spawnBase: number): boolean {
-  if (resource.kind === "child") return true;
-  return (resource.kind === "watch" ? resource.watcher : resource.agent) >= spawnBase;
+function isKept(
+  resource: ActorResource,
+  isOwn: (agent: number) => boolean,
+  spawnBase: number,
+): boolean {
+  if (resource.kind === "child") return false;
+  // A note of a turn's sends travels with its message.
+  if (resource.kind === "sent") return resource.agent < spawnBase;
+  return isOwn(resource.kind === "watch" ? resource.watcher : resource.agent);
 }
 
 /** Returns a function that re-encodes payloads with their keys instead of these shapes' numbers. */
