@@ -292,6 +292,7 @@ export class Membership {
         { node: name },
         "the other nodes declared this node dead; it rejoins under a new incarnation",
       );
+      endpoint.operations.onDeclaredDead();
       // Seal first: dropping a peer reroutes the messages that were in flight to it.
       this.#onDeclaredDead = this.#states.onDeclaredDead();
       for (const { key } of this.#peers.all) this.#peers.dropPeer(key);

@@ -62,6 +62,8 @@ interface Sent {
   reportedGate: number;
   /** The operation's previous owner, until the takeover is announced. */
   adopted: AdoptedOperation | undefined;
+  /** This node was declared dead, so another may have resumed the operation. */
+  isSuperseded: boolean;
 }
 
 /** A lost node's operation that this node resumes. */
@@ -146,6 +148,7 @@ export class RelayedOperations implements GatherRelay {
       keepers: new Set(),
       reportedGate: GateState.WAITING,
       adopted: undefined,
+      isSuperseded: false,
     };
     this.#sent.set(gather.operation, sent);
     if (gather.plan.threshold > 0) this.#watchGate(sent);
@@ -155,7 +158,7 @@ export class RelayedOperations implements GatherRelay {
 
   send(gather: Gather, share: SectorShare): boolean {
     const { node } = this.#map.hostOf(share.sector);
-    if (node === undefined) return false;
+    if (node === undefined || this.#isSuperseded(gather)) return false;
     const sent = this.#sent.get(gather.operation) ?? this.#begin(gather, undefined);
     sent.nodeOf.set(share.sector, node);
     getOrCreate(sent.waiting, node, () => []).push(share);
@@ -166,7 +169,8 @@ export class RelayedOperations implements GatherRelay {
 
   admit(gather: Gather, share: SectorShare): boolean {
     const { sector, agents, map, carried } = share;
-    if (this.#map.isStarting(sector, this.#thread.nowMs)) return false;
+    if (this.#map.isStarting(sector, this.#thread.nowMs) || this.#isSuperseded(gather))
+      return false;
     if (!carried) return true;
     const { facts, flags } = gather.plan;
     const past = new SectorShare(sector, agents);
@@ -174,6 +178,15 @@ export class RelayedOperations implements GatherRelay {
     this.taken.records.recall(facts.messageId, past, (flags & OperationFlag.HOLD) !== 0);
     gather.mergeProgress(sector, past.maps, false);
     return true;
+  }
+
+  /** This node was declared dead. Its successor sends the open parts now, and agents would act for both. */
+  onDeclaredDead(): void {
+    for (const sent of this.#sent.values()) sent.isSuperseded = sent.keepers.size > 0;
+  }
+
+  #isSuperseded({ operation }: Gather): boolean {
+    return this.#sent.get(operation)?.isSuperseded === true;
   }
 
   #flushSoon(sent: Sent): void {
