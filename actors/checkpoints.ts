@@ -146,11 +146,14 @@ export class Checkpoints {
     return slot;
   }
 
-  /** Whether a snapshot of `length` encoded bytes would fit now. */
+  /** Whether a snapshot of `length` encoded bytes would fit now, and leave the reserve to those that cannot wait. */
   hasRoomFor(length: number): boolean {
+    const { custody } = this.#thread.view;
     const slot = this.#allocate(length);
-    if (slot !== FULL) this.#thread.view.custody.free(slot);
-    return slot !== FULL;
+    if (slot === FULL) return false;
+    const isInReserve = custody.isInReserve(slot);
+    custody.free(slot);
+    return !isInReserve;
   }
 
   /** A state has precedence over waiting messages. */

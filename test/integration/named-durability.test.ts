@@ -243,6 +243,25 @@ test("states that together exceed a worker's shared memory move to the store", a
   );
 });
 
+test("large states leave room for the small records of those that move to the store", async () => {
+  await using mesh = await startNamed({
+    kinds: kindsModule(`export const doc = defineKind({
+      state: () => ({ text: "" }),
+      actions: { fill: (ctx) => (ctx.state.text = "x".repeat(16_000)).length },
+    });`),
+    maxActive: 10_000,
+    workers: 1,
+    custodyBytes: 8 * 2 ** 20,
+    dataDir: temporaryDirectory(),
+  });
+  // Between two batches no small slot is in use, so its chunk is free for states too.
+  for (let from = 0; from < 4000; from += 400) {
+    const keys = Array.from({ length: 400 }, (_, i) => String(from + i));
+    const lengths = await Promise.all(keys.map((key) => mesh.get("doc", key).fill()));
+    expect(new Set(lengths)).toEqual(new Set([16_000]));
+  }
+}, 60_000);
+
 test("a sector's restart, a kill and a freeze keep an agent's state and schedule", async () => {
   await using mesh = await startNamed();
   const agent = mesh.get("counter", "a");
