@@ -67,6 +67,8 @@ export interface NamedClientOptions {
   readonly confirm?:
     | (<T>(result: Promise<T>, timeoutMs: number, sinceMs?: number) => Promise<T>)
     | undefined;
+  /** Whether `confirm` would pass at once for work that began at `sinceMs`. */
+  readonly isConfirmed?: ((sinceMs: number) => boolean) | undefined;
   /** Calls a function once all promise callbacks have run. For virtual time. */
   readonly soon?: ((run: () => void) => void) | undefined;
 }
@@ -149,10 +151,13 @@ export class NamedClient implements NamedAgents {
     const answers = { topology: view.topology, codec, fetcher, order: this.events.order, watches };
     // An answer takes its place in the order when it arrives, and not when it is confirmed.
     const askConfirmed: Caller["ask"] = (target, call, given) => {
+      const sentMs = ports.clock.nowMs();
       const arrived = send(target, call, given);
-      const result = confirm(arrived, given.timeoutMs ?? CALL_TIMEOUT_MS);
-      result.catch(() => {});
-      return arrived.then((answer) => completeAnswer(answers, answer, call, result) ?? result);
+      return arrived.then((answer) => {
+        const leftMs = sentMs + (given.timeoutMs ?? CALL_TIMEOUT_MS) - ports.clock.nowMs();
+        const waited = options.isConfirmed?.(sentMs) ? undefined : confirm(arrived, leftMs, sentMs);
+        return completeAnswer(answers, answer, call, waited) ?? answer;
+      });
     };
     const ask = options.confirm ? askConfirmed : askInAnyOrder;
     this.#caller = {

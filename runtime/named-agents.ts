@@ -7,7 +7,7 @@ import type { NamedModuleOptions } from "../named/module-options.ts";
 import { countNamed } from "../named/stores/cut-counts.ts";
 import type { PostgresStore } from "../named/stores/postgres-store.ts";
 import type { AgentStore } from "../named/stores/store.ts";
-import { callConfirmer } from "../network/nodes/replication/confirmed-calls.ts";
+import { callConfirmer, isConfirmed } from "../network/nodes/replication/confirmed-calls.ts";
 import { systemClock } from "../platform/clock.ts";
 import { systemLater } from "../platform/scheduler.ts";
 import { openStore } from "./agent-store.ts";
@@ -70,7 +70,14 @@ export async function openNamed(
       nodes = main.nodes;
       const confirm = nodes && callConfirmer(nodes, systemClock, systemLater);
       const enrolments = devices?.directory;
-      client = new NamedClient({ main, table: own.shared, store, confirm, enrolments });
+      client = new NamedClient({
+        main,
+        table: own.shared,
+        store,
+        confirm,
+        enrolments,
+        isConfirmed: nodes && isConfirmed.bind(undefined, nodes),
+      });
       return client;
     },
   };

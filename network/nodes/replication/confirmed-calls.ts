@@ -6,6 +6,13 @@ import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 /** Polling interval while the server lacks part of the journal, ms. */
 const POLL_MS = 20;
 
+type Endpoint = Pick<NodeEndpoint, "isCopied" | "losses" | "losing" | "lostMs">;
+
+/** Whether another node could recover all work so far, and no takeover has undone any since `sinceMs`. */
+export function isConfirmed(endpoint: Endpoint, sinceMs: number): boolean {
+  return endpoint.losing === 0 && endpoint.lostMs < sinceMs && endpoint.isCopied();
+}
+
 /**
  * Returns a function that withholds the result of a named agent's call until another node could recover it. A node
  * that is cut off keeps running its sectors, but that work is void if the others take them over. The function rejects
@@ -13,7 +20,7 @@ const POLL_MS = 20;
  * that was before the call.
  */
 export function callConfirmer(
-  endpoint: Pick<NodeEndpoint, "isCopied" | "losses" | "losing" | "lostMs">,
+  endpoint: Endpoint,
   clock: Clock,
   later: Scheduler,
 ): <T>(result: Promise<T>, timeoutMs: number, sinceMs?: number) => Promise<T> {
@@ -24,7 +31,7 @@ export function callConfirmer(
     const isVoid = (): boolean => endpoint.losses !== losses || endpoint.lostMs >= sinceMs;
     // A caller that retries before all lost sectors have stopped would only fail again.
     while (endpoint.losing > 0 || !isVoid()) {
-      if (endpoint.losing === 0 && endpoint.isCopied()) return value;
+      if (isConfirmed(endpoint, sinceMs)) return value;
       if (clock.nowMs() >= endMs)
         throw uncertain("the shared store has not confirmed this node's journal");
       await new Promise<void>((resolve) => void later(POLL_MS, resolve));
