@@ -8,6 +8,7 @@ import type {
   Answer,
   BroadcastResult,
   CircuitStatus,
+  FreezeResult,
   Frozen,
   Inspection,
   MeshStatus,
@@ -88,6 +89,23 @@ test("a node that leaves or joins loses no work in progress, however long it tak
   agents.push(...SECTORS.map((sector) => `${sector}/cluster-2/agent-1`));
   for (const agent of agents)
     await until(`${agent} has done both`, async () => (await count(a, agent)).total === 2);
+});
+
+test("a freeze during a handover has every sector", async () => {
+  const a = start("a", { nodes: { join: server.url, name: "a", leaseMs: 5_000 } });
+  await a.ready;
+  const agents = SECTORS.map((sector) => `${sector}/cluster-1/agent-1`);
+  await Promise.all(agents.map((agent) => count(a, agent, 5)));
+  const b = start("b", { nodes: { join: server.url, name: "b", leaseMs: 5_000 } });
+  await until("b is known", async () => "b" in (await sectorsOf(a)));
+  await until("half of the sectors are b's", async () => {
+    const { preserved } = await a.do<FreezeResult>("freeze", "all", { file: false });
+    assert.equal(preserved?.snapshots, 4);
+    await a.do("thaw");
+    return (await sectorsOf(a)).b === 2;
+  });
+  await b.ready;
+  for (const agent of agents) assert.equal((await count(b, agent)).total, 5);
 });
 
 test("a node that dies during a snapshot does not leave the others paused", async () => {

@@ -28,7 +28,7 @@ const GRACE_MS = 2_000;
 /** Time allowed for messages in flight between nodes to arrive after all have paused, ms. */
 const SETTLE_MS = 5_000;
 const POLL_MS = 5;
-/** Attempts at a live cut while sectors move, and the pause between them, ms. */
+/** Attempts at a cut while sectors move, and the pause between those of a live cut, ms. */
 const [CUT_ATTEMPTS, CUT_RETRY_MS] = [5, 500];
 /** Chunk size for sending a node's cut to the node that writes the file, bytes. */
 const PIECE_BYTES = 256 * 1024;
@@ -140,7 +140,7 @@ export class DistributedFreezer implements MeshFreezer {
   }
 
   async freeze(scope: string = ALL, options: FreezeOptions = {}): Promise<FreezeResult> {
-    const { freezer, nodes, dataDir } = this.#ports;
+    const { freezer, nodes } = this.#ports;
     if (scope !== ALL) {
       await this.#untilNoLiveCut();
       const host = await this.#hostOf(scope);
@@ -150,6 +150,36 @@ export class DistributedFreezer implements MeshFreezer {
     }
     if (typeof options.file === "string") await assertReplaceable(options.file);
     if (this.isFrozen) freezer.assertNotFrozen("freeze");
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#freezeAll(options);
+      } catch (error) {
+        const mayRetry = attempt < CUT_ATTEMPTS && this.#isDueToMove(error);
+        if (!mayRetry || !(await this.#resumeForMoves())) throw error;
+        await this.#untilAllSteady().catch(() => {
+          attempt = CUT_ATTEMPTS - 1;
+        });
+      }
+    }
+  }
+
+  /** No move ends during a pause. False if a threat holds the mesh, or a thaw would also release frozen parts. */
+  async #resumeForMoves(): Promise<boolean> {
+    const { joined } = this.#ports.nodes;
+    if (joined.config.paused.length > 0 || joined.status().outage) return false;
+    return this.thaw().then(
+      () => true,
+      () => false,
+    );
+  }
+
+  #isDueToMove(error: unknown): boolean {
+    const { code, cause } = error as MeshError;
+    return code !== "MESH_NODE_SILENT" && (Object(cause).code === "MESH_CUT" || !this.#isSteady);
+  }
+
+  async #freezeAll(options: FreezeOptions): Promise<FreezeResult> {
+    const { freezer, nodes, dataDir } = this.#ports;
     const timeoutMs = options.timeoutMs ?? TIMEOUT_MS;
     // Two concurrent freezes wait for the same pause.
     const { frozen } = await nodes.joined.updateConfig(({ number, frozen: by }) => ({
@@ -191,9 +221,7 @@ export class DistributedFreezer implements MeshFreezer {
       try {
         return await this.#tryLiveCut();
       } catch (error) {
-        const isMoving = Object((error as Error).cause).code === "MESH_CUT" || !this.#isSteady;
-        const isOverdue = (error as MeshError).code === "MESH_NODE_SILENT";
-        if (!isMoving || isOverdue || this.isFrozen || attempt === CUT_ATTEMPTS) throw error;
+        if (!this.#isDueToMove(error) || this.isFrozen || attempt === CUT_ATTEMPTS) throw error;
       }
       await pauseOn(this.#ports.later, CUT_RETRY_MS);
     }
