@@ -2,8 +2,7 @@
 
 import { type FrontEndCommand, frontEndCommand, type Parameter } from "./command/command.ts";
 import { dataFolder, type FrontEnd, type LanguageModel, say } from "./command/front-end.ts";
-import { choiceOption } from "./command/parameters.ts";
-import { text } from "./command/values.ts";
+import { choiceOption, directoryOption } from "./command/parameters.ts";
 import { ControlClient } from "./control/control-client.ts";
 import { languageModel, MODEL_PARAMETERS } from "./grammar/language-model.ts";
 import { ROLES, type Role } from "./operator/role.ts";
@@ -11,12 +10,10 @@ import { Repl, type ReplOutcome } from "./repl.ts";
 import { EXIT } from "./terminal/exit.ts";
 
 /** `--role`: lets the user restrict their own session to a lower role. */
-export const ROLE_PARAMETER: Parameter<Role | undefined> = Object.freeze(
-  choiceOption(
-    "role",
-    ROLES,
-    `limit this session to a role: ${ROLES.join(", ")} (default: the role of the socket's owner)`,
-  ),
+export const ROLE_PARAMETER: Parameter<Role | undefined> = choiceOption(
+  "role",
+  ROLES,
+  `limit this session to a role: ${ROLES.join(", ")} (default: the role of the socket's owner)`,
 );
 
 /** `attach [--data DIR] [--role ROLE]`. */
@@ -27,11 +24,9 @@ export const attachCommand: FrontEndCommand = frontEndCommand({
     "Reads one command per line from stdin, which may be a pipe. Each command finishes before the next starts. " +
     "With --json, each prints one line of JSON. Exit code 1 if any command failed.",
   parameters: {
-    data: {
-      schema: text("the path of a directory").optional(),
-      help: "data directory of the running mesh (default: MESH_DATA, or .mesh-30k here)",
-      value: "dir",
-    },
+    data: directoryOption(
+      "data directory of the running mesh (default: MESH_DATA, or .mesh-30k here)",
+    ),
     role: ROLE_PARAMETER,
     ...MODEL_PARAMETERS,
   },

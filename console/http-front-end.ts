@@ -39,17 +39,13 @@ export async function openHttpFrontEnd(
   const token = tokenFile === undefined ? randomToken() : tokenFromFile(tokenFile);
   const open = (at: ListenAddress): Promise<HttpServer> =>
     HttpServer.open({ address: at, token, commands, mesh, authorizer, name, tls });
-  try {
-    const server = await open(address);
-    return { server, sentence: announcementOf(server, authorizer) };
-  } catch (error) {
+  let moved = "";
+  const server = await open(address).catch((error) => {
     if (isNamed || codeOf(error) !== "CONSOLE_PORT_TAKEN") throw error;
-    const server = await open({ ...address, port: 0 });
-    return {
-      server,
-      sentence: `port ${address.port} is in use; ${announcementOf(server, authorizer)}`,
-    };
-  }
+    moved = `port ${address.port} is in use; `;
+    return open({ ...address, port: 0 });
+  });
+  return { server, sentence: moved + announcementOf(server, authorizer) };
 }
 
 /**

@@ -5,6 +5,7 @@
  * connection limit ─▶ Host, Origin ─▶ rate ─▶ route ─▶ token ─▶ body ─▶ command
  */
 
+import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
@@ -24,11 +25,14 @@ import { meshCommandNamed } from "./command/line.ts";
 import { Assets } from "./http/assets.ts";
 import { DashboardFeed, MAX_VIEWERS } from "./http/feed.ts";
 import {
+  busy,
   errorDocument,
+  fieldError,
   HttpError,
-  SAFE_HEADERS,
+  notServed,
   sendError,
   sendJson,
+  sendText,
   statusOf,
 } from "./http/http-answer.ts";
 import { HttpCommands } from "./http/http-commands.ts";
@@ -134,19 +138,10 @@ export class HttpServer {
     };
     const onRequest = (request: IncomingMessage, response: ServerResponse): void =>
       void this.#onRequest(request, response);
-    this.#server =
-      tls === undefined
-        ? createServer(limits, onRequest)
-        : createTlsServer(
-            {
-              ...limits,
-              handshakeTimeout: REQUEST_MS,
-              cert: tls.cert,
-              key: tls.key,
-              ...TLS_VERSIONS,
-            },
-            onRequest,
-          );
+    const secure = tls && { handshakeTimeout: REQUEST_MS, cert: tls.cert, key: tls.key };
+    this.#server = secure
+      ? createTlsServer({ ...limits, ...secure, ...TLS_VERSIONS }, onRequest)
+      : createServer(limits, onRequest);
     if (tls !== undefined) this.#renewals = this.#renew(tls);
     this.#server.maxConnections = MAX_CONNECTIONS;
     this.#server.on("upgrade", (request, socket, head) => this.#onUpgrade(request, socket, head));
@@ -174,21 +169,18 @@ export class HttpServer {
   static async open(options: HttpServerOptions): Promise<HttpServer> {
     const made = new HttpServer(options);
     const { host, port } = options.address;
-    await new Promise<void>((resolve, reject) => {
-      made.#server.once("error", (error: NodeJS.ErrnoException) => {
-        const taken = error.code === "EADDRINUSE";
-        const where = writeAddress(options.address);
-        reject(
-          new ConsoleError(
-            taken ? "CONSOLE_PORT_TAKEN" : "CONSOLE_LISTEN",
-            taken
-              ? `http: ${where} is in use: choose another address with --http, or turn it off with --no-http`
-              : `http: cannot listen on ${where}: ${errorMessageOf(error)}`,
-          ),
+    await once(made.#server.listen(port, host, BACKLOG), "listening").catch((error) => {
+      const where = writeAddress(options.address);
+      if (error.code !== "EADDRINUSE")
+        throw new ConsoleError(
+          "CONSOLE_LISTEN",
+          `http: cannot listen on ${where}: ${errorMessageOf(error)}`,
         );
-      });
-      made.#server.listen(port, host, BACKLOG, () => resolve());
+      const advice = "choose another address with --http, or turn it off with --no-http";
+      throw new ConsoleError("CONSOLE_PORT_TAKEN", `http: ${where} is in use: ${advice}`);
     });
+    // A connection that cannot be accepted must not end the process.
+    made.#server.once("error", () => {});
     made.#authorizer.loginOrigin = made.loginOrigin;
     return made;
   }
@@ -274,28 +266,19 @@ export class HttpServer {
     response: ServerResponse,
   ): Promise<void> {
     allow(request, ["GET", "HEAD"]);
-    if (this.#assets.has(path)) {
-      this.#assets.send(path, request, response);
-      return;
-    }
+    if (this.#assets.send(path, request, response)) return;
+    if (path === "/metrics" || path === "/v1/commands") this.#auth.principal(request, query);
     switch (path) {
       case "/healthz":
-        sendJson(response, 200, { healthy: true });
-        return;
+        return sendJson(response, 200, { healthy: true });
       case "/readyz":
-        this.#ready(response);
-        return;
+        return this.#ready(response);
       case "/openapi.json":
-        sendJson(response, 200, openapiOf(this.#commands.routed));
-        return;
+        return sendJson(response, 200, openapiOf(this.#commands.routed));
       case "/metrics":
-        this.#auth.principal(request, query);
-        await this.#metrics(response);
-        return;
+        return this.#metrics(response);
       case "/v1/commands":
-        this.#auth.principal(request, query);
-        sendJson(response, 200, this.#table());
-        return;
+        return sendJson(response, 200, this.#table());
       case JOIN_PATH:
       case "/v1/feed":
         throw new HttpError(426, "CONSOLE_UPGRADE", "expected a WebSocket", "upgrade", {
@@ -308,7 +291,7 @@ export class HttpServer {
           "the dashboard is not built: run `npm run build`",
         );
       default:
-        throw new HttpError(404, "CONSOLE_NOT_FOUND", `nothing is served at ${path.slice(0, 100)}`);
+        throw notServed(path);
     }
   }
 
@@ -358,24 +341,13 @@ export class HttpServer {
     const state = status?.state ?? "starting";
     const outage = status?.nodes?.outage;
     const ready = state === "running" && outage === undefined;
-    sendJson(response, ready ? 200 : 503, {
-      ready,
-      state,
-      ...(status && { mode: status.mode }),
-      outage,
-    });
+    sendJson(response, ready ? 200 : 503, { ready, state, mode: status?.mode, outage });
   }
 
   async #metrics(response: ServerResponse): Promise<void> {
     const mesh = this.#running();
     const text = metricsOf(mesh, await kindsOf(mesh)) + authorizerMetrics(this.#authorizer);
-    response.writeHead(200, {
-      ...SAFE_HEADERS,
-      "content-type": "text/plain; version=0.0.4; charset=utf-8",
-      "content-length": Buffer.byteLength(text),
-      "cache-control": "no-store",
-    });
-    response.end(text);
+    sendText(response, 200, "text/plain; version=0.0.4; charset=utf-8", text);
   }
 
   #table(): unknown {
@@ -419,10 +391,8 @@ export class HttpServer {
       const { session } = this.#auth.principal(request, query, "dashboard");
       this.#running();
       const feed = this.#feed as DashboardFeed;
-      if (feed.viewers >= MAX_VIEWERS) {
-        const busy = `${MAX_VIEWERS} viewers are connected, which is the limit: close one and retry`;
-        throw new HttpError(503, "CONSOLE_BUSY", busy, undefined, { "retry-after": "5" });
-      }
+      if (feed.viewers >= MAX_VIEWERS)
+        throw busy(`${MAX_VIEWERS} viewers are connected`, 5, "close one and retry");
       feed.accept(request, socket, head);
       if (session === undefined) return;
       // Close the feed when the session ends.
@@ -442,32 +412,21 @@ function destroySocket(this: Duplex): void {
 
 function allow({ method = "" }: IncomingMessage, methods: readonly string[]): void {
   if (methods.includes(method)) return;
-  const allowed = methods.join(", ");
-  throw new HttpError(
-    405,
-    "CONSOLE_METHOD",
-    `method: expected ${allowed}, got ${method}`,
-    "method",
-    { allow: allowed },
-  );
+  const allow = methods.join(", ");
+  throw fieldError(405, "CONSOLE_METHOD", "method", `expected ${allow}, got ${method}`, { allow });
 }
 
 /** The error for a request that is malformed, has oversized headers or timed out. */
 function unreadable({ code }: NodeJS.ErrnoException): HttpError {
   if (code === "HPE_HEADER_OVERFLOW") {
-    const most = `headers: expected at most ${MAX_HEADER_BYTES} bytes, including the URL`;
-    return new HttpError(431, "CONSOLE_HEADERS", most, "headers");
+    const most = `expected at most ${MAX_HEADER_BYTES} bytes, including the URL`;
+    return fieldError(431, "CONSOLE_HEADERS", "headers", most);
   }
   if (code === "ERR_HTTP_REQUEST_TIMEOUT") {
-    const most = `request: expected the headers within ${HEADERS_MS / 1_000}s and the whole request within ${REQUEST_MS / 1_000}s`;
-    return new HttpError(408, "CONSOLE_REQUEST", most, "request");
+    const most = `expected the headers within ${HEADERS_MS / 1_000}s and the whole request within ${REQUEST_MS / 1_000}s`;
+    return fieldError(408, "CONSOLE_REQUEST", "request", most);
   }
-  return new HttpError(
-    400,
-    "CONSOLE_REQUEST",
-    "request: expected HTTP, got something else",
-    "request",
-  );
+  return fieldError(400, "CONSOLE_REQUEST", "request", "expected HTTP, got something else");
 }
 
 /** Writes an error response to a raw socket, for upgrade requests and unparsable requests. */

@@ -4,7 +4,7 @@ import { ROLE_PARAMETER } from "./attach.ts";
 import { type FrontEndCommand, frontEndCommand } from "./command/command.ts";
 import { dataFolder, type FrontEnd, say } from "./command/front-end.ts";
 import type { MeshConnection } from "./command/mesh-connection.ts";
-import { text } from "./command/values.ts";
+import { directoryOption } from "./command/parameters.ts";
 import { ControlClient } from "./control/control-client.ts";
 import { loadMcpSdk, type McpSdk } from "./mcp/mcp-sdk.ts";
 import { McpSession } from "./mcp/mcp-session.ts";
@@ -21,11 +21,9 @@ export const mcpCommand: FrontEndCommand = frontEndCommand({
     "stdin ends, or with code 69 when the mesh stops. Needs @modelcontextprotocol/sdk installed. So does the " +
     "/mcp endpoint, where a running mesh serves MCP clients directly over HTTP.",
   parameters: {
-    data: {
-      schema: text("the path of a directory").optional(),
-      help: "data directory of the running mesh (default: MESH_DATA, or .mesh-30k here)",
-      value: "dir",
-    },
+    data: directoryOption(
+      "data directory of the running mesh (default: MESH_DATA, or .mesh-30k here)",
+    ),
     role: ROLE_PARAMETER,
   },
   examples: ["mcp", "mcp --data /srv/mesh", "mcp --role operate"],

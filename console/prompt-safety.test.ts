@@ -6,7 +6,6 @@ import { assert, beforeEach, describe, test } from "vitest";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { Person } from "../test/support/person.ts";
 import { COMMANDS } from "./cli/commands.ts";
-import { changesWith } from "./command/command.ts";
 import { localLine, meshCommandNamed } from "./command/line.ts";
 import type { MeshConnection } from "./command/mesh-connection.ts";
 import { Repl } from "./repl.ts";
@@ -27,7 +26,7 @@ beforeEach(() => {
   line = {
     ...local,
     call: (name, args, ...more) => {
-      if (changesWith(meshCommandNamed(COMMANDS, name), args)) changes.push([name, args]);
+      if (meshCommandNamed(COMMANDS, name).changesWith(args)) changes.push([name, args]);
       return local.call(name, args, ...more);
     },
   };

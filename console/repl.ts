@@ -4,7 +4,7 @@
  * uses readline and a queue.
  */
 import { createInterface, type Interface } from "node:readline";
-import { type Command, changesWith } from "./command/command.ts";
+import type { Command } from "./command/command.ts";
 import { complete } from "./command/completion.ts";
 import { reasonToConfirm } from "./command/confirmation.ts";
 import {
@@ -76,7 +76,7 @@ export class Repl {
       style: styleOf(frontEnd),
       print: (text) => print(frontEnd, text),
       perform: (call, order) => this.#performCall(call, order),
-      ask: ({ command, args }) =>
+      ask: async ({ command, args }) =>
         command.needs === "mesh"
           ? line.call(command.name, { ...args }, this.#dialogueSignal)
           : command.run(frontEnd, { ...args }, []),
@@ -168,16 +168,15 @@ export class Repl {
     const { size } = this.#line;
     const reader = createInterface({
       input: stdin,
+      terminal: this.interactive,
       ...(this.interactive && {
         output,
-        terminal: true,
         prompt,
         history: this.#history.load(),
         historySize: HISTORY_LINES,
         removeHistoryDuplicates: true,
         completer: (line: string) => complete(line, commands, size),
       }),
-      ...(!this.interactive && { terminal: false }),
     });
     reader.on("line", (typed) => {
       this.#waiting.push(typed);
@@ -250,7 +249,7 @@ export class Repl {
       : readCall(this.#frontEnd.commands.filter(isForRepl), line);
     if (call !== undefined) {
       this.#dialogue.withdraw();
-      if (changesWith(call.command, call.args)) return this.#confirm(call, line, "");
+      if (call.command.changesWith(call.args)) return this.#confirm(call, line, "");
       return (await this.#performCall(call)).exitCode;
     }
     const typed = this.#read(line);
@@ -331,7 +330,7 @@ export class Repl {
 
   /** Notes that this session stopped the mesh, so that the disconnect is not reported as a loss. */
   #noteStop({ command, args }: Call): void {
-    if (command.needs === "mesh" && command.endsMesh?.(args) && changesWith(command, args))
+    if (command.needs === "mesh" && command.endsMesh?.(args) && command.changesWith(args))
       this.#hasStoppedMesh = true;
   }
 

@@ -10,6 +10,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Tasks } from "../../api/mesh/task-api.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { attempt, parseJson } from "../../coordination/primitives/values.ts";
 import { type A2aServerSdk, type AgentCard, loadA2aServer } from "../../platform/a2a/a2a-sdk.ts";
 import type { Command } from "../command/command.ts";
 import { HttpError, SAFE_HEADERS, sendJson } from "../http/http-answer.ts";
@@ -61,11 +62,7 @@ export function a2aPlaceOf(path: string): A2aPlace | undefined {
   if (!/^\/a2a(\/|$)/.test(path)) return undefined;
   const isCard = path.endsWith(CARD);
   const named = path.slice("/a2a/".length, isCard ? -CARD.length : undefined);
-  try {
-    return { where: decodeURIComponent(named.replace(/\/$/, "")), isCard };
-  } catch {
-    return undefined;
-  }
+  return attempt(() => ({ where: decodeURIComponent(named.replace(/\/$/, "")), isCard }));
 }
 
 /** The path of the JSON-RPC endpoint for a target. */
@@ -212,12 +209,8 @@ async function stream(
 /** Parses the body as JSON. Invalid JSON is returned as text, so that the SDK reports the protocol's own error. */
 async function bodyIn(request: IncomingMessage): Promise<string | Record<string, unknown>> {
   const text = (await readBody(request)).toString("utf8");
-  let body: Record<string, unknown>;
-  try {
-    body = JSON.parse(text) as Record<string, unknown>;
-  } catch {
-    return text;
-  }
+  const body = parseJson(text) as Record<string, unknown> | undefined;
+  if (body === undefined) return text;
   checkDepth("body", body);
   return body;
 }

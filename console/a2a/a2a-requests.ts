@@ -44,9 +44,11 @@ export class A2aRequests implements A2ARequestHandler {
   /** An error to report at the HTTP level instead of in JSON-RPC: access denied, or no capacity. */
   refusal: HttpError | RefusedError | undefined;
   readonly #asked: A2aAsked;
+  readonly #errors: A2aServerSdk["errors"];
 
   constructor(asked: A2aAsked) {
     this.#asked = asked;
+    this.#errors = asked.sdk.errors;
   }
 
   async getAgentCard(): Promise<AgentCard> {
@@ -75,14 +77,12 @@ export class A2aRequests implements A2ARequestHandler {
     yield* task.follow(this.#asked.signal);
   }
 
-  async *resubscribe({
-    id,
-  }: {
-    readonly id: string;
-  }): AsyncGenerator<StreamResponse, void, undefined> {
+  async *resubscribe({ id }: Pick<Task, "id">): AsyncGenerator<StreamResponse, void, undefined> {
     const task = this.#known(id);
     if (task.isOver)
-      throw this.#unsupported(`task ${id} has ended: get the task instead of subscribing`);
+      throw new this.#errors.UnsupportedOperationError(
+        `task ${id} has ended: get the task instead of subscribing`,
+      );
     this.#listen();
     yield* task.follow(this.#asked.signal);
   }
@@ -103,12 +103,9 @@ export class A2aRequests implements A2ARequestHandler {
   }
 
   async cancelTask({ id }: { readonly id: string }): Promise<Task> {
-    const { sdk, tasks, watch } = this.#asked;
+    const { tasks, watch } = this.#asked;
     const task = this.#known(id);
-    if (task.isOver) {
-      const { TaskNotCancelableError } = sdk.errors;
-      throw new TaskNotCancelableError(`task ${id} has already ended`);
-    }
+    if (task.isOver) throw new this.#errors.TaskNotCancelableError(`task ${id} has already ended`);
     this.#passing(() => tasks.cancel(task, watch));
     return task.shown(undefined);
   }
@@ -154,7 +151,8 @@ export class A2aRequests implements A2ARequestHandler {
     const isHeard = await tasks.comment(mesh, task, message, watch).catch((error) => {
       throw this.#toProtocolError(error);
     });
-    if (!isHeard) throw this.#unsupported(`task ${task.id} is not waiting for input`);
+    if (!isHeard)
+      throw new this.#errors.UnsupportedOperationError(`task ${task.id} is not waiting for input`);
     return task;
   }
 
@@ -164,13 +162,10 @@ export class A2aRequests implements A2ARequestHandler {
   }
 
   #known(id: string): A2aTask {
-    const { sdk, tasks, where } = this.#asked;
-    const task = tasks.find(where, id);
+    const task = this.#asked.tasks.find(this.#asked.where, id);
     if (task !== undefined) return task;
-    const { TaskNotFoundError } = sdk.errors;
-    throw new TaskNotFoundError(
-      `task ${JSON.stringify(id.slice(0, 100))} does not exist or has expired`,
-    );
+    const shown = JSON.stringify(id.slice(0, 100));
+    throw new this.#errors.TaskNotFoundError(`task ${shown} does not exist or has expired`);
   }
 
   /** Runs `act` and converts its errors to their A2A or HTTP form. */
@@ -188,19 +183,11 @@ export class A2aRequests implements A2ARequestHandler {
   }
 
   #malformed(sentence: string): Error {
-    const { RequestMalformedError } = this.#asked.sdk.errors;
-    return new RequestMalformedError(sentence);
-  }
-
-  #unsupported(sentence: string): Error {
-    const { UnsupportedOperationError } = this.#asked.sdk.errors;
-    return new UnsupportedOperationError(sentence);
+    return new this.#errors.RequestMalformedError(sentence);
   }
 
   #noPush(): Error {
-    const { PushNotificationNotSupportedError } = this.#asked.sdk.errors;
-    return new PushNotificationNotSupportedError(
-      "push notifications are not supported: stream or poll the task",
-    );
+    const sentence = "push notifications are not supported: stream or poll the task";
+    return new this.#errors.PushNotificationNotSupportedError(sentence);
   }
 }

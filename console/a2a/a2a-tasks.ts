@@ -14,7 +14,7 @@ import { type ListTasksRequest, type Message, TASK_STATE } from "../../platform/
 import { type Command, type CommandWatch, checkArguments } from "../command/command.ts";
 import { meshCommandNamed, runOnMesh } from "../command/line.ts";
 import { DAY_MS } from "../command/message.ts";
-import { HttpError } from "../http/http-answer.ts";
+import { busy } from "../http/http-answer.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { A2aTask } from "./a2a-task.ts";
 
@@ -83,7 +83,7 @@ export class A2aTasks {
   listen(signal: AbortSignal): void {
     if (signal.aborted) return;
     if (this.#listeners >= MAX_LISTENERS)
-      throw busy(`${MAX_LISTENERS} clients are waiting for tasks, which is the limit: retry later`);
+      throw busy(`${MAX_LISTENERS} clients are waiting for tasks`, 5);
     this.#listeners++;
     signal.addEventListener("abort", () => this.#listeners--, { once: true });
   }
@@ -154,7 +154,7 @@ export class A2aTasks {
     const command = meshCommandNamed(this.#commands, "delegate");
     const args = checkArguments(command, given);
     authorizer.admit(caller, {
-      command: command.name,
+      command: "delegate",
       args,
       need: command.needOf(args),
       changes: true,
@@ -220,7 +220,7 @@ export class A2aTasks {
       this.#size -= task.size;
     }
     if (this.#tasks.size < MAX_TASKS && this.#size < MAX_SIZE) return;
-    throw busy(`${this.#tasks.size} tasks are in progress, which is the limit: retry later`);
+    throw busy(`${this.#tasks.size} tasks are in progress`, 5);
   }
 }
 
@@ -266,10 +266,6 @@ function asks(task: A2aTask, itemId: string, text: string): boolean {
   if (typeof said === "string") return said === text;
   const question = Object(said) as { text?: unknown; id?: unknown };
   return question.text === text && (question.id ?? itemId) === itemId;
-}
-
-function busy(sentence: string): HttpError {
-  return new HttpError(503, "CONSOLE_BUSY", sentence, undefined, { "retry-after": "5" });
 }
 
 function keyOf(where: string, messageId: string): string {

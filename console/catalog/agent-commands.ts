@@ -1,7 +1,7 @@
 /** Commands about agents: inspect, agents, restart, kill. */
 
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { AgentFilter, Inspection, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Inspection, Mesh } from "../../api/mesh/mesh-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import {
   IMPEDANCE_CLASSES,
@@ -10,22 +10,25 @@ import {
 import { workersOf } from "../command/blast-radius.ts";
 import { type MeshCommand, meshCommand, type Parameter } from "../command/command.ts";
 import { isNameIn } from "../command/named-call.ts";
-import { choiceOption, countOption } from "../command/parameters.ts";
-import { choice, flag, text } from "../command/values.ts";
+import { choiceOption, countOption, flagOption, textOption } from "../command/parameters.ts";
+import { choice, text } from "../command/values.ts";
 import { renderInspection } from "../reports/inspection.ts";
-import { UsageError } from "../terminal/exit.ts";
+import { usageError } from "../terminal/exit.ts";
 import { formatCount } from "../terminal/format.ts";
 import { typedAddress } from "../terminal/names.ts";
-import { type AgentRow, agentTable } from "../terminal/row.ts";
+import { type AgentRow, agentColumns } from "../terminal/row.ts";
+import { tableOf } from "../terminal/table.ts";
 
 const STATES = ["active", "degraded", "offline", "quarantined"] as const;
 const WHOLE_KIND = /^[^:]+:\*$/;
 const CLASSES = IMPEDANCE_CLASSES.map((known) => known.name);
 /** `CLASS_D_GPU`, `D_GPU`, `GPU` and `D` name the same class. */
-const CLASS_WORDS = CLASSES.flatMap((name) => {
-  const [, letter, word] = name.split("_");
-  return [name, `${letter}_${word}`, word, letter];
-});
+const CLASS_OF_WORD: ReadonlyMap<string, ImpedanceClass> = new Map(
+  CLASSES.flatMap((name) => {
+    const [, letter, word] = name.split("_");
+    return [name, `${letter}_${word}`, word, letter].map((each) => [each, name] as const);
+  }),
+);
 
 /** A positional address parameter. */
 export const ADDRESS: Parameter<string> = Object.freeze({
@@ -59,17 +62,13 @@ export const agentsCommand: MeshCommand = meshCommand({
   help: "List agents with their registry data.",
   parameters: {
     class: {
-      schema: choice(CLASS_WORDS).optional(),
+      schema: choice([...CLASS_OF_WORD.keys()]).optional(),
       help: `filter by class, or its letter: ${CLASSES.join(", ")}`,
       value: "class",
       complete: CLASSES,
     },
     state: choiceOption("state", STATES, `filter by state: ${STATES.join(", ")}`),
-    capability: {
-      schema: text("the name of a capability").optional(),
-      help: "filter by capability",
-      value: "name",
-    },
+    capability: textOption("name", "the name of a capability", "filter by capability"),
     within: {
       schema: text("an address such as sector-7 or sector-7/cluster-4").optional(),
       help: "filter by sector or cluster, or by kind: lamp:*",
@@ -77,13 +76,9 @@ export const agentsCommand: MeshCommand = meshCommand({
       value: "address",
       complete: "address",
     },
-    stored: { schema: flag().optional(), help: "list the names of a kind's stored agents instead" },
-    after: {
-      schema: text("the name of an agent").optional(),
-      help: "with --stored: continue after this name",
-      value: "name",
-    },
-    slow: { schema: flag().optional(), help: "slowest first" },
+    stored: flagOption("list the names of a kind's stored agents instead"),
+    after: textOption("name", "the name of an agent", "with --stored: continue after this name"),
+    slow: flagOption("slowest first"),
     limit: countOption(1, 10_000_000, "maximum number of agents to list (default: 100)"),
   },
   examples: [
@@ -92,27 +87,22 @@ export const agentsCommand: MeshCommand = meshCommand({
     "agents 'lamp:*' --stored",
   ],
   changes: false,
-  check: ({ within, stored, after, limit, ...filters }) => {
+  check: ({ within, stored, after, limit, ...filters }, refuse) => {
     if (stored !== true && after === undefined) return;
     if (stored === true && WHOLE_KIND.test(within ?? "") && Object.keys(filters).length === 0)
       return;
     const expected =
       "a kind and no other filter, as in `agents 'lamp:*' --stored --after lamp:porch`";
-    throw new UsageError(`agents: stored: expected ${expected}`, "agents", "stored");
+    refuse(`stored: expected ${expected}`, "stored");
   },
   run: async ({ mesh }, args): Promise<readonly AgentRow[] | StoredPage> => {
     const { class: word, state, capability, within, slow, limit } = args;
     if (args.stored === true) return storedPage(mesh, within as string, args.after, limit ?? 100);
-    const filter: AgentFilter = {
-      ...(word !== undefined && { class: classOfWord(word) }),
-      ...defined({ state, capability, within }),
-      ...(slow === true && { slow }),
-      limit: limit ?? 100,
-    };
-    return mesh.agents(filter);
+    const filter = defined({ class: CLASS_OF_WORD.get(word ?? ""), state, capability, within });
+    return mesh.agents({ ...filter, ...(slow === true && { slow }), limit: limit ?? 100 });
   },
   render: (data, style) => {
-    if (!("names" in data)) return agentTable(data, style);
+    if (!("names" in data)) return tableOf(data, "no agents match", style, agentColumns(style));
     const more = data.more
       ? [style.dim(`more: --after ${typedAddress(data.names.at(-1) ?? "")}`)]
       : [];
@@ -155,12 +145,12 @@ export const restartCommand: MeshCommand = meshCommand({
     "sector, named agents keep their states.",
   parameters: {
     address: ADDRESS,
-    keepState: { schema: flag().optional(), help: "restart from the last snapshot" },
-    restore: {
-      schema: text("the reset id of an earlier restart").optional(),
-      help: "restore the stored states that an earlier restart reset",
-      value: "id",
-    },
+    keepState: flagOption("restart from the last snapshot"),
+    restore: textOption(
+      "id",
+      "the reset id of an earlier restart",
+      "restore the stored states that an earlier restart reset",
+    ),
   },
   examples: [
     "restart sector-7/cluster-4/agent-12",
@@ -178,10 +168,7 @@ export const restartCommand: MeshCommand = meshCommand({
       ? mesh.why(address)
       : undefined,
   run: async ({ mesh }, { address, keepState, restore }) => {
-    const options = {
-      ...(keepState === true && { keepState }),
-      ...(restore !== undefined && { restore }),
-    };
+    const options = { ...(keepState === true && { keepState }), ...defined({ restore }) };
     return { address, ...(await mesh.restart(address, options)) };
   },
   render: ({ address, restarted, statesReset = 0, statesRestored, resetId }, style) => {
@@ -233,19 +220,9 @@ function checkWorker(mesh: Mesh, target: string): void {
   const { workers, nodes } = mesh.status();
   const names = workersOf(workers, nodes).map(({ name }) => name);
   if (names.includes(target)) return;
-  throw new UsageError(
-    `kill: target: expected one of ${names.join(", ")}, got ${JSON.stringify(target)}`,
+  throw usageError(
     "kill",
+    `target: expected one of ${names.join(", ")}, got ${JSON.stringify(target)}`,
     "target",
   );
-}
-
-function classOfWord(word: string): ImpedanceClass {
-  const plain = word.replace(/^CLASS_/, "");
-  // Match the letter, the word or both in full, so that E does not match the E of EDGE.
-  const found = CLASSES.find((name) => {
-    const [, letter, rest] = name.split("_");
-    return plain === letter || plain === rest || plain === `${letter}_${rest}`;
-  });
-  return found ?? CLASSES[0];
 }

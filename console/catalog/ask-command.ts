@@ -1,6 +1,5 @@
 /** `ask`: asks one agent, or asks a sample of agents and groups their answers by value. */
 
-import type { AskOptions } from "../../api/actor/context.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
@@ -18,9 +17,7 @@ import {
 } from "../command/message.ts";
 import { askNamed, isNameIn, messageFor } from "../command/named-call.ts";
 import { SELECT } from "../command/operation-arguments.ts";
-import { countOption } from "../command/parameters.ts";
-import { text } from "../command/values.ts";
-import { UsageError } from "../terminal/exit.ts";
+import { countOption, textOption } from "../command/parameters.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
@@ -80,11 +77,11 @@ export const askCommand: MeshCommand = meshCommand({
       1_000_000,
       "number of agents to ask when there is no address (default: 100)",
     ),
-    capability: {
-      schema: text("the name of a capability").optional(),
-      help: "sample only agents with this capability",
-      value: "name",
-    },
+    capability: textOption(
+      "name",
+      "the name of a capability",
+      "sample only agents with this capability",
+    ),
     select: SELECT,
     timeout: timeoutParameter("5s"),
     priority: PRIORITY,
@@ -101,33 +98,19 @@ export const askCommand: MeshCommand = meshCommand({
   changed: () => true,
   touches: ({ address, select, capability, sample = SAMPLE }) =>
     address ?? { from: select ?? capability ?? "all", most: sample },
-  check: (args) => {
-    if (
-      args.address === undefined ||
-      (args.address.endsWith(":*") && args.select === undefined) ||
-      Object.keys(selectionOf(args)).length === 0
-    )
-      return;
-    throw new UsageError(
-      "ask: expected an address, or --sample, --capability or --select, got both",
-      "ask",
-      "address",
-    );
+  check: (args, refuse) => {
+    const isKind = args.address?.endsWith(":*") && args.select === undefined;
+    if (args.address !== undefined && !isKind && Object.keys(selectionOf(args)).length > 0)
+      refuse("expected an address, or --sample, --capability or --select, got both", "address");
   },
   run: async ({ mesh, signal }, args): Promise<AskOutcome> => {
     const { address, message, timeout, priority, ttl } = args;
-    const options: AskOptions = {
-      ...tellOptions(priority, ttl),
-      ...(timeout !== undefined && { timeoutMs: timeout }),
-      signal,
-    };
+    const options = { ...tellOptions(priority, ttl), ...defined({ timeoutMs: timeout }), signal };
     const select = /^[^:]+:\*$/.test(address ?? "") ? address : args.select;
-    if (isNameIn(mesh, select))
-      return mesh.ask(
-        selectionOf({ ...args, select }),
-        messageFor(mesh, select, "ask", message),
-        options,
-      );
+    if (isNameIn(mesh, select)) {
+      const call = messageFor(mesh, select, "ask", message);
+      return mesh.ask(selectionOf({ ...args, select }), call, options);
+    }
     if (address === undefined) return mesh.ask(selectionOf(args), message, options);
     const startedMs = systemClock.nowMs();
     const answer = isNameIn(mesh, address)

@@ -1,10 +1,12 @@
 /** `bench`: runs the benchmarks in a child process, so that this process does not affect them. */
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { packageUrl } from "../../platform/package-files.ts";
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
 import type { FrontEnd } from "../command/front-end.ts";
+import { onStopSignals } from "../command/stop-signals.ts";
 import { ConsoleError, EXIT } from "../terminal/exit.ts";
 
 /** `bench [NAME…] [--json] [--smoke]`. */
@@ -23,8 +25,8 @@ export const benchCommand: FrontEndCommand = frontEndCommand({
 });
 
 async function runBenches(frontEnd: FrontEnd, words: readonly string[]): Promise<number> {
-  const script = benchScript();
-  if (script === undefined) {
+  const script = fileURLToPath(packageUrl("dist/bench/index.js"));
+  if (!existsSync(script)) {
     throw new ConsoleError(
       "CONSOLE_NO_BENCH",
       "the benchmarks are not part of this installation: run them in a clone of the repository, after `npm ci`",
@@ -39,24 +41,7 @@ async function runBenches(frontEnd: FrontEnd, words: readonly string[]): Promise
   child.stdout?.pipe(frontEnd.stdout, { end: false });
   child.stderr?.pipe(frontEnd.stderr, { end: false });
   // Forward signals to the child, and report its exit code.
-  const onSignal = (signal: NodeJS.Signals): unknown => child.kill(signal);
-  frontEnd.signals.on("SIGINT", onSignal).on("SIGTERM", onSignal);
-  try {
-    return await new Promise<number>((resolve, reject) => {
-      child.on("error", reject);
-      child.on("close", (code, signal) => resolve(code ?? codeOfSignal(signal)));
-    });
-  } finally {
-    frontEnd.signals.off("SIGINT", onSignal).off("SIGTERM", onSignal);
-  }
-}
-
-/** Path of the built benchmarks, from either the build or the source tree. */
-function benchScript(): string | undefined {
-  const path = fileURLToPath(packageUrl("dist/bench/index.js"));
-  return existsSync(path) ? path : undefined;
-}
-
-function codeOfSignal(signal: NodeJS.Signals | null): number {
-  return signal === "SIGTERM" ? EXIT.terminated : EXIT.interrupted;
+  using _ = onStopSignals(frontEnd, (signal) => child.kill(signal));
+  const [code, signal] = await once(child, "close");
+  return code ?? (signal === "SIGTERM" ? EXIT.terminated : EXIT.interrupted);
 }

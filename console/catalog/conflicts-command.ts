@@ -1,9 +1,5 @@
-/** `conflicts`: lists, shows and resolves the conflicts that agents reported, and verifies their log. */
-
 import type {
-  ConflictFilter,
   ConflictHistory,
-  Conflicts,
   RecordedConflict,
   Verification,
 } from "../../api/services/conflict-api.ts";
@@ -18,22 +14,28 @@ import {
   type ConflictRecord,
   type Resolution,
 } from "../../coordination/conflicts/conflict-entry.ts";
-import type { ChainHead } from "../../coordination/conflicts/log-chain.ts";
 import { defined } from "../../coordination/primitives/values.ts";
+import type { Arguments } from "../command/command.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { messageOf } from "../command/message.ts";
 import {
+  addressOption,
   choiceArgument,
   choiceOption,
   countOption,
   durationOption,
+  nameOption,
+  option,
+  textArgument,
+  textOption,
 } from "../command/parameters.ts";
-import { anything, chainHead, text, wholeNumber, words } from "../command/values.ts";
+import { anything, chainHead, wholeNumber, words } from "../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.ts";
-import { ConsoleError, UsageError } from "../terminal/exit.ts";
+import { ConsoleError } from "../terminal/exit.ts";
 import { formatDay, formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import { type Column, facts, table } from "../terminal/table.ts";
+import type { Fact } from "../terminal/table.ts";
+import { facts, tableOf } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "resolve", "verify"] as const;
@@ -47,19 +49,38 @@ type Outcome =
   | { readonly resolution: Resolution }
   | { readonly verification: Verification };
 
-/** The part of {@link Conflicts} that needs no running mesh. */
-type Readable = Pick<Conflicts, "list" | "get" | "verify">;
+/** The part of `mesh.conflicts` that a conflict log has too, without a running mesh. */
+type Readable = Pick<ConflictLog, "list" | "get" | "verify">;
 
-const COLUMNS: readonly Column[] = [
-  { heading: "CONFLICT" },
-  { heading: "AT" },
-  { heading: "TYPE" },
-  { heading: "PRIORITY", align: "right" },
-  { heading: "STATE" },
-  { heading: "AGENT" },
-  { heading: "STRATEGY" },
-  { heading: "OUTCOME" },
-];
+const PARAMETERS = {
+  action: choiceArgument(ACTIONS, "list (default), show or resolve with an id, or verify"),
+  id: textArgument("the id of a conflict", "id of a conflict"),
+  agent: addressOption("an address", "filter by agent"),
+  type: choiceOption("type", CONFLICT_TYPES, `filter by type: ${CONFLICT_TYPES.join(", ")}`),
+  priority: option("0-4", wholeNumber(0, 4), "filter by priority: 0 (background) to 4 (critical)"),
+  state: choiceOption("state", CONFLICT_STATES, `filter by state: ${CONFLICT_STATES.join(", ")}`),
+  last: durationOption(
+    1,
+    TEN_YEARS_MS,
+    "only conflicts in this period, counted back from the newest match",
+  ),
+  limit: countOption(1, 1_000_000, "maximum number of conflicts to list (default: 50)"),
+  method: choiceOption(
+    "method",
+    RESOLUTION_METHODS,
+    "resolve with this strategy (default: the suggested one)",
+  ),
+  value: option("value", anything("a value"), "resolve by giving the correct value: JSON, or text"),
+  outcome: textOption("text", "a sentence", "resolve by describing what was done"),
+  by: nameOption("name of the person who resolves it"),
+  signer: option(
+    "fingerprint",
+    words("fingerprints of keys, separated by commas", MAX_SIGNERS),
+    "verify: fingerprint of the expected signing key; for a shared store, those of all nodes",
+  ),
+  head: option("N:HASH", chainHead(), "verify: a head saved earlier, as N:HASH"),
+};
+type Wanted = Arguments<typeof PARAMETERS>;
 
 /** `conflicts [list|show ID|resolve ID|verify]`. */
 export const conflictsCommand: MeshCommand = meshCommand({
@@ -70,63 +91,7 @@ export const conflictsCommand: MeshCommand = meshCommand({
     "verify detects entries that were changed, truncated or added by anyone but the log's signer. Save the head " +
     "that it prints somewhere else, pass it back with --head, and pin the signer with --signer. Exit code 1 if " +
     "verification fails, or if resolve leaves the conflict to a person.",
-  parameters: {
-    action: choiceArgument(ACTIONS, "list (default), show or resolve with an id, or verify"),
-    id: {
-      schema: text("the id of a conflict").optional(),
-      help: "id of a conflict",
-      place: "positional",
-    },
-    agent: {
-      schema: text("an address").optional(),
-      help: "filter by agent",
-      value: "address",
-      complete: "address",
-    },
-    type: choiceOption("type", CONFLICT_TYPES, `filter by type: ${CONFLICT_TYPES.join(", ")}`),
-    priority: {
-      schema: wholeNumber(0, 4).optional(),
-      help: "filter by priority: 0 (background) to 4 (critical)",
-      value: "0-4",
-    },
-    state: choiceOption("state", CONFLICT_STATES, `filter by state: ${CONFLICT_STATES.join(", ")}`),
-    last: durationOption(
-      1,
-      TEN_YEARS_MS,
-      "only conflicts in this period, counted back from the newest match",
-    ),
-    limit: countOption(1, 1_000_000, "maximum number of conflicts to list (default: 50)"),
-    method: choiceOption(
-      "method",
-      RESOLUTION_METHODS,
-      "resolve with this strategy (default: the suggested one)",
-    ),
-    value: {
-      schema: anything("a value").optional(),
-      help: "resolve by giving the correct value: JSON, or text",
-      value: "value",
-    },
-    outcome: {
-      schema: text("a sentence").optional(),
-      help: "resolve by describing what was done",
-      value: "text",
-    },
-    by: {
-      schema: text("a name").optional(),
-      help: "name of the person who resolves it",
-      value: "name",
-    },
-    signer: {
-      schema: words("fingerprints of keys, separated by commas", MAX_SIGNERS).optional(),
-      help: "verify: fingerprint of the expected signing key; for a shared store, those of all nodes",
-      value: "fingerprint",
-    },
-    head: {
-      schema: chainHead().optional(),
-      help: "verify: a head saved earlier, as N:HASH",
-      value: "N:HASH",
-    },
-  },
+  parameters: PARAMETERS,
   examples: [
     "conflicts --state review --priority 4",
     "conflicts show conflict-hogw9h0rah6a4ab1",
@@ -136,25 +101,17 @@ export const conflictsCommand: MeshCommand = meshCommand({
   changes: ({ action }) => action === "resolve",
   touches: () => null,
   find: ({ conflicts }, { id }) => id !== undefined && conflictOf(conflicts, id),
-  check: ({ action = "list", id, ...rest }) => {
+  check: ({ action = "list", id, ...rest }, refuse) => {
     const needsId = action === "show" || action === "resolve";
-    if (needsId !== (id !== undefined)) {
-      const wrong = needsId ? `${action} needs an <id>` : `${action} takes no <id>`;
-      throw new UsageError(`conflicts: ${wrong}`, "conflicts");
-    }
+    if (needsId !== (id !== undefined))
+      refuse(needsId ? `${action} needs an <id>` : `${action} takes no <id>`);
     const { method, value, outcome, by } = rest;
     if (action !== "resolve" && (method ?? value ?? outcome ?? by) !== undefined)
-      throw new UsageError(
-        "conflicts: --method, --value, --outcome and --by apply only to resolve",
-        "conflicts",
-      );
+      refuse("--method, --value, --outcome and --by apply only to resolve");
     if (action !== "verify" && (rest.signer ?? rest.head) !== undefined)
-      throw new UsageError("conflicts: --signer and --head apply only to verify", "conflicts");
+      refuse("--signer and --head apply only to verify");
     if (method !== undefined && (value ?? outcome) !== undefined)
-      throw new UsageError(
-        "conflicts: --method cannot be combined with --value or --outcome",
-        "conflicts",
-      );
+      refuse("--method cannot be combined with --value or --outcome");
   },
   run: async ({ mesh }, args): Promise<Outcome> => {
     if (args.action !== "resolve") {
@@ -162,49 +119,26 @@ export const conflictsCommand: MeshCommand = meshCommand({
       return "conflicts" in outcome ? { ...outcome, ...silenceOf(mesh.status().nodes) } : outcome;
     }
     const { id, method, value, outcome, by } = args;
-    return {
-      resolution: await mesh.conflicts.resolve(String(id), {
-        ...(method !== undefined && { method }),
-        ...(value !== undefined && { value: typeof value === "string" ? messageOf(value) : value }),
-        ...defined({ outcome, by }),
-      }),
-    };
+    const how = defined({
+      method,
+      value: typeof value === "string" ? messageOf(value) : value,
+      outcome,
+      by,
+    });
+    return { resolution: await mesh.conflicts.resolve(String(id), how) };
   },
   withoutMesh: (_dataDir, args, { readLog }) =>
-    args.action === "resolve" ? undefined : readLog((log) => look(readableOf(log), args)),
+    args.action === "resolve" ? undefined : readLog((log) => look(log, args)),
   render: renderOutcome,
   failed: (outcome) =>
     ("verification" in outcome && !outcome.verification.ok) ||
     ("resolution" in outcome && outcome.resolution.state !== "resolved"),
 });
 
-function readableOf(log: ConflictLog): Readable {
-  return {
-    list: (filter = {}) => log.list(filter),
-    get: (conflictId) => log.get(conflictId),
-    verify: (expected) => log.verify(expected),
-  };
-}
-
-interface Wanted {
-  readonly action?: (typeof ACTIONS)[number] | undefined;
-  readonly id?: string | undefined;
-  readonly agent?: string | undefined;
-  readonly type?: ConflictFilter["type"] | undefined;
-  readonly priority?: number | undefined;
-  readonly state?: ConflictFilter["state"] | undefined;
-  readonly last?: number | undefined;
-  readonly limit?: number | undefined;
-  readonly signer?: readonly string[] | undefined;
-  readonly head?: ChainHead | undefined;
-}
-
 async function look(conflicts: Readable, wanted: Wanted): Promise<Outcome> {
   const { action = "list", id, signer: signers, head } = wanted;
   if (action === "verify")
-    return {
-      verification: await conflicts.verify({ ...(signers && { signers }), ...(head && { head }) }),
-    };
+    return { verification: await conflicts.verify(defined({ signers, head })) };
   if (action === "list") return { conflicts: await listed(conflicts, wanted) };
   return { conflict: await conflictOf(conflicts, String(id)) };
 }
@@ -218,11 +152,12 @@ async function conflictOf(conflicts: Readable, id: string): Promise<ConflictHist
 
 async function listed(conflicts: Readable, wanted: Wanted): Promise<readonly RecordedConflict[]> {
   const { agent, type, priority, state, last, limit = 50 } = wanted;
-  const filter: ConflictFilter = {
-    ...defined({ agent, type }),
-    ...(priority !== undefined && { priority: priority as ConflictPriority }),
-    ...(state !== undefined && { state }),
-  };
+  const filter = defined({
+    agent,
+    type,
+    priority: priority as ConflictPriority | undefined,
+    state,
+  });
   if (last === undefined) return conflicts.list({ ...filter, limit });
   // Count back from the newest entry, because the reader's clock may be later than or different from the log's.
   const [newest] = await conflicts.list({ ...filter, limit: 1 });
@@ -232,7 +167,16 @@ async function listed(conflicts: Readable, wanted: Wanted): Promise<readonly Rec
 
 function renderOutcome(outcome: Outcome, style: Style): string {
   if ("conflicts" in outcome) {
-    const page = table(COLUMNS, outcome.conflicts.map(cells), "no conflicts match", style);
+    const page = tableOf(outcome.conflicts, "no conflicts match", style, {
+      CONFLICT: ({ record }) => record.conflictId,
+      AT: ({ record }) => formatDay(record.atMs),
+      TYPE: ({ record }) => escapeControls(record.type),
+      PRIORITY: { right: ({ record }) => String(record.priority) },
+      STATE: ({ state }) => state,
+      AGENT: ({ record }) => record.agent,
+      STRATEGY: ({ record }) => record.strategy.method,
+      OUTCOME: ({ resolution }) => escapeControls(resolution?.outcome ?? "–"),
+    });
     return renderSilence(page, outcome, style);
   }
   if ("conflict" in outcome) return renderConflict(outcome.conflict, style);
@@ -257,19 +201,6 @@ function renderVerification(found: Verification, style: Style): string {
   return lines.join("\n");
 }
 
-function cells({ record, state, resolution }: RecordedConflict): string[] {
-  return [
-    record.conflictId,
-    formatDay(record.atMs),
-    escapeControls(record.type),
-    String(record.priority),
-    state,
-    record.agent,
-    record.strategy.method,
-    escapeControls(resolution?.outcome ?? "–"),
-  ];
-}
-
 function renderConflict(conflict: ConflictHistory, style: Style): string {
   const { record, state, resolutions, quarantine } = conflict;
   const lines = [facts(pairsOf(record, state), style)];
@@ -282,11 +213,11 @@ function renderConflict(conflict: ConflictHistory, style: Style): string {
   return lines.join("\n");
 }
 
-function pairsOf(record: ConflictRecord, state: string): (readonly [string, string])[] {
+function pairsOf(record: ConflictRecord, state: string): Fact[] {
   const { priority, dueMs, source, operationId, missing, contextHash } = record;
   const shown = (value: unknown): string =>
     value === undefined ? "–" : escapeControls(briefly(value));
-  const pairs: (readonly [string, string])[] = [
+  return [
     ["conflict", record.conflictId],
     ["state", state],
     ["type", escapeControls(record.type)],
@@ -301,11 +232,10 @@ function pairsOf(record: ConflictRecord, state: string): (readonly [string, stri
     ["expected", shown(record.expected)],
     ["received", shown(record.received)],
     ["strategy", `${record.strategy.method}\n${record.strategy.steps.join("\n")}`],
+    ["operation", operationId !== undefined && escapeControls(operationId)],
+    ["context", contextHash !== undefined && shown(contextHash)],
+    ["missing", missing !== undefined && escapeControls(missing)],
   ];
-  if (operationId !== undefined) pairs.push(["operation", escapeControls(operationId)]);
-  if (contextHash !== undefined) pairs.push(["context", shown(contextHash)]);
-  if (missing !== undefined) pairs.push(["missing", escapeControls(missing)]);
-  return pairs;
 }
 
 function renderResolution(resolution: Resolution, style: Style): string {

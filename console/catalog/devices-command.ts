@@ -12,12 +12,12 @@ import type {
 } from "../../api/named/device-access.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { choiceArgument, countOption } from "../command/parameters.ts";
+import { addressArgument, choiceArgument, countOption, textOption } from "../command/parameters.ts";
 import { text } from "../command/values.ts";
-import { UsageError } from "../terminal/exit.ts";
+import { usageError } from "../terminal/exit.ts";
 import { formatCount, formatDay, formatMs, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import { type Column, table } from "../terminal/table.ts";
+import { tableOf } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "revoke", "rotate", "forget", "tag"] as const;
@@ -27,14 +27,6 @@ const DEFAULT_LIMIT = 50;
 const MAX_LISTED = 10_000;
 /** Hex digits of a key that the table shows. */
 const KEY_SHOWN = 16;
-const COLUMNS: readonly Column[] = [
-  { heading: "DEVICE" },
-  { heading: "STATE" },
-  { heading: "LATENCY", align: "right" },
-  { heading: "CLOCK OFFSET", align: "right" },
-  { heading: "KEY" },
-  { heading: "ENROLLED" },
-];
 
 /** An MQTT device has none of the fields of a key. */
 interface Listed extends Partial<DeviceKey> {
@@ -70,22 +62,16 @@ export const devicesCommand: MeshCommand = meshCommand({
     "this node are shown as online. tag shows a device's tags, and with --set changes them.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default), revoke, rotate, forget or tag"),
-    device: {
-      schema: text("a device such as lamp:porch").optional(),
-      help: "a device; list also takes a kind",
-      place: "positional",
-      complete: "address",
-    },
-    publicKey: {
-      schema: text("an Ed25519 public key as hex").optional(),
-      help: "rotate: the new key",
-      value: "hex",
-    },
-    set: {
-      schema: text("tags such as room=kitchen,floor=2").optional(),
-      help: "tag: the tags to set; a name without a value removes its tag",
-      value: "name=value,…",
-    },
+    device: addressArgument(
+      text("a device such as lamp:porch").optional(),
+      "a device; list also takes a kind",
+    ),
+    publicKey: textOption("hex", "an Ed25519 public key as hex", "rotate: the new key"),
+    set: textOption(
+      "name=value,…",
+      "tags such as room=kitchen,floor=2",
+      "tag: the tags to set; a name without a value removes its tag",
+    ),
     limit: countOption(1, MAX_LISTED, `list: the most devices to show (default: ${DEFAULT_LIMIT})`),
   },
   examples: [
@@ -98,18 +84,13 @@ export const devicesCommand: MeshCommand = meshCommand({
   changes: ({ action = "list", set }) => (action === "tag" ? set !== undefined : action !== "list"),
   destroys: true,
   touches: ({ device = "" }, { named }) => ((named?.rowOf(device) ?? -1) < 0 ? null : device),
-  check: ({ action = "list", device, publicKey, set }) => {
-    if (action !== "tag" && set !== undefined)
-      throw new UsageError("devices: --set applies only to tag", "devices", "set");
+  check: ({ action = "list", device, publicKey, set }, refuse) => {
+    if (action !== "tag" && set !== undefined) refuse("--set applies only to tag", "set");
     parseTags(set);
     if (action !== "list" && device?.includes(":") !== true)
-      throw new UsageError(
-        `devices: ${action} needs a device, such as lamp:porch`,
-        "devices",
-        "device",
-      );
+      refuse(`${action} needs a device, such as lamp:porch`, "device");
     if (action !== "rotate" && publicKey !== undefined)
-      throw new UsageError("devices: --public-key applies only to rotate", "devices", "publicKey");
+      refuse("--public-key applies only to rotate", "publicKey");
   },
   find: async (mesh, { action, device }) =>
     action === "tag"
@@ -125,29 +106,19 @@ export const devicesCommand: MeshCommand = meshCommand({
     if (action === "list" && (device === undefined || !/:(?!\*$)/.test(device)))
       return list(devices, device && kindOfName(device), limit);
     const address = device as string;
-    if (action === "tag") {
-      const tags = await devices.tags.set(address, parseTags(set));
-      return {
-        action,
-        total: 1,
-        online: 0,
-        devices: [],
-        tags,
-        endpoint: devices.endpoint.status(),
-      };
-    }
+    const outcome = (online: boolean, found: readonly Listed[], tags?: Tags): Outcome => ({
+      action,
+      total: 1,
+      online: Number(online),
+      devices: found,
+      ...(tags && { tags }),
+      endpoint: devices.endpoint.status(),
+    });
+    if (action === "tag")
+      return outcome(false, [], await devices.tags.set(address, parseTags(set)));
     const keyless =
       action === "list" && (await devices.listMqtt()).find((each) => each.address === address);
-    if (keyless) {
-      const endpoint = devices.endpoint.status();
-      return {
-        action,
-        total: 1,
-        online: Number(keyless.isOnline),
-        devices: [listedMqtt(keyless)],
-        endpoint,
-      };
-    }
+    if (keyless) return outcome(keyless.isOnline, [listedMqtt(keyless)]);
     const key = await (action === "list"
       ? keyOf(devices, address)
       : action === "rotate"
@@ -157,8 +128,7 @@ export const devicesCommand: MeshCommand = meshCommand({
     const online = [...devices.endpoint.online()].find(
       (each) => isKept && each.address === address,
     );
-    const endpoint = devices.endpoint.status();
-    return { action, total: 1, online: online ? 1 : 0, devices: [listed(key, online)], endpoint };
+    return outcome(online !== undefined, [listed(key, online)]);
   },
   render,
 });
@@ -168,11 +138,7 @@ function parseTags(given: string | undefined): Record<string, Tags[string] | nul
   const pairs = (given?.split(",") ?? []).map((pair) => {
     const [, name, value] = /^([^=]+)=(.*)$/s.exec(pair.trim()) ?? [];
     if (name === undefined)
-      throw new UsageError(
-        `devices: --set expects name=value, got ${JSON.stringify(pair)}`,
-        "devices",
-        "set",
-      );
+      throw usageError("devices", `--set expects name=value, got ${JSON.stringify(pair)}`, "set");
     const isLiteral = /^(true|false)$/.test(value) || JSON.stringify(Number(value)) === value;
     return [name, isLiteral ? JSON.parse(value) : value || null];
   });
@@ -181,10 +147,7 @@ function parseTags(given: string | undefined): Record<string, Tags[string] | nul
 
 function devicesOf({ devices }: Mesh): Devices {
   if (devices !== undefined) return devices;
-  throw new UsageError(
-    "devices: this mesh has no remote kind: start it with --remote-kind",
-    "devices",
-  );
+  throw usageError("devices", "this mesh has no remote kind: start it with --remote-kind");
 }
 
 async function keyOf({ keys, kinds }: Devices, address: string): Promise<DeviceKey> {
@@ -207,11 +170,7 @@ async function list(
   const counts = all.filter(([name]) => name === (kind ?? name));
   if (kind !== undefined && counts.length === 0 && !kinds.has(kind)) {
     const expected = `a device or a remote kind (${[...kinds.keys()].join(", ")})`;
-    throw new UsageError(
-      `devices: expected ${expected}, got ${JSON.stringify(kind)}`,
-      "devices",
-      "device",
-    );
+    throw usageError("devices", `expected ${expected}, got ${JSON.stringify(kind)}`, "device");
   }
   const shown = new Map<string, OnlineDevice>();
   let online = 0;
@@ -264,23 +223,24 @@ function render({ action, total, online, devices, endpoint, tags }: Outcome, sty
   if (endpoint === null) return "no devices: start the mesh with --remote-kind NAME";
   if (action !== "list")
     return escapeControls(`${devices[0].address}: ${resultOf(action, devices[0])}`);
-  const rows = devices.map(({ address, presence, state, latencyMs, offsetMs, ...key }) => [
-    escapeControls(address),
-    state === "rotating" ? `${presence}, rotating` : presence,
-    formatMs(latencyMs),
-    offsetMs === null
-      ? formatMs(null)
-      : `${offsetMs < 0 ? "-" : "+"}${formatMs(Math.abs(offsetMs))}`,
-    key.publicKey?.slice(0, KEY_SHOWN) ?? "none (MQTT)",
-    key.enrolledMs === undefined ? "" : formatDay(key.enrolledMs),
-  ]);
+  const page = tableOf(devices, "no device has enrolled", style, {
+    DEVICE: ({ address }) => escapeControls(address),
+    STATE: ({ presence, state }) => (state === "rotating" ? `${presence}, rotating` : presence),
+    LATENCY: { right: ({ latencyMs }) => formatMs(latencyMs) },
+    "CLOCK OFFSET": {
+      right: ({ offsetMs: ms }) =>
+        ms === null ? "–" : `${ms < 0 ? "-" : "+"}${formatMs(Math.abs(ms))}`,
+    },
+    KEY: ({ publicKey }) => publicKey?.slice(0, KEY_SHOWN) ?? "none (MQTT)",
+    ENROLLED: ({ enrolledMs }) => (enrolledMs === undefined ? "" : formatDay(enrolledMs)),
+  });
   const refusals = Object.entries(endpoint.refusals).map(
     ([reason, count]) => `${formatNumber(count)} ${reason}`,
   );
   const more =
-    total > rows.length ? `; ${formatNumber(total - rows.length)} not shown (--limit)` : "";
+    total > devices.length ? `; ${formatNumber(total - devices.length)} not shown (--limit)` : "";
   return [
-    table(COLUMNS, rows, "no device has enrolled", style),
+    page,
     `${formatNumber(online)} of ${formatNumber(total)} online, ${formatCount(endpoint.connections, "connection")}${more}`,
     ...(refusals.length > 0 ? [`refused since the start: ${refusals.join(", ")}`] : []),
   ].join("\n");

@@ -1,27 +1,25 @@
 /** `inbox`: lists and decides the approvals and questions that wait for a person. */
 
 import type { HumanInbox, InboxItem } from "../../api/services/conflict-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
-import { choiceArgument } from "../command/parameters.ts";
-import { flag, text } from "../command/values.ts";
-import { ConsoleError, UsageError } from "../terminal/exit.ts";
+import {
+  choiceArgument,
+  flagOption,
+  nameOption,
+  textArgument,
+  textOption,
+} from "../command/parameters.ts";
+import { ConsoleError } from "../terminal/exit.ts";
 import { formatDay, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import { type Column, facts, table } from "../terminal/table.ts";
+import type { Fact } from "../terminal/table.ts";
+import { facts, tableOf } from "../terminal/table.ts";
 import { escapeControls, escapeLines } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "approve", "deny", "comment"] as const;
 
 type Outcome = { readonly items: readonly InboxItem[] } | { readonly item: InboxItem };
-
-const COLUMNS: readonly Column[] = [
-  { heading: "ITEM" },
-  { heading: "KIND" },
-  { heading: "STATE" },
-  { heading: "SINCE" },
-  { heading: "DEADLINE" },
-  { heading: "TEXT" },
-];
 
 /** `inbox [list|show ID|approve ID|deny ID|comment ID TEXT]`. */
 export const inboxCommand: MeshCommand = meshCommand({
@@ -30,22 +28,10 @@ export const inboxCommand: MeshCommand = meshCommand({
   details: "An open item does not block the mesh. The requester continues when the answer arrives.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default), or show, approve, deny or comment with an id"),
-    id: {
-      schema: text("the id of an item").optional(),
-      help: "id of an item",
-      place: "positional",
-    },
-    comment: {
-      schema: text("a comment").optional(),
-      help: "reason for the decision, or a comment",
-      value: "text",
-    },
-    by: {
-      schema: text("a name").optional(),
-      help: "name of the person who decides or comments",
-      value: "name",
-    },
-    all: { schema: flag().optional(), help: "include items that are already decided" },
+    id: textArgument("the id of an item", "id of an item"),
+    comment: textOption("text", "a comment", "reason for the decision, or a comment"),
+    by: nameOption("name of the person who decides or comments"),
+    all: flagOption("include items that are already decided"),
   },
   examples: [
     "inbox",
@@ -54,31 +40,24 @@ export const inboxCommand: MeshCommand = meshCommand({
   changes: ({ action = "list" }) => action !== "list" && action !== "show",
   touches: () => null,
   find: ({ inbox }, { id }) => id !== undefined && itemOf(inbox, id),
-  check: ({ action = "list", id, comment, all }) => {
-    if ((action === "list") === (id !== undefined)) {
-      const wrong = action === "list" ? "list takes no <id>" : `${action} needs an <id>`;
-      throw new UsageError(`inbox: ${wrong}`, "inbox");
-    }
-    if (action === "comment" && comment === undefined)
-      throw new UsageError("inbox: comment needs --comment", "inbox");
+  check: ({ action = "list", id, comment, all }, refuse) => {
+    if ((action === "list") === (id !== undefined))
+      refuse(action === "list" ? "list takes no <id>" : `${action} needs an <id>`);
+    if (action === "comment" && comment === undefined) refuse("comment needs --comment");
     if (comment !== undefined && (action === "list" || action === "show"))
-      throw new UsageError(`inbox: ${action} takes no --comment`, "inbox");
-    if (all === true && action !== "list")
-      throw new UsageError("inbox: --all applies only to list", "inbox");
+      refuse(`${action} takes no --comment`);
+    if (all === true && action !== "list") refuse("--all applies only to list");
   },
   run: async ({ mesh }, { action = "list", id = "", comment, by, all }): Promise<Outcome> => {
     const { inbox } = mesh;
-    const who = by === undefined ? {} : { by };
-    const word = { ...who, ...(comment !== undefined && { comment }) };
     switch (action) {
       case "list":
         return { items: await inbox.list({ all: all === true }) };
       case "approve":
-        return { item: await inbox.approve(id, word) };
       case "deny":
-        return { item: await inbox.deny(id, word) };
+        return { item: await inbox[action](id, defined({ by, comment })) };
       case "comment":
-        return { item: await inbox.comment(id, String(comment), who) };
+        return { item: await inbox.comment(id, String(comment), defined({ by })) };
       case "show":
         return { item: await itemOf(inbox, id) };
     }
@@ -93,27 +72,21 @@ async function itemOf(inbox: HumanInbox, id: string): Promise<InboxItem> {
 }
 
 function renderOutcome(outcome: Outcome, style: Style): string {
-  if ("items" in outcome) {
-    const rows = outcome.items.map((item) => [
-      item.itemId,
-      escapeControls(item.kind),
-      item.state,
-      formatDay(item.openedMs),
-      deadlineOf(item),
-      escapeControls(item.text),
-    ]);
-    return table(COLUMNS, rows, "no pending approvals or questions", style);
-  }
+  if ("items" in outcome)
+    return tableOf(outcome.items, "no pending approvals or questions", style, {
+      ITEM: (item) => item.itemId,
+      KIND: (item) => escapeControls(item.kind),
+      STATE: (item) => item.state,
+      SINCE: (item) => formatDay(item.openedMs),
+      DEADLINE: deadlineOf,
+      TEXT: (item) => escapeControls(item.text),
+    });
   const { item } = outcome;
-  const pairs: (readonly [string, string])[] = [
+  const decided = item.decidedBy === undefined ? "" : ` by ${escapeControls(item.decidedBy)}`;
+  const pairs: Fact[] = [
     ["item", item.itemId],
     ["kind", escapeControls(item.kind)],
-    [
-      "state",
-      item.decidedBy === undefined
-        ? item.state
-        : `${item.state} by ${escapeControls(item.decidedBy)}`,
-    ],
+    ["state", item.state + decided],
     ["since", formatDay(item.openedMs)],
     ["deadline", deadlineOf(item)],
     ["text", escapeLines(item.text, "")],

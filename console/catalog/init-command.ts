@@ -4,7 +4,8 @@ import { basename, join, resolve } from "node:path";
 import { packageUrl } from "../../platform/package-files.ts";
 import { packageVersion } from "../../platform/version.ts";
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
-import { flag, text } from "../command/values.ts";
+import { flagOption } from "../command/parameters.ts";
+import { text } from "../command/values.ts";
 import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
@@ -38,7 +39,7 @@ export const initCommand: FrontEndCommand = frontEndCommand({
       place: "positional",
       value: "dir",
     },
-    react: { schema: flag().optional(), help: "write the page in React, built by Vite" },
+    react: flagOption("write the page in React, built by Vite"),
   },
   examples: ["init", "init lamps", "init lamps --react"],
   run: ({ cwd }, args) => {

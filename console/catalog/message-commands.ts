@@ -2,6 +2,7 @@
 
 import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
 import type { BroadcastResult } from "../../api/mesh/mesh-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { withinMs } from "../../platform/promises.ts";
 import { unlessAborted } from "../../platform/until-aborted.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
@@ -14,6 +15,7 @@ import {
 } from "../command/message.ts";
 import { isNameIn, messageFor } from "../command/named-call.ts";
 import { SELECT } from "../command/operation-arguments.ts";
+import { option } from "../command/parameters.ts";
 import { share } from "../command/values.ts";
 import { skipReasons } from "../reports/operation-page.ts";
 import { formatNumber, formatShare } from "../terminal/format.ts";
@@ -71,11 +73,11 @@ export const broadcastCommand: MeshCommand = meshCommand({
   parameters: {
     message: MESSAGE_OR_CALL,
     select: SELECT,
-    quorum: {
-      schema: share(0, 1).optional(),
-      help: "share of agents that must acknowledge (default: no minimum)",
-      value: "share",
-    },
+    quorum: option(
+      "share",
+      share(0, 1),
+      "share of agents that must acknowledge (default: no minimum)",
+    ),
     timeout: timeoutParameter("5s"),
     priority: { ...PRIORITY, help: PRIORITY.help.replace("default: 1", "default: 2") },
     ttl: TTL,
@@ -90,8 +92,7 @@ export const broadcastCommand: MeshCommand = meshCommand({
     const { message, select, timeout, priority = BROADCAST_PRIORITY, ttl, quorum = 0 } = args;
     const result = await mesh.broadcast(message, {
       ...tellOptions(priority, ttl),
-      ...(select !== undefined && { select }),
-      ...(timeout !== undefined && { timeoutMs: timeout }),
+      ...defined({ select, timeoutMs: timeout }),
       signal,
     });
     const acknowledged = result.ready + result.conflict;

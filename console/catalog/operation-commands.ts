@@ -1,14 +1,9 @@
 /** Commands that coordinate agents: forecast, scatter, cascade. */
 
-import type {
-  CascadeStrategy,
-  Forecast,
-  GatherOptions,
-  OperationProgress,
-} from "../../api/mesh/operation-api.ts";
-import type { QuorumOf } from "../../coordination/planning/quorum.ts";
+import type { CascadeStrategy, Forecast, OperationProgress } from "../../api/mesh/operation-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { systemClock } from "../../platform/clock.ts";
+import type { Arguments } from "../command/command.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../command/command.ts";
 import {
   checkHold,
@@ -34,6 +29,8 @@ const PROGRESS_EVERY_MS = 100;
 const REPORT_HELP =
   "p50Ms to p99Ms are percentiles of the time until the quorum was READY. With --count, counts are totals, and " +
   "errors across agents are the medians of the runs. Exit code 1 if a quorum was missed.";
+
+type Given = Arguments<typeof OPERATION & typeof GATHER>;
 
 /** `forecast`: predicts the result of an operation. */
 export const forecastCommand: MeshCommand = meshCommand({
@@ -75,13 +72,8 @@ export const scatterCommand: MeshCommand = meshCommand({
   changed: () => true,
   actsOnAll,
   check: (args) => checkHold("scatter", args),
-  run: (session, args) => {
-    const operation = operationOf(args);
-    const head: OperationHead = { command: "scatter", verb: operation.verb ?? "sync" };
-    return repeated(session, head, args.count, (onProgress) =>
-      session.mesh.scatterGather(operation, gatherOptions(session, args, onProgress)),
-    );
-  },
+  run: (session, args) =>
+    repeated(session, args, { command: "scatter", verb: args.verb ?? "sync" }),
   render: renderOperation,
   failed: missed,
 });
@@ -115,70 +107,42 @@ export const cascadeCommand: MeshCommand = meshCommand({
   check: (args) => checkHold("cascade", args),
   run: (session, args) => {
     const strategy: CascadeStrategy = args.strategy ?? "wave";
-    const operation = operationOf(args);
-    const head: OperationHead = { command: "cascade", verb: operation.verb ?? "sync", strategy };
-    return repeated(session, head, args.count, (onProgress) =>
-      session.mesh.cascade(operation, {
-        ...gatherOptions(session, args, onProgress),
-        strategy,
-      }),
-    );
+    return repeated(session, args, { command: "cascade", verb: args.verb ?? "sync", strategy });
   },
   render: renderOperation,
   failed: missed,
 });
 
 /** Only `act` on the whole mesh requires a step-up; the other verbs do not. */
-function actsOnAll({
-  verb,
-  select = "all",
-}: {
-  readonly verb?: string | undefined;
-  readonly select?: string | undefined;
-}): boolean {
+function actsOnAll({ verb, select = "all" }: Given): boolean {
   return verb === "act" && select === "all";
-}
-
-type OnProgress = (progress: OperationProgress) => void;
-
-interface GatherWords {
-  readonly select: string | undefined;
-  readonly quorum: number | undefined;
-  readonly quorumOf: QuorumOf | undefined;
-  readonly window: number | undefined;
-  readonly timeout: number | undefined;
-}
-
-function gatherOptions(
-  { signal }: MeshSession,
-  { select, quorum, quorumOf, window, timeout }: GatherWords,
-  onProgress: OnProgress,
-): GatherOptions {
-  return {
-    ...defined({ select, quorum, quorumOf, windowMs: window, timeoutMs: timeout }),
-    signal,
-    onProgress,
-  };
 }
 
 /** Runs an operation `count` times in sequence. The caller can cancel between or during runs. */
 async function repeated(
-  { tell, signal }: MeshSession,
+  { mesh, tell, signal }: MeshSession,
+  args: Given,
   head: OperationHead,
-  count = 1,
-  operate: (onProgress: OnProgress) => ReturnType<MeshSession["mesh"]["scatterGather" | "cascade"]>,
 ): Promise<OperationDocument> {
+  const { select, quorum, quorumOf, window: windowMs, timeout: timeoutMs, count = 1 } = args;
+  const { strategy } = head;
+  const operation = operationOf(args);
   const tally = new OperationTally(head);
   let toldMs = Number.NEGATIVE_INFINITY;
   for (let nth = 1; nth <= count; nth++) {
     signal.throwIfAborted();
-    const result = await operate((progress) => {
+    const onProgress = (progress: OperationProgress): void => {
       const nowMs = systemClock.nowMs();
       if (tell === undefined || nowMs - toldMs < PROGRESS_EVERY_MS) return;
       toldMs = nowMs;
       tell(progressLine(head, nth, count, progress));
-    });
-    tally.add(result);
+    };
+    const options = defined({ select, quorum, quorumOf, windowMs, timeoutMs, signal, onProgress });
+    tally.add(
+      await (strategy === undefined
+        ? mesh.scatterGather(operation, options)
+        : mesh.cascade(operation, { ...options, strategy })),
+    );
   }
   return tally.document();
 }

@@ -7,29 +7,25 @@ import {
   type MeshSession,
   meshCommand,
 } from "../command/command.ts";
-import { choiceArgument, choiceOption } from "../command/parameters.ts";
-import { flag, hours, text, words } from "../command/values.ts";
+import {
+  choiceArgument,
+  choiceOption,
+  flagOption,
+  option,
+  textArgument,
+} from "../command/parameters.ts";
+import { hours, words } from "../command/values.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { clientAddress } from "../operator/client-address.ts";
 import { INVITED_MS } from "../operator/logins.ts";
 import type { Limits } from "../operator/operators.ts";
 import { ROLES, type Role } from "../operator/role.ts";
-import { ConsoleError, UsageError } from "../terminal/exit.ts";
+import { ConsoleError } from "../terminal/exit.ts";
 import type { Style } from "../terminal/style.ts";
-import { type Column, table } from "../terminal/table.ts";
+import { tableOf } from "../terminal/table.ts";
 
 const ACTIONS = ["list", "invite", "limit", "remove", "break-glass", "no-break-glass"] as const;
 type Action = (typeof ACTIONS)[number];
-
-const COLUMNS: readonly Column[] = [
-  { heading: "OPERATOR" },
-  { heading: "ROLE" },
-  { heading: "AUTHENTICATORS", align: "right" },
-  { heading: "SYNCED", align: "right" },
-  { heading: "SINCE" },
-  { heading: "FROM" },
-  { heading: "HOURS" },
-];
 
 interface Listed {
   readonly name: string;
@@ -82,27 +78,23 @@ export const operatorsCommand: MeshCommand = meshCommand({
       ACTIONS,
       "list (default), invite, limit, remove, break-glass or no-break-glass",
     ),
-    name: {
-      schema: text("the name of an operator").optional(),
-      help: "name of the operator",
-      place: "positional",
-    },
+    name: textArgument("the name of an operator", "name of the operator"),
     role: choiceOption(
       "role",
       ROLES,
       `invite: the operator's role: ${ROLES.join(", ")} (default: operate)`,
     ),
-    from: {
-      schema: words("addresses, separated by commas", 64).optional(),
-      help: "limit: addresses the operator may log in from (default: any)",
-      value: "address,…",
-    },
-    hours: {
-      schema: hours().optional(),
-      help: "limit: hours (UTC) in which the operator may destroy, grant and revoke (default: any)",
-      value: "8-18",
-    },
-    dryRun: { schema: flag().optional(), help: "show what would be done, without doing it" },
+    from: option(
+      "address,…",
+      words("addresses, separated by commas", 64),
+      "limit: addresses the operator may log in from (default: any)",
+    ),
+    hours: option(
+      "8-18",
+      hours(),
+      "limit: hours (UTC) in which the operator may destroy, grant and revoke (default: any)",
+    ),
+    dryRun: flagOption("show what would be done, without doing it"),
   },
   examples: [
     "operators",
@@ -113,25 +105,17 @@ export const operatorsCommand: MeshCommand = meshCommand({
   ],
   changes: ({ action = "list", dryRun }) => action !== "list" && dryRun !== true,
   destroys: true,
-  check: ({ action = "list", name, role, from, hours: within }) => {
+  check: ({ action = "list", name, role, from, hours: within }, refuse) => {
     const isNamed = ["invite", "limit", "remove"].includes(action);
-    if (isNamed !== (name !== undefined)) {
-      const wrong = isNamed ? `${action} needs a <name>` : `${action} takes no <name>`;
-      throw new UsageError(`operators: ${wrong}`, "operators", "name");
-    }
-    if (role !== undefined && action !== "invite")
-      throw new UsageError("operators: --role applies only to invite", "operators", "role");
+    if (isNamed !== (name !== undefined))
+      refuse(isNamed ? `${action} needs a <name>` : `${action} takes no <name>`, "name");
+    if (role !== undefined && action !== "invite") refuse("--role applies only to invite", "role");
     if ((from ?? within) !== undefined && action !== "limit")
-      throw new UsageError(
-        "operators: --from and --hours apply only to limit",
-        "operators",
-        "from",
-      );
+      refuse("--from and --hours apply only to limit", "from");
     // A host name or a typo would never match, so the operator's next login would look like theft.
     const wrong = from?.find((each) => clientAddress(each) === undefined);
     if (wrong === undefined) return;
-    const message = `operators: --from: expected addresses such as 10.0.0.7, got ${JSON.stringify(wrong)}`;
-    throw new UsageError(message, "operators", "from");
+    refuse(`--from: expected addresses such as 10.0.0.7, got ${JSON.stringify(wrong)}`, "from");
   },
   run: async (
     session,
@@ -167,8 +151,6 @@ export const operatorsCommand: MeshCommand = meshCommand({
       case "no-break-glass":
         authorizer.logins.clearBreakGlass();
         return outcomeOf(authorizer, action);
-      default:
-        return action satisfies never;
     }
   },
   render: renderOutcome,
@@ -218,16 +200,15 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       "Together they allow read-only access and freeze, nothing else.",
     ].join("\n");
   }
-  const rows = operators.map(({ name, role, authenticators, synced, sinceMs, limits }) => [
-    name,
-    role,
-    String(authenticators),
-    String(synced),
-    new Date(sinceMs).toISOString(),
-    limits.from?.join(", ") ?? "anywhere",
-    limits.hours === undefined ? "any" : `${limits.hours.join("-")} UTC`,
-  ]);
   const none = "no operators are enrolled: operators invite NAME --role admin";
-  const page = table(COLUMNS, rows, none, style);
+  const page = tableOf(operators, none, style, {
+    OPERATOR: ({ name }) => name,
+    ROLE: ({ role }) => role,
+    AUTHENTICATORS: { right: ({ authenticators }) => String(authenticators) },
+    SYNCED: { right: ({ synced }) => String(synced) },
+    SINCE: ({ sinceMs }) => new Date(sinceMs).toISOString(),
+    FROM: ({ limits }) => limits.from?.join(", ") ?? "anywhere",
+    HOURS: ({ limits }) => (limits.hours === undefined ? "any" : `${limits.hours.join("-")} UTC`),
+  });
   return `${page}\nbreak-glass ${hasBreakGlass ? "is set up" : "is not set up"}`;
 }

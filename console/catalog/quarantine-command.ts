@@ -6,13 +6,21 @@ import type {
   QuarantinedItem,
   Release,
 } from "../../api/services/conflict-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { choiceArgument, choiceOption, countOption } from "../command/parameters.ts";
-import { text } from "../command/values.ts";
-import { ConsoleError, UsageError } from "../terminal/exit.ts";
+import {
+  choiceArgument,
+  choiceOption,
+  countOption,
+  nameOption,
+  textArgument,
+  textOption,
+} from "../command/parameters.ts";
+import { ConsoleError } from "../terminal/exit.ts";
 import { formatBytes, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import { type Column, facts, table } from "../terminal/table.ts";
+import type { Fact } from "../terminal/table.ts";
+import { facts, tableOf } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "release", "discard"] as const;
@@ -24,12 +32,6 @@ type Outcome =
   | { readonly released: Release }
   | { readonly discarded: string; readonly wasHeld: boolean };
 
-const COLUMNS: readonly Column[] = [
-  { heading: "CONFLICT" },
-  { heading: "SINCE" },
-  { heading: "SIZE", align: "right" },
-];
-
 /** `quarantine [list|show ID|release ID|discard ID]`. */
 export const quarantineCommand: MeshCommand = meshCommand({
   name: "quarantine",
@@ -39,26 +41,14 @@ export const quarantineCommand: MeshCommand = meshCommand({
     "refuses the message, or if there was nothing to discard.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default), show, release or discard with an id"),
-    id: {
-      schema: text("the id of a conflict").optional(),
-      help: "id of a conflict",
-      place: "positional",
-    },
+    id: textArgument("the id of a conflict", "id of a conflict"),
     to: choiceOption(
       "agent|caller",
       RECEIVERS,
       "recipient of the released data (default: the agent, if the data is its message)",
     ),
-    reason: {
-      schema: text("a reason").optional(),
-      help: "reason for discarding it",
-      value: "text",
-    },
-    by: {
-      schema: text("a name").optional(),
-      help: "name of the person who decides",
-      value: "name",
-    },
+    reason: textOption("text", "a reason", "reason for discarding it"),
+    by: nameOption("name of the person who decides"),
     limit: countOption(1, 1_000_000, "maximum number of items to list (default: 50)"),
   },
   examples: ["quarantine", "quarantine release conflict-hogw9h0rah6a4ab1 --to caller"],
@@ -66,22 +56,17 @@ export const quarantineCommand: MeshCommand = meshCommand({
   destroys: ({ action }) => action === "discard",
   touches: () => null,
   find: ({ quarantine }, { id }) => id !== undefined && heldOf(quarantine, id),
-  check: ({ action = "list", id, to, reason }) => {
-    if ((action === "list") === (id !== undefined)) {
-      const wrong = action === "list" ? "list takes no <id>" : `${action} needs an <id>`;
-      throw new UsageError(`quarantine: ${wrong}`, "quarantine");
-    }
-    if (to !== undefined && action !== "release")
-      throw new UsageError("quarantine: --to applies only to release", "quarantine");
-    if (reason !== undefined && action !== "discard")
-      throw new UsageError("quarantine: --reason applies only to discard", "quarantine");
+  check: ({ action = "list", id, to, reason }, refuse) => {
+    if ((action === "list") === (id !== undefined))
+      refuse(action === "list" ? "list takes no <id>" : `${action} needs an <id>`);
+    if (to !== undefined && action !== "release") refuse("--to applies only to release");
+    if (reason !== undefined && action !== "discard") refuse("--reason applies only to discard");
   },
   run: async (
     { mesh, tell },
     { action = "list", id = "", to, reason, by, limit = 50 },
   ): Promise<Outcome> => {
     const { quarantine } = mesh;
-    const who = by === undefined ? {} : { by };
     switch (action) {
       case "list":
         return { held: await quarantine.list(limit) };
@@ -92,13 +77,9 @@ export const quarantineCommand: MeshCommand = meshCommand({
           tell?.(
             "the mesh is frozen: messages to agents, and this command, wait until it is thawed",
           );
-        return {
-          released: await quarantine.release(id, { ...who, ...(to !== undefined && { to }) }),
-        };
-      case "discard": {
-        const how = { ...who, ...(reason !== undefined && { reason }) };
-        return { discarded: id, wasHeld: await quarantine.discard(id, how) };
-      }
+        return { released: await quarantine.release(id, defined({ by, to })) };
+      case "discard":
+        return { discarded: id, wasHeld: await quarantine.discard(id, defined({ by, reason })) };
     }
   },
   render: renderOutcome,
@@ -115,17 +96,15 @@ async function heldOf(quarantine: Quarantine, id: string): Promise<QuarantinedDa
 }
 
 function renderOutcome(outcome: Outcome, style: Style): string {
-  if ("held" in outcome) {
-    const rows = outcome.held.map(({ conflictId, atMs, bytes }) => [
-      conflictId,
-      formatMoment(atMs),
-      formatBytes(bytes),
-    ]);
-    return table(COLUMNS, rows, "nothing is quarantined", style);
-  }
+  if ("held" in outcome)
+    return tableOf(outcome.held, "nothing is quarantined", style, {
+      CONFLICT: ({ conflictId }) => conflictId,
+      SINCE: ({ atMs }) => formatMoment(atMs),
+      SIZE: { right: ({ bytes }) => formatBytes(bytes) },
+    });
   if ("data" in outcome) {
     const { conflictId, atMs, bytes, agent, messageId, value } = outcome.data;
-    const pairs: (readonly [string, string])[] = [
+    const pairs: Fact[] = [
       ["conflict", conflictId],
       ["since", formatMoment(atMs)],
       ["size", formatBytes(bytes)],

@@ -1,27 +1,16 @@
 /** `sessions`: lists and ends dashboard sessions. */
 
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { choiceArgument } from "../command/parameters.ts";
-import { flag, text } from "../command/values.ts";
+import { choiceArgument, flagOption, textArgument } from "../command/parameters.ts";
 import { endMsOf, type LoginSession } from "../operator/login-sessions.ts";
-import { ConsoleError, UsageError } from "../terminal/exit.ts";
+import { ConsoleError } from "../terminal/exit.ts";
 import { formatDuration } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import { type Column, table } from "../terminal/table.ts";
+import { tableOf } from "../terminal/table.ts";
 import { authorizerOf } from "./operators-command.ts";
 
 const ACTIONS = ["list", "kill"] as const;
 type Action = (typeof ACTIONS)[number];
-
-const COLUMNS: readonly Column[] = [
-  { heading: "SESSION" },
-  { heading: "WHO" },
-  { heading: "ROLE" },
-  { heading: "BY" },
-  { heading: "FROM" },
-  { heading: "BEGAN" },
-  { heading: "ENDS IN", align: "right" },
-];
 
 interface Outcome {
   readonly action: Action;
@@ -40,26 +29,21 @@ export const sessionsCommand: MeshCommand = meshCommand({
     "logs out, or when it is killed. Its page then receives no more data.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default) or kill"),
-    which: {
-      schema: text("a session, an operator, or all").optional(),
-      help: "a session such as s-0a1b2c3d4e5f, an operator, or all",
-      place: "positional",
-    },
-    dryRun: {
-      schema: flag().optional(),
-      help: "show which sessions would end, without ending them",
-    },
+    which: textArgument(
+      "a session, an operator, or all",
+      "a session such as s-0a1b2c3d4e5f, an operator, or all",
+    ),
+    dryRun: flagOption("show which sessions would end, without ending them"),
   },
   examples: ["sessions", "sessions kill s-0a1b2c3d4e5f", "sessions kill all"],
   changes: ({ action = "list", dryRun }) => action === "kill" && dryRun !== true,
   destroys: true,
   // No step-up, so that an admin can end a stolen session immediately from anywhere.
   need: ({ action, dryRun }) => (action === "kill" && dryRun !== true ? { stepUp: false } : {}),
-  check: ({ action = "list", which }) => {
-    if ((action === "kill") === (which !== undefined)) return;
-    const wrong =
-      action === "kill" ? "kill needs a session, an operator, or all" : "list takes no arguments";
-    throw new UsageError(`sessions: ${wrong}`, "sessions", "which");
+  check: ({ action = "list", which }, refuse) => {
+    if (action === "kill" && which === undefined)
+      refuse("kill needs a session, an operator, or all", "which");
+    if (action === "list" && which !== undefined) refuse("list takes no arguments", "which");
   },
   run: (session, { action = "list", which = "", dryRun = false }): Outcome => {
     const { logins, nowMs } = authorizerOf(session, "sessions");
@@ -81,16 +65,15 @@ export const sessionsCommand: MeshCommand = meshCommand({
 });
 
 function renderOutcome({ action, dryRun, sessions, atMs }: Outcome, style: Style): string {
-  const rows = sessions.map(({ id, who, role, way, from, beganMs, endMs }) => [
-    id,
-    who,
-    way === "break-glass" ? "observe, freeze" : role,
-    way,
-    from,
-    new Date(beganMs).toISOString(),
-    formatDuration(Math.max(0, endMs - atMs)),
-  ]);
-  const page = table(COLUMNS, rows, "no open sessions", style);
+  const page = tableOf(sessions, "no open sessions", style, {
+    SESSION: ({ id }) => id,
+    WHO: ({ who }) => who,
+    ROLE: ({ role, way }) => (way === "break-glass" ? "observe, freeze" : role),
+    BY: ({ way }) => way,
+    FROM: ({ from }) => from,
+    BEGAN: ({ beganMs }) => new Date(beganMs).toISOString(),
+    "ENDS IN": { right: ({ endMs }) => formatDuration(Math.max(0, endMs - atMs)) },
+  });
   if (action === "list" || sessions.length === 0) return page;
   return `${page}\n${dryRun ? "would be ended; nothing was done" : style.red("ended")}`;
 }

@@ -1,9 +1,9 @@
 /** Commands that give work to the best-suited agents: delegate, pipeline. */
 
-import type { Priority } from "../../api/actor/context.ts";
 import { ready } from "../../api/actor/result.ts";
 import type { DelegationResult, PipelineResult } from "../../api/mesh/operation-api.ts";
 import { type Call, isCall, resultOf } from "../../api/named/call.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE,
@@ -11,24 +11,21 @@ import {
   PRIORITY,
   renderAnswer,
   shown,
+  tellOptions,
   timeoutParameter,
 } from "../command/message.ts";
-import { flag, text, words } from "../command/values.ts";
+import { argument, flagOption, option } from "../command/parameters.ts";
+import { text, words } from "../command/values.ts";
 import { formatMs } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import { type Column, table } from "../terminal/table.ts";
+import { tableOf } from "../terminal/table.ts";
 
 /** Maximum stages of a pipeline, and capabilities of a task. */
 const MAX_WORDS = 64;
 /** Selects the agent expected to finish first. */
 const BEST = "best_available";
 
-const STAGE_COLUMNS: readonly Column[] = [
-  { heading: "STAGE", align: "right" },
-  { heading: "AGENT" },
-  { heading: "STATE" },
-  { heading: "ELAPSED", align: "right" },
-];
+const STATE_WORDS = { 1: "READY", 0: "TRANSIT", [-1]: "CONFLICT" } as const;
 
 /** `delegate`: one task for one agent. */
 export const delegateCommand: MeshCommand = meshCommand({
@@ -45,12 +42,12 @@ export const delegateCommand: MeshCommand = meshCommand({
       value: "target",
       complete: "address",
     },
-    requires: {
-      schema: words("capabilities, separated by commas", MAX_WORDS).optional(),
-      help: "capabilities that the agent must have, separated by commas",
-      value: "a,b",
-    },
-    idempotent: { schema: flag().optional(), help: "the task is safe to run twice" },
+    requires: option(
+      "a,b",
+      words("capabilities, separated by commas", MAX_WORDS),
+      "capabilities that the agent must have, separated by commas",
+    ),
+    idempotent: flagOption("the task is safe to run twice"),
     timeout: timeoutParameter("5m"),
     priority: PRIORITY,
   },
@@ -66,11 +63,9 @@ export const delegateCommand: MeshCommand = meshCommand({
   }),
   run: async ({ mesh, signal }, { task, to, requires, idempotent, timeout, priority }) => {
     const result = await mesh.delegate(task, {
-      ...(to !== undefined && { to }),
-      ...(requires !== undefined && { requiresCapabilities: requires }),
+      ...defined({ to, requiresCapabilities: requires, timeoutMs: timeout }),
       ...(idempotent === true && { idempotent }),
-      ...(timeout !== undefined && { timeoutMs: timeout }),
-      ...(priority !== undefined && { priority: priority as Priority }),
+      ...tellOptions(priority, undefined),
       signal,
     });
     const isNamed = mesh.named?.kinds.some(({ name }) => to?.startsWith(`${name}:`)) === true;
@@ -88,11 +83,10 @@ export const pipelineCommand: MeshCommand = meshCommand({
     "A stage is an address, an impedance class or a capability. For a class or capability, the best agent is " +
     "chosen. Exit code 1 if a stage did not answer in time (TRANSIT).",
   parameters: {
-    stages: {
-      schema: words("stages, separated by commas, at most 64", MAX_WORDS),
-      help: "the stages in order, separated by commas",
-      place: "positional",
-    },
+    stages: argument(
+      words("stages, separated by commas, at most 64", MAX_WORDS),
+      "the stages in order, separated by commas",
+    ),
     message: MESSAGE,
     timeout: timeoutParameter("5s", "time limit for the whole pipeline"),
   },
@@ -104,10 +98,7 @@ export const pipelineCommand: MeshCommand = meshCommand({
   changed: () => true,
   touches: ({ stages }) => ({ from: stages, most: stages.length }),
   run: ({ mesh, signal }, { stages, message, timeout }) =>
-    mesh.pipeline(message, stages, {
-      ...(timeout !== undefined && { timeoutMs: timeout }),
-      signal,
-    }),
+    mesh.pipeline(message, stages, { ...defined({ timeoutMs: timeout }), signal }),
   render: renderPipeline,
   failed: ({ answer }) => answer.state === 0,
 });
@@ -142,22 +133,11 @@ function renderDelegation(result: DelegationResult, style: Style): string {
 }
 
 function renderPipeline({ answer, stages, elapsedMs }: PipelineResult, style: Style): string {
-  const rows = stages.map(({ agent, state, elapsedMs: stageMs }, index) => [
-    String(index + 1),
-    agent,
-    stateWord(state),
-    formatMs(stageMs),
-  ]);
-  return `${table(STAGE_COLUMNS, rows, "no stage", style)}\n${renderAnswer(answer, elapsedMs, style)}`;
-}
-
-function stateWord(state: 1 | 0 | -1): string {
-  switch (state) {
-    case 1:
-      return "READY";
-    case 0:
-      return "TRANSIT";
-    case -1:
-      return "CONFLICT";
-  }
+  const page = tableOf([...stages.entries()], "no stage", style, {
+    STAGE: { right: ([index]) => String(index + 1) },
+    AGENT: ([, stage]) => stage.agent,
+    STATE: ([, stage]) => STATE_WORDS[stage.state],
+    ELAPSED: { right: ([, stage]) => formatMs(stage.elapsedMs) },
+  });
+  return `${page}\n${renderAnswer(answer, elapsedMs, style)}`;
 }

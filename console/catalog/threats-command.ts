@@ -3,25 +3,23 @@
 import { resolve } from "node:path";
 import type { Threat, ThreatStatus, Threats } from "../../api/services/threat-api.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../command/command.ts";
-import { choiceArgument, countOption } from "../command/parameters.ts";
+import {
+  choiceArgument,
+  countOption,
+  nameOption,
+  textArgument,
+  textOption,
+} from "../command/parameters.ts";
 import { text } from "../command/values.ts";
 import { operatorOf, placeBeyond } from "../operator/role.ts";
-import { ConsoleError, UsageError } from "../terminal/exit.ts";
+import { ConsoleError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import { type Column, facts, table } from "../terminal/table.ts";
+import type { Fact } from "../terminal/table.ts";
+import { facts, tableOf } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "lift"] as const;
-
-const COLUMNS: readonly Column[] = [
-  { heading: "THREAT" },
-  { heading: "STATE" },
-  { heading: "KIND" },
-  { heading: "FROM" },
-  { heading: "SINCE" },
-  { heading: "DONE" },
-];
 
 type Outcome =
   | { readonly status: ThreatStatus; readonly threats: readonly Threat[] }
@@ -43,17 +41,9 @@ export const threatsCommand: MeshCommand = meshCommand({
     "If there are no keys and no other operator, anyone at the console who is not suspended can lift it.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default), or show or lift with an id"),
-    id: {
-      schema: text("the id of a threat").optional(),
-      help: "a threat, such as threat-1",
-      place: "positional",
-    },
-    by: {
-      schema: text("a name").optional(),
-      help: "name of the person who lifts it (default: your name in the audit log)",
-      value: "name",
-    },
-    reason: { schema: text("a reason").optional(), help: "reason for lifting it", value: "text" },
+    id: textArgument("the id of a threat", "a threat, such as threat-1"),
+    by: nameOption("name of the person who lifts it (default: your name in the audit log)"),
+    reason: textOption("text", "a reason", "reason for lifting it"),
     rootSecret: {
       schema: text("the path of a file").optional(),
       help: "file, readable only by you, with the passphrase or key that decrypts the root key",
@@ -71,19 +61,15 @@ export const threatsCommand: MeshCommand = meshCommand({
   changes: ({ action }) => action === "lift",
   touches: () => null,
   find: ({ threats }, { id }) => id !== undefined && threatOf(threats, id),
-  check: ({ action = "list", id, by, reason, rootSecret, limit }) => {
-    if ((action === "list") === (id !== undefined)) {
-      const wrong = action === "list" ? "list takes no <id>" : `${action} needs an <id>`;
-      throw new UsageError(`threats: ${wrong}`, "threats", "id");
-    }
-    if (action !== "lift" && by !== undefined)
-      throw new UsageError("threats: --by applies only to lift", "threats", "by");
+  check: ({ action = "list", id, by, reason, rootSecret, limit }, refuse) => {
+    if ((action === "list") === (id !== undefined))
+      refuse(action === "list" ? "list takes no <id>" : `${action} needs an <id>`, "id");
+    if (action !== "lift" && by !== undefined) refuse("--by applies only to lift", "by");
     if (action !== "lift" && reason !== undefined)
-      throw new UsageError("threats: a reason applies only to lift", "threats", "reason");
+      refuse("a reason applies only to lift", "reason");
     if (action !== "lift" && rootSecret !== undefined)
-      throw new UsageError("threats: --root-secret applies only to lift", "threats", "rootSecret");
-    if (action !== "list" && limit !== undefined)
-      throw new UsageError("threats: --limit applies only to list", "threats", "limit");
+      refuse("--root-secret applies only to lift", "rootSecret");
+    if (action !== "list" && limit !== undefined) refuse("--limit applies only to list", "limit");
   },
   run: async (session, args): Promise<Outcome> => {
     const { action = "list", id = "", by, reason, limit = 50 } = args;
@@ -141,15 +127,15 @@ function renderList(
   { status, threats }: { readonly status: ThreatStatus; readonly threats: readonly Threat[] },
   style: Style,
 ): string {
-  const rows = threats.map(({ id, state, kind, subject, detectedMs, responses }) => [
-    id,
-    stateOf(state, style),
-    kind,
-    escapeControls(subject),
-    formatMoment(detectedMs),
-    escapeControls(responses.at(-1) ?? "–"),
-  ]);
-  return [table(COLUMNS, rows, "no threats detected", style), ...inForce(status, style)].join("\n");
+  const page = tableOf(threats, "no threats detected", style, {
+    THREAT: ({ id }) => id,
+    STATE: ({ state }) => stateOf(state, style),
+    KIND: ({ kind }) => kind,
+    FROM: ({ subject }) => escapeControls(subject),
+    SINCE: ({ detectedMs }) => formatMoment(detectedMs),
+    DONE: ({ responses }) => escapeControls(responses.at(-1) ?? "–"),
+  });
+  return [page, ...inForce(status, style)].join("\n");
 }
 
 /** The threat responses that are currently in force. */
@@ -173,29 +159,20 @@ function renderThreat(
   const { liftedMs, liftedBy, reason } = threat;
   const answered =
     answeredMs === undefined ? "not yet" : `within ${Math.round(answeredMs - detectedMs)} ms`;
-  const pairs: (readonly [string, string])[] = [
+  const pairs: Fact[] = [
     ["threat", id],
     ["state", stateOf(state, style)],
     ["kind", kind],
     ["from", escapeControls(subject)],
-    ...(rule === undefined ? [] : [["rule", rule] as const]),
+    ["rule", rule],
     ["found", formatMoment(detectedMs)],
     ["answered", answered],
-    ...evidence.map(
-      (line, place) => [place === 0 ? "evidence" : "", escapeControls(line)] as const,
-    ),
-    ...responses.map((line, place) => [place === 0 ? "done" : "", escapeControls(line)] as const),
-    ...(liftedMs === undefined ? [] : [["ended", formatMoment(liftedMs)] as const]),
-    ...(liftedBy === undefined ? [] : [["by", escapeControls(liftedBy)] as const]),
-    ...(reason === undefined ? [] : [["reason", escapeControls(reason)] as const]),
-    ...(signedBy === undefined
-      ? []
-      : [
-          [
-            "signed",
-            `by ${escapeControls(signedBy)}: lift it at the console within 15 min`,
-          ] as const,
-        ]),
+    ["evidence", evidence.length > 0 && evidence.map(escapeControls).join("\n")],
+    ["done", responses.length > 0 && responses.map(escapeControls).join("\n")],
+    ["ended", liftedMs !== undefined && formatMoment(liftedMs)],
+    ["by", liftedBy && escapeControls(liftedBy)],
+    ["reason", reason && escapeControls(reason)],
+    ["signed", signedBy && `by ${escapeControls(signedBy)}: lift it at the console within 15 min`],
   ];
   return facts(pairs, style);
 }

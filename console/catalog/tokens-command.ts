@@ -1,12 +1,12 @@
 /** `tokens`: issues, narrows and shows short-lived capability tokens for calling guarded actions. */
 
-import type { TokenRequest } from "../../api/actor/context.ts";
 import type { ReadToken, Trust } from "../../api/services/trust-api.ts";
 import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../api/services/trust-types.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { durationOption } from "../command/parameters.ts";
+import { addressArgument, addressOption, durationOption, option } from "../command/parameters.ts";
 import { choice, text, words } from "../command/values.ts";
-import { ConsoleError, UsageError } from "../terminal/exit.ts";
+import { ConsoleError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { facts } from "../terminal/table.ts";
@@ -38,29 +38,23 @@ export const tokensCommand: MeshCommand = meshCommand({
       place: "positional",
       complete: ACTIONS,
     },
-    subject: {
-      schema: text("an agent, or a token"),
-      help: "grant: the agent that will hold the token; otherwise the token",
-      place: "positional",
-      complete: "address",
-    },
-    to: {
-      schema: text("the address of an agent").optional(),
-      help: "narrow: the agent that will hold the narrowed token",
-      value: "address",
-      complete: "address",
-    },
-    capabilities: {
-      schema: words("names of guarded actions, separated by commas", MAX_TOKEN_NAMES).optional(),
-      help: "capabilities that the token allows; narrow: the same or fewer",
-      value: "name,…",
-    },
-    audience: {
-      schema: text("all, or an address").optional(),
-      help: "where the token is valid: an agent, cluster, sector or all (default: all; narrow: unchanged)",
-      value: "address",
-      complete: "address",
-    },
+    subject: addressArgument(
+      text("an agent, or a token"),
+      "grant: the agent that will hold the token; otherwise the token",
+    ),
+    to: addressOption(
+      "the address of an agent",
+      "narrow: the agent that will hold the narrowed token",
+    ),
+    capabilities: option(
+      "name,…",
+      words("names of guarded actions, separated by commas", MAX_TOKEN_NAMES),
+      "capabilities that the token allows; narrow: the same or fewer",
+    ),
+    audience: addressOption(
+      "all, or an address",
+      "where the token is valid: an agent, cluster, sector or all (default: all; narrow: unchanged)",
+    ),
     ttl: durationOption(
       1,
       TOKEN_LIFETIME_MS,
@@ -75,36 +69,29 @@ export const tokensCommand: MeshCommand = meshCommand({
   changes: ({ action }) => action !== "show",
   destroys: true,
   touches: () => null,
-  check: ({ action, to, capabilities, audience, ttl }) => {
-    if ((action === "narrow") !== (to !== undefined)) {
-      const wrong =
-        to === undefined ? "narrow needs --to, the next holder" : "--to applies only to narrow";
-      throw new UsageError(`tokens: ${wrong}`, "tokens", "to");
-    }
-    if ((action === "show") === (capabilities !== undefined)) {
-      const wrong =
-        capabilities === undefined ? `${action} needs --capabilities` : "show takes only a token";
-      throw new UsageError(`tokens: ${wrong}`, "tokens", "capabilities");
-    }
+  check: ({ action, to, capabilities, audience, ttl }, refuse) => {
+    if ((action === "narrow") !== (to !== undefined))
+      refuse(
+        to === undefined ? "narrow needs --to, the next holder" : "--to applies only to narrow",
+        "to",
+      );
+    if ((action === "show") === (capabilities !== undefined))
+      refuse(
+        capabilities === undefined ? `${action} needs --capabilities` : "show takes only a token",
+        "capabilities",
+      );
     if (action === "show" && (audience ?? ttl) !== undefined)
-      throw new UsageError("tokens: show takes no --audience and no --ttl", "tokens");
+      refuse("show takes no --audience and no --ttl");
   },
   run: ({ mesh }, { action, subject, to = "", capabilities = [], audience, ttl }): Outcome => {
     const { trust } = mesh;
     if (trust === undefined)
       throw new ConsoleError("MESH_TOKEN", "tokens need a trust level other than off");
-    if (action === "show") return outcomeOf(trust, Buffer.from(subject, "base64url"));
-    const request: TokenRequest = {
-      to: action === "grant" ? subject : to,
-      capabilities,
-      ...(audience !== undefined && { audience }),
-      ...(ttl !== undefined && { ttlMs: ttl }),
-    };
     const held = Buffer.from(subject, "base64url");
-    return outcomeOf(
-      trust,
-      action === "grant" ? trust.grant(request) : trust.narrow(held, request),
-    );
+    if (action === "show") return outcomeOf(trust, held);
+    const request = { capabilities, ...defined({ audience, ttlMs: ttl }) };
+    if (action === "grant") return outcomeOf(trust, trust.grant({ to: subject, ...request }));
+    return outcomeOf(trust, trust.narrow(held, { to, ...request }));
   },
   render: ({ written, token }, style) => renderToken(written, token, style),
   failed: ({ token }) => token.fault !== undefined,

@@ -1,7 +1,7 @@
 /** Parses the words after a command name into its arguments. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { didYouMean } from "../../coordination/nearest.ts";
-import { UsageError } from "../terminal/exit.ts";
+import { type UsageError, usageError } from "../terminal/exit.ts";
 import { type Command, checkArguments, isRequired, type Parameter } from "./command.ts";
 import { flagOf } from "./settings.ts";
 
@@ -23,6 +23,11 @@ const FRONT_END_FLAGS: Readonly<
   data: { type: "string" },
 };
 
+type OptionToken = Extract<
+  NonNullable<ReturnType<typeof parseArgs>["tokens"]>[number],
+  { kind: "option" }
+>;
+
 /** The front-end flags that this command accepts. */
 export function frontEndFlags(command: Command): readonly string[] {
   return [
@@ -34,9 +39,11 @@ export function frontEndFlags(command: Command): readonly string[] {
 
 /** Parses the words. Throws UsageError for an unknown flag, a missing or extra argument, or an invalid value. */
 export function readWords(command: Command, words: readonly string[]): Invocation {
-  if (command.needs === "none" && command.raw) return readRaw(words);
+  const bare = { args: {}, json: false, data: undefined };
+  if (command.needs === "none" && command.raw)
+    return { ...bare, help: words.includes("--help") || words.includes("-h") };
   const { values, positionals } = parse(command, words);
-  if (values.help === true) return { args: {}, help: true, json: false, data: undefined };
+  if (values.help === true) return { ...bare, help: true };
   const given: Record<string, unknown> = {};
   for (const [name, parameter] of Object.entries(command.parameters)) {
     const written = values[flagOf(name)];
@@ -49,11 +56,6 @@ export function readWords(command: Command, words: readonly string[]): Invocatio
     json: values.json === true,
     data: "data" in command.parameters ? undefined : (values.data as string | undefined),
   };
-}
-
-function readRaw(words: readonly string[]): Invocation {
-  const help = words.includes("--help") || words.includes("-h");
-  return { args: {}, help, json: false, data: undefined };
 }
 
 function parse(
@@ -81,40 +83,30 @@ function parse(
     const option = options[token.name];
     const written = token.rawName;
     if (option === undefined) throw unknownFlag(command, written, known);
-    if (option.type === "boolean") {
-      if (token.value === undefined) values[token.name] = true;
-      else throw new UsageError(`${command.name}: ${written} takes no value`, command.name);
-    } else {
-      const { name, value, inlineValue } = token;
-      const given = writtenValue(command, name, written, value, inlineValue);
-      values[name] = repeats(command, name)
-        ? [...((values[name] as string[]) ?? []), given]
-        : given;
-    }
+    if (option.type === "boolean" && token.value !== undefined)
+      throw usageError(command.name, `${written} takes no value`);
+    const given = option.type === "boolean" || writtenValue(command, token);
+    values[token.name] = repeats(command, token.name)
+      ? [values[token.name] ?? [], given].flat()
+      : given;
   }
   return { values, positionals };
 }
 
 function writtenValue(
   command: Command,
-  name: string,
-  written: string,
-  value: string | undefined,
-  inline: boolean | undefined,
+  { name, rawName, value, inlineValue }: OptionToken,
 ): string {
   // `--for --json` is a forgotten value, not a duration called "--json".
-  if (value !== undefined && (inline === true || !/^-{1,2}[a-z]/i.test(value))) return value;
+  if (value !== undefined && (inlineValue || !/^-{1,2}[a-z]/i.test(value))) return value;
   const wanted = command.parameters[name]?.value ?? "value";
-  throw new UsageError(
-    `${command.name}: ${written} needs a value: ${written} <${wanted}>`,
-    command.name,
-  );
+  throw usageError(command.name, `${rawName} needs a value: ${rawName} <${wanted}>`);
 }
 
 function unknownFlag(command: Command, written: string, known: readonly string[]): UsageError {
   const flags = known.map((name) => `--${name}`);
   const hint = written.startsWith("--") ? didYouMean(written, flags) : "";
-  return new UsageError(`${command.name}: unknown flag ${written}${hint}`, command.name);
+  return usageError(command.name, `unknown flag ${written}${hint}`);
 }
 
 function placePositionals(
@@ -137,19 +129,15 @@ function placePositionals(
     // `freeze "$SECTOR"` with an unset variable must not freeze everything.
     const isScope = parameter.complete === "address" || parameter.complete === "worker";
     if (written !== undefined && (written !== "" || isScope))
-      given[name] = fromText(parameter, written);
+      given[name] = parameter.fromText ? parameter.fromText(written) : written;
     else if (isRequired(parameter) || parameter.isLeftOut !== undefined) {
-      throw new UsageError(`${command.name}: <${name}> is missing`, command.name);
+      throw usageError(command.name, `<${name}> is missing`);
     }
   }
   if (waiting.length > 0) {
     const surplus = waiting.map((word) => JSON.stringify(word)).join(" ");
-    throw new UsageError(`${command.name}: too many arguments: ${surplus}`, command.name);
+    throw usageError(command.name, `too many arguments: ${surplus}`);
   }
-}
-
-function fromText(parameter: Parameter, written: string): unknown {
-  return parameter.fromText === undefined ? written : parameter.fromText(written);
 }
 
 /** Whether the parameter can be given as `--name`. */

@@ -7,16 +7,18 @@
  *   JSON ─────────────────▶ values ──run──▶ data ─────────▶ JSON for machines
  *
  * The required role depends on the arguments ({@link needOf}): observe to read, operate to change the mesh, and admin
- * plus step-up authentication to destroy. operator/gate.ts enforces this for every front end.
+ * plus step-up authentication to destroy. operator/authorizer.ts enforces this for every front end.
  */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { ConflictLog } from "../../api/services/conflict-log.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { maskLogin } from "../../platform/logging/mask-login.ts";
 import { withoutSecrets } from "../operator/audit-entry.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import type { Caller, Need, Role } from "../operator/role.ts";
-import { UsageError } from "../terminal/exit.ts";
+import type { Step } from "../operator/step-digest.ts";
+import { usageError } from "../terminal/exit.ts";
 import { withShownNames } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
 import {
@@ -66,12 +68,6 @@ export interface Parameter<T = unknown> {
 
 /** The arguments of a command by name; a parameter whose schema takes undefined is optional. */
 export type Parameters = Readonly<Record<string, Parameter>>;
-
-/** A command with its arguments. */
-export interface Step {
-  readonly command: string;
-  readonly args: Readonly<Record<string, unknown>>;
-}
 
 /** The values that a command gets, typed by its parameters. */
 export type Arguments<P extends Parameters> = {
@@ -127,8 +123,8 @@ interface CommandWords<P extends Parameters> {
   readonly details?: string;
   readonly parameters: P;
   readonly examples: readonly string[];
-  /** Validates the arguments in combination. Throws UsageError. */
-  check?(args: Arguments<P>): void;
+  /** Validates the arguments in combination. `refuse` throws a UsageError, which may name the invalid argument. */
+  check?(args: Arguments<P>, refuse: (problem: string, field?: string) => never): void;
 }
 
 /** What {@link meshCommand} takes. */
@@ -204,49 +200,35 @@ export interface FrontEndCommandSpec<P extends Parameters, Data> extends Command
   readonly exitCode?: (data: Data) => number;
 }
 
+/** The arguments of any command. */
+type Given = Arguments<Parameters>;
+type AnyMeshSpec = MeshCommandSpec<Parameters, unknown>;
+type AnyFrontEndSpec = FrontEndCommandSpec<Parameters, unknown>;
+
 /** A command that runs in the mesh's process. */
-export interface MeshCommand extends CommandWords<Parameters> {
+export interface MeshCommand extends Omit<AnyMeshSpec, "changed"> {
   readonly needs: "mesh";
   /** True when it may change the mesh: see {@link changesWith}. */
   readonly changes: boolean;
-  changesWith(args: Record<string, unknown>): boolean;
+  changesWith(args: Given): boolean;
   /** The role and step-up required for these arguments. */
-  needOf(args: Record<string, unknown>): Need;
+  needOf(args: Given): Need;
   /** The lowest role that can use every action of the command. */
   readonly role: Role;
-  readonly asksFirst?: boolean;
-  readonly endsMesh?: (args: Record<string, unknown>) => boolean;
-  inverse(args: Record<string, unknown>, data: unknown): Step | readonly Step[] | undefined;
-  run(session: MeshSession, args: Record<string, unknown>): Promise<unknown>;
-  withoutMesh(
-    dataDir: string,
-    args: Record<string, unknown>,
-    session: OfflineSession,
-  ): Promise<unknown> | undefined;
-  render(data: unknown, style: Style): string;
+  run(session: MeshSession, args: Given): Promise<unknown>;
   failed(data: unknown): boolean;
   /** Whether it may add an entry to the undo history. {@link changed} tells whether it did. */
-  isUndoable(args: Record<string, unknown>): boolean;
+  isUndoable(args: Given): boolean;
   changed(data: unknown): boolean;
-  readonly show?: (
-    frontEnd: FrontEnd,
-    line: MeshConnection,
-    args: Record<string, unknown>,
-  ) => Promise<number>;
 }
 
 /** A command that runs in the user's process. */
-export interface FrontEndCommand extends CommandWords<Parameters> {
+export interface FrontEndCommand extends AnyFrontEndSpec {
   readonly needs: "none";
   readonly raw: boolean;
   readonly inRepl: boolean;
-  changesWith(args: Record<string, unknown>): boolean;
-  run(
-    frontEnd: FrontEnd,
-    args: Record<string, unknown>,
-    words: readonly string[],
-  ): Promise<unknown>;
-  render(data: unknown, style: Style): string;
+  /** Whether it writes anything to the disk with these arguments. */
+  changesWith(args: Given): boolean;
   toJson(data: unknown): unknown;
   exitCode(data: unknown): number;
 }
@@ -256,76 +238,53 @@ export type Command = MeshCommand | FrontEndCommand;
 
 /** Defines a command that runs in the mesh's process. Arguments and data are typed inside and opaque outside. */
 export function meshCommand<const P extends Parameters, Data>(
-  spec: MeshCommandSpec<P, Data>,
+  typed: MeshCommandSpec<P, Data>,
 ): MeshCommand {
-  const { show, changes, touches, changed } = spec;
+  const spec = typed as unknown as AnyMeshSpec;
+  const { changes, destroys, leastRole = "observe", touches, changed } = spec;
   const plansItself = changes === false || "dryRun" in spec.parameters;
-  const parameters: Parameters = plansItself
-    ? spec.parameters
-    : { ...spec.parameters, dryRun: DRY_RUN };
-  const isDry = (args: Record<string, unknown>): boolean => args.dryRun === true;
+  const isPlanned = (args: Given): boolean => !plansItself && args.dryRun === true;
   const failed = (data: unknown): boolean =>
-    (plansItself || !isBlastRadius(data)) && (spec.failed?.(data as Data) ?? false);
-  const changesNow = (args: Record<string, unknown>): boolean =>
-    !isDry(args) && (typeof changes === "function" ? changes(args as Arguments<P>) : changes);
-  return Object.freeze({
+    (plansItself || !isBlastRadius(data)) && (spec.failed?.(data) ?? false);
+  const changesWith = (args: Given): boolean =>
+    args.dryRun !== true && (typeof changes === "function" ? changes(args) : changes);
+  return Object.freeze<MeshCommand>({
     ...spec,
-    parameters,
-    needs: "mesh" as const,
+    parameters: plansItself ? spec.parameters : { ...spec.parameters, dryRun: DRY_RUN },
+    needs: "mesh",
     changes: changes !== false,
-    changesWith: changesNow,
-    needOf: (args: Record<string, unknown>) => needOf(spec, args as Arguments<P>, changesNow(args)),
-    role:
-      spec.destroys !== undefined && spec.destroys !== false
-        ? "admin"
-        : changes === false
-          ? (spec.leastRole ?? "observe")
-          : "operate",
-    inverse: (args: Record<string, unknown>, data: unknown) =>
-      spec.inverse?.(args as Arguments<P>, data as Data),
-    run: async (session: MeshSession, given: Record<string, unknown>) => {
-      const args = forNamedAgents(session.mesh, spec.name, given);
-      if (plansItself || !isDry(args)) return spec.run(session, args as Arguments<P>);
+    changesWith,
+    needOf: (args) => {
+      const more = spec.need?.(args);
+      if (!changesWith(args)) return { role: leastRole, stepUp: false, ...more };
+      const isDestroyed = typeof destroys === "function" ? destroys(args) : destroys;
+      const stepUp = isDestroyed || (spec.actsOnAll?.(args) ?? false);
+      return { role: isDestroyed ? "admin" : "operate", stepUp, ...more };
+    },
+    role: destroys ? "admin" : changes === false ? leastRole : "operate",
+    run: async (session, given) => {
       const { mesh } = session;
-      await spec.find?.(mesh, args as Arguments<P>);
-      if (touches !== undefined)
-        return blastRadius(mesh, spec.name, touches(args as Arguments<P>, mesh));
+      const args = forNamedAgents(mesh, spec.name, given);
+      if (!isPlanned(args)) return spec.run(session, args);
+      await spec.find?.(mesh, args);
+      if (touches !== undefined) return blastRadius(mesh, spec.name, touches(args, mesh));
       const target = targetOf(args);
       // Reject a target that the command itself would reject, such as a worker.
       mesh.select(target);
       return blastRadius(mesh, spec.name, target);
     },
-    withoutMesh: (dataDir: string, args: Record<string, unknown>, session: OfflineSession) =>
-      isDry(args) && !plansItself
-        ? undefined
-        : spec.withoutMesh?.(dataDir, args as Arguments<P>, session),
-    render: (given: unknown, style: Style) => {
+    withoutMesh: (dataDir, args, session) =>
+      isPlanned(args) ? undefined : spec.withoutMesh?.(dataDir, args, session),
+    render: (given, style) => {
       const data = withShownNames(given);
       return !plansItself && isBlastRadius(data)
         ? renderBlastRadius(data, style)
-        : spec.render(data as Data, style);
+        : spec.render(data, style);
     },
     failed,
-    isUndoable: (args: Record<string, unknown>) => changed !== false && changesNow(args),
-    changed: (data: unknown) =>
-      changed === undefined ? !failed(data) : changed !== false && changed(data as Data),
-    ...(show && {
-      show: (frontEnd: FrontEnd, line: MeshConnection, args: Record<string, unknown>) =>
-        show(frontEnd, line, args as Arguments<P>),
-    }),
-  }) as unknown as MeshCommand;
-}
-
-function needOf<P extends Parameters, Data>(
-  { destroys = false, actsOnAll, need, leastRole = "observe" }: MeshCommandSpec<P, Data>,
-  args: Arguments<P>,
-  changes: boolean,
-): Need {
-  const more = need?.(args);
-  if (!changes) return { role: leastRole, stepUp: false, ...more };
-  const isDestroyed = typeof destroys === "function" ? destroys(args) : destroys;
-  const stepUp = isDestroyed || (actsOnAll?.(args) ?? false);
-  return { role: isDestroyed ? "admin" : "operate", stepUp, ...more };
+    isUndoable: (args) => changed !== false && changesWith(args),
+    changed: (data) => (changed === undefined ? !failed(data) : changed !== false && changed(data)),
+  });
 }
 
 /** `--dry-run`, added to every command that changes the mesh. */
@@ -336,30 +295,24 @@ const DRY_RUN: Parameter<boolean | undefined> = {
 
 /** Defines a command that runs in the user's process. */
 export function frontEndCommand<const P extends Parameters, Data>(
-  spec: FrontEndCommandSpec<P, Data>,
+  typed: FrontEndCommandSpec<P, Data>,
 ): FrontEndCommand {
-  return Object.freeze({
+  const spec = typed as unknown as AnyFrontEndSpec;
+  return Object.freeze<FrontEndCommand>({
+    raw: false,
+    inRepl: false,
+    toJson: (data) => data,
+    exitCode: () => 0,
     ...spec,
-    needs: "none" as const,
-    raw: spec.raw ?? false,
-    inRepl: spec.inRepl ?? false,
-    changesWith: (args: Record<string, unknown>) => spec.changes?.(args as Arguments<P>) ?? false,
-    run: async (frontEnd: FrontEnd, args: Record<string, unknown>, words: readonly string[]) =>
-      spec.run(frontEnd, args as Arguments<P>, words),
-    render: (data: unknown, style: Style) => spec.render(data as Data, style),
-    toJson: (data: unknown) => (spec.toJson === undefined ? data : spec.toJson(data as Data)),
-    exitCode: (data: unknown) => spec.exitCode?.(data as Data) ?? 0,
+    needs: "none",
+    changesWith: spec.changes ?? (() => false),
+    run: async (frontEnd, args, words) => spec.run(frontEnd, args, words),
   });
 }
 
 /** Whether the command cannot run without this argument. */
 export function isRequired(parameter: Parameter): boolean {
   return !parameter.schema.safeParse(undefined).success;
-}
-
-/** Whether a command changes anything when it is run with these arguments: the mesh, or what is on the disk. */
-export function changesWith(command: Command, args: Readonly<Record<string, unknown>>): boolean {
-  return command.changesWith({ ...args });
 }
 
 /** Validates a command's arguments for any front end. The UsageError names the argument and what was expected. */
@@ -370,7 +323,7 @@ export function checkArguments(
   const args: Record<string, unknown> = {};
   for (const name of Object.keys(given)) {
     if (Object.hasOwn(command.parameters, name)) continue;
-    throw new UsageError(`${command.name}: unknown argument "${name}"`, command.name, name);
+    throw usageError(command.name, `unknown argument "${name}"`, name);
   }
   for (const [name, parameter] of Object.entries(command.parameters)) {
     const value = parameter.complete === undefined ? given[name] : placeIn(given[name]);
@@ -381,9 +334,11 @@ export function checkArguments(
     }
     const problem = read.error.issues[0].message;
     const got = given[name] === undefined ? "nothing" : rejectedValue(given[name]);
-    throw new UsageError(`${command.name}: ${name}: ${problem}, got ${got}`, command.name, name);
+    throw usageError(command.name, `${name}: ${problem}, got ${got}`, name);
   }
-  command.check?.(args);
+  command.check?.(args, (problem, field) => {
+    throw usageError(command.name, problem, field);
+  });
   return args;
 }
 
@@ -397,13 +352,8 @@ const PLACE = /^(?:sector-\d|worker-\d|orchestrator$)[\w/#-]*$/i;
 
 /** Formats a value for an error message: JSON, truncated to 80 characters. */
 export function briefly(value: unknown): string {
-  let written: string | undefined;
-  try {
-    written = JSON.stringify(value);
-  } catch {
-    // Not JSON (a cycle, a bigint): its plain text will do.
-  }
-  const text = written ?? String(value);
+  // A value that is not JSON (a cycle, a bigint) is shown as its plain text.
+  const text = attempt(() => JSON.stringify(value)) ?? String(value);
   return text.length > 80 ? `${text.slice(0, 79)}…` : text;
 }
 

@@ -6,7 +6,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { didYouMean } from "../../coordination/nearest.ts";
 import { NAME } from "../terminal/names.ts";
-import { changesWith } from "./command.ts";
 import type { TypedLine } from "./typed-line.ts";
 import { splitLine } from "./words.ts";
 
@@ -16,7 +15,7 @@ const ADDRESSED = /[\d/,:_]/;
 /** Why a line must be confirmed, as a sentence ("" when the command always asks); undefined when it may run at once. */
 export function reasonToConfirm(typed: TypedLine, line: string): string | undefined {
   const { command, invocation } = typed;
-  if (invocation.help || !changesWith(command, invocation.args)) return undefined;
+  if (invocation.help || !command.changesWith(invocation.args)) return undefined;
   if (command.needs === "mesh" && (command.asksFirst || command.endsMesh?.(invocation.args)))
     return "";
   const { comment } = splitLine(line);

@@ -56,24 +56,21 @@ export async function runOnMesh(
   const args = checkArguments(command, given);
   signal.throwIfAborted();
   const run = { commands, mesh, command, args, signal, tell, watch, order };
-  // Do not make the caller wait for work that cannot be cancelled: its shard may hang.
-  return untilAborted(watch === undefined ? performOnMesh(run) : admitted(run, watch), [signal]);
-}
-
-function admitted(run: Run, watch: CommandWatch): Promise<unknown> {
-  const running = throughAuthorizer(run, watch, async () => {
+  const running = throughAuthorizer(run, async () => {
     // The caller may have disconnected while asked for a step-up.
-    run.signal.throwIfAborted();
+    signal.throwIfAborted();
     return performOnMesh(run);
   });
-  return visibleTo(watch.caller.role, running);
+  // Do not make the caller wait for work that cannot be cancelled: its shard may hang.
+  return untilAborted(watch ? visibleTo(watch.caller.role, running) : running, [signal]);
 }
 
 async function throughAuthorizer(
-  { mesh, command, args }: Pick<Run, "mesh" | "command" | "args">,
-  { authorizer, caller, isWatch }: CommandWatch,
+  { mesh, command, args, watch }: Pick<Run, "mesh" | "command" | "args" | "watch">,
   act: () => Promise<unknown>,
 ): Promise<unknown> {
+  if (watch === undefined) return act();
+  const { authorizer, caller, isWatch } = watch;
   const step = {
     command: command.name,
     args,
@@ -117,9 +114,8 @@ async function performOnMesh(run: Run): Promise<unknown> {
       if (ordered.takesBack) return run();
       return followed(mesh, found, { args: checked, order: ordered.order }, run, signal);
     };
-    if (watch === undefined) return act();
-    const asked = { ...watch, isWatch: false };
-    return throughAuthorizer({ mesh, command: found, args: checked }, asked, act);
+    const asked = watch && { ...watch, isWatch: false };
+    return throughAuthorizer({ mesh, command: found, args: checked, watch: asked }, act);
   };
   const session = { mesh, signal, commands, perform, watch, ...(tell !== undefined && { tell }) };
   const act = (): Promise<unknown> => command.run(session, args);

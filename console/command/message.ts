@@ -2,7 +2,7 @@
 
 import type { Priority, TellOptions } from "../../api/actor/context.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
+import { attempt, defined } from "../../coordination/primitives/values.ts";
 import { formatDuration } from "../terminal/format.ts";
 import { NAME } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
@@ -68,10 +68,7 @@ export function messageOf(written: string): unknown {
 
 /** Options of a `tell`. Unset ones are omitted, so that the mesh's defaults apply. */
 export function tellOptions(priority: number | undefined, ttlMs: number | undefined): TellOptions {
-  return {
-    ...(priority !== undefined && { priority: priority as Priority }),
-    ...(ttlMs !== undefined && { ttlMs }),
-  };
+  return defined({ priority: priority as Priority | undefined, ttlMs });
 }
 
 /** Renders one answer: `READY {…} (12ms)`. */

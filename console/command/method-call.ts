@@ -4,7 +4,7 @@
  */
 
 import { didYouMean } from "../../coordination/nearest.ts";
-import { UsageError } from "../terminal/exit.ts";
+import { usageError } from "../terminal/exit.ts";
 import { type Command, checkArguments } from "./command.ts";
 import { commandNamed } from "./help-commands.ts";
 
@@ -54,7 +54,7 @@ export function readCall(commands: readonly Command[], line: string): Call | und
   if (method === undefined && !commands.some(({ name }) => name === bare)) return undefined;
   const command = commandNamed(commands, (method ?? bare).replaceAll("_", "-"));
   const inside = /^(.*)\)\s*;?$/.exec(line.trim().slice(written.length))?.[1].trim();
-  if (inside === undefined) throw refusal(command, "expected the call to end with )");
+  if (inside === undefined) throw usageError(command.name, "expected the call to end with )");
   return { command, args: checkArguments(command, argumentsIn(command, inside)) };
 }
 
@@ -68,16 +68,19 @@ function argumentsIn(command: Command, text: string): Record<string, unknown> {
     ARGUMENT.lastIndex = at;
     const found = ARGUMENT.exec(text);
     if (found === null)
-      throw refusal(command, `expected name='value', got ${JSON.stringify(text.slice(at).trim())}`);
+      throw usageError(
+        command.name,
+        `expected name='value', got ${JSON.stringify(text.slice(at).trim())}`,
+      );
     const keyword = found[1] ?? unnamed.shift();
-    if (keyword === undefined) throw refusal(command, `too many arguments: ${found[2]}`);
+    if (keyword === undefined) throw usageError(command.name, `too many arguments: ${found[2]}`);
     const given = literalOf(command, found[2]);
     const [name, value] = KEYWORDS.get(keyword)?.(given) ?? [camelCase(keyword), given];
     if (!names.includes(name)) {
       const hint = didYouMean(keyword, names) || `; expected one of ${names.join(", ")}`;
-      throw refusal(command, `unknown argument "${keyword}"${hint}`);
+      throw usageError(command.name, `unknown argument "${keyword}"${hint}`);
     }
-    if (name in args) throw refusal(command, `${keyword} is given twice`);
+    if (name in args) throw usageError(command.name, `${keyword} is given twice`);
     args[name] = command.parameters[name].complete === undefined ? value : addressIn(value);
   }
   return args;
@@ -93,7 +96,7 @@ function literalOf(command: Command, written: string): unknown {
   try {
     return JSON.parse(text) as unknown;
   } catch {
-    throw refusal(command, `expected a quoted text, a number or JSON, got ${text}`);
+    throw usageError(command.name, `expected a quoted text, a number or JSON, got ${text}`);
   }
 }
 
@@ -108,8 +111,4 @@ function addressIn(value: unknown): unknown {
 
 function camelCase(keyword: string): string {
   return keyword.replaceAll(/_([a-z])/g, (_, letter: string) => letter.toUpperCase());
-}
-
-function refusal({ name }: Command, problem: string): UsageError {
-  return new UsageError(`${name}: ${problem}`, name);
 }

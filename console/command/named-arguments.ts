@@ -1,6 +1,6 @@
 /** How commands that were made for a fixed topology apply to named agents. */
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { UsageError } from "../terminal/exit.ts";
+import { usageError } from "../terminal/exit.ts";
 import { callIn, isDevicePayload, isNameIn } from "./named-call.ts";
 
 type Given = Readonly<Record<string, unknown>>;
@@ -24,7 +24,7 @@ export function forNamedAgents(mesh: Mesh, command: string, args: Given): Given 
   if (mesh.named === undefined) return args;
   const { kinds } = mesh.named;
   const refuse = (field: string, problem: string): never => {
-    throw new UsageError(`${command}: ${problem}`, command, field);
+    throw usageError(command, `${problem}`, field);
   };
   const kindOf = (value: unknown): (typeof kinds)[number] | undefined =>
     kinds.find(({ name }) => isNameIn(mesh, value) && value.startsWith(`${name}:`));

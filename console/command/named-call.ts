@@ -5,7 +5,7 @@ import { type Answer, ready } from "../../api/actor/result.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import { isCall } from "../../api/named/call.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
-import { UsageError } from "../terminal/exit.ts";
+import { usageError } from "../terminal/exit.ts";
 import { messageOf } from "./message.ts";
 import { wordsOf } from "./words.ts";
 
@@ -28,7 +28,7 @@ export function callIn(command: string, message: unknown): readonly unknown[] {
   if (typeof action === "string" && Array.isArray(args) && Object.keys(rest).length === 0)
     return [action, ...args];
   const expected = 'an action and its arguments, such as `flash red` or ["flash", "red"]';
-  throw new UsageError(`${command}: message: expected ${expected}`, command, "message");
+  throw usageError(command, `message: expected ${expected}`, "message");
 }
 
 /** The message for `kind:key` or `kind:*`: a call, or for a device also any other JSON value. */

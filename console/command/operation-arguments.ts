@@ -1,16 +1,23 @@
 /** Arguments shared by `forecast`, `scatter` and `cascade`: the operation and its target agents. */
 
-import type { Priority } from "../../api/actor/context.ts";
 import { VERBS, type Verb } from "../../api/actor/message.ts";
 import type { Operation } from "../../api/mesh/operation-api.ts";
 import type { ArrivalTime } from "../../coordination/planning/arrival-time.ts";
 import { QUORUM_BASES, type QuorumOf } from "../../coordination/planning/quorum.ts";
 import { defined } from "../../coordination/primitives/values.ts";
-import { UsageError } from "../terminal/exit.ts";
-import type { Parameter } from "./command.ts";
-import { callWords, DAY_MS, messageOf, PRIORITY, TTL, timeoutParameter } from "./message.ts";
-import { choiceOption, countOption, durationOption } from "./parameters.ts";
-import { anything, arrivalTime, choice, flag, share, text } from "./values.ts";
+import { usageError } from "../terminal/exit.ts";
+import type { Arguments, Parameter } from "./command.ts";
+import {
+  callWords,
+  DAY_MS,
+  messageOf,
+  PRIORITY,
+  TTL,
+  tellOptions,
+  timeoutParameter,
+} from "./message.ts";
+import { choiceOption, countOption, durationOption, flagOption, option } from "./parameters.ts";
+import { anything, arrivalTime, choice, share, text } from "./values.ts";
 
 /** Help text that explains the positional arguments of these commands. */
 export const WORDS_HELP: string =
@@ -24,12 +31,6 @@ export const SELECT: Parameter<string | undefined> = Object.freeze({
   help: "all, an address such as sector-7, an impedance class, a capability, or a kind such as lamp:* (default: all)",
   value: "selection",
   complete: "address",
-} as const);
-
-const QUORUM: Parameter<number | undefined> = Object.freeze({
-  schema: share(0, 1).optional(),
-  help: "share of agents that must be READY (default: 0.95)",
-  value: "share",
 } as const);
 
 /** Parameters for the operation, its time, its targets and the required confidence. */
@@ -64,13 +65,13 @@ export const OPERATION: {
     value: "time",
     complete: ["earliest-quorum", "now"],
   },
-  readyBy: {
-    schema: share(0.5, 0.999).optional(),
-    help: "target probability that each agent is READY by then (default: 0.95)",
-    value: "share",
-  },
+  readyBy: option(
+    "share",
+    share(0.5, 0.999),
+    "target probability that each agent is READY by then (default: 0.95)",
+  ),
   select: SELECT,
-  quorum: QUORUM,
+  quorum: option("share", share(0, 1), "share of agents that must be READY (default: 0.95)"),
   quorumOf: choiceOption(
     "agents",
     QUORUM_BASES,
@@ -94,11 +95,10 @@ export const GATHER: {
     "how early or late READY still counts as on time (default: 500ms)",
   ),
   timeout: timeoutParameter("5s, or longer when --at needs it", "time limit for the operation"),
-  hold: {
-    schema: flag().optional(),
-    help: "agents that are READY early wait, and act at the target time (default: on when --at is a time)",
-  },
-  noHold: { schema: flag().optional(), help: "agents act as soon as they are READY" },
+  hold: flagOption(
+    "agents that are READY early wait, and act at the target time (default: on when --at is a time)",
+  ),
+  noHold: flagOption("agents act as soon as they are READY"),
   priority: PRIORITY,
   ttl: {
     ...TTL,
@@ -112,21 +112,16 @@ export const GATHER: {
 } as const);
 
 /** The values of {@link OPERATION} and {@link GATHER} that make an operation. */
-export interface OperationWords {
-  readonly verb: Verb | undefined;
-  readonly message: unknown;
-  readonly at: ArrivalTime | undefined;
-  readonly readyBy: number | undefined;
-  readonly hold?: boolean | undefined;
-  readonly noHold?: boolean | undefined;
-  readonly priority?: number | undefined;
-  readonly ttl?: number | undefined;
-}
+export type OperationWords = Pick<
+  Arguments<typeof OPERATION>,
+  "verb" | "message" | "at" | "readyBy"
+> &
+  Partial<Arguments<typeof GATHER>>;
 
 /** Throws UsageError if both `--hold` and `--no-hold` are given. */
 export function checkHold(command: string, { hold, noHold }: OperationWords): void {
   if (hold !== true || noHold !== true) return;
-  throw new UsageError(`${command}: expected --hold or --no-hold, got both`, command, "noHold");
+  throw usageError(command, `expected --hold or --no-hold, got both`, "noHold");
 }
 
 /** Builds the operation from the arguments. Unset ones are omitted, so that the mesh's defaults apply. */
@@ -137,7 +132,6 @@ export function operationOf(words: OperationWords): Operation {
     payload: message ?? null,
     verb: verb ?? "sync",
     ...defined({ at, readyBy, hold: holds }),
-    ...(priority !== undefined && { priority: priority as Priority }),
-    ...(ttl !== undefined && { ttlMs: ttl }),
+    ...tellOptions(priority, ttl),
   };
 }

@@ -2,6 +2,7 @@
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { ActKind, Operator, OperatorAct } from "../../api/services/threat-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import { textWithoutSecrets } from "../operator/audit-entry.ts";
@@ -77,8 +78,7 @@ export function actOf(
     command: briefOf(textWithoutSecrets(writtenCommand(command, args))),
     target: target ?? `${command.name} ${targetOf(args)}`,
     share: isTaken ? touched * servingPart(mesh, targetOf(args)) : touched,
-    ...(weight !== undefined && { weight }),
-    ...(alsoBack !== undefined && { alsoBack }),
+    ...defined({ weight, alsoBack }),
   };
 }
 
@@ -90,7 +90,7 @@ function briefOf(written: string): string {
 function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): Sort {
   const { name } = command;
   if (READS.has(name) || args.action === "show") return readOf(name, args);
-  if (!command.changesWith({ ...args })) return { kind: "look" };
+  if (!command.changesWith(args)) return { kind: "look" };
   if (WORK.has(name)) return { kind: "work" };
   if (TOUCHLESS.has(name)) return { kind: "operate", share: 0 };
   const place = String(args.target ?? args.scope ?? args.id ?? "");
@@ -105,15 +105,11 @@ function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): S
       // Healing does not restore the target itself, which may stay frozen or avoided.
       return { kind: "restore", alsoBack: closedBy(mesh, targetOf(args)) };
     case "circuits":
-      return args.action === "trip"
-        ? { kind: "remove", target: place }
-        : { kind: "unguard", target: place };
+      return { kind: args.action === "trip" ? "remove" : "unguard", target: place };
     case "route":
       // A route for one capability leaves the target serving all others.
       if (args.capability !== undefined) return { kind: "operate" };
-      return args.action === "avoid"
-        ? { kind: "remove", target: place }
-        : { kind: "unguard", target: place };
+      return { kind: args.action === "avoid" ? "remove" : "unguard", target: place };
     case "scale":
       return scaleOf(mesh, args);
     case "mode":

@@ -1,7 +1,8 @@
-/** The optional parameters that many commands have. */
+/** The kinds of parameters that commands have. Options are optional. */
 
 import type { Parameter } from "./command.ts";
-import { choice, duration, wholeNumber } from "./values.ts";
+import type { ValueType } from "./values.ts";
+import { choice, duration, flag, text, wholeNumber } from "./values.ts";
 
 /** A positional word from a list, such as a command's action. */
 export function choiceArgument<const Word extends string>(
@@ -9,6 +10,59 @@ export function choiceArgument<const Word extends string>(
   help: string,
 ): Parameter<Word | undefined> {
   return { schema: choice(words).optional(), help, place: "positional", complete: words };
+}
+
+/** A positional argument. It is required unless its schema is optional. */
+export function argument<T>(schema: ValueType<T>, help: string): Parameter<T> {
+  return { schema, help, place: "positional" };
+}
+
+/** An {@link argument} that Tab completes as an address. */
+export function addressArgument<T>(schema: ValueType<T>, help: string): Parameter<T> {
+  return { ...argument(schema, help), complete: "address" };
+}
+
+/** An optional positional text. `expected` describes it in errors. */
+export function textArgument(expected: string, help: string): Parameter<string | undefined> {
+  return argument(text(expected).optional(), help);
+}
+
+/** An option with a value. `value` is its placeholder in the help. */
+export function option<T>(
+  value: string,
+  schema: ValueType<T>,
+  help: string,
+): Parameter<T | undefined> {
+  return { schema: schema.optional(), help, value };
+}
+
+/** An option without a value. */
+export function flagOption(help: string): Parameter<boolean | undefined> {
+  return { schema: flag().optional(), help };
+}
+
+/** An option whose value is text. `expected` describes it in errors. */
+export function textOption(
+  value: string,
+  expected: string,
+  help: string,
+): Parameter<string | undefined> {
+  return option(value, text(expected), help);
+}
+
+/** An option whose value is a name, such as a person's. */
+export function nameOption(help: string): Parameter<string | undefined> {
+  return textOption("name", "a name", help);
+}
+
+/** An option whose value is the path of a directory. */
+export function directoryOption(help: string): Parameter<string | undefined> {
+  return textOption("dir", "the path of a directory", help);
+}
+
+/** An option that Tab completes as an address. `expected` describes it in errors. */
+export function addressOption(expected: string, help: string): Parameter<string | undefined> {
+  return { ...textOption("address", expected, help), complete: "address" };
 }
 
 /** An option whose value is a word from a list. `value` is its placeholder in the help. */

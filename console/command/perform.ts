@@ -125,13 +125,8 @@ export function report(
   if (error instanceof UsageError && length === "full") say(frontEnd, usageHint(frontEnd, error));
   const cause = WITH_STACK.includes(codeOf(error)) ? (error as Error).cause : undefined;
   if (cause !== undefined)
-    say(
-      frontEnd,
-      formatError(describeError(cause))
-        .split("\n")
-        .map((line) => `  ${escapeControls(line)}`)
-        .join("\n"),
-    );
+    for (const line of formatError(describeError(cause)).split("\n"))
+      say(frontEnd, `  ${escapeControls(line)}`);
   if (frontEnd.env.MESH_DEBUG === "1" && error instanceof Error) say(frontEnd, error.stack ?? "");
   return exitCodeOf(error);
 }

@@ -154,10 +154,10 @@ const POLICIES = ["block", "drop-oldest", "drop-newest", "reject"] as const;
 
 /** The settings table. Ranges match the mesh's limits; the total of at most 10,000,000 agents is checked separately. */
 export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.freeze({
-  total: setting(
+  total: count(
+    1,
+    MAX_AGENTS,
     "total number of agents; determines whichever of sectors, clusters and agents are not given",
-    "N",
-    wholeNumber(1, MAX_AGENTS),
   ),
   sectors: setting("number of sectors", "N", wholeNumber(1, 65_536), 100),
   clusters: setting("clusters in each sector", "N", wholeNumber(1, 65_536), 10),
@@ -172,13 +172,13 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "shares",
     classShares(),
   ),
-  growth: setting(
+  growth: count(
+    0,
+    1_000_000,
     "number of agents that can be added at run time, in whole clusters per sector (default: as stored in the " +
       "data directory, otherwise a thirtieth of the agents; 0 with --join)",
-    "N",
-    wholeNumber(0, 1_000_000),
   ),
-  workers: setting("number of worker threads (default: one per core)", "N", wholeNumber(1, 254)),
+  workers: count(1, 254, "number of worker threads (default: one per core)"),
   agent: {
     ...setting(
       "module whose default export is the agents' behavior, or a kind as JSON (default: agents that replay traces)",
@@ -187,14 +187,10 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     ),
     path: "agent",
   },
-  kinds: {
-    ...setting(
-      "module whose exports are kinds of named agents; without --agent, the mesh has no other agents",
-      "kinds.ts",
-      text("the path of a module"),
-    ),
-    path: "file",
-  },
+  kinds: moduleFile(
+    "module whose exports are kinds of named agents; without --agent, the mesh has no other agents",
+    "kinds.ts",
+  ),
   remoteKinds: {
     ...setting(
       "kinds of agents that join from outside: names, or options by name as JSON; a join token is generated and printed",
@@ -203,28 +199,13 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     ),
     alias: "remoteKind",
   },
-  maxActive: setting(
-    "named agents that can be in memory at once (default: 30,000)",
-    "N",
-    wholeNumber(1, 1_000_000),
-  ),
-  watch: setting(
-    "when their files change, reload agent modules, or restart with the new kinds",
-    "true|false",
-    flag(),
-  ),
+  maxActive: count(1, 1_000_000, "named agents that can be in memory at once (default: 30,000)"),
+  watch: yesOrNo("when their files change, reload agent modules, or restart with the new kinds"),
   traces: {
     ...setting("directory of latency traces to replay", "dir", text("the path of a directory")),
     path: "directory",
   },
-  thaw: {
-    ...setting(
-      "start from this frozen mesh, which also determines sectors, clusters and agents",
-      "file",
-      text("the path of a file"),
-    ),
-    path: "file",
-  },
+  thaw: file("start from this frozen mesh, which also determines sectors, clusters and agents"),
   // The default is in the working directory, not the home directory, so that each project has its own mesh and its data
   // is deleted with the project.
   data: {
@@ -246,7 +227,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "name",
     text("a name"),
   ),
-  for: setting("stop gracefully after this time", "duration", duration(1, 24 * DAY_MS)),
+  for: time(1, 24 * DAY_MS, "stop gracefully after this time"),
   repl: setting("read commands from stdin", "true|false", flag(), true),
   http: setting(
     "address for the dashboard and HTTP API, or off (with --run: off unless set)",
@@ -254,14 +235,9 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     listenAddress(),
     { host: "127.0.0.1", port: 7_300 },
   ),
-  httpTokenFile: {
-    ...setting(
-      "file with the HTTP access token; created if missing (default: a new token on each start)",
-      "file",
-      text("the path of a file"),
-    ),
-    path: "new",
-  },
+  httpTokenFile: newFile(
+    "file with the HTTP access token; created if missing (default: a new token on each start)",
+  ),
   httpName: setting(
     "host name that browsers use, for authenticators (default: localhost, or the host of --http)",
     "name",
@@ -272,62 +248,30 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "host:port",
     listenAddress(),
   ),
-  clientTokenFile: {
-    ...setting(
-      "file with the token of --clients, which may call everything; created if missing (default: client.token in the data directory)",
-      "file",
-      text("the path of a file"),
-    ),
-    path: "new",
-  },
-  clientAuth: {
-    ...setting(
-      "module that exports authenticate and allow for --clients, instead of a token",
-      "auth.ts",
-      text("the path of a module"),
-    ),
-    path: "file",
-  },
-  tlsCert: {
-    ...setting(
-      "certificate chain (PEM) for serving HTTP over TLS 1.3; required for remote access",
-      "file",
-      text("the path of a file"),
-    ),
-    path: "file",
-  },
-  tlsKey: {
-    ...setting(
-      "private key (PEM) for --tls-cert, readable only by its owner",
-      "file",
-      text("the path of a file"),
-    ),
-    path: "file",
-  },
-  httpPlain: setting(
+  clientTokenFile: newFile(
+    "file with the token of --clients, which may call everything; created if missing (default: client.token in the data directory)",
+  ),
+  clientAuth: moduleFile(
+    "module that exports authenticate and allow for --clients, instead of a token",
+    "auth.ts",
+  ),
+  tlsCert: file(
+    "certificate chain (PEM) for serving HTTP over TLS 1.3; required for remote access",
+  ),
+  tlsKey: file("private key (PEM) for --tls-cert, readable only by its owner"),
+  httpPlain: yesOrNo(
     "allow plain HTTP on a non-local address: behind a TLS proxy, or in a container whose port is published only " +
       "to its host",
-    "true|false",
-    flag(),
   ),
-  requireLogin: setting(
-    "require login with an authenticator (always on for remote access)",
-    "true|false",
-    flag(),
-  ),
+  requireLogin: yesOrNo("require login with an authenticator (always on for remote access)"),
   authenticators: setting(
     "authenticator models that may be enrolled, by AAGUID (default: any that verifies its user)",
     "aaguid,…",
     words("AAGUIDs such as 2fc0579f-8113-47ea-b116-bb5a8db9202a, separated by commas", 100),
   ),
-  authenticatorRoots: {
-    ...setting(
-      "root certificates (PEM) of authenticator vendors; authenticators must then attest their model",
-      "file",
-      text("the path of a file"),
-    ),
-    path: "file",
-  },
+  authenticatorRoots: file(
+    "root certificates (PEM) of authenticator vendors; authenticators must then attest their model",
+  ),
   tokenRole: setting(
     `role of the HTTP token: ${TOKEN_ROLES.join(", ")} (default: admin until an operator is enrolled, then ` +
       "observe; none if login is required)",
@@ -339,10 +283,10 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "role",
     choice(ROLES),
   ),
-  dataWait: setting(
+  dataWait: time(
+    0,
+    DAY_MS,
     "time to wait for another process to release the data directory (default: 0s; under pm2, 1m)",
-    "duration",
-    duration(0, DAY_MS),
   ),
   drain: setting(
     "time allowed for finishing work at shutdown",
@@ -350,22 +294,18 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     duration(0, DAY_MS),
     10_000,
   ),
-  heartbeat: setting("heartbeat interval (default: 5s)", "duration", duration(50, HOUR_MS)),
-  watchdog: setting(
+  heartbeat: time(50, HOUR_MS, "heartbeat interval (default: 5s)"),
+  watchdog: time(
+    50,
+    HOUR_MS,
     "replace a worker when a turn has not yielded for this long (default: 2s)",
-    "duration",
-    duration(50, HOUR_MS),
   ),
-  checkpoint: setting(
+  checkpoint: time(
+    10,
+    HOUR_MS,
     "interval for writing changed states to disk, and so how much a crash can lose (default: 1s)",
-    "duration",
-    duration(10, HOUR_MS),
   ),
-  mailboxMessages: setting(
-    "maximum messages queued per agent (default: 1,024)",
-    "N",
-    wholeNumber(1, 1_000_000),
-  ),
+  mailboxMessages: count(1, 1_000_000, "maximum messages queued per agent (default: 1,024)"),
   mailboxBytes: setting(
     "maximum bytes queued per agent (default: 1MiB)",
     "size",
@@ -381,10 +321,10 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "size",
     byteSize(1_024, 67_108_864),
   ),
-  maxDeliveries: setting(
+  maxDeliveries: count(
+    1,
+    100,
     "deliveries that end in a worker crash before a message is quarantined as poison (default: 3)",
-    "N",
-    wholeNumber(1, 100),
   ),
   custody: setting(
     "memory for the unfinished messages and snapshots of each worker (default: 64MiB)",
@@ -421,10 +361,10 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "name",
     text("the name of a node"),
   ),
-  nodes: setting(
+  nodes: count(
+    1,
+    1_000,
     "expected number of nodes; until all have joined, each takes only its share (default: 1)",
-    "N",
-    wholeNumber(1, 1_000),
   ),
   meshName: setting(
     "name that distinguishes this mesh from others on the NATS server (default: mesh)",
@@ -452,7 +392,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "words",
     text("a secret shared by all nodes"),
   ),
-  joinCreds: { ...joining("credentials file (.creds) for the NATS server"), path: "file" },
+  joinCreds: file("credentials file (.creds) for the NATS server"),
   joinUser: setting("user name for the NATS server", "name", text("a name")),
   joinPassword: setting(
     "password for the NATS server; prefer MESH_JOIN_PASSWORD",
@@ -464,32 +404,23 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "token",
     text("a token"),
   ),
-  joinCa: { ...joining("CA certificate (PEM) for verifying the NATS server"), path: "file" },
-  joinCert: { ...joining("this node's client certificate (PEM)"), path: "file" },
-  joinKey: { ...joining("private key (PEM) for --join-cert"), path: "file" },
+  joinCa: file("CA certificate (PEM) for verifying the NATS server"),
+  joinCert: file("this node's client certificate (PEM)"),
+  joinKey: file("private key (PEM) for --join-cert"),
   values: setting(
     "exact: messages and states keep Map, Set, typed arrays and errors (default: convert)",
     "mode",
     choice(VALUE_MODES),
   ),
-  seed: setting("seed for the agents' random numbers", "N", wholeNumber(0, 4_294_967_295)),
+  seed: count(0, 4_294_967_295, "seed for the agents' random numbers"),
   log: {
     ...setting(`log level: ${LEVELS.join(", ")}`, "level", choice(LEVELS), "info"),
     alias: "logLevel",
   },
-  logFile: {
-    ...setting(
-      "log file (default: stderr, or mesh.log in the data directory when a REPL is open)",
-      "file",
-      text("the path of a file"),
-    ),
-    path: "new",
-  },
-  logBodies: setting(
-    "also log every message that an agent receives, with its full contents",
-    "true|false",
-    flag(),
+  logFile: newFile(
+    "log file (default: stderr, or mesh.log in the data directory when a REPL is open)",
   ),
+  logBodies: yesOrNo("also log every message that an agent receives, with its full contents"),
   llmUrl: setting(
     "OpenAI-compatible endpoint for ctx.llm of --kinds, and for sentences that the grammar does not understand " +
       "(default: none)",
@@ -539,8 +470,29 @@ export function variableOf(key: string): string {
   return `MESH_${flagOf(key).replaceAll("-", "_").toUpperCase()}`;
 }
 
-function joining(help: string): Setting {
-  return setting(help, "file", text("the path of a file"));
+function count(min: number, max: number, help: string): Setting {
+  return setting(help, "N", wholeNumber(min, max));
+}
+
+function time(minMs: number, maxMs: number, help: string): Setting {
+  return setting(help, "duration", duration(minMs, maxMs));
+}
+
+function yesOrNo(help: string): Setting {
+  return setting(help, "true|false", flag());
+}
+
+function file(help: string): Setting {
+  return { ...setting(help, "file", text("the path of a file")), path: "file" };
+}
+
+/** A file that need not exist yet. */
+function newFile(help: string): Setting {
+  return { ...file(help), path: "new" };
+}
+
+function moduleFile(help: string, example: string): Setting {
+  return { ...setting(help, example, text("the path of a module")), path: "file" };
 }
 
 function setting(help: string, value: string, schema: ValueType, fallback?: unknown): Setting {

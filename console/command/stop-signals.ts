@@ -4,16 +4,29 @@ import { type FrontEnd, say } from "./front-end.ts";
 
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
+/** Calls `listener` at each SIGINT and SIGTERM until disposal. */
+export function onStopSignals(
+  { signals }: FrontEnd,
+  listener: (signal: NodeJS.Signals) => void,
+): Disposable {
+  for (const signal of SIGNALS) signals.on(signal, listener);
+  return {
+    [Symbol.dispose]() {
+      for (const signal of SIGNALS) signals.off(signal, listener);
+    },
+  };
+}
+
 /** Listens for stop signals from construction until disposal. */
 export class StopSignals implements Disposable {
   readonly #frontEnd: FrontEnd;
   readonly #abort = new AbortController();
-  readonly #onSignal = (signal: (typeof SIGNALS)[number]): void => this.#take(signal);
+  readonly #listening: Disposable;
   #code: number = EXIT.ok;
 
   constructor(frontEnd: FrontEnd) {
     this.#frontEnd = frontEnd;
-    for (const signal of SIGNALS) frontEnd.signals.on(signal, this.#onSignal);
+    this.#listening = onStopSignals(frontEnd, (signal) => this.#take(signal));
   }
 
   /** Aborts at the first signal. */
@@ -32,10 +45,10 @@ export class StopSignals implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const signal of SIGNALS) this.#frontEnd.signals.off(signal, this.#onSignal);
+    this.#listening[Symbol.dispose]();
   }
 
-  #take(signal: (typeof SIGNALS)[number]): void {
+  #take(signal: NodeJS.Signals): void {
     const code = signal === "SIGINT" ? EXIT.interrupted : EXIT.terminated;
     if (this.#abort.signal.aborted) {
       say(this.#frontEnd, `${signal} again: stopped at once`);

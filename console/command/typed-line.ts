@@ -1,6 +1,6 @@
 /** Parses and validates a line typed in a REPL or given to `start --run`. */
 
-import { UsageError } from "../terminal/exit.ts";
+import { UsageError, usageError } from "../terminal/exit.ts";
 import { type Invocation, readWords } from "./arguments.ts";
 import type { Command } from "./command.ts";
 import { commandNamed } from "./help-commands.ts";
@@ -28,10 +28,7 @@ export function readTyped(commands: readonly Command[], line: string): TypedLine
   }
   const invocation = readWords(command, words);
   if (invocation.data !== undefined) {
-    throw new UsageError(
-      `${command.name}: --data: this REPL is already connected to a mesh`,
-      command.name,
-    );
+    throw usageError(command.name, `--data: this REPL is already connected to a mesh`);
   }
   return { command, invocation, words };
 }
@@ -42,6 +39,6 @@ export function readLineOf(asker: string, commands: readonly Command[], line: st
     return readTyped(commands, line);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    throw new UsageError(`${asker}: line: ${error.message}`, asker, "line");
+    throw usageError(asker, `line: ${error.message}`, "line");
   }
 }

@@ -1,8 +1,10 @@
 /** The undo history: changes made to a mesh from its consoles, and their inverses. */
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { withoutSecrets } from "../operator/audit-entry.ts";
-import type { MeshCommand, Step } from "./command.ts";
+import type { Step } from "../operator/step-digest.ts";
+import type { MeshCommand } from "./command.ts";
 
 /** One change, and its inverse where it has one. */
 export interface UndoEntry extends Step {
@@ -45,14 +47,14 @@ export async function followed<T>(
   signal?: AbortSignal,
 ): Promise<T> {
   // `undo` itself is not recorded, so the next `undo` reverts the change before.
-  if (command.name === "undo" || !command.isUndoable({ ...args })) return run();
+  if (command.name === "undo" || !command.isUndoable(args)) return run();
   const running = runningStepsOf(mesh);
   const step = { command: command.name, args: withoutSecrets(args) };
   running.add(step);
   try {
     const data = await run();
     if (command.changed(data)) {
-      const ways = [command.inverse({ ...args }, data)].flat();
+      const ways = [command.inverse?.(args, data)].flat();
       if (ways.every((way) => way === undefined)) await rememberIrreversible(mesh, step, order);
       else
         await remember(
@@ -84,11 +86,7 @@ async function rememberIrreversible(
 }
 
 function runningStepsOf(mesh: Mesh): Set<Step> {
-  const known = inFlight.get(mesh);
-  if (known !== undefined) return known;
-  const none = new Set<Step>();
-  inFlight.set(mesh, none);
-  return none;
+  return getOrCreate(inFlight, mesh, () => new Set());
 }
 
 /** Appends changes to the history. */

@@ -6,7 +6,7 @@
 import { z } from "zod";
 import type { ChainHead } from "../../coordination/conflicts/log-chain.ts";
 import { type ArrivalTime, readArrivalTime } from "../../coordination/planning/arrival-time.ts";
-import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
+import { attempt, isRecord, parseJson } from "../../coordination/primitives/values.ts";
 import { type ClassShares, classCounts } from "../../coordination/topology/class-mix.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import {
@@ -59,7 +59,7 @@ export function share(minimum: number, maximum: number): ValueType<number> {
     { type: ["number", "string"], minimum, maximum },
     (raw): number | undefined => {
       const read = typeof raw === "string" ? readShare(raw) : raw;
-      return typeof read === "number" && within(read, minimum, maximum) ? read : undefined;
+      return typeof read === "number" && read >= minimum && read <= maximum ? read : undefined;
     },
   );
 }
@@ -87,12 +87,10 @@ export function arrivalTime(): ValueType<ArrivalTime> {
     (raw): ArrivalTime | undefined => {
       if (typeof raw !== "string" && typeof raw !== "number") return undefined;
       const at = typeof raw === "string" ? raw.trim() : raw;
-      try {
+      return attempt(() => {
         readArrivalTime(at, 0);
         return at;
-      } catch {
-        return undefined;
-      }
+      });
     },
   );
 }
@@ -323,14 +321,11 @@ export function classShares(): ValueType<ClassShares> {
     `shares by impedance class (${names.join(", ")}), one of them above 0`,
     { type: ["object", "string"] },
     (raw): ClassShares | undefined => {
-      try {
-        const shares = (typeof raw === "string" ? JSON.parse(raw) : raw) as ClassShares | null;
-        if (shares === null) return undefined;
-        classCounts(1, shares);
-        return shares;
-      } catch {
-        return undefined;
-      }
+      const shares = (typeof raw === "string" ? parseJson(raw) : raw) as
+        | ClassShares
+        | null
+        | undefined;
+      return shares != null && attempt(() => classCounts(1, shares)) ? shares : undefined;
     },
   );
 }
@@ -419,12 +414,8 @@ function integerFrom(
   return (raw) => {
     const read = typeof raw === "string" ? readText(raw) : raw;
     const isWhole = typeof read === "number" && Number.isInteger(read);
-    return isWhole && within(read, minimum, maximum) ? read : undefined;
+    return isWhole && read >= minimum && read <= maximum ? read : undefined;
   };
-}
-
-function within(read: number, minimum: number, maximum: number): boolean {
-  return read >= minimum && read <= maximum;
 }
 
 /** Formats a limit in the largest unit that divides it: `1h`, `10ms`. */

@@ -1,6 +1,7 @@
 /** Conditions on index fields as an operator types them: `status=open total>=100`, or the JSON of a `where`. */
 import type { Comparison, IndexValue, Where } from "../../api/named/queries.ts";
-import { UsageError } from "../terminal/exit.ts";
+import { parseJson } from "../../coordination/primitives/values.ts";
+import { type UsageError, usageError } from "../terminal/exit.ts";
 import { wordsOf } from "./words.ts";
 
 const CONDITION = /^([^<>=!]+)(<=|>=|<|>|==?)(.*)$/s;
@@ -28,8 +29,9 @@ export async function whereOf(given: string | readonly string[], has: Probe): Pr
   for (const field of ambiguousFields(words)) {
     if (!(await has(field, { gte: "" }))) continue;
     if (await has(field, { gte: -Number.MAX_VALUE })) {
-      const text = `find: where: ${field} has both text and numbers; give the range as JSON, such as {"${field}":{"gte":"1"}}`;
-      throw new UsageError(text, "find", "where");
+      const example = `{"${field}":{"gte":"1"}}`;
+      const problem = `${field} has both text and numbers; give the range as JSON, such as ${example}`;
+      throw usageError("find", `where: ${problem}`, "where");
     }
     texts.add(field);
   }
@@ -71,19 +73,13 @@ function typed(text: string): IndexValue {
 }
 
 function fromJson(text: string): Where {
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw unreadable(text);
-  }
+  const where = parseJson(text);
+  if (where === undefined) throw unreadable(text);
+  return where as Where;
 }
 
 function unreadable(text: string): UsageError {
   const expected =
     "a condition without spaces, such as status=open or total>=100, or a JSON object";
-  return new UsageError(
-    `find: where: expected ${expected}, got ${JSON.stringify(text)}`,
-    "find",
-    "where",
-  );
+  return usageError("find", `where: expected ${expected}, got ${JSON.stringify(text)}`, "where");
 }

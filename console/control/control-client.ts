@@ -1,21 +1,19 @@
 /** Client side of the control socket: a connection to a mesh in another process. */
 
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { reviveError } from "../../api/actor/error-details.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { PendingRequests, type Waiter } from "../../platform/pending-requests.ts";
+import { withDeadline } from "../../platform/promises.ts";
+import { untilAborted } from "../../platform/until-aborted.ts";
 import type { MeshConnection, Size } from "../command/mesh-connection.ts";
 import type { Role } from "../operator/role.ts";
 import { pidPath, socketPath } from "../process/socket-path.ts";
 import { ConsoleError, NoMeshError, RemoteError } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";
-import {
-  type Hello,
-  MAX_RESPONSE_BYTES,
-  PROTOCOL,
-  type Request,
-  type Response,
-} from "./protocol.ts";
+import { MAX_RESPONSE_BYTES, PROTOCOL, type Request, type Response } from "./protocol.ts";
 
 /** Timeout for the greeting. A mesh greets even while its shards hang, so silence means a blocked main thread. */
 const HELLO_MS = 5_000;
@@ -30,7 +28,9 @@ export class ControlClient implements MeshConnection {
   readonly #socket: Socket;
   readonly #gone = new AbortController();
   readonly #pending = new PendingRequests<Pending>();
-  #hello: Hello | undefined;
+  /** Set by the greeting, before `connect` hands the client out. */
+  size!: Size;
+  pid!: number;
 
   private constructor(socket: Socket) {
     this.#socket = socket;
@@ -44,11 +44,8 @@ export class ControlClient implements MeshConnection {
     const path = socketPath(data, env);
     const socket = connect(path);
     const client = new ControlClient(socket);
-    await new Promise<void>((resolve, reject) => {
-      socket.once("connect", resolve);
-      socket.once("error", (error: NodeJS.ErrnoException) =>
-        reject(unreachable(error, data, path)),
-      );
+    await once(socket, "connect").catch((error) => {
+      throw unreachable(error, data, path);
     });
     await client.#greeting(data);
     return client;
@@ -57,14 +54,6 @@ export class ControlClient implements MeshConnection {
   /** Declares the front end of this connection, and permanently lowers its role to `role`. */
   narrow(face: "socket" | "mcp", role?: Role): void {
     this.#send({ as: { face, ...(role !== undefined && { role }) } });
-  }
-
-  get size(): Size {
-    return this.#greeted().size;
-  }
-
-  get pid(): number {
-    return this.#greeted().pid;
   }
 
   get gone(): AbortSignal {
@@ -119,34 +108,15 @@ export class ControlClient implements MeshConnection {
     this.#socket.unref();
   }
 
-  #greeted(): Hello {
-    if (this.#hello === undefined) throw new ConsoleError("CONSOLE_SOCKET", "not connected yet");
-    return this.#hello;
-  }
-
   async #greeting(data: string): Promise<void> {
-    await new Promise<void>((resolve, reject) => {
-      const timer = setTimeout(() => {
-        reject(
-          new ConsoleError(
-            "CONSOLE_SILENT",
-            `the mesh in ${data} (process ${writtenPid(data)}) holds its control socket but does not answer`,
-          ),
-        );
-        this.#socket.destroy();
-      }, HELLO_MS);
-      const onGone = (): void => reject(this.#gone.signal.reason);
-      const done = (): void => {
-        clearTimeout(timer);
-        this.#gone.signal.removeEventListener("abort", onGone);
-      };
-      this.#gone.signal.addEventListener("abort", onGone);
-      this.#listen((problem) => {
-        done();
-        if (problem === undefined) resolve();
-        else reject(problem);
-      });
-      this.#socket.once("close", done);
+    const greeted = new Promise<void>((resolve, reject) => {
+      this.#listen((problem) => (problem === undefined ? resolve() : reject(problem)));
+    });
+    await withDeadline(untilAborted(greeted, [this.gone]), HELLO_MS, () => {
+      this.#socket.destroy();
+      const pid = attempt(() => readFileSync(pidPath(data), "utf8").trim(), "unknown");
+      const message = `the mesh in ${data} (process ${pid}) holds its control socket but does not answer`;
+      return new ConsoleError("CONSOLE_SILENT", message);
     });
   }
 
@@ -166,8 +136,9 @@ export class ControlClient implements MeshConnection {
 
   #onResponse(response: Response, onHello: (problem?: Error) => void): void {
     if ("hello" in response) {
-      this.#hello = response.hello;
-      const { protocol, version } = response.hello;
+      const { protocol, version, size, pid } = response.hello;
+      this.size = size;
+      this.pid = pid;
       const fits = protocol === PROTOCOL;
       const message =
         `the mesh is version ${version} and uses a different control protocol ` +
@@ -210,13 +181,4 @@ function unreachable(error: NodeJS.ErrnoException, data: string, path: string): 
     return new NoMeshError(`the mesh that ran in ${data} has died: ${advice}`);
   }
   return new ConsoleError("CONSOLE_SOCKET", `control socket ${path}: ${error.message}`);
-}
-
-/** The pid in the pid file, for the error about an unresponsive mesh. */
-function writtenPid(data: string): string {
-  try {
-    return readFileSync(pidPath(data), "utf8").trim();
-  } catch {
-    return "unknown";
-  }
 }

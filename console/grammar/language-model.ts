@@ -11,12 +11,12 @@ import { maskLogin } from "../../platform/logging/mask-login.ts";
 import {
   argumentsSchema,
   type Command,
-  changesWith,
   checkArguments,
   type Parameter,
 } from "../command/command.ts";
 import type { FrontEnd, LanguageModel } from "../command/front-end.ts";
-import { httpUrl, text } from "../command/values.ts";
+import { option, textOption } from "../command/parameters.ts";
+import { httpUrl } from "../command/values.ts";
 import { ConsoleError, errorMessageOf, UsageError } from "../terminal/exit.ts";
 import type { Understanding } from "./understand.ts";
 
@@ -46,18 +46,17 @@ export const MODEL_PARAMETERS: {
   readonly llmUrl: Parameter<URL | undefined>;
   readonly llmModel: Parameter<string | undefined>;
 } = {
-  llmUrl: {
-    schema: httpUrl().optional(),
-    help:
-      "OpenAI-compatible endpoint for sentences that the grammar does not understand (default: MESH_LLM_URL, or " +
+  llmUrl: option(
+    "url",
+    httpUrl(),
+    "OpenAI-compatible endpoint for sentences that the grammar does not understand (default: MESH_LLM_URL, or " +
       "none)",
-    value: "url",
-  },
-  llmModel: {
-    schema: text("the name of a model").optional(),
-    help: "model to use at that endpoint (default: MESH_LLM_MODEL, or default); the API key comes from MESH_LLM_KEY",
-    value: "name",
-  },
+  ),
+  llmModel: textOption(
+    "name",
+    "the name of a model",
+    "model to use at that endpoint (default: MESH_LLM_MODEL, or default); the API key comes from MESH_LLM_KEY",
+  ),
 };
 
 /** The model configured by flags or variables; undefined without a URL. Throws UsageError for an invalid URL. */
@@ -107,7 +106,7 @@ export async function proposedBy(
       understood: true,
       command: command.name,
       arguments: args,
-      changes: changesWith(command, args),
+      changes: command.changesWith(args),
       nearest: [],
     };
   } catch (error) {

@@ -3,7 +3,7 @@
  * `help restart` and `restart sector-7 --dry-run` are the meanings `agents` and `restart` in other moods.
  */
 import { readWords } from "../command/arguments.ts";
-import { type Command, changesWith, type Parameters } from "../command/command.ts";
+import type { Command, Parameters } from "../command/command.ts";
 import { wordsOf } from "../command/words.ts";
 import { writtenCommand } from "../command/written-command.ts";
 
@@ -57,7 +57,7 @@ export function meaningOf(line: string, commands: readonly Command[]): Meant {
       ? "fork stop"
       : name;
   // `diff` takes a snapshot of the running mesh, but still counts as a read.
-  const isOrder = name !== COMPARING && changesWith(command, given);
+  const isOrder = name !== COMPARING && command.changesWith(given);
   const mood = dryRun === true ? "suppose" : isOrder ? "order" : "look";
   return { mood, meaning, args: rest };
 }

@@ -7,7 +7,7 @@
  */
 import { readWords } from "../command/arguments.ts";
 import { targetOf } from "../command/blast-radius.ts";
-import { argumentsSchema, type Command, changesWith, checkArguments } from "../command/command.ts";
+import { argumentsSchema, type Command, checkArguments } from "../command/command.ts";
 import { readCall } from "../command/method-call.ts";
 import { wordsOf } from "../command/words.ts";
 import { writtenCommand } from "../command/written-command.ts";
@@ -314,7 +314,7 @@ function meant(command: Command, args: Readonly<Record<string, unknown>>): Under
     understood: true,
     command: command.name,
     arguments: given,
-    changes: changesWith(command, args as Record<string, unknown>),
+    changes: command.changesWith(args as Record<string, unknown>),
     nearest: [],
   };
 }

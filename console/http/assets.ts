@@ -35,23 +35,15 @@ export class Assets {
       if (type === undefined) continue;
       const bytes = readFileSync(new URL(name, folder));
       const tag = `"${createHash("sha256").update(bytes).digest("base64url").slice(0, 22)}"`;
-      this.#files.set(name === "index.html" ? "/" : `/dashboard/${name.replaceAll("\\", "/")}`, {
-        bytes,
-        type,
-        tag,
-      });
+      const path = name === "index.html" ? "/" : `/dashboard/${name.replaceAll("\\", "/")}`;
+      this.#files.set(path, { bytes, type, tag });
     }
   }
 
-  has(path: string): boolean {
-    return this.#files.has(path);
-  }
-
-  /** Sends the file at `path`, or 304 if the client's ETag matches. */
-  send(path: string, request: IncomingMessage, response: ServerResponse): void {
+  /** Sends the file at `path`, or 304 if the client's ETag matches. Returns false if there is no such file. */
+  send(path: string, request: IncomingMessage, response: ServerResponse): boolean {
     const asset = this.#files.get(path);
-    if (asset === undefined)
-      throw new RangeError(`path: expected the path of an asset, got ${path}`);
+    if (asset === undefined) return false;
     const { bytes, type, tag } = asset;
     const headers = {
       ...SAFE_HEADERS,
@@ -59,16 +51,11 @@ export class Assets {
       "cache-control": "no-cache",
       etag: tag,
     };
-    if (request.headers["if-none-match"] === tag) {
-      response.writeHead(304, headers);
-      response.end();
-      return;
+    if (request.headers["if-none-match"] === tag) response.writeHead(304, headers).end();
+    else {
+      response.writeHead(200, { ...headers, "content-type": type, "content-length": bytes.length });
+      response.end(request.method === "HEAD" ? undefined : bytes);
     }
-    response.writeHead(200, {
-      ...headers,
-      "content-type": type,
-      "content-length": bytes.length,
-    });
-    response.end(request.method === "HEAD" ? undefined : bytes);
+    return true;
   }
 }

@@ -2,6 +2,7 @@
 
 import type { Mesh, MeshEvents } from "../../api/mesh/mesh-api.ts";
 import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { type FeedEvent, KEPT_PER_KIND } from "../dashboard/wire.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 
@@ -120,8 +121,7 @@ export class EventLog {
     const atMs = this.#nowMs();
     const version = ++this.version;
     const detail = firstLine(report.detail ?? "");
-    const entries = this.#entries.get(report.kind) ?? [];
-    this.#entries.set(report.kind, entries);
+    const entries = getOrCreate(this.#entries, report.kind, () => []);
     // Only with the newest of its kind: "opened, closed, opened" must not end on "closed".
     const last = entries.at(-1);
     const isRepeat =

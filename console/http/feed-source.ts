@@ -32,7 +32,6 @@ export interface FeedViewer {
 }
 
 interface Cells {
-  readonly column: CellColumnName;
   current: Uint8Array;
   previous: Uint8Array;
   sequence: number;
@@ -156,7 +155,6 @@ export class FeedSource {
     const { agents } = this.#mesh.topology;
     const known = this.#cells.get(column);
     const cells = known ?? {
-      column,
       current: new Uint8Array(agents),
       previous: new Uint8Array(agents),
       sequence: 0,

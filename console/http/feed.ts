@@ -1,9 +1,9 @@
-/** The live feed: sends what {@link DashboardFeedSource} samples to WebSocket clients. */
+/** The live feed: sends what {@link FeedSource} samples to WebSocket clients. */
 
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { parseJson } from "../../coordination/primitives/values.ts";
+import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
 import { packageVersion } from "../../platform/version.ts";
 import { WebSocket, WebSocketServer } from "../../platform/websocket.ts";
 import {
@@ -78,26 +78,16 @@ export class DashboardFeed {
   }
 
   #hello(): FeedMessage {
-    const { agents, ...size } = this.#mesh.topology;
-    const { sectors, clustersPerSector, startingClusters, agentsPerCluster } = size;
-    const version = packageVersion();
+    const { sectors, clustersPerSector, startingClusters, agentsPerCluster, agents } =
+      this.#mesh.topology;
+    const size = { sectors, clustersPerSector, startingClusters, agentsPerCluster, agents };
     // Devices are indexed by their tags, whose names are not declared.
     const kinds = this.#mesh.named?.kinds.map(({ name, index, remote }) => ({
       name,
       fields: remote ? [] : index,
     }));
-    const nowMs = this.#nowMs();
     return {
-      hello: {
-        sectors,
-        clustersPerSector,
-        startingClusters,
-        agentsPerCluster,
-        agents,
-        version,
-        nowMs,
-        ...(kinds && { kinds }),
-      },
+      hello: { ...size, version: packageVersion(), nowMs: this.#nowMs(), ...(kinds && { kinds }) },
     };
   }
 }
@@ -197,9 +187,8 @@ export class Viewer implements FeedViewer {
 
 function readRequest(text: string): FeedRequest | undefined {
   const document = parseJson(text);
-  if (typeof document !== "object" || document === null || Array.isArray(document))
-    return undefined;
-  const { column, paused, ...surplus } = document as Record<string, unknown>;
+  if (!isRecord(document)) return undefined;
+  const { column, paused, ...surplus } = document;
   if (Object.keys(surplus).length > 0) return undefined;
   if (column !== undefined && !CELL_COLUMNS.includes(column as CellColumnName)) return undefined;
   if (paused !== undefined && typeof paused !== "boolean") return undefined;

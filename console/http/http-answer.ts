@@ -2,6 +2,7 @@
 import type { ServerResponse } from "node:http";
 import type { ErrorDetails } from "../../api/actor/error-details.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { agentCauseOf } from "../operator/error-visibility.ts";
 import { RefusedError } from "../operator/role.ts";
 import { codeOf, errorMessageOf, UNEXPECTED_CODE } from "../terminal/exit.ts";
@@ -28,6 +29,28 @@ export class HttpError extends Error {
     this.field = field;
     this.headers = headers;
   }
+}
+
+/** An error about one field or header of a request. Its message is `field: problem`. */
+export function fieldError(
+  status: number,
+  code: string,
+  field: string,
+  problem: string,
+  headers?: HttpError["headers"],
+): HttpError {
+  return new HttpError(status, code, `${field}: ${problem}`, field, headers);
+}
+
+/** The 503 for a limit that is reached. `what` has the count, such as `64 commands are in progress`. */
+export function busy(what: string, retryS: number, advice = "retry later"): HttpError {
+  const message = `${what}, which is the limit: ${advice}`;
+  return new HttpError(503, "CONSOLE_BUSY", message, undefined, { "retry-after": `${retryS}` });
+}
+
+/** The 404 for a path without a route. */
+export function notServed(path: string): HttpError {
+  return new HttpError(404, "CONSOLE_NOT_FOUND", `nothing is served at ${path.slice(0, 100)}`);
 }
 
 /** The body of an error response. */
@@ -107,15 +130,8 @@ export function errorDocument(error: unknown, asked: Asked = {}): ErrorDocument 
   const field = fieldOf(error, message, asked);
   const step = error instanceof RefusedError ? error.step : undefined;
   const cause = agentCauseOf(error);
-  return {
-    error: {
-      code: codeOf(error),
-      message,
-      ...(field !== undefined && { field }),
-      ...(cause && { cause }),
-      ...(step && { step: { command: step.command, arguments: step.args } }),
-    },
-  };
+  const stepUp = step && { command: step.command, arguments: step.args };
+  return { error: { code: codeOf(error), message, ...defined({ field, cause, step: stepUp }) } };
 }
 
 /** Sends a JSON document. */
@@ -125,26 +141,27 @@ export function sendJson(
   document: unknown,
   headers: Readonly<Record<string, string>> = {},
 ): void {
-  const text = `${jsonText(document)}\n`;
-  response.writeHead(status, {
-    ...SAFE_HEADERS,
-    "content-type": "application/json; charset=utf-8",
-    "content-length": Buffer.byteLength(text),
-    "cache-control": "no-store",
-    ...headers,
-  });
-  response.end(text);
+  sendText(response, status, "application/json; charset=utf-8", `${jsonText(document)}\n`, headers);
+}
+
+/** Sends a text that must not be cached. */
+export function sendText(
+  response: ServerResponse,
+  status: number,
+  type: string,
+  text: string,
+  headers?: HttpError["headers"],
+): void {
+  const length = Buffer.byteLength(text);
+  const described = { "content-type": type, "content-length": length, "cache-control": "no-store" };
+  response.writeHead(status, { ...SAFE_HEADERS, ...described, ...headers }).end(text);
 }
 
 /** Sends an error. */
 export function sendError(response: ServerResponse, error: unknown, asked: Asked = {}): void {
   const { waitMs } = (error ?? {}) as { waitMs?: unknown };
-  const headers: Readonly<Record<string, string>> =
-    error instanceof HttpError
-      ? error.headers
-      : typeof waitMs === "number"
-        ? { "retry-after": String(Math.ceil(waitMs / 1_000)) }
-        : {};
+  const retry = typeof waitMs === "number" && { "retry-after": String(Math.ceil(waitMs / 1_000)) };
+  const headers = error instanceof HttpError ? error.headers : { ...retry };
   sendJson(response, statusOf(error), errorDocument(error, asked), headers);
 }
 

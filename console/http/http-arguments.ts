@@ -1,7 +1,8 @@
 /** Reads a command's arguments from a JSON body or the query string. */
 import type { IncomingMessage } from "node:http";
+import { attempt, isRecord, parseJson } from "../../coordination/primitives/values.ts";
 import type { MeshCommand } from "../command/command.ts";
-import { HttpError } from "./http-answer.ts";
+import { fieldError, HttpError } from "./http-answer.ts";
 
 /** Maximum size of a request body, bytes. */
 export const MAX_BODY_BYTES: number = 1_048_576;
@@ -21,10 +22,13 @@ export async function argumentsIn(
   if (request.method !== "POST") return argumentsInQuery(command, query);
   const name = [...query.keys()].find((key) => key !== TOKEN);
   // Reject rather than ignore query arguments: ignoring `dryRun` would make a real change.
-  if (name !== undefined) {
-    const message = `${name}: expected in the body of a POST, as JSON, got it in the query`;
-    throw new HttpError(400, "CONSOLE_USAGE", message, name);
-  }
+  if (name !== undefined)
+    throw fieldError(
+      400,
+      "CONSOLE_USAGE",
+      name,
+      "expected in the body of a POST, as JSON, got it in the query",
+    );
   return argumentsInBody(request);
 }
 
@@ -34,31 +38,23 @@ export async function argumentsInBody(request: IncomingMessage): Promise<Record<
   if (bytes.length === 0) return {};
   const [type] = (request.headers["content-type"] ?? "").split(";");
   if (type.trim().toLowerCase() !== "application/json") {
-    throw new HttpError(
-      415,
-      "CONSOLE_MEDIA_TYPE",
-      `content-type: expected application/json, got ${JSON.stringify(type)}`,
-      "content-type",
-    );
+    const problem = `expected application/json, got ${JSON.stringify(type)}`;
+    throw fieldError(415, "CONSOLE_MEDIA_TYPE", "content-type", problem);
   }
-  let document: unknown;
-  try {
-    document = JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
-  } catch {
-    throw new HttpError(400, "CONSOLE_BODY", "body: expected JSON, got something else", "body");
-  }
-  if (typeof document !== "object" || document === null || Array.isArray(document)) {
-    throw new HttpError(400, "CONSOLE_BODY", "body: expected an object of arguments", "body");
-  }
+  const text = attempt(() => new TextDecoder("utf-8", { fatal: true }).decode(bytes), "");
+  const document = parseJson(text);
+  if (document === undefined)
+    throw fieldError(400, "CONSOLE_BODY", "body", "expected JSON, got something else");
+  if (!isRecord(document))
+    throw fieldError(400, "CONSOLE_BODY", "body", "expected an object of arguments");
   for (const [name, value] of Object.entries(document)) checkDepth(name, value);
-  return document as Record<string, unknown>;
+  return document;
 }
 
 /** Throws HttpError if a value is nested deeply enough to overflow the stack of recursive code. */
 export function checkDepth(field: string, value: unknown): void {
   if (!isDeeper(value, MAX_DEPTH)) return;
-  const most = `${field}: expected at most ${MAX_DEPTH} levels of nesting`;
-  throw new HttpError(400, "CONSOLE_BODY", most, field);
+  throw fieldError(400, "CONSOLE_BODY", field, `expected at most ${MAX_DEPTH} levels of nesting`);
 }
 
 function isDeeper(value: unknown, levels: number): boolean {
@@ -79,12 +75,8 @@ export function argumentsInQuery(
       ? command.parameters[name]
       : undefined;
     if (values.length > 1 && parameter?.repeats !== true) {
-      throw new HttpError(
-        400,
-        "CONSOLE_USAGE",
-        `${command.name}: ${name}: expected one value, got ${values.length}`,
-        name,
-      );
+      const message = `${command.name}: ${name}: expected one value, got ${values.length}`;
+      throw new HttpError(400, "CONSOLE_USAGE", message, name);
     }
     // A flag is set by its name alone, as on the command line.
     const isFlag = parameter !== undefined && parameter.value === undefined && values[0] === "";
@@ -98,14 +90,10 @@ export function argumentsInQuery(
 /** Reads a body; HttpError when it is too long. */
 export async function readBody(request: IncomingMessage): Promise<Buffer> {
   const tooLong = (): HttpError =>
-    new HttpError(
-      413,
-      "CONSOLE_BODY",
-      `body: expected at most ${MAX_BODY_BYTES} bytes`,
-      "body",
+    fieldError(413, "CONSOLE_BODY", "body", `expected at most ${MAX_BODY_BYTES} bytes`, {
       // The rest of the body is not read, so the connection cannot be reused.
-      { connection: "close" },
-    );
+      connection: "close",
+    });
   if (Number(request.headers["content-length"] ?? 0) > MAX_BODY_BYTES) throw tooLong();
   const chunks: Buffer[] = [];
   let length = 0;

@@ -17,6 +17,7 @@ import { runOnMesh } from "../command/line.ts";
 import { jsonText } from "../terminal/text-width.ts";
 import {
   type Asked,
+  busy,
   errorDocument,
   HttpError,
   SAFE_HEADERS,
@@ -29,13 +30,6 @@ import { argumentsIn } from "./http-arguments.ts";
 export const MAX_IN_FLIGHT = 64;
 /** Interval between keep-alive writes on a stream. */
 const KEEP_ALIVE_MS = 15_000;
-
-/** A request, its response, and a signal that aborts when the caller's session ends. */
-interface Exchange {
-  readonly request: IncomingMessage;
-  readonly response: ServerResponse;
-  readonly ended: AbortSignal | undefined;
-}
 
 /**
  * Runs commands for requests.
@@ -79,44 +73,23 @@ export class HttpCommands {
       Object.assign(asked, checkArguments(command, args));
       // Whether a command changes the mesh depends on its arguments; a dry run never does.
       if (request.method !== "POST" && command.changesWith(asked)) {
-        throw new HttpError(
-          405,
-          "CONSOLE_METHOD",
-          `${command.name} changes the mesh: expected POST, got ${request.method}`,
-          "method",
-          { allow: "POST" },
-        );
+        const message = `${command.name} changes the mesh: expected POST, got ${request.method}`;
+        throw new HttpError(405, "CONSOLE_METHOD", message, "method", { allow: "POST" });
       }
-      const run: Run = (signal, tell) =>
-        runOnMesh(this.#commands, mesh, command.name, args, signal, tell, watch);
-      await this.#answerWith(run, command, asked, { request, response, ended });
+      await this.#limited(ended, async (abort) => {
+        response.once("close", () => {
+          if (this.#ends.has(abort)) abort.abort(new Error("the client disconnected"));
+        });
+        const run = (tell?: (progress: string) => void): Promise<unknown> =>
+          runOnMesh(this.#commands, mesh, command.name, args, abort.signal, tell, watch);
+        const form = streamOf(request.headers.accept);
+        if (form !== undefined) return stream(response, form, run, asked);
+        const data = (await run()) ?? null;
+        sendJson(response, 200, data, command.failed(data) ? { "mesh-failed": "true" } : {});
+      });
     } catch (error) {
       if (response.headersSent) throw error;
       sendError(response, error, asked);
-    }
-  }
-
-  async #answerWith(
-    run: Run,
-    command: MeshCommand,
-    asked: Asked,
-    { request, response, ended }: Exchange,
-  ): Promise<void> {
-    const abort = this.#take();
-    const onClose = (): void => abort.abort(new Error("the client disconnected"));
-    const onEnded = (): void => abort.abort(ended?.reason);
-    response.once("close", onClose);
-    ended?.addEventListener("abort", onEnded);
-    try {
-      const form = streamOf(request.headers.accept);
-      if (form === undefined) {
-        const data = (await run(abort.signal)) ?? null;
-        sendJson(response, 200, data, command.failed(data) ? { "mesh-failed": "true" } : {});
-      } else await stream(response, form, (tell) => run(abort.signal, tell), asked);
-    } finally {
-      response.off("close", onClose);
-      ended?.removeEventListener("abort", onEnded);
-      this.#ends.delete(abort);
     }
   }
 
@@ -130,25 +103,28 @@ export class HttpCommands {
     watch?: CommandWatch,
   ): Promise<unknown> {
     signal?.throwIfAborted();
-    const abort = this.#take();
+    return this.#limited(signal, (abort) =>
+      runOnMesh(this.#commands, mesh, name, args, abort.signal, tell, watch),
+    );
+  }
+
+  /** Runs a task under the concurrency limit. Its controller also aborts with `signal`, and at {@link close}. */
+  async #limited<T>(
+    signal: AbortSignal | undefined,
+    task: (abort: AbortController) => Promise<T>,
+  ): Promise<T> {
+    if (this.#ends.size >= MAX_IN_FLIGHT)
+      throw busy(`${MAX_IN_FLIGHT} commands are in progress`, 1);
+    const abort = new AbortController();
     const onAbort = (): void => abort.abort(signal?.reason);
-    signal?.addEventListener("abort", onAbort, { once: true });
+    this.#ends.add(abort);
+    signal?.addEventListener("abort", onAbort);
     try {
-      return await runOnMesh(this.#commands, mesh, name, args, abort.signal, tell, watch);
+      return await task(abort);
     } finally {
       signal?.removeEventListener("abort", onAbort);
       this.#ends.delete(abort);
     }
-  }
-
-  #take(): AbortController {
-    if (this.#ends.size >= MAX_IN_FLIGHT) {
-      const busy = `${MAX_IN_FLIGHT} commands are in progress, which is the limit: retry later`;
-      throw new HttpError(503, "CONSOLE_BUSY", busy, undefined, { "retry-after": "1" });
-    }
-    const abort = new AbortController();
-    this.#ends.add(abort);
-    return abort;
   }
 
   /** Cancels all running commands. */
@@ -157,8 +133,6 @@ export class HttpCommands {
   }
 }
 
-/** A command with its arguments, ready to run. */
-type Run = (signal: AbortSignal, tell?: (progress: string) => void) => Promise<unknown>;
 type StreamForm = "events" | "lines";
 
 function streamOf(accept = ""): StreamForm | undefined {

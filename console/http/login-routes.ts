@@ -12,12 +12,13 @@
  *   DELETE /v1/login                 logs out
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { isRecord } from "../../coordination/primitives/values.ts";
 import { type Command, checkArguments } from "../command/command.ts";
 import { meshCommandNamed } from "../command/line.ts";
 import { ABSOLUTE_MS, endMsOf, IDLE_MS, type LoginSession } from "../operator/login-sessions.ts";
 import type { LoggedIn } from "../operator/logins.ts";
 import { RefusedError, type Role } from "../operator/role.ts";
-import { HttpError, sendJson } from "./http-answer.ts";
+import { fieldError, HttpError, notServed, sendJson } from "./http-answer.ts";
 import { argumentsInBody } from "./http-arguments.ts";
 import { sessionCookie, tokenInCookie } from "./login-cookie.ts";
 import { addressOf, expectOwnPage, type VisitPlace } from "./principal.ts";
@@ -80,37 +81,32 @@ export class LoginRoutes {
     const body = await argumentsInBody(request);
     const visit = { party: place.party, from: addressOf(request) };
     const { logins } = place.authorizer;
+    const send = async (options: Promise<unknown>): Promise<void> =>
+      sendJson(response, 200, await options);
+    const welcome = async (login: Promise<LoggedIn>): Promise<void> => {
+      const { session, token } = await login;
+      const headers = { "set-cookie": sessionCookie(token, place) };
+      sendJson(response, 200, this.#document(place, session), headers);
+    };
     switch (what) {
       case "POST /options":
         expectName(place);
-        return sendJson(response, 200, await logins.beginLogin(visit));
+        return send(logins.beginLogin(visit));
       case "POST ":
-        return this.#welcome(response, place, await logins.login(body.assertion, visit));
+        return welcome(logins.login(body.assertion, visit));
       case "POST /break-glass": {
         const [passphrase, code] = [textIn(body, "passphrase"), textIn(body, "code")];
-        return this.#welcome(
-          response,
-          place,
-          await logins.breakIn(passphrase.trim(), code.trim(), visit),
-        );
+        return welcome(logins.breakIn(passphrase.trim(), code.trim(), visit));
       }
       case "POST /enrol-options":
         expectName(place);
-        return sendJson(
-          response,
-          200,
-          await logins.beginEnrolment(textIn(body, "invitation"), visit),
-        );
+        return send(logins.beginEnrolment(textIn(body, "invitation"), visit));
       case "POST /enrol":
-        return this.#welcome(
-          response,
-          place,
-          await logins.enrol(body.credential, textIn(body, "invitation"), visit),
-        );
+        return welcome(logins.enrol(body.credential, textIn(body, "invitation"), visit));
       case "POST /step-up":
-        return sendJson(response, 200, await this.#stepUp(request, place, body));
+        return send(this.#stepUp(request, place, body));
       default:
-        throw new HttpError(404, "CONSOLE_NOT_FOUND", `nothing is served at ${path.slice(0, 100)}`);
+        throw notServed(path);
     }
   }
 
@@ -124,19 +120,9 @@ export class LoginRoutes {
       throw new RefusedError("session", "CONSOLE_SESSION", "session: not logged in");
     const command = meshCommandNamed(this.#commands, textIn(body, "command"));
     const given = body.arguments ?? {};
-    if (typeof given !== "object" || Array.isArray(given))
-      throw new HttpError(400, "CONSOLE_BODY", "arguments: expected an object", "arguments");
-    const args = checkArguments(command, given as Record<string, unknown>);
-    return place.authorizer.logins.beginStepUp(
-      session,
-      { command: command.name, args },
-      place.party,
-    );
-  }
-
-  #welcome(response: ServerResponse, place: VisitPlace, { session, token }: LoggedIn): void {
-    const headers = { "set-cookie": sessionCookie(token, place) };
-    sendJson(response, 200, this.#document(place, session), headers);
+    if (!isRecord(given)) throw fieldError(400, "CONSOLE_BODY", "arguments", "expected an object");
+    const step = { command: command.name, args: checkArguments(command, given) };
+    return place.authorizer.logins.beginStepUp(session, step, place.party);
   }
 
   #document({ authorizer, party }: VisitPlace, session: LoginSession | undefined): LoginDocument {
@@ -183,12 +169,7 @@ function sessionBy(
 function textIn(body: Record<string, unknown>, name: string): string {
   const value = body[name];
   if (typeof value === "string" && value.length > 0 && value.length <= 1_024) return value;
-  throw new HttpError(
-    400,
-    "CONSOLE_BODY",
-    `${name}: expected text of at most 1,024 characters`,
-    name,
-  );
+  throw fieldError(400, "CONSOLE_BODY", name, "expected text of at most 1,024 characters");
 }
 
 /** WebAuthn requires a host name; an IP address cannot be a relying party id. */

@@ -25,15 +25,9 @@ const FAILURES: readonly (readonly [status: number, description: string])[] = [
 /** The document for these commands. */
 export function openapiOf(commands: readonly MeshCommand[]): Json {
   const paths: Record<string, Json> = {
-    "/healthz": { get: open("healthz", "Whether the process answers.", JSON_TYPE) },
+    "/healthz": { get: open("healthz", "Whether the process answers.") },
     "/readyz": {
-      get: {
-        ...open(
-          "readyz",
-          "Whether the mesh runs and this node can serve: 200, or else 503.",
-          JSON_TYPE,
-        ),
-      },
+      get: open("readyz", "Whether the mesh runs and this node can serve: 200, or else 503."),
     },
     "/metrics": {
       get: guarded(
@@ -42,25 +36,21 @@ export function openapiOf(commands: readonly MeshCommand[]): Json {
         "text/plain; version=0.0.4",
       ),
     },
-    "/openapi.json": { get: open("openapi", "This document.", JSON_TYPE) },
+    "/openapi.json": { get: open("openapi", "This document.") },
     "/mcp": {
-      post: guarded("mcp", "The Model Context Protocol, over streamable HTTP.", JSON_TYPE),
+      post: guarded("mcp", "The Model Context Protocol, over streamable HTTP."),
     },
     "/.well-known/agent-card.json": {
-      get: open(
-        "agent-card",
-        "The A2A agent card; with the token, it includes the current load.",
-        JSON_TYPE,
-      ),
+      get: open("agent-card", "The A2A agent card; with the token, it includes the current load."),
     },
-    "/a2a": { post: guarded("a2a", "The Agent2Agent protocol, as JSON-RPC.", JSON_TYPE) },
+    "/a2a": { post: guarded("a2a", "The Agent2Agent protocol, as JSON-RPC.") },
     "/v1/login": {
-      get: open("login", "This browser's session, and the available login methods.", JSON_TYPE),
+      get: open("login", "This browser's session, and the available login methods."),
     },
-    "/v1/commands": { get: guarded("commands", "The commands and their arguments.", JSON_TYPE) },
+    "/v1/commands": { get: guarded("commands", "The commands and their arguments.") },
     "/v1/feed": {
       get: {
-        ...guarded("feed", "Live mesh data over WebSocket (mesh30k.feed.1).", JSON_TYPE),
+        ...guarded("feed", "Live mesh data over WebSocket (mesh30k.feed.1)."),
         responses: { "101": { description: "The WebSocket is open." }, ...failures() },
       },
     },
@@ -180,14 +170,14 @@ function queryOf(command: MeshCommand): readonly Json[] {
   }));
 }
 
-function open(operationId: string, summary: string, type: string): Json {
+function open(operationId: string, summary: string, type = JSON_TYPE): Json {
   const content = {
     [type]: { schema: type === JSON_TYPE ? { type: "object" } : { type: "string" } },
   };
   return { operationId, summary, responses: { "200": { description: summary, content } } };
 }
 
-function guarded(operationId: string, summary: string, type: string): Json {
+function guarded(operationId: string, summary: string, type = JSON_TYPE): Json {
   const { responses, ...rest } = open(operationId, summary, type);
   return { ...rest, security: SECURITY, responses: { ...(responses as Json), ...failures() } };
 }

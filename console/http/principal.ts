@@ -5,13 +5,14 @@
  *   cookie ──▶ Origin present?   ──▶ session active?  ──▶ caller with the operator's role
  */
 import type { IncomingMessage } from "node:http";
+import { parseJson } from "../../coordination/primitives/values.ts";
 import { TOKEN_PROTOCOL_PREFIX } from "../dashboard/wire.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { clientAddress } from "../operator/client-address.ts";
 import type { OpenSession } from "../operator/login-sessions.ts";
 import { type Caller, type FrontEndName, RefusedError } from "../operator/role.ts";
 import type { RelyingParty } from "../operator/webauthn.ts";
-import { HttpError } from "./http-answer.ts";
+import { fieldError, HttpError } from "./http-answer.ts";
 import { isToken, tokenOf } from "./http-guard.ts";
 import { type CookiePlace, tokenInCookie } from "./login-cookie.ts";
 
@@ -43,33 +44,25 @@ export function principalOf(
   place: VisitPlace,
   face: FrontEndName,
 ): Principal {
-  const { authorizer, party } = place;
+  const { authorizer, party, seesBrowser } = place;
   const { headers } = request;
+  const from = addressOf(request);
   const given = tokenGiven(request, query);
   const kept = given === undefined ? tokenInCookie(headers, place) : undefined;
   if (kept !== undefined) {
     expectOwnPage(request, place);
     const isUse = headers[BACKGROUND_HEADER] === undefined && request.method === "POST";
-    const from = addressOf(request);
-    const session = authorizer.logins.sessionOf(kept, isUse, {
-      from,
-      seesBrowser: place.seesBrowser,
-    });
+    const session = authorizer.logins.sessionOf(kept, isUse, { from, seesBrowser });
     const visit = { face: "dashboard", from, party } as const;
     const caller = authorizer.logins.callerOf(session, visit, assertionIn(request));
     return { caller, session };
   }
   if (isToken(given, place.token))
-    return { caller: authorizer.tokenCaller(face, addressOf(request)), session: undefined };
+    return { caller: authorizer.tokenCaller(face, from), session: undefined };
   const what = given === undefined ? "none" : "another";
   const message = `authorization: expected the token of the printed URL, or a login, got ${what}`;
   const error = new RefusedError("token", "CONSOLE_UNAUTHORIZED", message);
-  authorizer.refuse(error, {
-    what: "token",
-    who: "nobody",
-    face,
-    more: { from: addressOf(request) },
-  });
+  authorizer.refuse(error, { what: "token", who: "nobody", face, more: { from } });
   throw new HttpError(401, error.code, error.message, "authorization", {
     "www-authenticate": 'Bearer realm="mesh-30k"',
   });
@@ -119,13 +112,15 @@ export function expectOwnPage(request: IncomingMessage, { authorizer }: VisitPla
 function assertionIn({ headers }: IncomingMessage): unknown {
   const written = headers[STEP_UP_HEADER];
   if (typeof written !== "string") return undefined;
-  try {
-    if (written.length > MAX_STEP_UP) throw new RangeError("too long");
-    return JSON.parse(Buffer.from(written, "base64url").toString("utf8"));
-  } catch {
-    const message = `${STEP_UP_HEADER}: expected an assertion as base64url of its JSON`;
-    throw new HttpError(400, "CONSOLE_STEP_UP", message, STEP_UP_HEADER);
-  }
+  const json = written.length > MAX_STEP_UP ? "" : Buffer.from(written, "base64url").toString();
+  const assertion = parseJson(json);
+  if (assertion !== undefined) return assertion;
+  throw fieldError(
+    400,
+    "CONSOLE_STEP_UP",
+    STEP_UP_HEADER,
+    "expected an assertion as base64url of its JSON",
+  );
 }
 
 /** Browser scripts cannot set WebSocket headers, only subprotocols. */

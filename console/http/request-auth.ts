@@ -12,7 +12,7 @@ import type { Authorizer } from "../operator/authorizer.ts";
 import { type Caller, type FrontEndName, RefusedError } from "../operator/role.ts";
 import { isLoopback } from "../process/listen-address.ts";
 import { codeOf } from "../terminal/exit.ts";
-import { HttpError } from "./http-answer.ts";
+import { fieldError, HttpError } from "./http-answer.ts";
 import { MAX_TARGET_LENGTH } from "./http-arguments.ts";
 import { refusalOf } from "./http-guard.ts";
 import {
@@ -67,13 +67,15 @@ export class RequestAuth {
       throw new HttpError(refusal.status, refusal.code, refusal.message, refusal.field);
     }
     const target = request.url ?? "/";
-    if (target.length > MAX_TARGET_LENGTH) {
-      const most = `url: expected at most ${MAX_TARGET_LENGTH} characters`;
-      throw new HttpError(414, "CONSOLE_URL", most, "url");
-    }
-    if (!target.startsWith("/") || !URL.canParse(target, BASE)) {
-      throw new HttpError(400, "CONSOLE_URL", "url: expected a path", "url");
-    }
+    if (target.length > MAX_TARGET_LENGTH)
+      throw fieldError(
+        414,
+        "CONSOLE_URL",
+        "url",
+        `expected at most ${MAX_TARGET_LENGTH} characters`,
+      );
+    if (!target.startsWith("/") || !URL.canParse(target, BASE))
+      throw fieldError(400, "CONSOLE_URL", "url", "expected a path");
     const { pathname, searchParams } = new URL(target, BASE);
     const from = addressOf(request);
     const caller = isKnown(request, searchParams, this.place(request)) ? `known ${from}` : from;

@@ -75,11 +75,7 @@ function refuseOpenKey(path: string): void {
 
 function stateOf(...paths: readonly string[]): string {
   const states = paths.map((path) => {
-    const { mtimeMs, size, ino } = statSync(path, { throwIfNoEntry: false }) ?? {
-      mtimeMs: 0,
-      size: 0,
-      ino: 0,
-    };
+    const { mtimeMs, size, ino } = statSync(path, { throwIfNoEntry: false }) ?? {};
     return `${mtimeMs} ${size} ${ino}`;
   });
   return states.join(" ");

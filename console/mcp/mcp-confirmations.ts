@@ -31,12 +31,8 @@ export class Confirmations {
   /** Issues a token for `step`, a plain value that identifies the action. */
   issue(step: unknown): string {
     const token = randomBytes(16).toString("base64url");
-    setNewest(
-      this.#open,
-      token,
-      { digest: stepDigest(step), untilMs: this.#nowMs() + CONFIRM_WITHIN_MS },
-      MAX_OPEN_CONFIRMATIONS,
-    );
+    const open = { digest: stepDigest(step), untilMs: this.#nowMs() + CONFIRM_WITHIN_MS };
+    setNewest(this.#open, token, open, MAX_OPEN_CONFIRMATIONS);
     return token;
   }
 
@@ -44,18 +40,17 @@ export class Confirmations {
   redeem(token: string, step: unknown): void {
     const open = this.#open.get(token);
     this.#open.delete(token);
-    const advice = "call without confirm for a new one";
-    if (open === undefined)
-      throw refusal(`confirm: expected an unused token from this session; ${advice}`);
+    if (open === undefined) throw refusal(`expected an unused token from this session`);
     if (this.#nowMs() >= open.untilMs)
-      throw refusal(`confirm: the token is older than ${CONFIRM_WITHIN_MS / 1_000} s; ${advice}`);
+      throw refusal(`the token is older than ${CONFIRM_WITHIN_MS / 1_000} s`);
     if (open.digest !== stepDigest(step))
-      throw refusal(
-        `confirm: the token was issued for a different command, arguments or effect; ${advice}`,
-      );
+      throw refusal(`the token was issued for a different command, arguments or effect`);
   }
 }
 
-function refusal(message: string): ConsoleError {
-  return new ConsoleError("CONSOLE_CONFIRM", message);
+function refusal(problem: string): ConsoleError {
+  return new ConsoleError(
+    "CONSOLE_CONFIRM",
+    `confirm: ${problem}; call without confirm for a new one`,
+  );
 }

@@ -10,7 +10,7 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Command, CommandWatch } from "../command/command.ts";
 import { localLine } from "../command/line.ts";
 import type { MeshConnection } from "../command/mesh-connection.ts";
-import { HttpError, SAFE_HEADERS } from "../http/http-answer.ts";
+import { busy, HttpError, SAFE_HEADERS } from "../http/http-answer.ts";
 import type { HttpCommands } from "../http/http-commands.ts";
 import { addressOf } from "../http/principal.ts";
 import { loadMcpSdk, type McpHttpEnd, type McpSdk } from "./mcp-sdk.ts";
@@ -105,11 +105,7 @@ export class McpHttp {
     }
     this.#expectCapacity();
     const { commands, nowMs } = this.#options;
-    const session = new McpSession({
-      line: this.#lineTo(mesh, () => open.from),
-      commands,
-      nowMs,
-    });
+    const session = new McpSession({ line: this.#lineTo(mesh, () => open.from), commands, nowMs });
     const end = await sdk.serveHttp(session, () => this.#keep(open));
     const open: Open = { end, inFlight: 0, lastMs: nowMs(), from: addressOf(request) };
     return open;
@@ -134,8 +130,7 @@ export class McpHttp {
       if (idlest === undefined || open.lastMs < idlest.lastMs) idlest = open;
     }
     if (idlest !== undefined) return idlest;
-    const busy = `${MAX_MCP_SESSIONS} MCP clients are active, which is the limit: retry later`;
-    throw new HttpError(503, "CONSOLE_BUSY", busy, undefined, { "retry-after": "5" });
+    throw busy(`${MAX_MCP_SESSIONS} MCP clients are active`, 5);
   }
 
   #sweep(): void {

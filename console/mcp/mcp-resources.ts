@@ -30,11 +30,8 @@ export interface McpResource {
 }
 
 /** An MCP resource template. */
-export interface McpTemplate {
+export interface McpTemplate extends Omit<McpResource, "uri"> {
   readonly uriTemplate: string;
-  readonly name: string;
-  readonly description: string;
-  readonly mimeType: string;
 }
 
 interface Kind {

@@ -140,41 +140,26 @@ export class McpSession {
     given: Readonly<Record<string, unknown>>,
     caller: McpCaller,
   ): Promise<McpResult> {
+    const { signal, ask, onProgress } = caller;
     const command = meshCommandNamed(this.#commands, name);
     // If the user can be asked, a token must not replace their confirmation.
-    const takesToken = command.changes && caller.ask === undefined;
+    const takesToken = command.changes && ask === undefined;
     const { [CONFIRM]: token, ...words } = given;
     const args = checkArguments(command, takesToken ? words : given);
-    if (!command.changesWith(args)) return this.#run(command, args, caller);
-    const plan = await this.#plan(command, args, caller);
-    const step = stepOf(command, args, plan);
-    if (caller.ask !== undefined) {
-      if (!(await caller.ask(questionOf(command, args, plan)))) throw declined(command);
-      // The change may have become a different one while the user was deciding.
-      const now = stepOf(command, args, await this.#plan(command, args, caller));
-      if (JSON.stringify(now) !== JSON.stringify(step)) throw changedMeanwhile(command);
-    } else if (token === undefined) {
-      return this.#offer(command, args, plan, step);
-    } else {
-      this.#confirmations.redeem(String(token), step);
+    if (command.changesWith(args)) {
+      const dryRun = (): Promise<unknown> =>
+        this.#line.call(name, { ...args, dryRun: true }, signal);
+      const plan = await dryRun();
+      const step = stepOf(command, args, plan);
+      if (ask !== undefined) {
+        if (!(await ask(questionOf(command, args, plan)))) throw declined(command);
+        // The change may have become a different one while the user was deciding.
+        const now = stepOf(command, args, await dryRun());
+        if (JSON.stringify(now) !== JSON.stringify(step)) throw changedMeanwhile(command);
+      } else if (token === undefined) return this.#offer(command, args, plan, step);
+      else this.#confirmations.redeem(String(token), step);
     }
-    return this.#run(command, args, caller);
-  }
-
-  #plan(
-    command: MeshCommand,
-    args: Record<string, unknown>,
-    { signal }: McpCaller,
-  ): Promise<unknown> {
-    return this.#line.call(command.name, { ...args, dryRun: true }, signal);
-  }
-
-  async #run(
-    command: MeshCommand,
-    args: Record<string, unknown>,
-    { signal, onProgress }: McpCaller,
-  ): Promise<McpResult> {
-    const data = await this.#line.call(command.name, args, signal, onProgress);
+    const data = await this.#line.call(name, args, signal, onProgress);
     // Truncate before rendering, because a table of all agents is slow to render and would be cut anyway.
     const { shown, record, note } = boundedData(data);
     const page = shown === undefined ? "" : boundedText(command.render(shown, PLAIN));

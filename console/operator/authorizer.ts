@@ -252,15 +252,8 @@ export class Authorizer {
     const began = this.nowMs();
     const end = (outcome: AuditOutcome, why?: string): void => {
       const elapsedMs = Math.round(this.nowMs() - began);
-      const entry = {
-        atMs: this.wallMs(),
-        kind: "command" as const,
-        outcome,
-        why,
-        elapsedMs,
-        run,
-        ...about,
-      };
+      const ended = { atMs: this.wallMs(), kind: "command", outcome, why, elapsedMs, run } as const;
+      const entry = { ...ended, ...about };
       if (changes || outcome !== "done") this.#write(entry, changes);
       else this.#logDeduplicated(entry, guarded.isWatch === true);
     };
@@ -316,14 +309,7 @@ export class Authorizer {
     this.#refused.set(reason, (this.#refused.get(reason) ?? 0) + 1);
     const why = message.slice(0, MAX_WHY);
     const kind = about.args === undefined ? "access" : "command";
-    const entry = {
-      atMs: this.wallMs(),
-      kind,
-      outcome: "refused" as const,
-      reason,
-      why,
-      ...about,
-    } as const;
+    const entry = { atMs: this.wallMs(), kind, outcome: "refused", reason, why, ...about } as const;
     // A refused caller can retry often, so log once a minute and count the repeats.
     this.#logDeduplicated(entry, true);
     return error;

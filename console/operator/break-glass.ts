@@ -8,6 +8,7 @@
 import { createCipheriv, createDecipheriv, randomBytes, scrypt } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { replaceFile } from "../../platform/files/atomic-write.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 
@@ -136,14 +137,12 @@ async function opened(kept: Kept, passphrase: string): Promise<Uint8Array | unde
     Buffer.from(each, "base64"),
   );
   const key = await keyOf(passphrase, salt);
-  try {
+  return attempt(() => {
     const decipher = createDecipheriv("aes-256-gcm", key, nonce, { authTagLength: TAG_BYTES });
     decipher.setAuthTag(sealed.subarray(sealed.length - TAG_BYTES));
     const plain = decipher.update(sealed.subarray(0, sealed.length - TAG_BYTES));
     return Buffer.concat([plain, decipher.final()]);
-  } catch {
-    return undefined;
-  }
+  });
 }
 
 function keyOf(passphrase: string, salt: Uint8Array): Promise<Buffer> {
@@ -166,13 +165,10 @@ function wordsOf(bytes: Uint8Array): string {
 }
 
 function readFrom(path: string): Kept {
-  try {
-    const { salt, nonce, sealed, lastStep } = JSON.parse(readFileSync(path, "utf8")) as Kept;
-    const isWhole = [salt, nonce, sealed].every((each) => typeof each === "string");
-    if (isWhole && Number.isSafeInteger(lastStep)) return { salt, nonce, sealed, lastStep };
-  } catch {
-    // Falls through to the error below.
-  }
+  const document = attempt(() => JSON.parse(readFileSync(path, "utf8")));
+  const { salt, nonce, sealed, lastStep } = document ?? {};
+  const isWhole = [salt, nonce, sealed].every((each) => typeof each === "string");
+  if (isWhole && Number.isSafeInteger(lastStep)) return { salt, nonce, sealed, lastStep };
   throw new ConsoleError(
     "CONSOLE_BREAK_GLASS",
     `${path}: expected a file written by operators break-glass`,

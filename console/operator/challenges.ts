@@ -35,9 +35,9 @@ export class Challenges<T> {
 
   /** Consumes a token. Returns undefined if it is unknown, used or expired. */
   take(word: string, nowMs: number): T | undefined {
-    const open = this.#open.get(word);
+    const what = this.peek(word, nowMs);
     this.#open.delete(word);
-    return open === undefined || nowMs >= open.untilMs ? undefined : open.what;
+    return what;
   }
 
   /** Revokes all tokens of a requester. Returns false if none was still valid. */

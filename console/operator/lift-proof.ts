@@ -46,18 +46,11 @@ export class LiftProofs {
 
   /** Records a logged-in operator's signature for lifting a threat. Returns false for any other caller. */
   async sign(id: string, caller: Caller, step: Step): Promise<boolean> {
-    if (
-      caller.stepUp === "waived" ||
-      this.#authorizer.logins.operators.named(caller.who) === undefined
-    )
-      return false;
+    const { who, stepUp } = caller;
+    const { logins, nowMs } = this.#authorizer;
+    if (stepUp === "waived" || logins.operators.named(who) === undefined) return false;
     await this.#authorizer.stepUp(caller, step);
-    setNewest(
-      this.#signed,
-      id,
-      { who: caller.who, untilMs: this.#authorizer.nowMs() + SIGNED_MS },
-      MAX_SIGNED,
-    );
+    setNewest(this.#signed, id, { who, untilMs: nowMs() + SIGNED_MS }, MAX_SIGNED);
     return true;
   }
 

@@ -1,4 +1,6 @@
 /** Exponential backoff after repeated login failures. */
+
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 
 /** Failures allowed without delay, since people mistype. */
@@ -38,15 +40,7 @@ export class LockOut {
     const known = this.#records.get(name);
     const isFresh = known === undefined || nowMs - known.lastMs >= FORGIVEN_MS;
     const failures = isFresh ? 1 : known.failures + 1;
-    // Reinsert at the end, so that the first entry has the oldest last failure.
-    this.#records.delete(name);
-    if (this.#records.size >= MAX_LOCKED_NAMES) {
-      for (const first of this.#records.keys()) {
-        this.#records.delete(first);
-        break;
-      }
-    }
-    this.#records.set(name, { failures, lastMs: nowMs });
+    setNewest(this.#records, name, { failures, lastMs: nowMs }, MAX_LOCKED_NAMES);
     return this.#delayOf(failures);
   }
 

@@ -7,6 +7,7 @@
  */
 import { createHash, randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { RefusedError, type Role } from "./role.ts";
 
 /** Maximum lifetime of a session, ms. */
@@ -143,13 +144,7 @@ export class LoginSessions {
 
   #end(hash: string, open: Open, how: SessionEnd): void {
     this.#byHash.delete(hash);
-    this.#ended.set(hash, how);
-    if (this.#ended.size > REMEMBERED) {
-      for (const first of this.#ended.keys()) {
-        this.#ended.delete(first);
-        break;
-      }
-    }
+    setNewest(this.#ended, hash, how, REMEMBERED);
     open.end(noSession(how));
     this.#onEnd(shown(open), how);
   }

@@ -17,6 +17,7 @@ import { Operators } from "./operators.ts";
 import { type Caller, type FrontEndName, RefusedError, type Role } from "./role.ts";
 import { type Step, stepDigest } from "./step-digest.ts";
 import {
+  badAssertion,
   CEREMONY_MS,
   challengeOf,
   creationOptions,
@@ -74,6 +75,7 @@ export class Logins {
   readonly breakGlass: BreakGlass;
   readonly sessions: LoginSessions;
   readonly #authorizer: Authorizer;
+  readonly #nowMs: () => number;
   readonly #allowlist: AuthenticatorAllowlist | undefined;
   readonly #asked = new Challenges<Asked>(CEREMONY_MS);
   readonly #invited = new Challenges<Enrolment>(INVITED_MS);
@@ -82,6 +84,7 @@ export class Logins {
 
   constructor(authorizer: Authorizer, { dataDir, allowlist }: AuthorizerOptions) {
     this.#authorizer = authorizer;
+    this.#nowMs = authorizer.nowMs;
     this.#allowlist = allowlist;
     this.operators = new Operators(dataDir);
     this.breakGlass = new BreakGlass(dataDir);
@@ -103,7 +106,7 @@ export class Logins {
   /** Creates a single-use bearer invitation to enrol. It replaces any earlier one for this name. */
   invite(name: string, role: Role): string {
     this.expectInvitable(name, role);
-    const nowMs = this.#authorizer.nowMs();
+    const nowMs = this.#nowMs();
     this.#invited.revoke(name, nowMs);
     return this.#invited.issue({ name, role }, name, nowMs);
   }
@@ -121,7 +124,7 @@ export class Logins {
 
   /** The name and role of an invitation, without consuming it. */
   invited(word: string): Enrolment | undefined {
-    return this.#invited.peek(word, this.#authorizer.nowMs());
+    return this.#invited.peek(word, this.#nowMs());
   }
 
   /** The WebAuthn options for an enrolment. Only {@link enrol} consumes the invitation. */
@@ -131,7 +134,7 @@ export class Logins {
     if (enrolment === undefined) throw this.#failed(badInvitation(), "enrol", "nobody", visit);
     const { name } = enrolment;
     const asked = { for: "enrol", invited: enrolment } as const;
-    const challenge = this.#asked.issue(asked, visit.from, this.#authorizer.nowMs());
+    const challenge = this.#asked.issue(asked, visit.from, this.#nowMs());
     const known = this.operators.named(name)?.authenticators ?? [];
     return creationOptions(visit.party, name, known, challenge, this.#allowlist);
   }
@@ -140,37 +143,29 @@ export class Logins {
   async enrol(answer: unknown, invitation: string, visit: Visit): Promise<LoggedIn> {
     this.#expectFree(visit);
     const challenge = challengeOf(answer) ?? "";
-    const asked = this.#asked.take(challenge, this.#authorizer.nowMs());
+    const asked = this.#asked.take(challenge, this.#nowMs());
     const who = asked?.for === "enrol" ? asked.invited.name : "nobody";
     try {
       if (asked?.for !== "enrol") throw notAsked("enrolment");
       // It must be the invitation that the challenge was issued for, not another one with the same name.
       if (this.invited(invitation) !== asked.invited) throw badInvitation();
+      const nowMs = this.#authorizer.wallMs();
       const authenticator = await verifyCreation(
         visit.party,
         answer,
         challenge,
-        this.#authorizer.wallMs(),
+        nowMs,
         this.#allowlist,
       );
       // Of two concurrent enrolments, only one consumes the invitation.
-      if (this.#invited.take(invitation, this.#authorizer.nowMs()) === undefined)
-        throw badInvitation();
-      const operator = this.operators.enrol(who, asked.invited.role, authenticator);
+      if (this.#invited.take(invitation, this.#nowMs()) === undefined) throw badInvitation();
+      const { role, authenticators } = this.operators.enrol(who, asked.invited.role, authenticator);
       const { aaguid, isSynced } = authenticator;
-      this.#authorizer.access("enrol", who, {
-        role: operator.role,
-        face: "dashboard",
-        more: {
-          from: visit.from,
-          aaguid,
-          isSynced,
-          authenticators: operator.authenticators.length,
-        },
-      });
+      const more = { from: visit.from, aaguid, isSynced, authenticators: authenticators.length };
+      this.#authorizer.access("enrol", who, { role, face: "dashboard", more });
       // End old sessions first, so that a new device at another address does not look like a stolen credential.
-      this.sessions.kill(operator.name, this.#authorizer.nowMs(), "enrolled");
-      return this.#begin(operator.name, operator.role, "authenticator", visit);
+      this.sessions.kill(who, this.#nowMs(), "enrolled");
+      return this.#begin(who, role, "authenticator", visit);
     } catch (error) {
       throw error instanceof RefusedError ? this.#failed(error, "enrol", who, visit) : error;
     }
@@ -178,7 +173,7 @@ export class Logins {
 
   /** The WebAuthn options for a login. */
   async beginLogin({ party, from }: Visit): Promise<unknown> {
-    const challenge = this.#asked.issue({ for: "login" }, from, this.#authorizer.nowMs());
+    const challenge = this.#asked.issue({ for: "login" }, from, this.#nowMs());
     const all = this.operators.list.flatMap(({ authenticators }) => authenticators);
     return requestOptions(party, all, challenge);
   }
@@ -186,7 +181,7 @@ export class Logins {
   /** Verifies an assertion and logs its operator in. */
   async login(answer: unknown, visit: Visit): Promise<LoggedIn> {
     const challenge = challengeOf(answer) ?? "";
-    const asked = this.#asked.take(challenge, this.#authorizer.nowMs());
+    const asked = this.#asked.take(challenge, this.#nowMs());
     const holder = this.operators.holder(credentialOf(answer));
     const who = holder?.operator.name ?? "nobody";
     try {
@@ -206,7 +201,7 @@ export class Logins {
 
   /** Logs in with the break-glass passphrase and code. The session can only read and freeze. */
   async breakIn(passphrase: string, code: string, visit: Visit): Promise<LoggedIn> {
-    const waitMs = this.#codeLock.waitMs(BREAK_GLASS, this.#authorizer.nowMs());
+    const waitMs = this.#codeLock.waitMs(BREAK_GLASS, this.#nowMs());
     if (waitMs > 0) throw this.#refuse(lockedOut(waitMs), "break-glass", BREAK_GLASS, visit);
     const fault = await this.breakGlass.check(passphrase, code, this.#authorizer.wallMs());
     if (fault === undefined) {
@@ -214,31 +209,31 @@ export class Logins {
       return this.#begin(BREAK_GLASS, "observe", "break-glass", visit);
     }
     // Only the six-digit code is guessable. A caller without the passphrase must not be able to lock others out.
-    if (fault !== "passphrase") this.#codeLock.failed(BREAK_GLASS, this.#authorizer.nowMs());
+    if (fault !== "passphrase") this.#codeLock.failed(BREAK_GLASS, this.#nowMs());
     throw this.#failed(wrongCode(fault), "break-glass", BREAK_GLASS, visit);
   }
 
   /** Generates new break-glass secrets, to be shown once, and ends existing break-glass sessions. */
   async setBreakGlass(): Promise<BreakGlassSecrets> {
     const secrets = await this.breakGlass.set(BREAK_GLASS);
-    this.sessions.kill(BREAK_GLASS, this.#authorizer.nowMs());
+    this.sessions.kill(BREAK_GLASS, this.#nowMs());
     return secrets;
   }
 
   /** Disables break-glass login and ends its sessions. */
   clearBreakGlass(): void {
     this.breakGlass.clear();
-    this.sessions.kill(BREAK_GLASS, this.#authorizer.nowMs());
+    this.sessions.kill(BREAK_GLASS, this.#nowMs());
   }
 
   /** Logs a session out. */
   logout({ id }: LoginSession): void {
-    this.sessions.kill(id, this.#authorizer.nowMs(), "logout");
+    this.sessions.kill(id, this.#nowMs(), "logout");
   }
 
   /** Removes an operator, revokes their invitation and ends their sessions. Returns false if neither existed. */
   remove(name: string): boolean {
-    const nowMs = this.#authorizer.nowMs();
+    const nowMs = this.#nowMs();
     const wasInvited = this.#invited.revoke(name, nowMs);
     const isGone = this.operators.remove(name);
     if (isGone) this.sessions.kill(name, nowMs, "removed");
@@ -255,7 +250,7 @@ export class Logins {
     { from, seesBrowser }: { readonly from: string; readonly seesBrowser: boolean },
   ): OpenSession {
     try {
-      const nowMs = this.#authorizer.nowMs();
+      const nowMs = this.#nowMs();
       return this.sessions.find(token, nowMs, isUse, seesBrowser ? from : undefined);
     } catch (error) {
       const about = { what: "session", who: "nobody", face: "dashboard" as const, more: { from } };
@@ -266,11 +261,7 @@ export class Logins {
   /** The caller for a session. `assertion` is the step-up assertion sent with the request, if any. */
   callerOf(
     session: OpenSession,
-    {
-      face,
-      from,
-      party,
-    }: { readonly face: FrontEndName; readonly from: string; readonly party: RelyingParty },
+    { face, from, party }: Visit & { readonly face: FrontEndName },
     assertion: unknown,
   ): Caller {
     const { who, role, way, ended } = session;
@@ -281,15 +272,8 @@ export class Logins {
       left = undefined;
       return this.#stepUp(session, party, given, step);
     };
-    return {
-      who,
-      role,
-      face,
-      from,
-      ended,
-      stepUp,
-      ...(way === "break-glass" && { also: BREAK_GLASS_ALSO }),
-    };
+    const also = way === "break-glass" && { also: BREAK_GLASS_ALSO };
+    return { who, role, face, from, ended, stepUp, ...also };
   }
 
   /** The WebAuthn options for a step-up, bound to exactly this command and these arguments. */
@@ -297,7 +281,7 @@ export class Logins {
     const operator = this.operators.named(who);
     if (operator === undefined) throw breakGlassOnly(step.command);
     const asked = { for: "step-up", session: id, digest: stepDigest(step) } as const;
-    const challenge = this.#asked.issue(asked, id, this.#authorizer.nowMs());
+    const challenge = this.#asked.issue(asked, id, this.#nowMs());
     return requestOptions(party, operator.authenticators, challenge);
   }
 
@@ -317,7 +301,7 @@ export class Logins {
       );
     }
     const challenge = challengeOf(assertion) ?? "";
-    const asked = this.#asked.take(challenge, this.#authorizer.nowMs());
+    const asked = this.#asked.take(challenge, this.#nowMs());
     if (asked?.for !== "step-up" || asked.session !== id) throw notAsked("step-up");
     if (asked.digest !== stepDigest(step)) {
       throw new RefusedError(
@@ -336,7 +320,7 @@ export class Logins {
   }
 
   #begin(who: string, role: Role, way: LoginSession["way"], { from }: Visit): LoggedIn {
-    const begun = this.sessions.begin({ who, role, way, from }, this.#authorizer.nowMs());
+    const begun = this.sessions.begin({ who, role, way, from }, this.#nowMs());
     this.#lockOut.succeeded(from);
     const more = { session: begun.session.id, from, way };
     this.#authorizer.access("login", who, { role, face: "dashboard", more });
@@ -344,12 +328,16 @@ export class Logins {
   }
 
   /** Refuses enrolment during an operator threat, so that the set of operators who can lift it stays fixed. */
-  #expectFree({ from }: Visit): void {
+  #expectFree(visit: Visit): void {
     if (!this.#authorizer.isHeld) return;
     const message =
       "invitation: the mesh is frozen because of an operator threat: enrolment is disabled until it is lifted";
-    const about = { what: "enrol", who: "nobody", face: "dashboard", more: { from } } as const;
-    throw this.#authorizer.refuse(new RefusedError("invitation", "MESH_HELD", message), about);
+    throw this.#refuse(
+      new RefusedError("invitation", "MESH_HELD", message),
+      "enrol",
+      "nobody",
+      visit,
+    );
   }
 
   /**
@@ -357,7 +345,7 @@ export class Logins {
    * then, because clients can share an address, and keys and long random tokens cannot be guessed.
    */
   #failed(error: RefusedError, what: string, who: string, visit: Visit): RefusedError {
-    const nowMs = this.#authorizer.nowMs();
+    const nowMs = this.#nowMs();
     const waitMs = this.#lockOut.waitMs(visit.from, nowMs);
     if (waitMs === 0) this.#lockOut.failed(visit.from, nowMs);
     return this.#refuse(waitMs === 0 ? error : lockedOut(waitMs), what, who, visit);
@@ -395,19 +383,11 @@ function badInvitation(): RefusedError {
 }
 
 function notAsked(what: string): RefusedError {
-  return new RefusedError(
-    "assertion",
-    "CONSOLE_ASSERTION",
-    `authenticator: this ${what} was not requested, was already used, or has expired`,
-  );
+  return badAssertion(`this ${what} was not requested, was already used, or has expired`);
 }
 
 function unknownAuthenticator(): RefusedError {
-  return new RefusedError(
-    "assertion",
-    "CONSOLE_ASSERTION",
-    "authenticator: it is not enrolled here",
-  );
+  return badAssertion("it is not enrolled here");
 }
 
 function breakGlassOnly(command: string): RefusedError {

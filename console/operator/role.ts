@@ -53,20 +53,10 @@ export interface Caller {
 }
 
 /** Why a caller was refused. */
-export type RefusalReason =
-  | "role"
-  | "step-up"
-  | "token"
-  | "session"
-  | "assertion"
-  | "code"
-  | "root-key"
-  | "locked-out"
-  | "origin"
-  | "invitation";
+export type RefusalReason = (typeof REFUSAL_REASONS)[number];
 
 /** All refusal reasons, for counters. */
-export const REFUSAL_REASONS: readonly RefusalReason[] = [
+export const REFUSAL_REASONS = [
   "role",
   "step-up",
   "token",
@@ -77,7 +67,7 @@ export const REFUSAL_REASONS: readonly RefusalReason[] = [
   "locked-out",
   "origin",
   "invitation",
-];
+] as const;
 
 /** Access was denied. `reason` is counted, and the message says what is required. */
 export class RefusedError extends ConsoleError {

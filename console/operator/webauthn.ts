@@ -20,17 +20,21 @@ export interface RelyingParty {
 }
 
 /** Attestation formats, each verified against the manufacturer root certificates. */
-const ATTESTATIONS = ["packed", "fido-u2f", "tpm", "apple", "android-key", "android-safetynet"];
+const ATTESTATIONS = [
+  "packed",
+  "fido-u2f",
+  "tpm",
+  "apple",
+  "android-key",
+  "android-safetynet",
+] as const;
 /** EdDSA, ES256, RS256. */
 const ALGORITHMS = [-8, -7, -257];
 /** Time the user has to complete a ceremony, ms. */
 export const CEREMONY_MS: number = 120_000;
 
-let library: Promise<Library> | undefined;
-
 function load(): Promise<Library> {
-  library ??= import("@simplewebauthn/server");
-  return library;
+  return import("@simplewebauthn/server");
 }
 
 /** The options for `navigator.credentials.create`, as JSON. `challenge` is base64url. */
@@ -100,23 +104,20 @@ export async function verifyCreation(
   const { verifyRegistrationResponse, SettingsService } = await load();
   const certificates = [...(allowlist?.roots ?? [])];
   if (certificates.length > 0)
-    for (const identifier of ATTESTATIONS as Parameters<
-      typeof SettingsService.setRootCertificates
-    >[0]["identifier"][])
+    for (const identifier of ATTESTATIONS)
       SettingsService.setRootCertificates({ identifier, certificates });
-  const verified = await verify(() =>
-    verifyRegistrationResponse({
-      response: answer as RegistrationResponse,
-      expectedChallenge: challenge,
-      expectedOrigin: [...party.origins],
-      expectedRPID: party.id,
-      requireUserPresence: true,
-      requireUserVerification: true,
-      supportedAlgorithmIDs: ALGORITHMS,
-    }),
-  );
+  const verified = await verifyRegistrationResponse({
+    response: answer as RegistrationResponse,
+    expectedChallenge: challenge,
+    expectedOrigin: [...party.origins],
+    expectedRPID: party.id,
+    requireUserPresence: true,
+    requireUserVerification: true,
+    supportedAlgorithmIDs: ALGORITHMS,
+  }).catch(refuse);
   const info = verified.registrationInfo;
-  if (!verified.verified || info === undefined || !info.userVerified) throw refused("not verified");
+  if (!verified.verified || info === undefined || !info.userVerified)
+    throw badAssertion("not verified");
   const { credential, aaguid, credentialDeviceType } = info;
   if (allowlist !== undefined) await expectAllowedModel(allowlist, info);
   return {
@@ -136,12 +137,12 @@ async function expectAllowedModel(
   { aaguid, attestationObject }: { aaguid: string; attestationObject: Uint8Array<ArrayBuffer> },
 ): Promise<void> {
   if (aaguids?.includes(aaguid) === false)
-    throw refused(`model ${aaguid} is not in this mesh's allowlist (--authenticators)`);
+    throw badAssertion(`model ${aaguid} is not in this mesh's allowlist (--authenticators)`);
   if (roots.length === 0) return;
   const { decodeAttestationObject } = await import("@simplewebauthn/server/helpers");
   // With self-attestation or none, an authenticator can claim any model.
   if (decodeAttestationObject(attestationObject).get("attStmt").get("x5c") === undefined)
-    throw refused(
+    throw badAssertion(
       "this mesh requires attestation of the model, and this authenticator has no vendor certificate",
     );
 }
@@ -154,35 +155,30 @@ export async function verifyAssertion(
   { id, publicKey, counter, transports }: Authenticator,
 ): Promise<number> {
   const { verifyAuthenticationResponse } = await load();
-  const verified = await verify(() =>
-    verifyAuthenticationResponse({
-      response: answer as AuthenticationResponse,
-      expectedChallenge: challenge,
-      expectedOrigin: [...party.origins],
-      expectedRPID: party.id,
-      requireUserVerification: true,
-      credential: {
-        id,
-        publicKey: new Uint8Array(Buffer.from(publicKey, "base64url")),
-        counter,
-        transports: [...transports],
-      },
-    }),
-  );
+  const verified = await verifyAuthenticationResponse({
+    response: answer as AuthenticationResponse,
+    expectedChallenge: challenge,
+    expectedOrigin: [...party.origins],
+    expectedRPID: party.id,
+    requireUserVerification: true,
+    credential: {
+      id,
+      publicKey: new Uint8Array(Buffer.from(publicKey, "base64url")),
+      counter,
+      transports: [...transports],
+    },
+  }).catch(refuse);
   // The library throws for every other failure.
-  if (!verified.verified) throw refused("its signature is invalid");
+  if (!verified.verified) throw badAssertion("its signature is invalid");
   return verified.authenticationInfo.newCounter;
 }
 
-async function verify<T>(check: () => Promise<T>): Promise<T> {
-  try {
-    return await check();
-  } catch (error) {
-    // The library's message names the fault: challenge, origin, RP id, flags, signature or counter.
-    throw refused(errorMessageOf(error));
-  }
+/** The library's message names the fault: challenge, origin, RP id, flags, signature or counter. */
+function refuse(error: unknown): never {
+  throw badAssertion(errorMessageOf(error));
 }
 
-function refused(why: string): RefusedError {
+/** The refusal of an authenticator's response. */
+export function badAssertion(why: string): RefusedError {
   return new RefusedError("assertion", "CONSOLE_ASSERTION", `authenticator: ${why.slice(0, 300)}`);
 }

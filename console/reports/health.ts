@@ -8,6 +8,7 @@ import type { RecordedConflict } from "../../api/services/conflict-api.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import type { CheckLine } from "../terminal/check-line.ts";
+import { checkLine } from "../terminal/check-line.ts";
 import {
   formatBytes,
   formatDuration,
@@ -92,10 +93,6 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
   return { verdict, checkedMs: nowMs, lines, todo: [...new Set(todo)] };
 }
 
-function line(name: string, grade: HealthGrade, found: string, fix: string): HealthLine {
-  return grade === "ok" ? { name, grade, found } : { name, grade, found, cure: fix };
-}
-
 function modeLine(mesh: Mesh): HealthLine {
   const status = mesh.status();
   const { agents, sectors, frozen = [] } = status;
@@ -107,13 +104,13 @@ function modeLine(mesh: Mesh): HealthLine {
   if (frozen.length > 0) {
     const scopes = frozen.slice(0, NAMED).map(({ scope }) => scope);
     const fix = frozen[0].scope === "all" ? "thaw" : `thaw ${frozen[0].scope}`;
-    return line("mesh", "attention", `${active}; frozen: ${scopes.join(", ")}`, fix);
+    return checkLine("mesh", "attention", `${active}; frozen: ${scopes.join(", ")}`, fix);
   }
   const found = `${active}; ${formatNumber(sectors.healthy)} of ${formatNumber(sectors.total)} sectors healthy`;
   const unhealthy = sickestSector(mesh);
   const fix = unhealthy === undefined ? "agents --state offline" : `incident ${unhealthy}`;
-  if (agents.active < AVAILABLE * agents.total) return line("mesh", "critical", found, fix);
-  return line("mesh", sectors.healthy < sectors.total ? "attention" : "ok", found, fix);
+  if (agents.active < AVAILABLE * agents.total) return checkLine("mesh", "critical", found, fix);
+  return checkLine("mesh", sectors.healthy < sectors.total ? "attention" : "ok", found, fix);
 }
 
 function sickestSector(mesh: Mesh): string | undefined {
@@ -127,20 +124,20 @@ function sickestSector(mesh: Mesh): string | undefined {
 /** A threat stays open until an operator lifts it, even if the mesh has contained it. */
 function threatLine(mesh: Mesh): HealthLine {
   const open = mesh.threats.list().filter(({ state }) => state === "open");
-  if (open.length === 0) return line("threats", "ok", "none open", "");
+  if (open.length === 0) return checkLine("threats", "ok", "none open");
   const named = open.slice(0, NAMED).map(({ kind, subject }) => `${kind} from ${subject}`);
   const found = `${formatNumber(open.length)} open: ${named.join(", ")}`;
-  return line("threats", "critical", found, `threats show ${open[0].id}`);
+  return checkLine("threats", "critical", found, `threats show ${open[0].id}`);
 }
 
 function breakerLine(mesh: Mesh): HealthLine {
   const tripped = mesh.circuits.list();
-  if (tripped.length === 0) return line("breakers", "ok", "none tripped", "");
+  if (tripped.length === 0) return checkLine("breakers", "ok", "none tripped");
   const names = tripped.slice(0, NAMED).map(({ target, state }) => `${target} ${state}`);
   const found = `${formatNumber(tripped.length)} tripped: ${names.join(", ")}`;
   const wide = tripped.find(({ level }) => level !== "cluster");
   const grade = wide === undefined ? "attention" : "critical";
-  return line("breakers", grade, found, `circuits show ${(wide ?? tripped[0]).target}`);
+  return checkLine("breakers", grade, found, `circuits show ${(wide ?? tripped[0]).target}`);
 }
 
 /** Empty for a single-process mesh. */
@@ -161,7 +158,7 @@ function nodeLines(mesh: Mesh): readonly HealthLine[] {
   ].join("; ");
   const isCut = silent.length > 0 || unhosted > 0 || !connected || outage !== undefined;
   return [
-    line("nodes", isCut ? "critical" : lost.length > 0 ? "attention" : "ok", found, "status"),
+    checkLine("nodes", isCut ? "critical" : lost.length > 0 ? "attention" : "ok", found, "status"),
   ];
 }
 
@@ -173,14 +170,14 @@ function kpiLine(mesh: Mesh): HealthLine {
   if (lastHour.missed.length === 0) {
     const isWaiting = lastHour.cascadeLatencyP95.met === false;
     const excused = isWaiting ? ", not counting the wait for a requested T" : "";
-    return line("KPIs", "ok", `none missed in the last hour${excused}${skipped}`, "");
+    return checkLine("KPIs", "ok", `none missed in the last hour${excused}${skipped}`);
   }
   const missed = lastHour.missed.map((key) => {
     const { name, value = 0, target, unit } = lastHour[key];
     const format = unit === "share" ? percentOf : formatMs;
     return `${name.replaceAll("_", " ")} ${format(value)} (target ${format(target)})`;
   });
-  return line(
+  return checkLine(
     "KPIs",
     "attention",
     `missed in the last hour: ${missed.join(", ")}${skipped}`,
@@ -201,7 +198,7 @@ function conflictTrend(mesh: Mesh, nowMs: number): HealthLine {
   const share = last?.value;
   const fix = "conflicts list --last 1h";
   if (last === undefined || share === undefined)
-    return line("conflict trend", "ok", "no answer in the last hour", fix);
+    return checkLine("conflict trend", "ok", "no answer in the last hour", fix);
   const answers = before.reduce((sum, { count }) => sum + count, 0);
   const conflicts = before.reduce((sum, { value = 0, count }) => sum + value * count, 0);
   const usual = answers >= ENOUGH_ANSWERS ? conflicts / answers : undefined;
@@ -213,7 +210,7 @@ function conflictTrend(mesh: Mesh, nowMs: number): HealthLine {
   const says = last.count >= ENOUGH_ANSWERS;
   const rising = usual !== undefined && share > RISING * usual && share > CONFLICT_TARGET / RISING;
   const grade = says && (share > CONFLICT_TARGET || rising) ? "attention" : "ok";
-  return line("conflict trend", grade, `${percent}, ${compared}`, fix);
+  return checkLine("conflict trend", grade, `${percent}, ${compared}`, fix);
 }
 
 /** Empty while all agents with messages make progress, and the overflow is less than half full. */
@@ -230,12 +227,12 @@ function backlogLines(mesh: Mesh): readonly HealthLine[] {
     const found = `${formatNumber(stalled.count)} stalled: ${named.join("; ")}`;
     const { address } = stalled.agents[0];
     const command = /[:/]/.test(address) ? "why" : "inspect";
-    lines.push(line("progress", "critical", found, `${command} ${typedAddress(address)}`));
+    lines.push(checkLine("progress", "critical", found, `${command} ${typedAddress(address)}`));
   }
   if (overflow !== undefined && (overflow.isFull || overflow.bytes > overflow.limitBytes / 2)) {
     const { messages, bytes, limitBytes, isFull } = overflow;
     const found = `${formatNumber(messages)} messages, ${formatBytes(bytes)} of ${formatBytes(limitBytes)}`;
-    lines.push(line("overflow", isFull ? "critical" : "attention", found, "top"));
+    lines.push(checkLine("overflow", isFull ? "critical" : "attention", found, "top"));
   }
   return lines;
 }
@@ -244,7 +241,7 @@ function backlogLines(mesh: Mesh): readonly HealthLine[] {
 function journalLines(mesh: Mesh): readonly HealthLine[] {
   const { state, error = "cannot be written" } = mesh.status().journal ?? {};
   return state === "failing"
-    ? [line("journal", "critical", error.replace(/^journal: /, ""), "doctor")]
+    ? [checkLine("journal", "critical", error.replace(/^journal: /, ""), "doctor")]
     : [];
 }
 
@@ -253,11 +250,11 @@ function storeLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   const { store } = mesh.status();
   if (store === undefined || (store.reachable && store.kind !== "postgres")) return [];
   const { at = store.kind, trouble, waiting, lost } = store;
-  if (trouble === undefined) return [line("store", "ok", `${at} is reachable`, "")];
+  if (trouble === undefined) return [checkLine("store", "ok", `${at} is reachable`)];
   const found =
     `unreachable for ${formatDuration(nowMs - trouble.sinceMs)}, ` +
     `${formatNumber(waiting)} entries queued, ${formatNumber(lost)} dropped: ${trouble.error}`;
-  return [line("store", "critical", found, "status --json")];
+  return [checkLine("store", "critical", found, "status --json")];
 }
 
 /** Empty while every snapshot can be saved and restored. */
@@ -266,7 +263,7 @@ function storedStateLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   if (unrestored !== undefined) {
     const { count, addresses } = unrestored;
     const found = `${formatNumber(count)} could not be restored; their agents are stopped: ${addresses.join(", ")}`;
-    return [line("stored states", "critical", found, `inspect ${addresses[0]}`)];
+    return [checkLine("stored states", "critical", found, `inspect ${addresses[0]}`)];
   }
   const unsaved = mesh
     .incidents()
@@ -274,7 +271,7 @@ function storedStateLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   if (unsaved.length === 0) return [];
   const [{ subject, error }] = unsaved;
   const found = `${formatNumber(unsaved.length)} could not be saved in the last hour; last: ${firstLine(error)}`;
-  return [line("stored states", "attention", found, `inspect ${typedAddress(subject)}`)];
+  return [checkLine("stored states", "attention", found, `inspect ${typedAddress(subject)}`)];
 }
 
 /** Empty unless keys are stored. Ephemeral keys are renewed for as long as the process runs. */
@@ -285,13 +282,18 @@ function keyLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   const why = rotationError === undefined ? "" : `: ${rotationError}`;
   if (nowMs >= endMs)
     return [
-      line("keys", "critical", `expired, so no signed messages are delivered${why}`, "keys rotate"),
+      checkLine(
+        "keys",
+        "critical",
+        `expired, so no signed messages are delivered${why}`,
+        "keys rotate",
+      ),
     ];
   if (rotationError === undefined)
-    return [line("keys", "ok", `renewed automatically from ${dayOf(nextRotationMs)}`, "")];
+    return [checkLine("keys", "ok", `renewed automatically from ${dayOf(nextRotationMs)}`)];
   const found = `due, but renewal failed; delivery of signed messages stops on ${dayOf(endMs)}${why}`;
   const grade = endMs - nowMs < LAST_DAYS_OF_KEYS * DAY_MS ? "critical" : "attention";
-  return [line("keys", grade, found, "keys rotate")];
+  return [checkLine("keys", grade, found, "keys rotate")];
 }
 
 async function unresolvedLines(mesh: Mesh): Promise<readonly HealthLine[]> {
@@ -303,14 +305,14 @@ async function unresolvedLines(mesh: Mesh): Promise<readonly HealthLine[]> {
     );
   } catch (error) {
     const found = `unknown, the conflict log cannot be read: ${firstLine((error as Error).message)}`;
-    return [line("unresolved conflicts", "critical", found, "status --json")];
+    return [checkLine("unresolved conflicts", "critical", found, "status --json")];
   }
   const unresolved = lists.flat();
   const urgent = unresolved.filter(({ record }) => record.priority >= CRITICAL_PRIORITY);
   if (urgent.length > 0) {
     const { conflictId, type, agent } = urgent[0].record;
     const found = `${formatNumber(urgent.length)} critical, such as ${type} at ${agent}`;
-    return [line("unresolved conflicts", "critical", found, `conflicts show ${conflictId}`)];
+    return [checkLine("unresolved conflicts", "critical", found, `conflicts show ${conflictId}`)];
   }
   const waiting = lists[1].length;
   const grade = waiting > 0 ? "attention" : "ok";
@@ -318,7 +320,7 @@ async function unresolvedLines(mesh: Mesh): Promise<readonly HealthLine[]> {
     unresolved.length === 0
       ? "none"
       : `${formatNumber(unresolved.length)}, none critical; ${formatNumber(waiting)} awaiting review`;
-  return [line("unresolved conflicts", grade, found, "conflicts list --state review")];
+  return [checkLine("unresolved conflicts", grade, found, "conflicts list --state review")];
 }
 
 function churnLine(mesh: Mesh, nowMs: number): HealthLine {
@@ -330,8 +332,8 @@ function churnLine(mesh: Mesh, nowMs: number): HealthLine {
     `${formatNumber(restarted)} restarts in the last day, ${formatNumber(restarts.agents)} since the start`;
   const fix = agents.quarantined > 0 ? "agents --state quarantined" : "agents --state offline";
   const lost = agents.offline + agents.quarantined;
-  if (lost > (1 - AVAILABLE) * agents.total) return line("churn", "critical", found, fix);
-  return line("churn", lost > 0 ? "attention" : "ok", found, fix);
+  if (lost > (1 - AVAILABLE) * agents.total) return checkLine("churn", "critical", found, fix);
+  return checkLine("churn", lost > 0 ? "attention" : "ok", found, fix);
 }
 
 function workerLine(mesh: Mesh, nowMs: number): HealthLine {
@@ -347,14 +349,14 @@ function workerLine(mesh: Mesh, nowMs: number): HealthLine {
   if (blocked.length > 0) {
     const { name, current } = blocked[0];
     const fix = current === undefined ? `heal ${name}` : `why ${typedAddress(current.address)}`;
-    return line("workers", "critical", `${name} is blocked; ${found}`, fix);
+    return checkLine("workers", "critical", `${name} is blocked; ${found}`, fix);
   }
   const unwanted = lost.find(({ error }) => error !== BY_OPERATOR);
   const fix =
     unwanted !== undefined && /\/agent-|:/.test(unwanted.subject)
       ? `why ${typedAddress(unwanted.subject)}`
       : "heal auto --dry-run";
-  return line("workers", unwanted === undefined ? "ok" : "attention", found, fix);
+  return checkLine("workers", unwanted === undefined ? "ok" : "attention", found, fix);
 }
 
 function firstLine(error: string): string {
@@ -376,13 +378,13 @@ function impedanceLines({ looked, clusters, slow }: ImpedanceSurvey): readonly H
         `${shownAddress(agent)} ${formatNumber(score)} instead of ${formatNumber(usual)}`,
     );
   return [
-    line(
+    checkLine(
       "clusters drifting high",
       clusters.length > 0 ? "attention" : "ok",
       clusters.length === 0 ? none : `${formatNumber(clusters.length)}: ${high.join(", ")}${SCALE}`,
       `status ${clusters[0]?.cluster}`,
     ),
-    line(
+    checkLine(
       "agents slow for their class",
       slow.length > 0 ? "attention" : "ok",
       slow.length === 0 ? none : `${formatNumber(slow.length)}: ${slowest.join(", ")}${SCALE}`,
@@ -395,7 +397,7 @@ function copiesLine(copies: KeptCopies | undefined, uptimeMs: number, nowMs: num
   if (copies === undefined) {
     const found =
       "this mesh has no data directory: its latency statistics are lost when the process exits";
-    return line("backups", "attention", found, "backup --to DIR");
+    return checkLine("backups", "attention", found, "backup --to DIR");
   }
   const { backups, frozen, logBytes } = copies;
   const newestMs = Math.max(backups.newestMs ?? 0, frozen.newestMs ?? 0);
@@ -407,5 +409,5 @@ function copiesLine(copies: KeptCopies | undefined, uptimeMs: number, nowMs: num
     (logBytes === undefined ? "no conflict log" : `conflict log ${formatBytes(logBytes)}`);
   // Without any backup, measure from the start, so that a mesh under a day old gets no warning.
   const sinceMs = newestMs > 0 ? nowMs - newestMs : uptimeMs;
-  return line("backups", sinceMs > DAY_MS ? "attention" : "ok", found, "backup");
+  return checkLine("backups", sinceMs > DAY_MS ? "attention" : "ok", found, "backup");
 }

@@ -17,10 +17,11 @@ import {
   SILENT_MS,
 } from "../../coordination/safeguards/failing-parts.ts";
 import { workersOf } from "../command/blast-radius.ts";
-import type { Step } from "../command/command.ts";
+import type { Step } from "../operator/step-digest.ts";
 import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
+import { byFrequency } from "./place-report.ts";
 
 /** A command that the runbook recommends. */
 export interface Proposal extends Step {
@@ -34,8 +35,8 @@ export interface Finding {
   readonly step: string;
   readonly state: "ok" | "attention" | "critical";
   readonly found: readonly string[];
-  readonly proposals: readonly Proposal[];
-  readonly decide: readonly string[];
+  readonly proposals?: readonly Proposal[];
+  readonly decide?: readonly string[];
 }
 
 const REACHED = "1 Is the sector unresponsive?";
@@ -101,13 +102,8 @@ class Walk {
       ({ scope }) => scope === "all" || scope === this.#target,
     );
     if (frozen.length === 0) return undefined;
-    return {
-      step: REACHED,
-      state: "attention",
-      found: frozen.map(frozenLine),
-      proposals: frozen.map(thawOf),
-      decide: [],
-    };
+    const proposals = frozen.map(thawOf);
+    return { step: REACHED, state: "attention", found: frozen.map(frozenLine), proposals };
   }
 
   /** Probes the sector in two ways: asks its worker, and reads what its agents last wrote to shared memory. */
@@ -166,22 +162,16 @@ class Walk {
       const found = [
         `${worker} does not answer: other nodes take its sectors when its lease expires`,
       ];
-      return {
-        step,
-        state: "critical",
-        found,
-        proposals: [],
-        decide: [`what is blocking ${worker}`],
-      };
+      return { step, state: "critical", found, decide: [`what is blocking ${worker}`] };
     }
     const { heldBy, home, backup } = coordinator;
     const found = [`${heldBy} coordinates it; its home is ${home}, its backup ${backup}`];
     const works = this.#answers && silentMs <= SILENT_MS;
-    if (works && heldBy === home) return { step, state: "ok", found, proposals: [], decide: [] };
+    if (works && heldBy === home) return { step, state: "ok", found };
     if (works) {
       found.push("the backup has taken over");
       const proposals = [this.#recovery(target, "its home worker coordinates it again")];
-      return { step, state: "attention", found, proposals, decide: [] };
+      return { step, state: "attention", found, proposals };
     }
     found.push(`silent for ${formatDuration(silentMs)}`);
     const proposals = [
@@ -207,11 +197,11 @@ class Walk {
       );
     if (failing.length === 0) {
       const all = `${formatNumber(clusters.length)} clusters are working`;
-      return { step, state: "ok", found: [all], proposals: [], decide: [] };
+      return { step, state: "ok", found: [all] };
     }
     if (isWidespread(failing.length, clusters.length)) {
       found.push("too many to handle one by one: see step 4");
-      return { step, state: "critical", found, proposals: [], decide: [] };
+      return { step, state: "critical", found };
     }
     const named = failing.slice(0, MAX_CLUSTERS);
     const proposals = named.flatMap(({ address }) => [
@@ -233,8 +223,7 @@ class Walk {
       `${formatNumber(failing)} of ${formatNumber(clusters.length)} clusters fail`,
       ...causes,
     ];
-    if (!isWidespread(failing, clusters.length))
-      return { step, state: "ok", found, proposals: [], decide: [] };
+    if (!isWidespread(failing, clusters.length)) return { step, state: "ok", found };
     const proposals = [
       this.#isolation(this.#target, "traffic leaves the sector until its cause is known"),
       { ...this.#recovery(this.#target, "only when its cause is gone"), person: true },
@@ -270,13 +259,7 @@ class Walk {
           "whether it has happened before: kpis --by day",
         ]
       : [];
-    return {
-      step: "5 Afterwards",
-      state: isWell ? "ok" : "attention",
-      found,
-      proposals: [],
-      decide,
-    };
+    return { step: "5 Afterwards", state: isWell ? "ok" : "attention", found, decide };
   }
 
   #agents(): { readonly active: number; readonly total: number } {
@@ -305,14 +288,11 @@ class Walk {
   /** Errors of the last hour in the sector, the most frequent first. */
   #causes(): readonly string[] {
     const sinceMs = this.#nowMs() - HOUR_MS;
-    const counts = new Map<string, number>();
-    for (const { atMs, subject, error } of this.#mesh.incidents()) {
-      if (atMs < sinceMs || !subject.startsWith(`${this.#target}/`)) continue;
-      const [head] = error.split("\n");
-      counts.set(head, (counts.get(head) ?? 0) + 1);
-    }
-    return [...counts]
-      .sort((a, b) => b[1] - a[1])
+    const errors = this.#mesh
+      .incidents()
+      .filter(({ atMs, subject }) => atMs >= sinceMs && subject.startsWith(`${this.#target}/`))
+      .map(({ error }) => error.split("\n")[0]);
+    return byFrequency(errors)
       .slice(0, MAX_CAUSES)
       .map(([error, count]) => `${formatNumber(count)} × ${error.slice(0, 100)}`);
   }

@@ -13,6 +13,7 @@ import {
   formatRatio,
 } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
+import type { Fact } from "../terminal/table.ts";
 import { facts } from "../terminal/table.ts";
 import { escapeControls, escapeLines } from "../terminal/text-width.ts";
 
@@ -22,7 +23,9 @@ export function renderInspection(found: Inspection, style: Style): string {
   // Leads and coordinators are internal: they have no registry row, only a summary of their agents.
   const hasRow = found.kind === "agent" || found.kind === "spawned";
   const kind = found.named?.kind ?? (hasRow ? `${found.kind}, ${row.agentClass}` : found.kind);
-  const pairs: [string, string][] = [
+  // The newest error that was thrown, with its stack and causes.
+  const exception = found.incidents.find((each) => each.exception !== undefined)?.exception;
+  const pairs: Fact[] = [
     ["address", style.bold(found.address)],
     ["kind", `${kind}, on ${found.worker}`],
     ...(hasRow && found.named?.active !== false ? rowFacts(found, style) : []),
@@ -31,15 +34,15 @@ export function renderInspection(found: Inspection, style: Style): string {
     ["own state", ownState(found, style)],
     ...detailFacts(found),
     ["incidents", incidentLines(found.incidents, style)],
-    ...lastErrorFacts(found.incidents),
+    ["last error", exception && escapeLines(formatError(exception))],
   ];
   return facts(pairs, style);
 }
 
-function storedFacts({ named }: Inspection): [string, string][] {
+function storedFacts({ named }: Inspection): Fact[] {
   if (named?.stored === undefined) return [];
   const { version, revision, stateBytes, dueMs } = named.stored;
-  const pairs: [string, string][] = [
+  const pairs: Fact[] = [
     [
       "stored",
       `version ${version}, revision ${formatNumber(revision)}, ${formatBytes(stateBytes)}`,
@@ -50,43 +53,33 @@ function storedFacts({ named }: Inspection): [string, string][] {
 }
 
 /** A named agent's steps, index fields, schedule and tables. */
-function detailFacts({ named }: Inspection): [string, string][] {
+function detailFacts({ named }: Inspection): Fact[] {
   const { steps = [], fields = {}, schedule = [], tables = [] } = named ?? {};
-  const fact = (label: string, lines: readonly string[]): [string, string][] =>
-    lines.length === 0
-      ? []
-      : [
-          [
-            escapeControls(label),
-            lines.map((line) => escapeControls(line.replaceAll(/\n */g, " "))).join("\n"),
-          ],
-        ];
+  const fact = (label: string, lines: readonly string[]): Fact => [
+    escapeControls(label),
+    lines.length > 0 &&
+      lines.map((line) => escapeControls(line.replaceAll(/\n */g, " "))).join("\n"),
+  ];
   return [
-    ...fact(
+    fact(
       "current step",
       steps.map(({ name, action, attempt }) => `${name} of ${action}, attempt ${attempt}`),
     ),
-    ...fact(
+    fact(
       "index",
       Object.entries(fields).map(([name, value]) => `${name} = ${JSON.stringify(value)}`),
     ),
-    ...fact(
+    fact(
       "schedule",
       schedule.map(({ dueMs, action, args }) => `${new Date(dueMs).toJSON()} ${action} ${args}`),
     ),
-    ...tables.flatMap(({ name, rows, hasMore }) =>
+    ...tables.map(({ name, rows, hasMore }) =>
       fact(`table ${name}`, [
         ...rows.map(([key, value]) => `${key}: ${value}`),
         ...(hasMore ? ["and rows with lower keys"] : []),
       ]),
     ),
   ];
-}
-
-/** The newest error that was thrown, with its stack and causes. */
-function lastErrorFacts(incidents: readonly Incident[]): [string, string][] {
-  const exception = incidents.find((incident) => incident.exception !== undefined)?.exception;
-  return exception === undefined ? [] : [["last error", escapeLines(formatError(exception))]];
 }
 
 /** Failures and what was decided, newest first, one a line. */
@@ -104,12 +97,12 @@ export function incidentLines(incidents: readonly Incident[], style: Style): str
     .join("\n");
 }
 
-function rowFacts(found: Inspection, style: Style): [string, string][] {
+function rowFacts(found: Inspection, style: Style): Fact[] {
   const row = found.impedance;
   return [
     ["state", styleState(row.operationalState, style)],
     ["current message", currentOf(found, style)],
-    ["waits on", waitsOnOf(found)],
+    ["waits on", found.current?.waitsOn.join(" → ") || "nothing"],
     ["queue", `${formatNumber(found.queue.depth)} messages, ${formatBytes(found.queue.bytes)}`],
     ["handled", `${formatNumber(found.handled)}, ${formatNumber(found.failed)} failed`],
     ["restarts", `${formatNumber(found.restarts)}, incarnation ${formatNumber(found.generation)}`],
@@ -125,7 +118,7 @@ function rowFacts(found: Inspection, style: Style): [string, string][] {
   ];
 }
 
-function clockFacts({ clock }: Inspection): [string, string][] {
+function clockFacts({ clock }: Inspection): Fact[] {
   if (clock === undefined) return [];
   const { offsetMs, boundMs, driftPpm } = clock;
   const offset = `${formatMs(Math.abs(offsetMs))} ${offsetMs < 0 ? "behind" : "ahead"}`;
@@ -138,14 +131,8 @@ function currentOf({ current }: Inspection, style: Style): string {
   return style.yellow(`number ${current.sequence}, for ${formatDuration(current.sinceMs)}${how}`);
 }
 
-function waitsOnOf({ current }: Inspection): string {
-  return current === undefined || current.waitsOn.length === 0
-    ? "nothing"
-    : current.waitsOn.join(" → ");
-}
-
-function summaryFacts({ cluster, sector, lead, coordinator }: Inspection): [string, string][] {
-  const pairs: [string, string][] = [];
+function summaryFacts({ cluster, sector, lead, coordinator }: Inspection): Fact[] {
+  const pairs: Fact[] = [];
   if (lead !== undefined) pairs.push(["lead", leadOf(lead)]);
   if (coordinator !== undefined) {
     const { heldBy, term, home, backup } = coordinator;

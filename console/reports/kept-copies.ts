@@ -34,9 +34,5 @@ async function copiesIn(folder: string, pattern: RegExp): Promise<Copies> {
   const moments = names
     .map((name) => Date.parse(name.replace(/^(.{10}T\d\d)-(\d\d)-(.*Z).*$/, "$1:$2:$3")))
     .filter((atMs) => Number.isFinite(atMs));
-  const newestMs = moments.reduce<number | undefined>(
-    (newest, atMs) => (newest === undefined || atMs > newest ? atMs : newest),
-    undefined,
-  );
-  return { count: moments.length, newestMs };
+  return { count: moments.length, newestMs: moments.sort((a, b) => a - b).at(-1) };
 }

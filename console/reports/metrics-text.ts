@@ -3,27 +3,37 @@
 /** Labels of a sample. */
 export type Labels = Readonly<Record<string, string>>;
 
+/** A boolean is written as 1 or 0. */
+type Value = number | boolean | undefined;
+type Samples = readonly (readonly [labels: Labels, value: Value])[];
+/** One value without labels, or several with them. */
+type Values = Value | Samples;
+
+/** A sample for each member of `values`, with its name as this label. */
+export function labelled(label: string, values: Readonly<Record<string, Value>>): Samples {
+  return Object.entries(values).map(([name, value]) => [{ [label]: name }, value]);
+}
+
 /** Writes metric families. Metric and label names are trusted and not escaped; values may be any number. */
 export class MetricsText {
   readonly #lines: string[] = [];
 
-  /** A family of gauges or counters; one without samples is left out. */
-  family(
-    name: string,
-    type: "gauge" | "counter",
-    help: string,
-    samples: Iterable<readonly [labels: Labels, value: number | undefined]>,
-  ): void {
-    const lines: string[] = [];
-    for (const [labels, value] of samples) {
-      if (value !== undefined) lines.push(`${name}${labelsText(labels)} ${numberText(value)}`);
-    }
-    if (lines.length > 0) this.#lines.push(...head(name, type, help), ...lines);
+  /** A gauge. One without a value is left out. */
+  gauge(name: string, help: string, values: Values): void {
+    this.#family(name, "gauge", help, values);
   }
 
-  /** A family of one sample without labels. */
-  one(name: string, type: "gauge" | "counter", help: string, value: number | undefined): void {
-    this.family(name, type, help, [[{}, value]]);
+  /** A counter. One without a value is left out. */
+  counter(name: string, help: string, values: Values): void {
+    this.#family(name, "counter", help, values);
+  }
+
+  #family(name: string, type: string, help: string, values: Values): void {
+    const samples: Samples = typeof values === "object" ? values : [[{}, values]];
+    const lines = samples.flatMap(([labels, value]) =>
+      value === undefined ? [] : `${name}${labelsText(labels)} ${numberText(Number(value))}`,
+    );
+    if (lines.length > 0) this.#lines.push(...head(name, type, help), ...lines);
   }
 
   /** A histogram: cumulative counts for the ascending bounds, the total count, and the sum. */

@@ -104,11 +104,11 @@ describe("mesh metrics", () => {
 
 test("labels are escaped, and metrics without a value are omitted", () => {
   const text = new MetricsText();
-  text.family("mesh_a", "gauge", "A.", [
+  text.gauge("mesh_a", "A.", [
     [{ what: 'a "b"\\c\nd' }, 1],
     [{ what: "none" }, undefined],
   ]);
-  text.one("mesh_b", "counter", "B.", undefined);
+  text.counter("mesh_b", "B.", undefined);
   assert.equal(
     text.toString(),
     '# HELP mesh_a A.\n# TYPE mesh_a gauge\nmesh_a{what="a \\"b\\"\\\\c\\nd"} 1\n',

@@ -1,11 +1,11 @@
 /** Prometheus metrics of a mesh. The finest label is the sector, so cardinality does not grow with the agents. */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import type { Kpi } from "../../coordination/kpis/kpi.ts";
 import { splitCamelCase } from "../../coordination/primitives/values.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import type { KindTable } from "./kind-counts.ts";
-import { MetricsText } from "./metrics-text.ts";
+import { labelled, MetricsText } from "./metrics-text.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
 
 /** Per-sector metrics are omitted for a mesh with more sectors than this. */
@@ -26,11 +26,10 @@ export function metricsOf(mesh: Mesh, kinds: KindTable = {}): string {
   writeSectors(text, mesh);
   writeKpis(text, mesh);
   const { total } = mesh.deadLetters.summary("node");
-  text.family(
+  text.counter(
     "mesh_dead_letters_total",
-    "counter",
     "Messages that could not be delivered, by reason.",
-    Object.entries(total).map(([reason, count]) => [{ reason }, count]),
+    labelled("reason", total),
   );
   return text.toString();
 }
@@ -38,23 +37,17 @@ export function metricsOf(mesh: Mesh, kinds: KindTable = {}): string {
 /** Access control metrics: refusals, sessions and audit log entries. */
 export function authorizerMetrics(authorizer: Authorizer): string {
   const text = new MetricsText();
-  text.family(
+  text.counter(
     "mesh_operator_refusals_total",
-    "counter",
     "Commands, logins and requests that were refused, by reason.",
     [...authorizer.refused].map(([reason, count]) => [{ reason }, count]),
   );
   const sessions = authorizer.logins.sessions.list(authorizer.nowMs()).length;
-  text.one("mesh_operator_sessions", "gauge", "Logged-in operators.", sessions);
-  text.one("mesh_audit_entries_total", "counter", "Audit log entries.", authorizer.entries);
+  text.gauge("mesh_operator_sessions", "Logged-in operators.", sessions);
+  text.counter("mesh_audit_entries_total", "Audit log entries.", authorizer.entries);
   const { waiting, dropped } = authorizer.unwritten;
-  text.one("mesh_audit_entries_waiting", "gauge", "Audit entries waiting to be written.", waiting);
-  text.one(
-    "mesh_audit_entries_dropped_total",
-    "counter",
-    "Audit entries that were dropped.",
-    dropped,
-  );
+  text.gauge("mesh_audit_entries_waiting", "Audit entries waiting to be written.", waiting);
+  text.counter("mesh_audit_entries_dropped_total", "Audit entries that were dropped.", dropped);
   return text.toString();
 }
 
@@ -63,16 +56,15 @@ function writeNodes(text: MetricsText, mesh: Mesh): void {
   if (status === undefined) return;
   const { outage, connected, nodes, copied, unhosted } = status;
   const silent = nodes.filter(({ silentMs }) => silentMs !== undefined).length;
-  text.one("mesh_node_serving", "gauge", "1 while this node can serve.", Number(!outage));
-  text.one("mesh_nats_connected", "gauge", "1 while this node reaches NATS.", Number(connected));
-  text.one("mesh_nodes_silent", "gauge", "Live nodes that this node does not hear.", silent);
-  text.one("mesh_sectors_unhosted", "gauge", "Sectors that no node runs.", unhosted);
+  text.gauge("mesh_node_serving", "1 while this node can serve.", !outage);
+  text.gauge("mesh_nats_connected", "1 while this node reaches NATS.", connected);
+  text.gauge("mesh_nodes_silent", "Live nodes that this node does not hear.", silent);
+  text.gauge("mesh_sectors_unhosted", "Sectors that no node runs.", unhosted);
   if (copied !== undefined)
-    text.one(
+    text.gauge(
       "mesh_journal_copied",
-      "gauge",
       "1 while the shared store has this node's journal.",
-      Number(copied && !outage),
+      copied && !outage,
     );
 }
 
@@ -81,67 +73,51 @@ function writeStatus(text: MetricsText, mesh: Mesh): void {
   const status = statusDocument(mesh.status("node"));
   const { agents, sectors, messages, restarts } = status;
   const { total, ...states } = agents;
-  text.one("mesh_agents_expected", "gauge", "Agents in the mesh.", total);
-  text.family(
+  text.gauge("mesh_agents_expected", "Agents in the mesh.", total);
+  text.gauge(
     "mesh_agents",
-    "gauge",
     "Agents by state; degraded ones are active as well.",
-    Object.entries(states).map(([state, count]) => [{ state }, count]),
+    labelled("state", states),
   );
-  text.one("mesh_sectors_expected", "gauge", "Sectors in the mesh.", sectors.total);
-  text.one("mesh_sectors_healthy", "gauge", "Sectors with over 95 % active.", sectors.healthy);
-  text.one("mesh_impedance_mean", "gauge", "Mean impedance, 0 to 1000.", status.meanImpedance);
-  text.one("mesh_impedance_p95", "gauge", "p95 of impedance, 0 to 1000.", status.p95Impedance);
-  text.one("mesh_heartbeats_total", "counter", "Agent heartbeats.", status.heartbeats);
+  text.gauge("mesh_sectors_expected", "Sectors in the mesh.", sectors.total);
+  text.gauge("mesh_sectors_healthy", "Sectors with over 95 % active.", sectors.healthy);
+  text.gauge("mesh_impedance_mean", "Mean impedance, 0 to 1000.", status.meanImpedance);
+  text.gauge("mesh_impedance_p95", "p95 of impedance, 0 to 1000.", status.p95Impedance);
+  text.counter("mesh_heartbeats_total", "Agent heartbeats.", status.heartbeats);
   const { inFlight, shed, ...counted } = messages;
-  text.family(
+  text.counter(
     "mesh_messages_total",
-    "counter",
     "Messages by outcome.",
     Object.entries(counted).map(([what, count]) => [{ what: splitCamelCase(what, "_") }, count]),
   );
-  text.family(
+  text.counter(
     "mesh_messages_shed_total",
-    "counter",
     "Messages that were shed under pressure, by priority.",
     (shed ?? []).map((count, priority) => [{ priority: String(priority) }, count]),
   );
-  text.one("mesh_messages_in_flight", "gauge", "Messages accepted and not finished.", inFlight);
+  text.gauge("mesh_messages_in_flight", "Messages accepted and not finished.", inFlight);
   const { overflow, stalled } = status;
-  text.one(
-    "mesh_overflow_messages",
-    "gauge",
-    "Messages beyond their mailboxes.",
-    overflow?.messages ?? 0,
-  );
-  text.one("mesh_overflow_bytes", "gauge", "Bytes of those messages.", overflow?.bytes ?? 0);
-  text.one(
+  text.gauge("mesh_overflow_messages", "Messages beyond their mailboxes.", overflow?.messages ?? 0);
+  text.gauge("mesh_overflow_bytes", "Bytes of those messages.", overflow?.bytes ?? 0);
+  text.gauge(
     "mesh_agents_stalled",
-    "gauge",
     "Agents whose messages wait without progress.",
     stalled?.count ?? 0,
   );
-  text.one("mesh_messages_lost", "gauge", "Messages unaccounted for; should be 0.", status.lost);
-  text.one(
-    "mesh_conflicts_last_hour",
-    "gauge",
-    "Conflicts of the last hour.",
-    status.conflictsLastHour,
-  );
-  text.family("mesh_restarts_total", "counter", "Restarts of agents and of workers.", [
+  text.gauge("mesh_messages_lost", "Messages unaccounted for; should be 0.", status.lost);
+  text.gauge("mesh_conflicts_last_hour", "Conflicts of the last hour.", status.conflictsLastHour);
+  text.counter("mesh_restarts_total", "Restarts of agents and of workers.", [
     [{ of: "agent" }, restarts.agents],
     [{ of: "worker" }, restarts.workers],
   ]);
-  text.family(
+  text.gauge(
     "mesh_mode",
-    "gauge",
     "The operating mode: 1 for the current mode.",
-    MODES.map((mode) => [{ mode }, mode === status.mode ? 1 : 0]),
+    MODES.map((mode) => [{ mode }, mode === status.mode]),
   );
   const circuits = mesh.circuits.list();
-  text.family(
+  text.gauge(
     "mesh_breakers",
-    "gauge",
     "Circuit breakers that are not closed, by level and state.",
     LEVELS.flatMap((level) =>
       STATES.map((state) => {
@@ -151,71 +127,58 @@ function writeStatus(text: MetricsText, mesh: Mesh): void {
     ),
   );
   const { trust } = status;
-  text.one("mesh_batches_signed_total", "counter", "Batches signed by threads.", trust?.signed);
-  text.one("mesh_batches_verified_total", "counter", "Batches verified.", trust?.verified);
-  text.family(
+  text.counter("mesh_batches_signed_total", "Batches signed by threads.", trust?.signed);
+  text.counter("mesh_batches_verified_total", "Batches verified.", trust?.verified);
+  text.counter(
     "mesh_refused_total",
-    "counter",
     "Batches and messages that were refused, by reason.",
-    Object.entries(trust?.refused ?? {}).map(([reason, count]) => [{ reason }, count]),
+    labelled("reason", trust?.refused ?? {}),
   );
   writeDisk(text, status);
   writeStore(text, status);
   writeThreats(text, mesh);
-  text.one("mesh_up", "gauge", "1 while the mesh runs.", status.state === "running" ? 1 : 0);
-  text.one(
+  text.gauge("mesh_up", "1 while the mesh runs.", status.state === "running");
+  text.gauge(
     "mesh_frozen_scopes",
-    "gauge",
     "Frozen scopes; the whole mesh counts as one.",
     status.frozen?.length ?? 0,
   );
-  text.one("mesh_uptime_seconds", "gauge", "Time since the mesh started.", status.uptimeMs / 1_000);
+  text.gauge("mesh_uptime_seconds", "Time since the mesh started.", status.uptimeMs / 1_000);
 }
 
 function writeKinds(text: MetricsText, kinds: KindTable): void {
   const entries = Object.entries(kinds);
-  text.family(
+  text.gauge(
     "mesh_named_agents_active",
-    "gauge",
     "Named agents in this node's memory, by kind.",
     entries.map(([kind, { active }]) => [{ kind }, active]),
   );
-  text.family(
+  text.gauge(
     "mesh_named_agents_stored",
-    "gauge",
     "Named agents in the store, by kind; the same on all nodes.",
     entries.map(([kind, { stored }]) => [{ kind }, stored ?? undefined]),
   );
 }
 
 function writeDisk(text: MetricsText, { journal, droppedLogLines = 0 }: StatusDocument): void {
-  text.one(
+  text.counter(
     "mesh_log_lines_dropped_total",
-    "counter",
     "Log lines that could not be written.",
     droppedLogLines,
   );
-  if (journal === undefined) return;
-  const failing = Number(journal.state === "failing");
-  text.one("mesh_journal_failing", "gauge", "1 while the journal cannot be written.", failing);
+  const failing = journal && journal.state === "failing";
+  text.gauge("mesh_journal_failing", "1 while the journal cannot be written.", failing);
 }
 
 function writeStore(text: MetricsText, { store }: StatusDocument): void {
-  text.one(
+  text.gauge(
     "mesh_store_reachable",
-    "gauge",
     "1 while the conflict log's store is writable.",
-    store && (store.reachable ? 1 : 0),
+    store?.reachable,
   );
-  text.one(
-    "mesh_store_waiting",
-    "gauge",
-    "Conflict log entries waiting to be written.",
-    store?.waiting,
-  );
-  text.one(
+  text.gauge("mesh_store_waiting", "Conflict log entries waiting to be written.", store?.waiting);
+  text.gauge(
     "mesh_store_lost",
-    "gauge",
     "Conflicts that are only counted until the log is writable again.",
     store?.lost,
   );
@@ -223,23 +186,16 @@ function writeStore(text: MetricsText, { store }: StatusDocument): void {
 
 function writeThreats(text: MetricsText, mesh: Mesh): void {
   const { open, found, weightsLocked, held, suspended } = mesh.threats.status();
-  text.one("mesh_threats_open", "gauge", "Open threats.", open);
-  text.family(
-    "mesh_threats_total",
-    "counter",
-    "Threats detected, by kind.",
-    Object.entries(found).map(([kind, count]) => [{ kind }, count]),
-  );
-  text.one(
+  text.gauge("mesh_threats_open", "Open threats.", open);
+  text.counter("mesh_threats_total", "Threats detected, by kind.", labelled("kind", found));
+  text.gauge(
     "mesh_weights_locked",
-    "gauge",
     "1 while agents' self-reported timing is ignored.",
-    weightsLocked ? 1 : 0,
+    weightsLocked,
   );
-  text.one("mesh_held", "gauge", "1 while the mesh is frozen because of a threat.", held ? 1 : 0);
-  text.one(
+  text.gauge("mesh_held", "1 while the mesh is frozen because of a threat.", held);
+  text.gauge(
     "mesh_operators_suspended",
-    "gauge",
     "Suspended operators (read-only access).",
     suspended.length,
   );
@@ -247,68 +203,40 @@ function writeThreats(text: MetricsText, mesh: Mesh): void {
 
 function writeWorkers(text: MetricsText, mesh: Mesh): void {
   const { workers } = mesh.status();
-  const each = (
-    name: string,
-    type: "gauge" | "counter",
-    help: string,
-    value: (worker: (typeof workers)[number]) => number,
-  ): void =>
-    text.family(
-      name,
-      type,
-      help,
-      workers.map((worker) => [{ worker: worker.name }, value(worker)]),
-    );
-  each("mesh_worker_up", "gauge", "1 while the worker is running turns.", ({ state }) =>
-    state === "running" || state === "parked" ? 1 : 0,
-  );
-  each("mesh_worker_agents", "gauge", "Agents of a worker.", ({ agents }) => agents);
-  each("mesh_worker_turns_total", "counter", "Turns; wraps at 2^32.", ({ turns }) => turns);
-  each(
-    "mesh_worker_restarts_total",
-    "counter",
-    "Restarts of a worker.",
-    ({ restarts }) => restarts,
-  );
-  each("mesh_worker_turn_seconds", "gauge", "Age of the running turn; 0 for none.", (worker) =>
-    worker.current === undefined ? 0 : worker.current.sinceMs / 1_000,
-  );
+  const each = (value: (worker: WorkerStatus) => number | boolean) =>
+    workers.map((worker) => [{ worker: worker.name }, value(worker)] as const);
+  const up = each(({ state }) => state === "running" || state === "parked");
+  const agents = each((worker) => worker.agents);
+  const turns = each((worker) => worker.turns);
+  const restarts = each((worker) => worker.restarts);
+  const ages = each(({ current }) => (current?.sinceMs ?? 0) / 1_000);
+  text.gauge("mesh_worker_up", "1 while the worker is running turns.", up);
+  text.gauge("mesh_worker_agents", "Agents of a worker.", agents);
+  text.counter("mesh_worker_turns_total", "Turns; wraps at 2^32.", turns);
+  text.counter("mesh_worker_restarts_total", "Restarts of a worker.", restarts);
+  text.gauge("mesh_worker_turn_seconds", "Age of the running turn; 0 for none.", ages);
 }
 
 function writeSectors(text: MetricsText, mesh: Mesh): void {
   const queues = mesh.live.loads("sector");
-  const sum = (of: (queue: (typeof queues)[number]) => number): number =>
-    queues.reduce((all, queue) => all + of(queue), 0);
-  text.one(
-    "mesh_mailbox_messages",
-    "gauge",
-    "Messages waiting.",
-    sum(({ messages }) => messages),
-  );
-  text.one(
-    "mesh_mailbox_bytes",
-    "gauge",
-    "Bytes waiting.",
-    sum(({ bytes }) => bytes),
-  );
+  const sum = (of: "messages" | "bytes"): number =>
+    queues.reduce((all, queue) => all + queue[of], 0);
+  text.gauge("mesh_mailbox_messages", "Messages waiting.", sum("messages"));
+  text.gauge("mesh_mailbox_bytes", "Bytes waiting.", sum("bytes"));
   if (queues.length > MAX_SECTORS) return;
-  const named = queues.map((queue) => [{ sector: queue.address }, queue] as const);
-  text.family(
+  text.gauge(
     "mesh_sector_mailbox_messages",
-    "gauge",
     "Messages waiting at the agents of a sector.",
-    named.map(([labels, { messages }]) => [labels, messages]),
+    queues.map(({ address, messages }) => [{ sector: address }, messages]),
   );
   const sectors = mesh.sectors();
-  text.family(
+  text.gauge(
     "mesh_sector_active_agents",
-    "gauge",
     "Active agents of a sector.",
     sectors.map(({ sectorId, activeAgents }) => [{ sector: sectorId }, activeAgents]),
   );
-  text.family(
+  text.gauge(
     "mesh_sector_impedance_mean",
-    "gauge",
     "Mean impedance of a sector, 0 to 1000.",
     sectors.map(({ sectorId, meanImpedance }) => [{ sector: sectorId }, meanImpedance]),
   );
@@ -318,46 +246,43 @@ function writeKpis(text: MetricsText, mesh: Mesh): void {
   const kpis = mesh.kpis();
   const indicators = Object.values(kpis).filter(isIndicator);
   const lastHour = Object.values(kpis.lastHour).filter(isIndicator);
-  text.family(
+  const samples = (of: readonly Kpi[], figure: "value" | "target") =>
+    of.map(({ name, unit, [figure]: value }) =>
+      unit === "ms"
+        ? ([{ kpi: name, unit: "seconds" }, value && value / 1_000] as const)
+        : ([{ kpi: name, unit: "share" }, value] as const),
+    );
+  text.gauge(
     "mesh_kpi",
-    "gauge",
     "Key performance indicators since the start: shares, or seconds.",
-    indicators.map((kpi) => [{ kpi: kpi.name, unit: unitOf(kpi) }, inUnit(kpi, kpi.value)]),
+    samples(indicators, "value"),
   );
-  text.family(
+  text.gauge(
     "mesh_kpi_target",
-    "gauge",
     "Targets of the key performance indicators.",
-    indicators.map((kpi) => [{ kpi: kpi.name, unit: unitOf(kpi) }, inUnit(kpi, kpi.target)]),
+    samples(indicators, "target"),
   );
-  text.family(
+  text.gauge(
     "mesh_kpi_met",
-    "gauge",
     "1 when the target is met; absent while nothing has been measured.",
-    indicators.map((kpi) => [
-      { kpi: kpi.name },
-      kpi.met === undefined ? undefined : Number(kpi.met),
-    ]),
+    indicators.map((kpi) => [{ kpi: kpi.name }, kpi.met]),
   );
-  text.family(
+  text.gauge(
     "mesh_kpi_last_hour",
-    "gauge",
     "The same indicators over the last hour.",
-    lastHour.map((kpi) => [{ kpi: kpi.name, unit: unitOf(kpi) }, inUnit(kpi, kpi.value)]),
+    samples(lastHour, "value"),
   );
-  text.family(
+  text.gauge(
     "mesh_kpi_skipped_share",
-    "gauge",
     "Share of the selected agents that a rate leaves out, over the last hour.",
     lastHour.map((kpi) => [{ kpi: kpi.name }, kpi.skippedShare]),
   );
-  text.one(
+  text.gauge(
     "mesh_operations_out",
-    "gauge",
     "Operations in flight; at most eight.",
     mesh.live.operations().length,
   );
-  text.one("mesh_operations_ended_total", "counter", "Operations ended.", mesh.live.endedCount);
+  text.counter("mesh_operations_ended_total", "Operations ended.", mesh.live.endedCount);
   const { count, sumMs, below } = mesh.live.arrivalErrorsBelow(ERROR_BOUNDS_MS);
   text.histogram(
     "mesh_arrival_error_seconds",
@@ -371,12 +296,4 @@ function writeKpis(text: MetricsText, mesh: Mesh): void {
 
 function isIndicator(member: unknown): member is Kpi {
   return typeof member === "object" && member !== null && "sense" in member;
-}
-
-function unitOf({ unit }: Kpi): string {
-  return unit === "ms" ? "seconds" : "share";
-}
-
-function inUnit({ unit }: Kpi, value: number | undefined): number | undefined {
-  return value === undefined || unit !== "ms" ? value : value / 1_000;
 }

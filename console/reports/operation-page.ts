@@ -1,5 +1,5 @@
 /** Renders operation results and forecasts. */
-import type { AgentPlan, Forecast, SkipCounts } from "../../api/mesh/operation-api.ts";
+import type { Forecast, SkipCounts } from "../../api/mesh/operation-api.ts";
 import { describeSkips } from "../../api/mesh/skip-counts.ts";
 import {
   formatDuration,
@@ -10,21 +10,16 @@ import {
   isKnown,
 } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import { type Column, facts, table } from "../terminal/table.ts";
+import type { Fact } from "../terminal/table.ts";
+import { facts, tableOf } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import type { ErrorQuantiles, OperationDocument, PhaseDocument } from "./operation-report.ts";
-
-const SKIP_COLUMNS: readonly Column[] = [
-  { heading: "SKIPPED AGENT" },
-  { heading: "WOULD NEED", align: "right" },
-  { heading: "AVAILABLE", align: "right" },
-];
 
 /** The page of `scatter` and `cascade`. */
 export function renderOperation(document: OperationDocument, style: Style): string {
   const { addressed, ready, conflict, transit, failed, refused, skipped, selected } = document;
-  const { achieved, count, p50Ms, p95Ms, p99Ms, elapsedMs } = document;
-  const pairs: [string, string][] = [
+  const { achieved, acted, count, p50Ms, p95Ms, p99Ms, elapsedMs } = document;
+  const pairs: Fact[] = [
     ["coverage", coverageLine(document, style)],
     ["ready", `${formatNumber(ready)} (${formatShare(ready, addressed)})`],
     ["conflict", formatNumber(conflict)],
@@ -47,7 +42,12 @@ export function renderOperation(document: OperationDocument, style: Style): stri
     ["elapsed", times(count, elapsedMs)],
     ...errors("READY − T", document.arrivalErrorMs, document.arrivalWithin50),
     ...errors("acting − T", document.actErrorMs, document.actWithin50),
-    ...unreported(document),
+    [
+      "acted",
+      acted > 0 &&
+        acted < ready &&
+        `${formatNumber(acted)}; ${formatNumber(ready - acted)} READY without a report`,
+    ],
     ...errors("release − plan", document.releaseErrorMs),
   ];
   if (isKnown(document.arrivalErrorMs.p50)) pairs.push(["waited for T", formatMs(document.idleMs)]);
@@ -137,16 +137,8 @@ function times(count: number, { p50, p95, p99 }: OperationDocument["elapsedMs"])
   return `p50 ${formatMs(p50)}, p95 ${formatMs(p95)}, p99 ${formatMs(p99)}`;
 }
 
-/** A line for READY agents that did not report acting, if others did. */
-function unreported({ ready, acted }: OperationDocument): [string, string][] {
-  if (!(acted > 0 && acted < ready)) return [];
-  return [
-    ["acted", `${formatNumber(acted)}; ${formatNumber(ready - acted)} READY without a report`],
-  ];
-}
-
 /** A line of error quantiles, or none if there were no samples. */
-function errors(name: string, quantiles: ErrorQuantiles, within50?: number): [string, string][] {
+function errors(name: string, quantiles: ErrorQuantiles, within50?: number): Fact[] {
   const { p50, p90, p99 } = quantiles;
   if (!isKnown(p50)) return [];
   const line = `p50 ${formatMs(p50)}, p90 ${formatMs(p90)}, p99 ${formatMs(p99)}`;
@@ -165,10 +157,17 @@ function earliest(atMs: number, inMs: number): string {
 }
 
 function skipTable(skips: Forecast["skips"], style: Style): string {
-  const rows = skips.map((skip: Extract<AgentPlan, { status: "SKIP" }>) =>
-    skip.reason === "insufficient_lead_time"
-      ? [skip.address, formatMs(skip.wouldNeedMs), formatMs(skip.availableMs)]
-      : [skip.address, skip.reason.replace("_", " "), "–"],
-  );
-  return table(SKIP_COLUMNS, rows, "none of them listed", style);
+  return tableOf(skips, "none of them listed", style, {
+    "SKIPPED AGENT": (skip) => skip.address,
+    "WOULD NEED": {
+      right: (skip) =>
+        skip.reason === "insufficient_lead_time"
+          ? formatMs(skip.wouldNeedMs)
+          : skip.reason.replace("_", " "),
+    },
+    AVAILABLE: {
+      right: (skip) =>
+        skip.reason === "insufficient_lead_time" ? formatMs(skip.availableMs) : "–",
+    },
+  });
 }

@@ -30,6 +30,7 @@ const COUNTS = [
   "refused",
   "skipped",
 ] as const;
+type Counts = Readonly<Record<(typeof COUNTS)[number], number>>;
 
 /** Quantiles of |actual − planned| over agents, ms; NaN where there were none. */
 export interface ErrorQuantiles {
@@ -48,7 +49,7 @@ export interface PhaseDocument {
 }
 
 /** What `scatter --json` and `cascade --json` print. */
-export interface OperationDocument {
+export interface OperationDocument extends Counts {
   readonly command: "scatter" | "cascade";
   readonly verb: Verb;
   /** Only for a cascade. */
@@ -65,14 +66,6 @@ export interface OperationDocument {
   readonly quorum: QuorumDecision;
   /** Agents that acted ÷ selected. */
   readonly coverage: number;
-  readonly selected: number;
-  readonly addressed: number;
-  readonly ready: number;
-  readonly conflict: number;
-  readonly transit: number;
-  readonly failed: number;
-  readonly refused: number;
-  readonly skipped: number;
   readonly skippedBy: SkipCounts;
   /** READY ÷ addressed. */
   readonly responseRate: number;
@@ -103,11 +96,7 @@ export interface OperationDocument {
   /** From sending to READY, over agents. */
   readonly latencyMs: { readonly p50: number; readonly p95: number; readonly p99: number };
   /** Totals per tier of a cascade. `elapsedMs` is the median time until a tier's last confirmation. */
-  readonly tiers?: {
-    readonly sectors: TierReceipt;
-    readonly clusters: TierReceipt;
-    readonly agents: TierReceipt;
-  };
+  readonly tiers?: Readonly<Record<"sectors" | "clusters" | "agents", TierReceipt>>;
   readonly phases?: readonly PhaseDocument[];
   /** The first conflicts and refusals. */
   readonly conflicts: readonly ConflictReport[];
@@ -120,37 +109,22 @@ export type OperationHead = Pick<OperationDocument, "command" | "verb" | "strate
 /** Accumulates operation results. */
 export class OperationTally {
   readonly #head: OperationHead;
-  readonly #results: Columns = {
-    elapsedMs: [],
-    quorumMs: [],
-    idleMs: [],
-    p50: [],
-    p95: [],
-    p99: [],
+  readonly #counts = new Series<keyof Counts | "achieved" | "covered">();
+  readonly #times = new Series<"elapsedMs" | "quorumMs" | "idleMs" | "p50" | "p95" | "p99">();
+  readonly #errors = {
+    arrival: new ErrorSeries(),
+    acting: new ErrorSeries(),
+    release: new ErrorSeries(),
   };
-  readonly #counts: Record<(typeof COUNTS)[number], number> = {
-    selected: 0,
-    addressed: 0,
-    ready: 0,
-    conflict: 0,
-    transit: 0,
-    failed: 0,
-    refused: 0,
-    skipped: 0,
-  };
-  readonly #arrival = new ErrorTally();
-  readonly #acting = new ErrorTally();
-  readonly #release = new ErrorTally();
   readonly #tiers = {
-    sectors: new TierTally(),
-    clusters: new TierTally(),
-    agents: new TierTally(),
+    sectors: new TierSeries(),
+    clusters: new TierSeries(),
+    agents: new TierSeries(),
   };
   readonly #conflicts: ConflictReport[] = [];
   readonly #refusals: RefusalReport[] = [];
   #skippedBy: SkipCounts = {};
-  #achieved = 0;
-  #covered = 0;
+  #count = 0;
   #last: GatherResult | CascadeResult | undefined;
   #missed: GatherResult | CascadeResult | undefined;
 
@@ -161,24 +135,19 @@ export class OperationTally {
   /** Adds a result. */
   add(result: GatherResult | CascadeResult): void {
     this.#last = result;
-    if (result.quorum.achieved) this.#achieved++;
-    else this.#missed = result;
-    for (const name of COUNTS) this.#counts[name] += result[name];
-    this.#covered += Math.round(result.coverage * result.selected);
+    this.#count++;
+    if (!result.quorum.achieved) this.#missed = result;
+    for (const name of COUNTS) this.#counts.add({ [name]: result[name] });
+    const covered = Math.round(result.coverage * result.selected);
+    this.#counts.add({ achieved: Number(result.quorum.achieved), covered });
     this.#skippedBy = addSkipCounts([this.#skippedBy, result.skippedBy]);
-    const { elapsedMs, idleMs, latency } = result;
-    const { quorumMs = elapsedMs } = result;
-    for (const [name, figure] of Object.entries({ elapsedMs, quorumMs, idleMs, ...latency })) {
-      if (figure !== undefined) this.#results[name as keyof Columns].push(figure);
-    }
-    this.#arrival.add(result.arrival);
-    this.#acting.add(result.acting);
-    this.#release.add(result.release);
-    if ("strategy" in result) {
-      this.#tiers.sectors.add(result.sectors);
-      this.#tiers.clusters.add(result.clusters);
-      this.#tiers.agents.add(result.agents);
-    }
+    const { elapsedMs, quorumMs = elapsedMs, idleMs, latency } = result;
+    this.#times.add({ elapsedMs, quorumMs, idleMs, ...latency });
+    for (const name of ["arrival", "acting", "release"] as const)
+      this.#errors[name].addSummary(result[name]);
+    if ("strategy" in result)
+      for (const name of ["sectors", "clusters", "agents"] as const)
+        this.#tiers[name].add(result[name]);
     this.#conflicts.push(...result.conflicts.slice(0, MAX_CONFLICTS - this.#conflicts.length));
     this.#refusals.push(...result.refusals.slice(0, MAX_CONFLICTS - this.#refusals.length));
   }
@@ -188,46 +157,39 @@ export class OperationTally {
     const last = this.#last;
     if (last === undefined) throw new RangeError("operations: expected at least one, got 0");
     const shown = this.#missed ?? last;
-    const { elapsedMs, quorumMs, idleMs, p50, p95, p99 } = this.#results;
-    const { ready, addressed } = this.#counts;
+    const times = this.#times;
+    const counts = Object.fromEntries(
+      COUNTS.map((name) => [name, this.#counts.sum(name)]),
+    ) as Counts;
+    const { arrival, acting, release } = this.#errors;
+    const { sectors, clusters, agents } = this.#tiers;
+    const [p50, p95, p99] = [0.5, 0.95, 0.99].map((share) => times.quantile("elapsedMs", share));
     return {
       ...this.#head,
-      count: elapsedMs.length,
-      achieved: this.#achieved,
+      count: this.#count,
+      achieved: this.#counts.sum("achieved"),
       status: shown.status,
       operationId: shown.operationId,
       quorum: shown.quorum,
-      coverage: this.#covered / Math.max(1, this.#counts.selected),
-      ...this.#counts,
+      coverage: this.#counts.sum("covered") / Math.max(1, counts.selected),
+      ...counts,
       skippedBy: this.#skippedBy,
-      responseRate: ready / addressed,
-      p50Ms: quantileOf(quorumMs, 0.5),
-      p95Ms: quantileOf(quorumMs, 0.95),
-      p99Ms: quantileOf(quorumMs, 0.99),
-      elapsedMs: {
-        p50: quantileOf(elapsedMs, 0.5),
-        p95: quantileOf(elapsedMs, 0.95),
-        p99: quantileOf(elapsedMs, 0.99),
-      },
-      arrivalErrorMs: this.#arrival.quantiles(),
-      acted: this.#acting.count,
-      actErrorMs: this.#acting.quantiles(),
-      releaseErrorMs: this.#release.quantiles(),
-      arrivalWithin50: this.#arrival.within50(),
-      actWithin50: this.#acting.within50(),
-      arrivalWithinWindow: this.#arrival.withinWindow(),
-      idleMs: quantileOf(idleMs, 0.5),
-      latencyMs: {
-        p50: quantileOf(p50, 0.5),
-        p95: quantileOf(p95, 0.5),
-        p99: quantileOf(p99, 0.5),
-      },
+      responseRate: counts.ready / counts.addressed,
+      p50Ms: times.median("quorumMs"),
+      p95Ms: times.quantile("quorumMs", 0.95),
+      p99Ms: times.quantile("quorumMs", 0.99),
+      elapsedMs: { p50, p95, p99 },
+      arrivalErrorMs: arrival.quantiles(),
+      acted: acting.sum("count"),
+      actErrorMs: acting.quantiles(),
+      releaseErrorMs: release.quantiles(),
+      arrivalWithin50: arrival.share("within50"),
+      actWithin50: acting.share("within50"),
+      arrivalWithinWindow: arrival.share("withinWindow"),
+      idleMs: times.median("idleMs"),
+      latencyMs: { p50: times.median("p50"), p95: times.median("p95"), p99: times.median("p99") },
       ...("strategy" in last && {
-        tiers: {
-          sectors: this.#tiers.sectors.receipt(),
-          clusters: this.#tiers.clusters.receipt(),
-          agents: this.#tiers.agents.receipt(),
-        },
+        tiers: { sectors: sectors.total(), clusters: clusters.total(), agents: agents.total() },
         phases: last.phases.map(({ class: name, threshold, result, degraded }) => ({
           class: name,
           threshold,
@@ -242,77 +204,59 @@ export class OperationTally {
   }
 }
 
-/** One entry per operation. */
-interface Columns {
-  readonly elapsedMs: number[];
-  readonly quorumMs: number[];
-  readonly idleMs: number[];
-  readonly p50: number[];
-  readonly p95: number[];
-  readonly p99: number[];
-}
+/** Figures by name, one for each operation that has it. */
+class Series<Name extends string> {
+  readonly #figures: Partial<Record<string, number[]>> = {};
 
-/** Error summaries of several operations. */
-class ErrorTally {
-  readonly #p50: number[] = [];
-  readonly #p90: number[] = [];
-  readonly #p99: number[] = [];
-  #count = 0;
-  #within50 = 0;
-  #withinWindow = 0;
-
-  add({ count, p50, p90, p99, within50, withinWindow }: ErrorSummary): void {
-    // An operation without a T, or with no READY agent, has no error samples.
-    if (count === 0) return;
-    this.#p50.push(p50);
-    this.#p90.push(p90);
-    this.#p99.push(p99);
-    this.#count += count;
-    this.#within50 += within50 * count;
-    this.#withinWindow += withinWindow * count;
+  add(figures: Partial<Record<Name, number | undefined>>): void {
+    for (const [name, figure] of Object.entries<number | undefined>(figures)) {
+      this.#figures[name] ??= [];
+      if (figure !== undefined) this.#figures[name].push(figure);
+    }
   }
 
-  get count(): number {
-    return this.#count;
+  sum(name: Name): number {
+    return this.#figures[name]?.reduce((sum, figure) => sum + figure, 0) ?? 0;
+  }
+
+  /** The nearest-rank quantile; NaN without figures. */
+  quantile(name: Name, share: number): number {
+    const sorted = this.#figures[name]?.toSorted((one, other) => one - other) ?? [];
+    return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? Number.NaN;
+  }
+
+  median(name: Name): number {
+    return this.quantile(name, 0.5);
+  }
+}
+
+class ErrorSeries extends Series<keyof ErrorSummary> {
+  addSummary({ count, p50, p90, p99, within50, withinWindow }: ErrorSummary): void {
+    // An operation without a T, or with no READY agent, has no error samples.
+    if (count === 0) return;
+    this.add({
+      count,
+      p50,
+      p90,
+      p99,
+      within50: within50 * count,
+      withinWindow: withinWindow * count,
+    });
   }
 
   quantiles(): ErrorQuantiles {
-    return {
-      p50: quantileOf(this.#p50, 0.5),
-      p90: quantileOf(this.#p90, 0.5),
-      p99: quantileOf(this.#p99, 0.5),
-    };
+    return { p50: this.median("p50"), p90: this.median("p90"), p99: this.median("p99") };
   }
 
-  within50(): number {
-    return this.#within50 / this.#count;
-  }
-
-  withinWindow(): number {
-    return this.#withinWindow / this.#count;
+  /** Over the agents of all operations. */
+  share(name: "within50" | "withinWindow"): number {
+    return this.sum(name) / this.sum("count");
   }
 }
 
-/** Receipts of one tier. */
-class TierTally {
-  readonly #elapsedMs: number[] = [];
-  #expected = 0;
-  #reached = 0;
-
-  add({ expected, reached, elapsedMs }: TierReceipt): void {
-    this.#expected += expected;
-    this.#reached += reached;
-    this.#elapsedMs.push(elapsedMs);
+class TierSeries extends Series<keyof TierReceipt> {
+  total(): TierReceipt {
+    const elapsedMs = this.median("elapsedMs");
+    return { expected: this.sum("expected"), reached: this.sum("reached"), elapsedMs };
   }
-
-  receipt(): TierReceipt {
-    const elapsedMs = quantileOf(this.#elapsedMs, 0.5);
-    return { expected: this.#expected, reached: this.#reached, elapsedMs };
-  }
-}
-
-/** The nearest-rank quantile; NaN for an empty list. */
-function quantileOf(figures: readonly number[], share: number): number {
-  const sorted = [...figures].sort((one, other) => one - other);
-  return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? Number.NaN;
 }

@@ -71,16 +71,16 @@ export function placeReport(mesh: Mesh, target: string): PlaceReport {
         impedanceScore > Math.max(SLOW_SCORE, UNUSUAL * usualScore),
     )
     .slice(0, MAX_SLOW);
-  const notable = notableOf(slow);
+  const notable = byFrequency(slow.map(({ clusterId }) => clusterId)).map(([cluster, count]) => ({
+    cluster,
+    slow: count,
+  }));
   const quarantined = mesh.agents({ within: target, state: "quarantined", limit: MAX_SLOW });
   const overdue = overdueIn(mesh, target);
+  const inQuarantine = sum(({ quarantinedCount }) => quarantinedCount);
   return {
     target,
-    agents: {
-      total,
-      active: sum(({ activeCount }) => activeCount),
-      quarantined: sum(({ quarantinedCount }) => quarantinedCount),
-    },
+    agents: { total, active: sum(({ activeCount }) => activeCount), quarantined: inQuarantine },
     meanImpedance,
     impedance: gradeOf(meanImpedance, mesh.stats().globalMeanImpedance),
     quarantineReason: reasonOf(mesh, quarantined),
@@ -92,12 +92,7 @@ export function placeReport(mesh: Mesh, target: string): PlaceReport {
     })),
     overdue,
     barriers: barriersOf(mesh, target),
-    recommendation: recommend(
-      notable,
-      overdue,
-      sum(({ quarantinedCount }) => quarantinedCount),
-      target,
-    ),
+    recommendation: recommend(notable, overdue, inQuarantine, target),
   };
 }
 
@@ -139,12 +134,11 @@ function overdueIn(mesh: Mesh, target: string): PlaceReport["overdue"] {
     .slice(0, MAX_SLOW);
 }
 
-function notableOf(slow: readonly AgentImpedance[]): PlaceReport["notable"] {
+/** The distinct values with their counts, the most frequent first. */
+export function byFrequency(values: readonly string[]): [value: string, count: number][] {
   const counts = new Map<string, number>();
-  for (const { clusterId } of slow) counts.set(clusterId, (counts.get(clusterId) ?? 0) + 1);
-  return [...counts]
-    .map(([cluster, count]) => ({ cluster, slow: count }))
-    .sort((a, b) => b.slow - a.slow);
+  for (const value of values) counts.set(value, (counts.get(value) ?? 0) + 1);
+  return [...counts].sort((a, b) => b[1] - a[1]);
 }
 
 function gradeOf(mean: number, meshMean: number): PlaceReport["impedance"] {
@@ -156,14 +150,11 @@ function gradeOf(mean: number, meshMean: number): PlaceReport["impedance"] {
 function reasonOf(mesh: Mesh, quarantined: readonly AgentImpedance[]): string | null {
   if (quarantined.length === 0) return null;
   const subjects = new Set(quarantined.map(({ agentId }) => agentId));
-  const counts = new Map<string, number>();
-  for (const { subject, decision, error } of mesh.incidents()) {
-    if (decision !== "quarantine" || !subjects.has(subject)) continue;
-    const reason = plainReason(error);
-    counts.set(reason, (counts.get(reason) ?? 0) + 1);
-  }
-  const [most] = [...counts].sort((a, b) => b[1] - a[1]);
-  return most?.[0] ?? null;
+  const reasons = mesh
+    .incidents()
+    .filter(({ subject, decision }) => decision === "quarantine" && subjects.has(subject))
+    .map(({ error }) => plainReason(error));
+  return byFrequency(reasons)[0]?.[0] ?? null;
 }
 
 /** `CONTEXT_DIVERGENCE: expected …` → `context divergence`. */

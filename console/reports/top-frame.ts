@@ -6,11 +6,12 @@ import { SHORTEST_RATE_MS } from "../../coordination/primitives/count-rates.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
-import { AGENT_COLUMNS, type AgentRow, agentCells, delayOf } from "../terminal/row.ts";
+import { type AgentRow, agentColumns, delayOf } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
-import { table } from "../terminal/table.ts";
+import type { Columns } from "../terminal/table.ts";
+import { tableOf } from "../terminal/table.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
-import { GROUP_SORTS, type GroupRow, groupCells, groupColumns, groupRows } from "./top-groups.ts";
+import { GROUP_SORTS, type GroupRow, groupColumns, groupRows } from "./top-groups.ts";
 
 /** What `top` lists. */
 export const TOP_LISTS = ["agent", "cluster", "sector"] as const;
@@ -118,21 +119,21 @@ function agentRows(
 export function renderFrame(frame: TopFrame, style: Style): string {
   const { per } = frame;
   const { workerDetails, nodes } = frame.status;
-  const cells =
-    per === "agent"
-      ? frame.agents.map((row) => agentCells(row, style))
-      : frame.groups.map((row) => groupCells(row, style));
-  const columns = (per === "agent" ? AGENT_COLUMNS : groupColumns(per)).map((column) =>
-    column.heading.toLowerCase().startsWith(frame.sort)
-      ? { ...column, heading: `${column.heading}▼` }
-      : column,
-  );
+  const list = <Row>(rows: readonly Row[], columns: Columns<Row>): string => {
+    const marked = Object.entries(columns).map(([heading, cell]) => [
+      heading.toLowerCase().startsWith(frame.sort) ? `${heading}▼` : heading,
+      cell,
+    ]);
+    return tableOf(rows, `no ${per} matches`, style, Object.fromEntries(marked));
+  };
   return [
     ...summaryLines(frame, style),
     "",
     ...workersOf(workerDetails, nodes).map((worker) => workerLine(worker, style)),
     "",
-    table(columns, cells, `no ${per} matches`, style),
+    per === "agent"
+      ? list(frame.agents, agentColumns(style))
+      : list(frame.groups, groupColumns(per, style)),
   ].join("\n");
 }
 

@@ -5,7 +5,7 @@ import type { CircuitState } from "../../api/services/circuit-api.ts";
 import type { GroupLevel, GroupLoad } from "../../api/services/live-api.ts";
 import { formatMs, formatNumber } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
-import type { Column } from "../terminal/table.ts";
+import type { Columns } from "../terminal/table.ts";
 import { isOneLine } from "./barriers.ts";
 
 /** What clusters and sectors can be sorted by. */
@@ -54,46 +54,28 @@ export function groupRows(
   const circuits = new Map(mesh.circuits.list().map(({ target, state }) => [target, state]));
   return mesh.live
     .loads(level)
-    .filter(({ address, agents }) => agents.total > 0 && isAlong(address, within))
+    .filter(({ address, agents }) => agents.total > 0 && isOneLine(address, within ?? address))
     .map((load) => ({ ...load, circuit: circuits.get(load.address) ?? "CLOSED" }))
     .sort((one, other) => RANK[sort](other) - RANK[sort](one))
     .slice(0, limit);
 }
 
-/** Whether either address equals or contains the other. */
-function isAlong(address: string, within: string | undefined): boolean {
-  return within === undefined || isOneLine(address, within);
-}
-
-/** The columns of {@link groupCells}. */
-export function groupColumns(level: GroupLevel): readonly Column[] {
-  return [
-    { heading: level.toUpperCase() },
-    { heading: "CIRCUIT" },
-    { heading: "AGENTS", align: "right" },
-    { heading: "ACTIVE", align: "right" },
-    { heading: "DEGRADED", align: "right" },
-    { heading: "BUSY", align: "right" },
-    { heading: "QUEUE", align: "right" },
-    { heading: "HANDLED/S", align: "right" },
-    { heading: "IMPEDANCE", align: "right" },
-    { heading: "TOTAL", align: "right" },
-  ];
-}
-
-/** A cluster or a sector as cells of a table. */
-export function groupCells(row: GroupRow, style: Style): string[] {
-  const { total, active, degraded } = row.agents;
-  return [
-    row.address,
-    styleState(row.circuit, style),
-    formatNumber(total),
-    active === total ? formatNumber(active) : style.yellow(formatNumber(active)),
-    formatNumber(degraded),
-    formatNumber(row.busy),
-    formatNumber(row.messages),
-    formatNumber(row.handledPerS),
-    formatNumber(row.meanImpedance),
-    formatMs(row.meanDelayMs),
-  ];
+/** The columns of a table of clusters or sectors. */
+export function groupColumns(level: GroupLevel, style: Style): Columns<GroupRow> {
+  const active = ({ agents }: GroupRow): string =>
+    agents.active === agents.total
+      ? formatNumber(agents.active)
+      : style.yellow(formatNumber(agents.active));
+  return {
+    [level.toUpperCase()]: (row: GroupRow) => row.address,
+    CIRCUIT: (row) => styleState(row.circuit, style),
+    AGENTS: { right: (row) => formatNumber(row.agents.total) },
+    ACTIVE: { right: active },
+    DEGRADED: { right: (row) => formatNumber(row.agents.degraded) },
+    BUSY: { right: (row) => formatNumber(row.busy) },
+    QUEUE: { right: (row) => formatNumber(row.messages) },
+    "HANDLED/S": { right: (row) => formatNumber(row.handledPerS) },
+    IMPEDANCE: { right: (row) => formatNumber(row.meanImpedance) },
+    TOTAL: { right: (row) => formatMs(row.meanDelayMs) },
+  };
 }

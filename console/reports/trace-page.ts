@@ -1,22 +1,18 @@
 /** Renders an operation trace: its slowest paths, one per line, with times relative to the start. */
-import type { AgentPath, OperationTrace, PathOutcome } from "../../api/services/trace-api.ts";
+import type { OperationTrace, PathOutcome } from "../../api/services/trace-api.ts";
 import { formatCount, formatMoment, formatMs, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import { type Column, table } from "../terminal/table.ts";
+import { tableOf } from "../terminal/table.ts";
 
-const COLUMNS: readonly Column[] = [
-  { heading: "AGENT" },
-  { heading: "OUTCOME" },
-  { heading: "SECTOR", align: "right" },
-  { heading: "LEADS", align: "right" },
-  { heading: "PLANNED", align: "right" },
-  { heading: "SENT", align: "right" },
-  { heading: "READY", align: "right" },
-  { heading: "ACTED", align: "right" },
-  { heading: "CLUSTER", align: "right" },
-  { heading: "REPORTED", align: "right" },
-  { heading: "MAIN", align: "right" },
-];
+const OUTCOME_COLOURS: Readonly<Record<PathOutcome, "green" | "yellow" | "red">> = {
+  ready: "green",
+  acted: "green",
+  planned: "yellow",
+  transit: "yellow",
+  skipped: "yellow",
+  conflict: "red",
+  failed: "red",
+};
 
 const LEGEND =
   "time from the start until: the SECTOR and its LEADS received it; the send was PLANNED and SENT; the agent was " +
@@ -41,35 +37,22 @@ export function renderOperationTrace(trace: OperationTrace, style: Style): strin
     `orchestrator → ${formatCount(sectors, "sector")} → ${formatCount(clusters, "cluster")} → ` +
       `${formatCount(selected, "agent")}, ${formatNumber(ready)} READY`,
     `${formatCount(total, "path")}${shown}`,
-    table(
-      COLUMNS,
-      paths.map((path) => cellsOf(path, after, style)),
-      "the operation has no agents there",
-      style,
-    ),
+    tableOf(paths, "the operation has no agents there", style, {
+      AGENT: (path) => path.address,
+      OUTCOME: ({ outcome }) => style[OUTCOME_COLOURS[outcome]](outcome),
+      SECTOR: { right: (path) => after(path.sector.takenMs) },
+      LEADS: { right: (path) => after(path.sector.plannedMs) },
+      PLANNED: { right: (path) => after(path.plannedMs) },
+      SENT: { right: (path) => after(path.sentMs) },
+      READY: { right: (path) => after(path.readyMs) },
+      ACTED: { right: (path) => after(path.actedMs) },
+      CLUSTER: { right: (path) => after(path.cluster.foldedMs) },
+      REPORTED: { right: (path) => after(path.sector.reportedMs) },
+      MAIN: { right: (path) => after(path.sector.arrivedMs) },
+    }),
     ...(trace.agentTimes ? [] : [style.yellow("per-agent times are not available")]),
     style.dim(LEGEND),
   ].join("\n");
-}
-
-function cellsOf(
-  { address, outcome, sector, cluster, ...path }: AgentPath,
-  after: (atMs: number | undefined) => string,
-  style: Style,
-): string[] {
-  return [
-    address,
-    styleOutcome(outcome, style),
-    after(sector.takenMs),
-    after(sector.plannedMs),
-    after(path.plannedMs),
-    after(path.sentMs),
-    after(path.readyMs),
-    after(path.actedMs),
-    after(cluster.foldedMs),
-    after(sector.reportedMs),
-    after(sector.arrivedMs),
-  ];
 }
 
 /** Allows negative times, because the clocks of two threads may differ by microseconds. */
@@ -91,20 +74,5 @@ function stateOf(state: OperationTrace["state"], style: Style): string {
       return style.red("cancelled");
     case "mesh-stopped":
       return style.red("the mesh stopped");
-  }
-}
-
-function styleOutcome(outcome: PathOutcome, style: Style): string {
-  switch (outcome) {
-    case "ready":
-    case "acted":
-      return style.green(outcome);
-    case "planned":
-    case "transit":
-    case "skipped":
-      return style.yellow(outcome);
-    case "conflict":
-    case "failed":
-      return style.red(outcome);
   }
 }

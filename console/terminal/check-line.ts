@@ -13,6 +13,16 @@ export interface CheckLine<Grade extends string> {
   readonly cure?: string;
 }
 
+/** The result of a check. The fix is kept only if the grade is not `ok`. */
+export function checkLine<Grade extends string>(
+  name: string,
+  grade: Grade,
+  found: string,
+  fix?: string,
+): CheckLine<Grade> {
+  return { name, grade, found, ...(fix !== undefined && grade !== "ok" && { cure: fix }) };
+}
+
 /** Renders the results with the grade first, so that problems are easy to scan for. */
 export function renderLines<Grade extends string>(
   lines: readonly CheckLine<Grade>[],

@@ -14,25 +14,18 @@ const USAGE_CODES: readonly string[] = [
 ];
 
 /** Exit codes of `mesh-30k`. Usage and configuration errors (64 and 78 in sysexits) share 2, as the fix is alike. */
-export const EXIT: {
-  readonly ok: 0;
-  readonly failure: 1;
-  /** Unknown command or flag, wrong argument, wrong configuration. */
-  readonly usage: 2;
-  /** No mesh is running in the data directory. */
-  readonly unavailable: 69;
-  /** A second SIGINT, or one before there was a mesh to drain. */
-  readonly interrupted: 130;
-  /** A second SIGTERM, or one before there was a mesh to drain. */
-  readonly terminated: 143;
-} = Object.freeze({
+export const EXIT = {
   ok: 0,
   failure: 1,
+  /** Unknown command or flag, wrong argument, wrong configuration. */
   usage: 2,
+  /** No mesh is running in the data directory. */
   unavailable: 69,
+  /** A second SIGINT, or one before there was a mesh to drain. */
   interrupted: 130,
+  /** A second SIGTERM, or one before there was a mesh to drain. */
   terminated: 143,
-});
+} as const;
 
 /** An error with an exit code. `code` is stable and is sent over the control socket. */
 export class ConsoleError extends Error {
@@ -59,6 +52,11 @@ export class UsageError extends ConsoleError {
     this.command = command;
     this.field = field;
   }
+}
+
+/** A {@link UsageError} whose message is `command: problem`. `field` names the invalid argument. */
+export function usageError(command: string, problem: string, field?: string): UsageError {
+  return new UsageError(`${command}: ${problem}`, command, field);
 }
 
 /** Invalid settings. Each problem names the key, the value, what was expected and the source. */

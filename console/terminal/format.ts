@@ -65,6 +65,11 @@ export function formatRatio(value: number | null | undefined): string {
   return isKnown(value) ? value.toFixed(2) : "–";
 }
 
+/** `99.25%`, from a share. Two decimals, because targets such as 99.9% turn on tenths of a percent. */
+export function formatPercent(share: number | null | undefined): string {
+  return isKnown(share) ? `${(share * 100).toFixed(2)}%` : "–";
+}
+
 /** Time of day in UTC, for matching against logs: `14:03:07.123Z`. */
 export function formatMoment(atMs: number | null | undefined): string {
   if (!isKnown(atMs) || atMs <= 0 || atMs > 8_640_000_000_000_000) return "–";

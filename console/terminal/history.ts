@@ -20,7 +20,8 @@ export class History {
       const lines = readFileSync(this.#path, "utf8").split("\n").filter(Boolean);
       const newestFirst = [...new Set(lines.reverse())].slice(0, HISTORY_LINES);
       // Compact the file when it reaches twice the limit.
-      if (lines.length > 2 * HISTORY_LINES) this.#rewrite(newestFirst);
+      if (lines.length > 2 * HISTORY_LINES)
+        writeFileSync(this.#path, `${newestFirst.toReversed().join("\n")}\n`, { mode: 0o600 });
       return newestFirst;
     } catch {
       return [];
@@ -34,10 +35,6 @@ export class History {
     } catch {
       // A read-only home must not disturb a session.
     }
-  }
-
-  #rewrite(newestFirst: readonly string[]): void {
-    writeFileSync(this.#path, `${[...newestFirst].reverse().join("\n")}\n`, { mode: 0o600 });
   }
 }
 

@@ -1,43 +1,37 @@
-/** Boot progress: a line updated in place on a terminal, or a few lines in a log. */
-import type { MeshEvents } from "../../api/mesh/mesh-api.ts";
-import { formatNumber } from "./format.ts";
+/** The progress of long work: a line updated in place on a terminal, or a few lines in a log. */
+
 import type { Output } from "./streams.ts";
 import { Ticker } from "./ticker.ts";
 
 const BAR_WIDTH = 24;
-/** Without a terminal, progress is printed in steps of this many percent. */
-const STEP = 25;
 
-/** Shows the progress of a boot. */
-export class Progress {
-  readonly #out: Output;
-  readonly #ticker: Ticker;
-  #reportedPercent = -1;
+/** Without a terminal, a line is printed every `step` percent, once the work is `beyond` that percentage. */
+const FORMS = {
+  boot: { step: 25, beyond: -1, hasBar: true },
+  simulation: { step: 10, beyond: 0, hasBar: false },
+} as const;
 
-  constructor(out: Output) {
-    this.#out = out;
-    this.#ticker = new Ticker(out);
+/** Shows the progress of a boot or a simulation. */
+export class Progress extends Ticker {
+  readonly #form: (typeof FORMS)[keyof typeof FORMS];
+  #reportedPercent: number;
+
+  constructor(out: Output, of: keyof typeof FORMS) {
+    super(out);
+    this.#form = FORMS[of];
+    this.#reportedPercent = this.#form.beyond;
   }
 
-  /** Handles a progress event. Writes only if the percentage (or its step) has changed. */
-  show({ ready, total }: MeshEvents["progress"]): void {
-    if (total === 0) return;
-    const percent = Math.floor((100 * ready) / total);
-    const counts = `booting: ${formatNumber(ready)} / ${formatNumber(total)} agents`;
-    if (this.#out.isTTY) {
-      if (percent === this.#reportedPercent) return;
-      const filled = Math.floor((percent / 100) * BAR_WIDTH);
-      const bar = "█".repeat(filled) + "░".repeat(BAR_WIDTH - filled);
-      this.#ticker.show(`${bar} ${counts}`);
-      this.#reportedPercent = percent;
-    } else if (Math.floor(percent / STEP) > Math.floor(this.#reportedPercent / STEP)) {
-      this.#out.write(`${counts} (${percent}%)\n`);
-      this.#reportedPercent = percent;
-    }
-  }
-
-  /** Clears the progress line, if one is shown. */
-  done(): void {
-    this.#ticker.done();
+  /** Writes `text` if the percentage, or without a terminal its step, has grown. */
+  advance(done: number, total: number, text: string): void {
+    const { step, hasBar } = this.#form;
+    const percent = Math.floor((100 * Math.min(done, total)) / total);
+    if (!(percent > this.#reportedPercent)) return;
+    const filled = Math.floor((percent / 100) * BAR_WIDTH);
+    const bar = "█".repeat(filled) + "░".repeat(BAR_WIDTH - filled);
+    if (this.out.isTTY) this.show(hasBar ? `${bar} ${text}` : `${text} (${percent}%)`);
+    else if (Math.floor(percent / step) > Math.floor(this.#reportedPercent / step))
+      this.out.write(`${text} (${percent}%)\n`);
+    this.#reportedPercent = percent;
   }
 }

@@ -5,50 +5,30 @@ import { totalDelayMs } from "../../coordination/registry/agent-impedance.ts";
 import { formatMs, formatNumber, formatRatio } from "./format.ts";
 import { shownAddress } from "./names.ts";
 import { type Style, styleState } from "./style.ts";
-import { type Column, table } from "./table.ts";
+import type { Columns } from "./table.ts";
 
 /** A row of the registry. */
 export type AgentRow = ReturnType<Mesh["agents"]>[number];
-
-/** The columns of {@link agentCells}. */
-export const AGENT_COLUMNS: readonly Column[] = Object.freeze([
-  { heading: "AGENT" },
-  { heading: "CLASS" },
-  { heading: "STATE" },
-  { heading: "IMPEDANCE", align: "right" },
-  { heading: "LATENCY", align: "right" },
-  { heading: "PROCESSING", align: "right" },
-  { heading: "QUEUE", align: "right" },
-  { heading: "TOTAL", align: "right" },
-  { heading: "RELIABILITY", align: "right" },
-  { heading: "DRIFT", align: "right" },
-]);
 
 /** The column TOTAL: latency, queued work and processing, in ms. */
 export function delayOf(row: AgentRow): number {
   return totalDelayMs(row.currentLatencyMs, row.currentProcessingMs, row.currentQueueDepth);
 }
 
-/** An agent as cells of a table. */
-export function agentCells(row: AgentRow, style: Style): string[] {
-  return [
-    shownAddress(row.agentId),
-    className(row.agentClass),
-    styleState(row.operationalState, style),
-    formatNumber(row.impedanceScore),
-    formatMs(row.currentLatencyMs),
-    formatMs(row.currentProcessingMs),
-    formatNumber(row.currentQueueDepth),
-    formatMs(delayOf(row)),
-    formatRatio(row.reliabilityScore),
-    formatRatio(row.driftCoefficient),
-  ];
-}
-
-/** A table of agents. */
-export function agentTable(rows: readonly AgentRow[], style: Style): string {
-  const cells = rows.map((row) => agentCells(row, style));
-  return table(AGENT_COLUMNS, cells, "no agents match", style);
+/** The columns of a table of agents. */
+export function agentColumns(style: Style): Columns<AgentRow> {
+  return {
+    AGENT: (row) => shownAddress(row.agentId),
+    CLASS: (row) => className(row.agentClass),
+    STATE: (row) => styleState(row.operationalState, style),
+    IMPEDANCE: { right: (row) => formatNumber(row.impedanceScore) },
+    LATENCY: { right: (row) => formatMs(row.currentLatencyMs) },
+    PROCESSING: { right: (row) => formatMs(row.currentProcessingMs) },
+    QUEUE: { right: (row) => formatNumber(row.currentQueueDepth) },
+    TOTAL: { right: (row) => formatMs(delayOf(row)) },
+    RELIABILITY: { right: (row) => formatRatio(row.reliabilityScore) },
+    DRIFT: { right: (row) => formatRatio(row.driftCoefficient) },
+  };
 }
 
 /** Strips the `CLASS_` prefix: `CLASS_D_GPU` becomes `D_GPU`. */

@@ -50,15 +50,38 @@ export function table(
     .join("\n");
 }
 
-/** Names and values in two columns, one a line; values may have several lines. */
-export function facts(pairs: readonly (readonly [string, string])[], style: Style): string {
-  const width = Math.max(0, ...pairs.map(([name]) => name.length));
-  return pairs
-    .map(([name, value]) => {
-      const [first, ...more] = value.split("\n");
-      const lines = [`${style.dim(name.padEnd(width))}  ${first}`];
-      for (const line of more) lines.push(`${" ".repeat(width)}  ${line}`);
-      return lines.join("\n");
-    })
+/** The text of an item in a column. Numbers are aligned to the `right`. */
+type Cell<Item> = ((item: Item) => string) | { readonly right: (item: Item) => string };
+
+/** Columns by heading, in order. A column that is false is left out. */
+export type Columns<Item> = Readonly<Record<string, Cell<Item> | false>>;
+
+/** A {@link table} with a row for each item. */
+export function tableOf<Item>(
+  items: readonly Item[],
+  none: string,
+  style: Style,
+  columns: Columns<NoInfer<Item>>,
+): string {
+  const shown = Object.entries(columns).flatMap(([heading, cell]) => {
+    if (cell === false) return [];
+    return "right" in cell
+      ? { heading, align: "right" as const, cell: cell.right }
+      : { heading, cell };
+  });
+  const rows = items.map((item) => shown.map(({ cell }) => cell(item)));
+  return table(shown, rows, none, style);
+}
+
+/** A name and its value, which may have several lines. */
+export type Fact = readonly [name: string, value: string | undefined | false];
+
+/** Names and values in two columns, one a line. A fact without a value is left out. */
+export function facts(pairs: readonly Fact[], style: Style): string {
+  const shown = pairs.filter((pair): pair is [string, string] => typeof pair[1] === "string");
+  const width = Math.max(0, ...shown.map(([name]) => name.length));
+  const margin = `\n${" ".repeat(width)}  `;
+  return shown
+    .map(([name, value]) => `${style.dim(name.padEnd(width))}  ${value.replaceAll("\n", margin)}`)
     .join("\n");
 }

@@ -8,7 +8,7 @@ import type { CallToolResult } from "@modelcontextprotocol/sdk/types.js";
 import { afterAll, assert, beforeAll, test } from "vitest";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { readWords } from "../../console/command/arguments.ts";
-import { type Command, changesWith } from "../../console/command/command.ts";
+import type { Command } from "../../console/command/command.ts";
 import { wordsOf } from "../../console/command/words.ts";
 import { Person } from "../support/person.ts";
 import { BIN, environmentOf, Program } from "../support/program.ts";
@@ -205,7 +205,7 @@ async function callTool(name: string, args: Record<string, unknown>): Promise<Re
 /** Calls the tool: a change to the mesh is only made on the second call. */
 async function confirmed({ command, args }: Call): Promise<Result> {
   const first = await callTool(command.name, args);
-  if (!changesWith(command, args)) return first;
+  if (!command.changesWith(args)) return first;
   assert.deepInclude(first.data, { done: false, command: command.name }, first.page);
   return callTool(command.name, { ...args, confirm: first.data.confirm });
 }
@@ -243,7 +243,7 @@ async function amongOthers<T>(name: string, run: (call: Call) => Promise<T>): Pr
   for (const line of before) await repl.type(line);
   const outcome = await run(call);
   // If nothing was changed, there is nothing to undo.
-  if (before.length > 0 || changesWith(call.command, call.args))
+  if (before.length > 0 || call.command.changesWith(call.args))
     for (const line of after) await repl.type(line);
   return outcome;
 }
@@ -288,7 +288,7 @@ async function samePage(name: string, line: string, said: string): Promise<Resul
   if (TOLD[name].drawn) return result;
   let page = said;
   // The data may have changed between two reads: then both read again.
-  const isLook = !changesWith(call.command, call.args);
+  const isLook = !call.command.changesWith(call.args);
   for (
     let again = 5;
     isLook && again > 0 && `${still(page)}` !== `${still(result.page)}`;

@@ -3,7 +3,7 @@ import assert from "node:assert";
 import { resolve } from "node:path";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { readWords } from "../../console/command/arguments.ts";
-import { type Command, changesWith } from "../../console/command/command.ts";
+import type { Command } from "../../console/command/command.ts";
 import { wordsOf } from "../../console/command/words.ts";
 import { understand } from "../../console/grammar/understand.ts";
 import { readArrivalTime } from "../../coordination/planning/arrival-time.ts";
@@ -97,7 +97,7 @@ function reading(command: Command, given: Values): Reading {
     if (value === DEFAULTS[command.name]?.[name] || value === null || value === undefined) continue;
     args[name] = canonicalValue(name, value);
   }
-  return { command: command.name, args, changes: changesWith(command, given) };
+  return { command: command.name, args, changes: command.changesWith(given) };
 }
 
 export function expected(typed: string): Expected {

@@ -4,13 +4,21 @@ import { DEAD_LETTER_REASONS } from "../../../api/mesh/dead-letter-reasons.ts";
 import type { DeadLetter, DeadLetters } from "../../../api/mesh/mesh-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { briefly, type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choiceArgument, choiceOption, countOption } from "../../command/parameters.ts";
-import { flag, text, wholeNumber } from "../../command/values.ts";
+import {
+  addressOption,
+  argument,
+  choiceArgument,
+  choiceOption,
+  countOption,
+  flagOption,
+  textOption,
+} from "../../command/parameters.ts";
+import { wholeNumber } from "../../command/values.ts";
 import { renderSilence, type Silence, silenceOf } from "../../reports/silent-nodes.ts";
-import { ConsoleError, UsageError } from "../../terminal/exit.ts";
+import { ConsoleError } from "../../terminal/exit.ts";
 import { formatCount, formatDuration, formatMoment, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
-import { type Column, table } from "../../terminal/table.ts";
+import { tableOf } from "../../terminal/table.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
 const ACTIONS = ["list", "summary", "replay"] as const;
@@ -21,16 +29,6 @@ type Outcome =
   | { readonly replayed: number; readonly accepted: boolean }
   | { readonly counts: Awaited<ReturnType<DeadLetters["replayAll"]>> };
 
-const COLUMNS: readonly Column[] = [
-  { heading: "ID", align: "right" },
-  { heading: "AT" },
-  { heading: "REASON" },
-  { heading: "TARGET" },
-  { heading: "FROM" },
-  { heading: "PRIORITY", align: "right" },
-  { heading: "MESSAGE" },
-];
-
 /** `dead-letters [list|summary|replay [ID]]`. */
 export const deadLettersCommand: MeshCommand = meshCommand({
   name: "dead-letters",
@@ -40,28 +38,19 @@ export const deadLettersCommand: MeshCommand = meshCommand({
     "oldest first. Exit code 1 if any of them remains. List them first with the same filter.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default), summary, or replay with an id or a filter"),
-    id: {
-      schema: wholeNumber(0, Number.MAX_SAFE_INTEGER).optional(),
-      help: "the dead letter to replay",
-      place: "positional",
-    },
-    node: {
-      schema: text("the name of a node").optional(),
-      help: "node that holds the dead letters to replay (default: this node for an id, else all)",
-      value: "name",
-    },
+    id: argument(wholeNumber(0, Number.MAX_SAFE_INTEGER).optional(), "the dead letter to replay"),
+    node: textOption(
+      "name",
+      "the name of a node",
+      "node that holds the dead letters to replay (default: this node for an id, else all)",
+    ),
     reason: choiceOption(
       "reason",
       DEAD_LETTER_REASONS,
       `filter by reason: ${DEAD_LETTER_REASONS.join(", ")}`,
     ),
-    target: {
-      schema: text("an address").optional(),
-      help: "filter by target address, or by kind: lamp:*",
-      value: "address",
-      complete: "address",
-    },
-    all: { schema: flag().optional(), help: "replay every dead letter" },
+    target: addressOption("an address", "filter by target address, or by kind: lamp:*"),
+    all: flagOption("replay every dead letter"),
     limit: countOption(
       1,
       1_000_000,
@@ -77,19 +66,13 @@ export const deadLettersCommand: MeshCommand = meshCommand({
   changes: ({ action }) => action === "replay",
   touches: () => null,
   find: ({ deadLetters }, { id, node }) => id !== undefined && checkKnown(deadLetters, id, node),
-  check: ({ action, id, all = false, reason, target, node }) => {
+  check: ({ action, id, all = false, reason, target, node }, refuse) => {
     const isChosen = (id ?? reason ?? target ?? node) !== undefined;
-    if (action === "replay" && !isChosen && !all) {
-      const text = "dead-letters: replay needs an <id>, a filter such as --target, or --all";
-      throw new UsageError(text, "dead-letters", "id");
-    }
-    if (all && (action !== "replay" || isChosen)) {
-      const text = "dead-letters: --all applies only to replay, without an <id> or a filter";
-      throw new UsageError(text, "dead-letters", "all");
-    }
-    if (action !== "replay" && id !== undefined) {
-      throw new UsageError("dead-letters: an <id> applies only to replay", "dead-letters", "id");
-    }
+    if (action === "replay" && !isChosen && !all)
+      refuse("replay needs an <id>, a filter such as --target, or --all", "id");
+    if (all && (action !== "replay" || isChosen))
+      refuse("--all applies only to replay, without an <id> or a filter", "all");
+    if (action !== "replay" && id !== undefined) refuse("an <id> applies only to replay", "id");
   },
   run: async ({ mesh }, { action, id, node, reason, target, limit }): Promise<Outcome> => {
     if (id !== undefined) {
@@ -122,14 +105,18 @@ function checkKnown(letters: DeadLetters, id: number, node: string | undefined):
 function renderOutcome(outcome: Outcome, style: Style): string {
   if ("letters" in outcome) {
     const { letters } = outcome;
-    const hasNodes = letters.some(({ node }) => node !== undefined);
-    // Ids are unique only per node.
-    const columns = hasNodes ? [{ heading: "NODE" }, ...COLUMNS] : COLUMNS;
-    const rows = letters.map((letter) => [
-      ...(hasNodes ? [letter.node ?? ""] : []),
-      ...letterCells(letter),
-    ]);
-    return renderSilence(table(columns, rows, "no dead letters", style), outcome, style);
+    const page = tableOf(letters, "no dead letters", style, {
+      // Ids are unique only per node.
+      NODE: letters.some(({ node }) => node !== undefined) && (({ node }) => node ?? ""),
+      ID: { right: ({ id }) => String(id) },
+      AT: ({ atMs }) => formatMoment(atMs),
+      REASON: ({ reason }) => reason,
+      TARGET: ({ target }) => target,
+      FROM: ({ sender }) => sender ?? "outside",
+      PRIORITY: { right: ({ priority }) => String(priority) },
+      MESSAGE: ({ message }) => (message === undefined ? "–" : escapeControls(briefly(message))),
+    });
+    return renderSilence(page, outcome, style);
   }
   if ("summary" in outcome)
     return renderSilence(renderSummary(outcome.summary, style), outcome, style);
@@ -145,28 +132,11 @@ function renderOutcome(outcome: Outcome, style: Style): string {
     : `dead letter ${outcome.replayed}: ${style.red("refused again")}; it stays in the list`;
 }
 
-function letterCells(letter: DeadLetter): string[] {
-  return [
-    String(letter.id),
-    formatMoment(letter.atMs),
-    letter.reason,
-    letter.target,
-    letter.sender ?? "outside",
-    String(letter.priority),
-    letter.message === undefined ? "–" : escapeControls(briefly(letter.message)),
-  ];
-}
-
 function renderSummary(summary: ReturnType<DeadLetters["summary"]>, style: Style): string {
-  const columns: Column[] = [
-    { heading: "REASON" },
-    { heading: "SINCE START", align: "right" },
-    { heading: `LAST ${formatDuration(summary.windowMs)}`, align: "right" },
-  ];
-  const rows = DEAD_LETTER_REASONS.map((reason) => [
-    reason,
-    formatNumber(summary.total[reason] ?? 0),
-    formatNumber(summary.window[reason] ?? 0),
-  ]);
-  return table(columns, rows, "", style);
+  const { total, window, windowMs } = summary;
+  return tableOf(DEAD_LETTER_REASONS, "", style, {
+    REASON: (reason) => reason,
+    "SINCE START": { right: (reason) => formatNumber(total[reason] ?? 0) },
+    [`LAST ${formatDuration(windowMs)}`]: { right: (reason) => formatNumber(window[reason] ?? 0) },
+  });
 }

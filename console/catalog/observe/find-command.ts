@@ -2,9 +2,10 @@
 
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Match, Where } from "../../../api/named/queries.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { countOption } from "../../command/parameters.ts";
-import { anything, flag, text } from "../../command/values.ts";
+import { argument, countOption, flagOption, textOption } from "../../command/parameters.ts";
+import { anything, text } from "../../command/values.ts";
 import { ambiguousFields, type Probe, whereOf, whereOfWords } from "../../command/where.ts";
 import type { Style } from "../../terminal/style.ts";
 import { table } from "../../terminal/table.ts";
@@ -23,11 +24,7 @@ export const findCommand: MeshCommand = meshCommand({
     "A condition is a field, one of = < <= > >=, and a value. Repeat = for a field to allow several values. " +
     "In a shell, quote a condition with < or >.",
   parameters: {
-    kind: {
-      schema: text("the name of a kind"),
-      help: "a kind that has an index",
-      place: "positional",
-    },
+    kind: argument(text("the name of a kind"), "a kind that has an index"),
     where: {
       schema: anything("conditions such as status=open").optional(),
       help: "conditions such as status=open, or the JSON object that mesh.find takes",
@@ -38,12 +35,8 @@ export const findCommand: MeshCommand = meshCommand({
         return ambiguousFields(words).length > 0 ? [...words] : where;
       },
     },
-    orderBy: {
-      schema: text("the name of a field").optional(),
-      help: "sort by this field",
-      value: "field",
-    },
-    reverse: { schema: flag().optional(), help: "sort downwards" },
+    orderBy: textOption("field", "the name of a field", "sort by this field"),
+    reverse: flagOption("sort downwards"),
     limit: countOption(1, 10_000, "maximum number of agents to list (default: 100)"),
   },
   examples: [
@@ -68,12 +61,7 @@ export const findCommand: MeshCommand = meshCommand({
     };
     const isWritten = typeof where === "string" || Array.isArray(where);
     const conditions = isWritten ? await whereOf(where, has) : (where as Where);
-    const options = {
-      ...(orderBy !== undefined && { orderBy }),
-      reverse,
-      limit: limit + 1,
-      signal,
-    };
+    const options = { ...defined({ orderBy }), reverse, limit: limit + 1, signal };
     const matches: Found["matches"][number][] = [];
     for await (const { key, fields } of mesh.named.find(kind, conditions, options))
       matches.push({ address: `${kind}:${key}`, key, fields });

@@ -4,23 +4,11 @@ import type { RecordedOperation } from "../../../api/services/trace-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { countOption } from "../../command/parameters.ts";
 import { formatDuration, formatMoment, formatNumber } from "../../terminal/format.ts";
-import { type Column, table } from "../../terminal/table.ts";
+import { tableOf } from "../../terminal/table.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
 const MAX_OPERATIONS = 10_000;
 const DEFAULT = 50;
-const COLUMNS: readonly Column[] = [
-  { heading: "ENDED" },
-  { heading: "OPERATION" },
-  { heading: "VERB" },
-  { heading: "STRATEGY" },
-  { heading: "TOOK", align: "right" },
-  { heading: "READY", align: "right" },
-  { heading: "OF", align: "right" },
-  { heading: "SKIPPED", align: "right" },
-  { heading: "END" },
-  { heading: "NODE" },
-];
 
 /** What `history --json` prints. */
 interface Outcome {
@@ -47,20 +35,16 @@ export const historyCommand: MeshCommand = meshCommand({
   withoutMesh: (_dataDir, { limit = DEFAULT }, { readLog }) =>
     readLog(async (log) => ({ operations: await log.operations(limit) })),
   render: ({ operations }, style) =>
-    table(COLUMNS, operations.map(cells), "no finished operations", style),
+    tableOf(operations, "no finished operations", style, {
+      ENDED: (one) => formatMoment(one.endedMs),
+      OPERATION: (one) => escapeControls(one.operationId),
+      VERB: (one) => one.verb,
+      STRATEGY: (one) => one.strategy,
+      TOOK: { right: (one) => formatDuration(one.endedMs - one.createdMs) },
+      READY: { right: (one) => formatNumber(one.ready) },
+      OF: { right: (one) => formatNumber(one.selected) },
+      SKIPPED: { right: (one) => formatNumber(one.skipped) },
+      END: (one) => one.end,
+      NODE: (one) => escapeControls(one.elsewhere ?? "–"),
+    }),
 });
-
-function cells(one: RecordedOperation): string[] {
-  return [
-    formatMoment(one.endedMs),
-    escapeControls(one.operationId),
-    one.verb,
-    one.strategy,
-    formatDuration(one.endedMs - one.createdMs),
-    formatNumber(one.ready),
-    formatNumber(one.selected),
-    formatNumber(one.skipped),
-    one.end,
-    escapeControls(one.elsewhere ?? "–"),
-  ];
-}

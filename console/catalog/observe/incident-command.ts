@@ -1,10 +1,12 @@
 /** `incident`: runs the automatable steps of the runbook for an unresponsive sector. */
+
 import { systemClock } from "../../../platform/clock.ts";
-import { type Command, type MeshCommand, meshCommand } from "../../command/command.ts";
-import { flag, text } from "../../command/values.ts";
+import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { addressArgument, flagOption } from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
 import { writtenCommand } from "../../command/written-command.ts";
 import { type Finding, type Proposal, walkRunbook } from "../../reports/incident-runbook.ts";
-import { errorMessageOf, UsageError } from "../../terminal/exit.ts";
+import { errorMessageOf } from "../../terminal/exit.ts";
 import { type Style, styleState } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
@@ -45,23 +47,14 @@ export const incidentCommand: MeshCommand = meshCommand({
     "Read-only steps run immediately. Steps that change the mesh are printed as commands, and run only with " +
     "--yes. Decisions that need a person are printed as questions. Exit code 1 while the sector needs attention.",
   parameters: {
-    target: {
-      schema: text("an address such as sector-12"),
-      help: "the sector",
-      place: "positional",
-      complete: "address",
-    },
-    yes: { schema: flag().optional(), help: "also run the steps that change the mesh" },
+    target: addressArgument(text("an address such as sector-12"), "the sector"),
+    yes: flagOption("also run the steps that change the mesh"),
   },
   examples: ["incident sector-12", "incident sector-12 --yes"],
   changes: ({ yes }) => yes === true,
-  check: ({ target }) => {
-    if (/^sector-\d+$/.test(target)) return;
-    const got = JSON.stringify(target);
-    throw new UsageError(
-      `incident: target: expected a sector such as sector-12, got ${got}`,
-      "incident",
-    );
+  check: ({ target }, refuse) => {
+    if (!/^sector-\d+$/.test(target))
+      refuse(`target: expected a sector such as sector-12, got ${JSON.stringify(target)}`);
   },
   run: async (
     { mesh, tell, perform, commands, signal },
@@ -69,13 +62,15 @@ export const incidentCommand: MeshCommand = meshCommand({
   ): Promise<IncidentReport> => {
     const run = async (proposal: Proposal): Promise<IncidentCommand> => {
       signal.throwIfAborted();
-      const shown = shownCommand(commands, proposal);
+      const { command, args, why } = proposal;
+      const known = commands.find(({ name }) => name === command);
+      const typed = known === undefined ? command : writtenCommand(known, args);
+      const shown = { typed, command, arguments: args, why };
       if (proposal.person) return { ...shown, state: "person" };
       if (yes !== true) return { ...shown, state: "wanted" };
-      tell?.(shown.typed);
+      tell?.(typed);
       try {
-        const data = await perform(proposal.command, { ...proposal.args });
-        const known = commands.find(({ name }) => name === proposal.command);
+        const data = await perform(command, { ...args });
         const missed = known?.needs === "mesh" && known.failed(data);
         return missed
           ? { ...shown, state: "failed", error: "the command ran but did not succeed" }
@@ -85,8 +80,13 @@ export const incidentCommand: MeshCommand = meshCommand({
       }
     };
     const steps: IncidentStep[] = [];
-    for await (const finding of walkRunbook(mesh, target, () => systemClock.nowMs()))
-      steps.push(await stepOf(finding, run));
+    for await (const finding of walkRunbook(mesh, target, () => systemClock.nowMs())) {
+      const { step, state, found, proposals = [], decide = [] } = finding;
+      const done: IncidentCommand[] = [];
+      // Run in order, so that a target is isolated before it is restarted.
+      for (const proposal of proposals) done.push(await run(proposal));
+      steps.push({ step, state, found, commands: done, decide });
+    }
     return {
       target,
       atMs: systemClock.nowMs(),
@@ -106,25 +106,6 @@ export function isIncidentReport(data: unknown): data is IncidentReport {
   return typeof data === "object" && data !== null && "steps" in data && "resolved" in data;
 }
 
-async function stepOf(
-  { step, state, found, proposals, decide }: Finding,
-  run: (proposal: Proposal) => Promise<IncidentCommand>,
-): Promise<IncidentStep> {
-  const commands: IncidentCommand[] = [];
-  // Run in order, so that a target is isolated before it is restarted.
-  for (const proposal of proposals) commands.push(await run(proposal));
-  return { step, state, found, commands, decide };
-}
-
-function shownCommand(
-  table: readonly Command[],
-  { command, args, why }: Proposal,
-): Omit<IncidentCommand, "state" | "error"> {
-  const known = table.find(({ name }) => name === command);
-  const typed = known === undefined ? command : writtenCommand(known, args);
-  return { typed, command, arguments: args, why };
-}
-
 function renderIncident({ steps, resolved, target }: IncidentReport, style: Style): string {
   const lines = steps.flatMap(({ step, state, found, commands, decide }) => [
     `${style.bold(step)}  ${styleState(state, style)}`,
@@ -139,20 +120,14 @@ function renderIncident({ steps, resolved, target }: IncidentReport, style: Styl
 }
 
 const STATE_WORDS = {
-  wanted: "proposed",
-  person: "manual",
-  done: "done",
-  failed: "failed",
+  wanted: ["proposed", "yellow"],
+  person: ["manual", "yellow"],
+  done: ["done", "green"],
+  failed: ["failed", "red"],
 } as const;
 
 function commandLines({ typed, why, state, error }: IncidentCommand, style: Style): string[] {
-  const word = STATE_WORDS[state];
-  const styled =
-    state === "done"
-      ? style.green(word)
-      : state === "failed"
-        ? style.red(word)
-        : style.yellow(word);
-  const line = `  ${styled} ${style.cyan(typed)}  (${why})`;
+  const [word, colour] = STATE_WORDS[state];
+  const line = `  ${style[colour](word)} ${style.cyan(typed)}  (${why})`;
   return error === undefined ? [line] : [line, `    ${escapeControls(error)}`];
 }

@@ -5,9 +5,15 @@ import { splitCamelCase } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceOption } from "../../command/parameters.ts";
 import { renderSilence, type Silence, silenceOf } from "../../reports/silent-nodes.ts";
-import { formatDuration, formatMs, formatNumber, isKnown } from "../../terminal/format.ts";
+import {
+  formatDuration,
+  formatMs,
+  formatNumber,
+  formatPercent,
+  isKnown,
+} from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
-import { type Column, table } from "../../terminal/table.ts";
+import { tableOf } from "../../terminal/table.ts";
 
 /** A KPI, also as JSON has it. */
 interface Indicator extends Omit<Kpi, "value" | "met"> {
@@ -26,15 +32,6 @@ interface Span extends Indicators {
 
 const SPANS = ["hour", "day", "operation"] as const;
 const MEMBERS = { hour: "hourly", day: "daily", operation: "operations" } as const;
-
-const COLUMNS: readonly Column[] = [
-  { heading: "INDICATOR" },
-  { heading: "VALUE", align: "right" },
-  { heading: "TARGET", align: "right" },
-  { heading: "MET" },
-  { heading: "MEASURED", align: "right" },
-  { heading: "SKIPPED", align: "right" },
-];
 
 /** `kpis [--by hour|day|operation]`. */
 export const kpisCommand: MeshCommand = meshCommand({
@@ -79,36 +76,31 @@ function renderPresent(kpis: Indicators, style: Style): string {
 
 /** All indicators against their targets. */
 export function kpiTable(kpis: Indicators, style: Style): string {
-  const rows = indicatorsOf(kpis).map(([name, indicator]) => [
-    splitCamelCase(name, " "),
-    figure(indicator),
-    target(indicator),
-    met(indicator, style),
-    measured(name, indicator),
-    skipped(indicator),
-  ]);
-  return table(COLUMNS, rows, "this mesh does not record KPIs", style);
+  return tableOf(indicatorsOf(kpis), "this mesh does not record KPIs", style, {
+    INDICATOR: ([name]) => splitCamelCase(name, " "),
+    VALUE: { right: ([, indicator]) => figure(indicator) },
+    TARGET: { right: ([, indicator]) => target(indicator) },
+    MET: ([, indicator]) => met(indicator, style),
+    MEASURED: { right: ([name, indicator]) => measured(name, indicator) },
+    SKIPPED: { right: ([, indicator]) => formatPercent(indicator.skippedShare) },
+  });
 }
 
 function renderHistory(spans: readonly Span[], by: (typeof SPANS)[number], style: Style): string {
-  const names = indicatorsOf(spans[0] ?? {}).map(([name]) => name);
-  const columns: Column[] = [
-    { heading: by === "operation" ? "ENDED" : "FROM" },
-    ...(by === "operation" ? [{ heading: "KIND" }] : []),
-    ...names.map((name) => ({
-      heading: splitCamelCase(name, " ").toUpperCase(),
-      align: "right" as const,
-    })),
-    { heading: "SKIPPED", align: "right" },
-  ];
-  const rows = spans.map((span) => [
-    moment(span.fromMs ?? span.endedMs),
-    ...(by === "operation" ? [span.kind ?? "–"] : []),
-    ...names.map((name) => coloured(span[name] as Indicator, style)),
+  const figures = indicatorsOf(spans[0] ?? {}).map(
+    ([name]) =>
+      [
+        splitCamelCase(name, " ").toUpperCase(),
+        { right: (span: Span) => coloured(span[name] as Indicator, style) },
+      ] as const,
+  );
+  return tableOf(spans, "nothing has been measured yet", style, {
+    [by === "operation" ? "ENDED" : "FROM"]: (span: Span) => moment(span.fromMs ?? span.endedMs),
+    KIND: by === "operation" && ((span) => span.kind ?? "–"),
+    ...Object.fromEntries(figures),
     // The conflict rate is over every kind of operation.
-    skipped(span.conflictRate as Indicator | undefined),
-  ]);
-  return table(columns, rows, "nothing has been measured yet", style);
+    SKIPPED: { right: (span) => formatPercent((span.conflictRate as Indicator)?.skippedShare) },
+  });
 }
 
 /** Names of the indicators that have been measured and miss their targets. */
@@ -126,14 +118,7 @@ function indicatorsOf(kpis: Indicators): [name: string, indicator: Indicator][] 
 }
 
 function figure({ unit, value }: Indicator): string {
-  if (!isKnown(value)) return "–";
-  // Two decimals, because targets such as 99.9% turn on tenths of a percent.
-  return unit === "share" ? `${(value * 100).toFixed(2)}%` : formatMs(value);
-}
-
-function skipped(indicator: Indicator | undefined): string {
-  const share = indicator?.skippedShare;
-  return isKnown(share) ? `${(share * 100).toFixed(2)}%` : "–";
+  return unit === "share" ? formatPercent(value) : formatMs(value);
 }
 
 function target({ unit, sense, target: wanted }: Indicator): string {

@@ -5,9 +5,14 @@ import { systemClock } from "../../../platform/clock.ts";
 import { RECENT_LINES } from "../../../platform/logging/recent-log.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { DAY_MS } from "../../command/message.ts";
-import { choiceOption, countOption, durationOption } from "../../command/parameters.ts";
+import {
+  addressArgument,
+  choiceOption,
+  countOption,
+  durationOption,
+  textOption,
+} from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
-import { UsageError } from "../../terminal/exit.ts";
 import { formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { escapeControls, escapeLines } from "../../terminal/text-width.ts";
@@ -25,19 +30,13 @@ export const logsCommand: MeshCommand = meshCommand({
     "above, wherever the log is written. Lines over 4 KiB are truncated. Each node has its own log. Lines can " +
     "contain stack traces and agent data, so this command needs the operate role. `watch logs` follows the log.",
   parameters: {
-    about: {
-      schema: text("an address or a worker such as worker-1").optional(),
-      help: "only lines that name this agent, cluster, sector or worker",
-      place: "positional",
-      complete: "address",
-    },
+    about: addressArgument(
+      text("an address or a worker such as worker-1").optional(),
+      "only lines that name this agent, cluster, sector or worker",
+    ),
     level: choiceOption("level", LEVELS, `only this level and above: ${LEVELS.join(", ")}`),
     since: durationOption(1, 366 * DAY_MS, "only lines newer than this, such as 5m"),
-    grep: {
-      schema: text("some text").optional(),
-      help: "only lines that contain this text, ignoring case",
-      value: "text",
-    },
+    grep: textOption("text", "some text", "only lines that contain this text, ignoring case"),
     limit: countOption(
       1,
       RECENT_LINES,
@@ -47,11 +46,10 @@ export const logsCommand: MeshCommand = meshCommand({
   examples: ["logs", "logs --level warn --since 10m", "logs sector-7/cluster-4 --grep timeout"],
   changes: false,
   leastRole: "operate",
-  check: ({ about }) => {
+  check: ({ about }, refuse) => {
     if (about === undefined || ADDRESS.test(about)) return;
-    throw new UsageError(
-      `logs: about: expected an address or a worker, got ${JSON.stringify(about)}; --grep searches for text`,
-      "logs",
+    refuse(
+      `about: expected an address or a worker, got ${JSON.stringify(about)}; --grep searches for text`,
       "about",
     );
   },

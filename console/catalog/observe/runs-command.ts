@@ -3,8 +3,15 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { RunDetails, RunEntry, RunSummary, Runs } from "../../../api/named/runs.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choice, text, wholeNumber } from "../../command/values.ts";
-import { UsageError } from "../../terminal/exit.ts";
+import {
+  addressArgument,
+  choiceArgument,
+  choiceOption,
+  countOption,
+  textArgument,
+} from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
+import { usageError } from "../../terminal/exit.ts";
 import { formatCount, formatDuration, formatMoment } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { table } from "../../terminal/table.ts";
@@ -26,34 +33,11 @@ export const runsCommand: MeshCommand = meshCommand({
     "The id may be left out if the agent has one run. A cancelled run gets MESH_CANCELLED, and can compensate. " +
     "If it has failed again after that, a second cancel deletes it. A replay skips what is final in the history.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS).optional(),
-      help: "list (default), show, cancel or replay",
-      place: "positional",
-      complete: ACTIONS,
-    },
-    agent: {
-      schema: text("kind:key").optional(),
-      help: "a named agent, or for list a kind",
-      place: "positional",
-      complete: "address",
-    },
-    id: {
-      schema: text("the id of a run").optional(),
-      help: "one of its runs",
-      place: "positional",
-    },
-    status: {
-      schema: choice(STATUSES).optional(),
-      help: `filter by status: ${STATUSES.join(", ")}`,
-      value: "status",
-      complete: STATUSES,
-    },
-    limit: {
-      schema: wholeNumber(1, 10_000).optional(),
-      help: "maximum number of runs to list (default: 100)",
-      value: "N",
-    },
+    action: choiceArgument(ACTIONS, "list (default), show, cancel or replay"),
+    agent: addressArgument(text("kind:key").optional(), "a named agent, or for list a kind"),
+    id: textArgument("the id of a run", "one of its runs"),
+    status: choiceOption("status", STATUSES, `filter by status: ${STATUSES.join(", ")}`),
+    limit: countOption(1, 10_000, "maximum number of runs to list (default: 100)"),
   },
   examples: [
     "runs",
@@ -64,11 +48,10 @@ export const runsCommand: MeshCommand = meshCommand({
   changes: ({ action }) => action === "cancel" || action === "replay",
   touches: () => null,
   find: (mesh, { agent = "", id }) => idOf(runsOf(mesh), agent, id),
-  check: ({ action = "list", agent, id }) => {
-    if (action === "list" && id !== undefined)
-      throw new UsageError("runs: list takes no <id>; use show", "runs", "id");
+  check: ({ action = "list", agent, id }, refuse) => {
+    if (action === "list" && id !== undefined) refuse("list takes no <id>; use show", "id");
     if (action !== "list" && agent?.includes(":") !== true)
-      throw new UsageError(`runs: ${action} needs an <agent>, such as order:o-1`, "runs", "agent");
+      refuse(`${action} needs an <agent>, such as order:o-1`, "agent");
   },
   run: async (
     { mesh },
@@ -107,11 +90,7 @@ async function idOf(runs: Runs, agent: string, id: string | undefined): Promise<
   const found = own.filter((run) => (id ?? run.id) === run.id);
   if (found.length === 1) return found[0].id;
   if (found.length > 1)
-    throw new UsageError(
-      `runs: ${agent} has ${found.length} runs; give the <id> of one`,
-      "runs",
-      "id",
-    );
+    throw usageError("runs", `${agent} has ${found.length} runs; give the <id> of one`, "id");
   const which = id === undefined ? "" : ` ${JSON.stringify(id)}`;
   throw new MeshError("MESH_RUN_NOT_FOUND", `${agent} has no run${which}; it may have ended`);
 }
@@ -127,7 +106,7 @@ function renderList(runs: readonly RunSummary[], hasMore: boolean, style: Style)
     ...[String(run.failures), run.error ?? "–"],
   ]);
   const more = hasMore ? "\nthere are more runs; name a kind or raise --limit" : "";
-  return tableOf(columns, rows, "no runs", style) + more;
+  return escapedTable(columns, rows, "no runs", style) + more;
 }
 
 function renderRun(run: RunDetails, style: Style): string {
@@ -147,16 +126,12 @@ function renderRun(run: RunDetails, style: Style): string {
     entry.error ?? entry.result ?? "–",
   ];
   const columns = ["AT", "TOOK", "AWAITED", "ATTEMPTS", "KEPT", "OUTCOME"];
-  const history = tableOf(columns, run.history.map(cellsOf), "no history yet", style);
+  const history = escapedTable(columns, run.history.map(cellsOf), "no history yet", style);
   return `${lines.map(escapeControls).join("\n")}\n\n${history}`;
 }
 
-function tableOf(headings: string[], rows: string[][], empty: string, style: Style): string {
+function escapedTable(headings: string[], rows: string[][], empty: string, style: Style): string {
   const columns = headings.map((heading) => ({ heading }));
-  return table(
-    columns,
-    rows.map((row) => row.map(escapeControls)),
-    empty,
-    style,
-  );
+  const escaped = rows.map((row) => row.map(escapeControls));
+  return table(columns, escaped, empty, style);
 }

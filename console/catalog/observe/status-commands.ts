@@ -1,8 +1,13 @@
 /** Commands that show the whole mesh: status, tree, top. They read only shared memory. */
 
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choiceOption, countOption } from "../../command/parameters.ts";
-import { group, text } from "../../command/values.ts";
+import {
+  addressArgument,
+  addressOption,
+  choiceOption,
+  countOption,
+} from "../../command/parameters.ts";
+import { group } from "../../command/values.ts";
 import { kindsOf } from "../../reports/kind-counts.ts";
 import { type PlaceReport, placeReport, renderPlace } from "../../reports/place-report.ts";
 import { renderStatus, type StatusDocument, statusDocument } from "../../reports/status.ts";
@@ -16,19 +21,16 @@ import {
   topFrame,
 } from "../../reports/top-frame.ts";
 import { renderTree, type TreeNode, treeOf } from "../../reports/tree.ts";
-import { UsageError } from "../../terminal/exit.ts";
 
 /** `status [target]`: the status box of the mesh, or a report on one sector or cluster. */
 export const statusCommand: MeshCommand = meshCommand({
   name: "status",
   help: "Show the status of the mesh, a sector or a cluster: agents, impedance, conflicts, anomalies.",
   parameters: {
-    target: {
-      schema: group().optional(),
-      help: "a sector or cluster; 7 and 7/4 also work (default: the whole mesh)",
-      place: "positional",
-      complete: "address",
-    },
+    target: addressArgument(
+      group().optional(),
+      "a sector or cluster; 7 and 7/4 also work (default: the whole mesh)",
+    ),
   },
   examples: ["status", "status --json", "status sector-7"],
   changes: false,
@@ -47,12 +49,10 @@ export const treeCommand: MeshCommand = meshCommand({
   details:
     "Without an address, shows the sectors. For a sector it shows the clusters, and for a cluster the agents.",
   parameters: {
-    address: {
-      schema: group().optional(),
-      help: "root of the tree; 7 and 7/4 also work (default: the whole mesh)",
-      place: "positional",
-      complete: "address",
-    },
+    address: addressArgument(
+      group().optional(),
+      "root of the tree; 7 and 7/4 also work (default: the whole mesh)",
+    ),
     depth: countOption(1, 3, "levels to show below it (default: 1)"),
   },
   examples: ["tree", "tree sector-7 --depth 2", "tree sector-7/cluster-4"],
@@ -84,21 +84,19 @@ export const topCommand: MeshCommand = meshCommand({
       TOP_SORTS,
       "column to sort by, worst first, such as queue (default: total)",
     ),
-    within: {
-      schema: text("an address such as sector-7 or sector-7/cluster-4").optional(),
-      help: "only this sector, cluster or kind (lamp:*)",
-      value: "address",
-      complete: "address",
-    },
+    within: addressOption(
+      "an address such as sector-7 or sector-7/cluster-4",
+      "only this sector, cluster or kind (lamp:*)",
+    ),
     limit: countOption(1, 1_000, "lines to list (default: what fits on the screen)"),
   },
   examples: ["top", "top --sort queue --within sector-7", "top --per sector --sort handled"],
   changes: false,
-  check: ({ per = "agent", sort }) => {
+  check: ({ per = "agent", sort }, refuse) => {
     const sorts = sortsOf(per);
     if (sort === undefined || sorts.includes(sort)) return;
     const expected = `expected, per ${per}, one of ${sorts.join(", ")}`;
-    throw new UsageError(`top: sort: ${expected}, got ${JSON.stringify(sort)}`, "top", "sort");
+    refuse(`sort: ${expected}, got ${JSON.stringify(sort)}`, "sort");
   },
   run: ({ mesh, watch }, args) =>
     watch?.isWatch === true ? topFrame(mesh, args) : measuredFrame(mesh, args),

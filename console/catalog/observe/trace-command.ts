@@ -3,21 +3,21 @@
 import type { Hop, OperationTrace, Trace } from "../../../api/services/trace-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { countOption } from "../../command/parameters.ts";
+import { addressArgument, addressOption, countOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import { renderOperationTrace } from "../../reports/trace-page.ts";
-import { UsageError } from "../../terminal/exit.ts";
 import { formatMoment, formatMs } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
-import { type Column, table } from "../../terminal/table.ts";
+import type { Columns } from "../../terminal/table.ts";
+import { tableOf } from "../../terminal/table.ts";
 
-const COLUMNS: readonly Column[] = [
-  { heading: "SENT" },
-  { heading: "AFTER", align: "right" },
-  { heading: "FROM" },
-  { heading: "TO" },
-  { heading: "MESSAGE" },
-];
+const COLUMNS: Columns<Hop> = {
+  SENT: (hop) => formatMoment(Math.round(hop.sentMs)),
+  AFTER: { right: (hop) => formatMs(hop.afterMs) },
+  FROM: (hop) => hop.from,
+  TO: (hop) => hop.to,
+  MESSAGE: (hop) => hop.messageId,
+};
 
 /** Maximum of `--limit`. */
 const MAX_PATHS = 10_000;
@@ -33,23 +33,19 @@ export const traceCommand: MeshCommand = meshCommand({
     "given by id or as `last`, shows the slowest paths from the orchestrator to sector, cluster and agent and " +
     "back, timed from the operation's start. Running operations and the last 60 finished ones can be traced.",
   parameters: {
-    target: {
-      schema: text("an address, or the id of a message or an operation"),
-      help: "an agent, a message such as sector-1/cluster-1/agent-1#4711, an operation's id, or last",
-      place: "positional",
-      complete: "address",
-    },
+    target: addressArgument(
+      text("an address, or the id of a message or an operation"),
+      "an agent, a message such as sector-1/cluster-1/agent-1#4711, an operation's id, or last",
+    ),
     limit: countOption(
       1,
       MAX_PATHS,
       "for an operation: number of paths, slowest first (default: 20)",
     ),
-    within: {
-      schema: text("the address of a sector, a cluster or an agent").optional(),
-      help: "for an operation: only paths to this sector, cluster or agent",
-      value: "address",
-      complete: "address",
-    },
+    within: addressOption(
+      "the address of a sector, a cluster or an agent",
+      "for an operation: only paths to this sector, cluster or agent",
+    ),
   },
   examples: [
     "trace sector-7/cluster-4/agent-12",
@@ -59,11 +55,11 @@ export const traceCommand: MeshCommand = meshCommand({
     "trace last --within sector-7/cluster-4 --json",
   ],
   changes: false,
-  check: ({ target, limit, within }) => {
+  check: ({ target, limit, within }, refuse) => {
     const misplaced = limit === undefined ? within && "within" : "limit";
     if (isOperation(target) || misplaced === undefined) return;
     const expected = "requires an operation id or last";
-    throw new UsageError(`trace: ${misplaced}: ${expected}, got ${target}`, "trace", misplaced);
+    refuse(`${misplaced}: ${expected}, got ${target}`, misplaced);
   },
   run: ({ mesh }, { target, limit, within }): Promise<Trace | OperationTrace> => {
     if (!isOperation(target)) return mesh.traces.of(target);
@@ -81,14 +77,9 @@ function isOperation(target: string): boolean {
 function renderTrace({ hops, effects, reachedOrigin, elapsedMs }: Trace, style: Style): string {
   const lines = [
     ...(reachedOrigin ? [] : [style.yellow("earlier hops are no longer retained")]),
-    table(COLUMNS, hops.map(cellsOf), "no hops recorded", style),
+    tableOf(hops, "no hops recorded", style, COLUMNS),
     style.dim(`${formatMs(elapsedMs)} from the first hop to the last`),
   ];
-  if (effects.length > 0)
-    lines.push(style.bold("It led to"), table(COLUMNS, effects.map(cellsOf), "", style));
+  if (effects.length > 0) lines.push(style.bold("It led to"), tableOf(effects, "", style, COLUMNS));
   return lines.join("\n");
-}
-
-function cellsOf({ messageId, from, to, sentMs, afterMs }: Hop): string[] {
-  return [formatMoment(Math.round(sentMs)), formatMs(afterMs), from, to, messageId];
 }

@@ -3,6 +3,7 @@ import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { ClassRecord, Misassignment } from "../../../api/mesh/task-api.ts";
 import type { Why } from "../../../api/services/why-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { addressArgument } from "../../command/parameters.ts";
 import { addresses } from "../../command/values.ts";
 import { formatCount, formatDuration, formatMoment, formatNumber } from "../../terminal/format.ts";
 import { type Style, styleState } from "../../terminal/style.ts";
@@ -28,12 +29,10 @@ export const whyCommand: MeshCommand = meshCommand({
     "have delegated tasks that their class never finishes and another class is suited to, reports that as the " +
     "root cause; reassign moves such tasks to other agents.",
   parameters: {
-    agents: {
-      schema: addresses(MAX_AGENTS),
-      help: "addresses such as sector-7/cluster-4/agent-12 or lamp:porch, separated by commas",
-      place: "positional",
-      complete: "address",
-    },
+    agents: addressArgument(
+      addresses(MAX_AGENTS),
+      "addresses such as sector-7/cluster-4/agent-12 or lamp:porch, separated by commas",
+    ),
   },
   examples: ["why sector-7/cluster-4/agent-12", "why lamp:porch"],
   changes: false,

@@ -4,8 +4,8 @@ import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import type { FreezeResult, ThawResult } from "../../../api/services/freeze-api.ts";
 import { describeLateWorkers } from "../../../api/services/freeze-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { flag, text } from "../../command/values.ts";
-import { UsageError } from "../../terminal/exit.ts";
+import { addressArgument, flagOption } from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
 import {
   formatBytes,
   formatCount,
@@ -28,25 +28,22 @@ export const freezeCommand: MeshCommand = meshCommand({
     "memory only, and operations skip it. Exit code 1 if a worker did not pause in time; the output names it, " +
     "and it pauses as soon as it can. Over HTTP and MCP, --to can only name a new file under frozen/.",
   parameters: {
-    scope: {
-      schema: text("`all` or an address").optional(),
-      help: "all (default), or a sector, cluster or agent",
-      place: "positional",
-      complete: "address",
-    },
+    scope: addressArgument(
+      text("`all` or an address").optional(),
+      "all (default), or a sector, cluster or agent",
+    ),
     to: {
       schema: text("the path of a file").optional(),
       help: "save the state to this file (relative to the mesh's working directory)",
       value: "file",
       file: "writes",
     },
-    noFile: { schema: flag().optional(), help: "do not save the state to a file" },
+    noFile: flagOption("do not save the state to a file"),
   },
   examples: ["freeze", "freeze sector-7", "freeze --to /mesh/frozen/before-the-change.mesh"],
   changes: true,
-  check: ({ to, noFile }) => {
-    if (to !== undefined && noFile === true)
-      throw new UsageError("freeze: --to and --no-file cannot be combined", "freeze");
+  check: ({ to, noFile }, refuse) => {
+    if (to !== undefined && noFile === true) refuse("--to and --no-file cannot be combined");
   },
   run: ({ mesh }, { scope, to, noFile }): Promise<FreezeResult> => {
     const file = noFile === true ? false : to && resolve(to);
@@ -110,12 +107,10 @@ export const thawCommand: MeshCommand = meshCommand({
   help: "Resume everything that is frozen, or one part.",
   details: "To resume from the file of a frozen mesh, use start --thaw FILE.",
   parameters: {
-    scope: {
-      schema: text("`all` or an address").optional(),
-      help: "all (default), or a part that was frozen separately",
-      place: "positional",
-      complete: "address",
-    },
+    scope: addressArgument(
+      text("`all` or an address").optional(),
+      "all (default), or a part that was frozen separately",
+    ),
   },
   examples: ["thaw", "thaw sector-7"],
   changes: true,

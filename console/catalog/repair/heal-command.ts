@@ -2,7 +2,8 @@
 import type { HealFinding, HealRemedy, HealResult } from "../../../api/services/heal-api.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { flag, text } from "../../command/values.ts";
+import { flagOption } from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
 import { formatCount, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 
@@ -12,16 +13,17 @@ type Healing = HealResult & Partial<OperationsMet>;
 /** Maximum findings and failures shown in the text report. */
 const SHOWN = 20;
 
-const REMEDIES: Readonly<Record<HealRemedy, string>> = Object.freeze({
-  restart: "restart it",
-  replace: "replace it",
-  "replace-worker": "replace it",
-  wait: "wait for it",
-  "bring-home": "return it to its own lead",
-  "reset-circuit": "reset it",
-  "leave-open": "left open: heal it by address, or lift its threat",
-  none: "needs manual action: see dead-letters",
-});
+/** How a plan describes a remedy: after a count, and for one finding. */
+const REMEDIES: Readonly<Record<HealRemedy, readonly [verb: string, advice: string]>> = {
+  restart: ["restart", "restart it"],
+  replace: ["replace", "replace it"],
+  "replace-worker": ["respawn", "replace it"],
+  wait: ["wait for", "wait for it"],
+  "bring-home": ["return to their own lead", "return it to its own lead"],
+  "reset-circuit": ["reset", "reset it"],
+  "leave-open": ["leave open", "left open: heal it by address, or lift its threat"],
+  none: ["handle manually", "needs manual action: see dead-letters"],
+};
 
 /** Remedies that take no action. */
 const LEFT: ReadonlySet<HealRemedy> = new Set(["wait", "leave-open", "none"]);
@@ -41,7 +43,7 @@ export const healCommand: MeshCommand = meshCommand({
       place: "positional",
       complete: "worker",
     },
-    dryRun: { schema: flag().optional(), help: "show the plan without running it" },
+    dryRun: flagOption("show the plan without running it"),
   },
   examples: ["heal auto --dry-run", "heal sector-12", "heal sector-7/cluster-4", "heal worker-1"],
   changes: true,
@@ -64,8 +66,8 @@ export const healCommand: MeshCommand = meshCommand({
 /** Renders the result, with one line for each kind of repair that was made. */
 export function renderHealing(result: Healing, style: Style): string {
   const name = headline(result.target);
-  if (result.dryRun) return renderPlan(name, result, style);
   if (result.found === 0) return `${name} is ${style.green("HEALTHY")}: nothing to heal`;
+  if (result.dryRun) return renderPlan(name, result, style);
   const lines = [`Healing ${name}:`, ...doneLines(result).map((line) => `- ${line}`)];
   if (result.healthy) lines.push(`${name} restored to ${style.green("HEALTHY")}`);
   else {
@@ -98,10 +100,9 @@ function doneLines(result: HealResult): string[] {
 }
 
 function renderPlan(name: string, { plan, found, notes = [] }: Healing, style: Style): string {
-  if (found === 0) return `${name} is ${style.green("HEALTHY")}: nothing to heal`;
   const lines = [`Plan for ${name}: ${planLine(plan, found)}`];
   for (const { subject, problem, remedy } of plan.slice(0, SHOWN))
-    lines.push(`- ${subject} is ${style.yellow(problem)}: ${REMEDIES[remedy]}`);
+    lines.push(`- ${subject} is ${style.yellow(problem)}: ${REMEDIES[remedy][1]}`);
   if (found > SHOWN) lines.push(`- ${more(found)}`);
   return [...lines, ...notes].join("\n");
 }
@@ -110,21 +111,12 @@ function renderPlan(name: string, { plan, found, notes = [] }: Healing, style: S
 function planLine(plan: readonly HealFinding[], found: number): string {
   const counts = new Map<HealRemedy, number>();
   for (const { remedy } of plan) counts.set(remedy, (counts.get(remedy) ?? 0) + 1);
-  const parts = [...counts].map(([remedy, count]) => `${formatNumber(count)} to ${VERBS[remedy]}`);
+  const parts = [...counts].map(
+    ([remedy, count]) => `${formatNumber(count)} to ${REMEDIES[remedy][0]}`,
+  );
   if (found > plan.length) parts.push(`${formatNumber(found - plan.length)} more`);
   return parts.join(", ") || "nothing to heal";
 }
-
-const VERBS: Readonly<Record<HealRemedy, string>> = Object.freeze({
-  restart: "restart",
-  replace: "replace",
-  "replace-worker": "respawn",
-  wait: "wait for",
-  "bring-home": "return to their own lead",
-  "reset-circuit": "reset",
-  "leave-open": "leave open",
-  none: "handle manually",
-});
 
 function more(count: number): string {
   return `and ${formatNumber(count - SHOWN)} more (--json lists all)`;

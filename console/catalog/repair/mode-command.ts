@@ -4,9 +4,9 @@ import type { ModeStatus } from "../../../api/services/mode-api.ts";
 import { MODES } from "../../../coordination/safeguards/operating-mode.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceArgument } from "../../command/parameters.ts";
-import { UsageError } from "../../terminal/exit.ts";
 import { formatMoment, formatNumber } from "../../terminal/format.ts";
 import { type Style, styleState } from "../../terminal/style.ts";
+import type { Fact } from "../../terminal/table.ts";
 import { facts } from "../../terminal/table.ts";
 
 const ACTIONS = ["show", "set", "auto"] as const;
@@ -26,11 +26,9 @@ export const modeCommand: MeshCommand = meshCommand({
   examples: ["mode", "mode set DEGRADED_SEVERE", "mode auto"],
   changes: ({ action }) => action === "set" || action === "auto",
   touches: () => null,
-  check: ({ action = "show", mode }) => {
-    if (action === "set" && mode === undefined)
-      throw new UsageError("mode: set needs a <mode>", "mode");
-    if (action !== "set" && mode !== undefined)
-      throw new UsageError("mode: a <mode> applies only to set", "mode");
+  check: ({ action = "show", mode }, refuse) => {
+    if (action === "set" && mode === undefined) refuse("set needs a <mode>");
+    if (action !== "set" && mode !== undefined) refuse("a <mode> applies only to set");
   },
   run: async ({ mesh }, { action = "show", mode }): Promise<Outcome> => {
     const status = mesh.mode.status();
@@ -48,18 +46,14 @@ export const modeCommand: MeshCommand = meshCommand({
 
 function renderMode(status: ModeStatus, style: Style): string {
   const { mode, description, restrictions, sinceMs, activeRate, forced, queued } = status;
-  const { isolatedRate } = status;
-  return facts(
-    [
-      ["Mode", `${styleState(mode, style)}: ${description}`],
-      ["Since", `${formatMoment(sinceMs)}${forced ? ", set by an operator" : ""}`],
-      ["Active agents", `${(activeRate * 100).toFixed(1)}%`],
-      ...(isolatedRate === undefined
-        ? []
-        : [["Behind open circuits", `${(isolatedRate * 100).toFixed(1)}%`] as const]),
-      ["Restrictions", restrictions.join("\n") || "none"],
-      ["Operations waiting", formatNumber(queued)],
-    ],
-    style,
-  );
+  const { isolatedRate: isolated } = status;
+  const pairs: Fact[] = [
+    ["Mode", `${styleState(mode, style)}: ${description}`],
+    ["Since", `${formatMoment(sinceMs)}${forced ? ", set by an operator" : ""}`],
+    ["Active agents", `${(activeRate * 100).toFixed(1)}%`],
+    ["Behind open circuits", isolated !== undefined && `${(isolated * 100).toFixed(1)}%`],
+    ["Restrictions", restrictions.join("\n") || "none"],
+    ["Operations waiting", formatNumber(queued)],
+  ];
+  return facts(pairs, style);
 }

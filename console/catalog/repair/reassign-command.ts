@@ -2,7 +2,7 @@
 
 import type { Reassignment, ReassignResult } from "../../../api/mesh/task-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { durationOption } from "../../command/parameters.ts";
+import { addressArgument, durationOption } from "../../command/parameters.ts";
 import { words } from "../../command/values.ts";
 import { formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -21,12 +21,10 @@ export const reassignCommand: MeshCommand = meshCommand({
     "agent continues from its last snapshot, or from its initial state. A task that no other agent can take " +
     "stays where it is. Exit code 1 if a task did not finish.",
   parameters: {
-    agents: {
-      schema: words("addresses of agents, separated by commas", MAX_AGENTS),
-      help: "addresses such as sector-7/cluster-4/agent-12, separated by commas",
-      place: "positional",
-      complete: "address",
-    },
+    agents: addressArgument(
+      words("addresses of agents, separated by commas", MAX_AGENTS),
+      "addresses such as sector-7/cluster-4/agent-12, separated by commas",
+    ),
     timeout: durationOption(1, DAY_MS, "how long to wait for the tasks (default: 60s)"),
   },
   examples: ["reassign sector-7/cluster-4/agent-12,sector-7/cluster-4/agent-19"],

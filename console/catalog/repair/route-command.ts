@@ -1,23 +1,16 @@
 /** `route`: manages the agents and classes that traffic avoids. */
 
 import type { AvoidedRoute } from "../../../api/mesh/operation-api.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choiceArgument } from "../../command/parameters.ts";
+import { addressArgument, choiceArgument, option, textOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
-import { UsageError } from "../../terminal/exit.ts";
 import { formatMoment } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
-import { type Column, table } from "../../terminal/table.ts";
+import { tableOf } from "../../terminal/table.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
 const ACTIONS = ["list", "avoid", "allow"] as const;
-
-const COLUMNS: readonly Column[] = [
-  { heading: "AVOIDED" },
-  { heading: "CAPABILITY" },
-  { heading: "SINCE" },
-  { heading: "REASON" },
-];
 
 type Outcome =
   | { readonly routes: readonly AvoidedRoute[] }
@@ -48,22 +41,20 @@ export const routeCommand: MeshCommand = meshCommand({
     "keeps it avoided.",
   parameters: {
     action: choiceArgument(ACTIONS, "list (default), avoid or allow"),
-    target: {
-      schema: text("an address or an impedance class").optional(),
-      help: "an address or an impedance class",
-      place: "positional",
-      complete: "address",
-    },
-    capability: {
-      schema: text("the name of a capability").optional(),
-      help: "only for work that needs this capability",
-      value: "name",
-    },
-    reason: {
-      schema: text("a reason", true).optional(),
-      help: "reason for avoiding it (default: its current reason)",
-      value: "text",
-    },
+    target: addressArgument(
+      text("an address or an impedance class").optional(),
+      "an address or an impedance class",
+    ),
+    capability: textOption(
+      "name",
+      "the name of a capability",
+      "only for work that needs this capability",
+    ),
+    reason: option(
+      "text",
+      text("a reason", true),
+      "reason for avoiding it (default: its current reason)",
+    ),
   },
   examples: [
     "route avoid sector-7/cluster-4/agent-12 --reason 'impedance 847ms'",
@@ -72,21 +63,15 @@ export const routeCommand: MeshCommand = meshCommand({
     "route list",
   ],
   changes: ({ action }) => action === "avoid" || action === "allow",
-  check: ({ action = "list", target, capability, reason }) => {
-    if (action !== "list" && target === undefined) {
-      throw new UsageError(`route: ${action} needs a <target>`, "route", "target");
-    }
+  check: ({ action = "list", target, capability, reason }, refuse) => {
+    if (action !== "list" && target === undefined) refuse(`${action} needs a <target>`, "target");
     const surplus = target ?? capability ?? reason;
-    if (action === "list" && surplus !== undefined) {
-      const got = JSON.stringify(surplus);
-      throw new UsageError(`route: list takes no arguments, got ${got}`, "route", "target");
-    }
-    if (action === "allow" && reason !== undefined) {
-      throw new UsageError("route: a reason applies only to avoid", "route", "reason");
-    }
+    if (action === "list" && surplus !== undefined)
+      refuse(`list takes no arguments, got ${JSON.stringify(surplus)}`, "target");
+    if (action === "allow" && reason !== undefined)
+      refuse("a reason applies only to avoid", "reason");
   },
   run: ({ mesh }, { action = "list", target, capability, reason }): Outcome => {
-    const only = capability === undefined ? {} : { capability };
     // Ignore routes that a conflict owns.
     const before = mesh.route
       .list()
@@ -98,12 +83,11 @@ export const routeCommand: MeshCommand = meshCommand({
       case "avoid": {
         const why = (reason ?? before?.reason) || undefined;
         const changed = before === undefined || before.reason !== why;
-        if (changed)
-          mesh.route.avoid(String(target), { ...only, ...(why !== undefined && { reason: why }) });
+        if (changed) mesh.route.avoid(String(target), defined({ capability, reason: why }));
         return { avoided: String(target), capability, before, changed };
       }
       case "allow": {
-        const wasAvoided = mesh.route.allow(String(target), only);
+        const wasAvoided = mesh.route.allow(String(target), defined({ capability }));
         const holds = mesh.route.list().filter((route) => route.target === target);
         const heldFor = holds.find(({ conflictId }) => conflictId !== undefined)?.conflictId;
         return { allowed: String(target), capability, before, wasAvoided, heldFor };
@@ -113,15 +97,9 @@ export const routeCommand: MeshCommand = meshCommand({
   render: renderOutcome,
   inverse: ({ target, capability }, outcome) => {
     const before = "before" in outcome ? outcome.before : undefined;
-    return {
-      command: "route",
-      args: {
-        action: before === undefined ? "allow" : "avoid",
-        target,
-        ...(capability !== undefined && { capability }),
-        ...(before !== undefined && { reason: before.reason ?? "" }),
-      },
-    };
+    const action = before === undefined ? "allow" : "avoid";
+    const reason = before && (before.reason ?? "");
+    return { command: "route", args: defined({ action, target, capability, reason }) };
   },
   changed: (outcome) =>
     "avoided" in outcome ? outcome.changed : "allowed" in outcome && outcome.wasAvoided,
@@ -130,27 +108,21 @@ export const routeCommand: MeshCommand = meshCommand({
 });
 
 function renderOutcome(outcome: Outcome, style: Style): string {
-  if ("routes" in outcome) {
-    const rows = outcome.routes.map(({ target, capability, sinceMs, reason }) => [
-      target,
-      capability ?? "any",
-      formatMoment(sinceMs),
-      escapeControls(reason ?? "–"),
-    ]);
-    return table(COLUMNS, rows, "no routing exclusions", style);
-  }
+  if ("routes" in outcome)
+    return tableOf(outcome.routes, "no routing exclusions", style, {
+      AVOIDED: ({ target }) => target,
+      CAPABILITY: ({ capability }) => capability ?? "any",
+      SINCE: ({ sinceMs }) => formatMoment(sinceMs),
+      REASON: ({ reason }) => escapeControls(reason ?? "–"),
+    });
   const { capability } = outcome;
   const only = capability === undefined ? "" : ` for ${capability}`;
-  if ("avoided" in outcome && !outcome.changed)
-    return `Traffic${only} already avoids ${style.yellow(outcome.avoided)}`;
-  const mapped = capability !== undefined && /^CLASS_/.test(targetOf(outcome));
-  if (mapped && "avoided" in outcome)
-    return (
-      `Capability mapping updated: ${style.yellow(outcome.avoided)} agents now excluded ` +
-      `from '${capability}' routing`
-    );
   if ("avoided" in outcome) {
-    return `Routing updated. Traffic${only} now avoids ${style.yellow(outcome.avoided)}`;
+    const avoided = style.yellow(outcome.avoided);
+    if (!outcome.changed) return `Traffic${only} already avoids ${avoided}`;
+    return capability !== undefined && outcome.avoided.startsWith("CLASS_")
+      ? `Capability mapping updated: ${avoided} agents now excluded from '${capability}' routing`
+      : `Routing updated. Traffic${only} now avoids ${avoided}`;
   }
   if (outcome.heldFor !== undefined) {
     const { allowed, heldFor } = outcome;
@@ -161,8 +133,4 @@ function renderOutcome(outcome: Outcome, style: Style): string {
   return outcome.wasAvoided
     ? `Routing updated. Traffic${only} reaches ${style.green(outcome.allowed)} again`
     : style.red(`${outcome.allowed} was not avoided${only}`);
-}
-
-function targetOf(outcome: Exclude<Outcome, { readonly routes: unknown }>): string {
-  return "avoided" in outcome ? outcome.avoided : outcome.allowed;
 }

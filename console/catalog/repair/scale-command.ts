@@ -9,11 +9,17 @@ import type {
   ShrinkOptions,
   ShrinkResult,
 } from "../../../api/services/scale-api.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choiceArgument, countOption, durationOption } from "../../command/parameters.ts";
-import { flag, text, wholeNumber } from "../../command/values.ts";
-import { UsageError } from "../../terminal/exit.ts";
+import {
+  addressOption,
+  choiceArgument,
+  countOption,
+  durationOption,
+  flagOption,
+} from "../../command/parameters.ts";
+import { wholeNumber } from "../../command/values.ts";
 import { formatCount, formatDuration, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 
@@ -55,12 +61,10 @@ export const scaleCommand: MeshCommand = meshCommand({
       place: "positional",
       value: "N",
     },
-    within: {
-      schema: text("an address such as sector-7 or sector-7/cluster-11").optional(),
-      help: "only in this sector or cluster",
-      value: "address",
-      complete: "address",
-    },
+    within: addressOption(
+      "an address such as sector-7 or sector-7/cluster-11",
+      "only in this sector or cluster",
+    ),
     stableBeats: countOption(
       1,
       1_000,
@@ -71,7 +75,7 @@ export const scaleCommand: MeshCommand = meshCommand({
       DAY_MS,
       "time allowed for agents to become stable (default: 10m), or to finish their work (default: 30s)",
     ),
-    dryRun: { schema: flag().optional(), help: "show the plan without running it" },
+    dryRun: flagOption("show the plan without running it"),
   },
   examples: [
     "scale",
@@ -81,19 +85,14 @@ export const scaleCommand: MeshCommand = meshCommand({
   ],
   changes: ({ action = "status", dryRun }) => action !== "status" && dryRun !== true,
   destroys: ({ action }) => action === "remove",
-  check: ({ action = "status", count, within, stableBeats, timeout, dryRun }) => {
+  check: ({ action = "status", count, within, stableBeats, timeout, dryRun }, refuse) => {
     const counts = action === "add" || action === "remove";
-    if (counts && count === undefined)
-      throw new UsageError(`scale: ${action} needs a <count>`, "scale", "count");
-    if (!counts && count !== undefined)
-      throw new UsageError(`scale: ${action} takes no count, got ${count}`, "scale", "count");
+    if (counts && count === undefined) refuse(`${action} needs a <count>`, "count");
+    if (!counts && count !== undefined) refuse(`${action} takes no count, got ${count}`, "count");
     if (action === "remove" && stableBeats !== undefined)
-      throw new UsageError("scale: --stable-beats applies only to add and admit", "scale");
+      refuse("--stable-beats applies only to add and admit");
     if (action === "status" && (within ?? timeout ?? stableBeats ?? dryRun) !== undefined)
-      throw new UsageError(
-        "scale: status takes no --within, --timeout, --stable-beats or --dry-run",
-        "scale",
-      );
+      refuse("status takes no --within, --timeout, --stable-beats or --dry-run");
   },
   run: ({ mesh, tell }, args): Outcome | Promise<Outcome> => {
     const { action = "status", count = 0, within, stableBeats, timeout, dryRun } = args;
@@ -102,11 +101,7 @@ export const scaleCommand: MeshCommand = meshCommand({
       ...(dryRun === true && { dryRun }),
       ...(tell !== undefined && { onProgress: (each: ScaleProgress) => tell(progressLine(each)) }),
     };
-    const grow = {
-      ...options,
-      ...(stableBeats !== undefined && { stableBeats }),
-      ...(timeout !== undefined && { timeoutMs: timeout }),
-    };
+    const grow = { ...options, ...defined({ stableBeats, timeoutMs: timeout }) };
     switch (action) {
       case "status":
         return mesh.scale.status();
@@ -115,10 +110,7 @@ export const scaleCommand: MeshCommand = meshCommand({
       case "admit":
         return mesh.scale.admit(grow);
       case "remove":
-        return shrink(mesh, count, {
-          ...options,
-          ...(timeout !== undefined && { drainMs: timeout }),
-        });
+        return shrink(mesh, count, { ...options, ...defined({ drainMs: timeout }) });
     }
   },
   render: renderOutcome,
@@ -154,6 +146,7 @@ function progressLine({ phase, done, total, conflicts }: ScaleProgress): string 
 
 function renderOutcome(outcome: Outcome, style: Style): string {
   if (!("action" in outcome)) return renderStatus(outcome, style);
+  if (outcome.dryRun) return renderPlan(outcome);
   return outcome.action === "remove" ? renderShrink(outcome, style) : renderGrow(outcome, style);
 }
 
@@ -165,23 +158,14 @@ function renderStatus(status: ScaleStatus, style: Style): string {
   if (status.under !== undefined)
     lines.push(`- ${status.under.action}: ${progressLine(status.under)}`);
   if (status.outside > 0) {
-    const some = status.outsiders.slice(0, SHOWN).join(", ");
-    const more = status.outside > SHOWN ? ", …" : "";
-    lines.push(
-      `- ${style.yellow(formatNumber(status.outside))} not in the routing pool: ${some}${more}`,
-    );
+    const some = listed(status.outsiders, status.outside);
+    lines.push(`- ${style.yellow(formatNumber(status.outside))} not in the routing pool: ${some}`);
   }
   return lines.join("\n");
 }
 
 function renderGrow(result: GrowResult, style: Style): string {
   const { action, asked, started, admitted, heldBack, halted, conflicts, elapsedMs } = result;
-  if (result.dryRun)
-    return [
-      `Would ${action} ${formatCount(asked, "agent")}: ${whereOf(result.clusters, "new")}`,
-      `- First ${listed(result.examples)}`,
-      ...flight(result),
-    ].join("\n");
   if (action === "admit" && asked === 0) return "No agents are held back: nothing to admit";
   const lines = [
     action === "add"
@@ -201,14 +185,7 @@ function renderGrow(result: GrowResult, style: Style): string {
 }
 
 function renderShrink(result: Shrinking, style: Style): string {
-  const { asked, removed, busy, elapsedMs } = result;
-  if (result.dryRun)
-    return [
-      `Would remove ${formatCount(asked, "agent")}: ${whereOf(result.clusters, "whole")}`,
-      `- First ${listed(result.examples)}`,
-      ...flight(result),
-      ...(result.notes ?? []),
-    ].join("\n");
+  const { removed, busy, elapsedMs } = result;
   const lines = [
     `Removed ${formatCount(removed, "agent")} in ${formatDuration(elapsedMs)}: ${whereOf(result.clusters, "whole")}`,
   ];
@@ -236,11 +213,17 @@ function whereOf(clusters: readonly ScaledCluster[], whole: string): string {
   return clusters.length === 0 ? "nobody" : `${parts.join(" and ")} in ${where}`;
 }
 
-function flight({ inFlight, vacant }: GrowResult | ShrinkResult): readonly string[] {
-  const messages = `${formatCount(inFlight, "message")} in flight`;
-  return [`- ${messages}; ${formatNumber(vacant)} slots are free now`];
+function renderPlan(result: (GrowResult | ShrinkResult) & Partial<OperationsMet>): string {
+  const { action, asked, clusters, examples, inFlight, vacant, notes = [] } = result;
+  const where = whereOf(clusters, action === "remove" ? "whole" : "new");
+  return [
+    `Would ${action} ${formatCount(asked, "agent")}: ${where}`,
+    `- First ${listed(examples)}`,
+    `- ${formatCount(inFlight, "message")} in flight; ${formatNumber(vacant)} slots are free now`,
+    ...notes,
+  ].join("\n");
 }
 
-function listed(addresses: readonly string[]): string {
-  return `${addresses.slice(0, SHOWN).join(", ")}${addresses.length > SHOWN ? ", …" : ""}`;
+function listed(addresses: readonly string[], total = addresses.length): string {
+  return `${addresses.slice(0, SHOWN).join(", ")}${total > SHOWN ? ", …" : ""}`;
 }

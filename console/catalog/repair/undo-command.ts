@@ -2,8 +2,8 @@
 import type { OperationsMet } from "../../command/blast-radius.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { meshCommandNamed } from "../../command/line.ts";
+import { flagOption } from "../../command/parameters.ts";
 import { lastUndoEntries, remember, takeLastUndoEntries } from "../../command/undo-entries.ts";
-import { flag } from "../../command/values.ts";
 import { writtenCommand } from "../../command/written-command.ts";
 import { formatCount } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -34,7 +34,7 @@ export const undoCommand: MeshCommand = meshCommand({
     "undone; messages, operations, decisions and backups cannot. Commands confirmed together count as one " +
     "change. Nothing is undone while a change is in progress. In the REPL, undo asks first.",
   parameters: {
-    dryRun: { schema: flag().optional(), help: "show what would be done, without doing it" },
+    dryRun: flagOption("show what would be done, without doing it"),
   },
   examples: ["undo", "undo --dry-run"],
   changes: ({ dryRun }) => dryRun !== true,

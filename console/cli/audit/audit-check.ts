@@ -110,7 +110,7 @@ class AuditRun {
     let held: string | undefined;
     for await (const line of createInterface({ input: createReadStream(path, "utf8") })) {
       if (isFirst) this.#opening(name, line);
-      else if (held !== undefined) this.#line(held);
+      else if (held !== undefined) this.fault = this.#line(held);
       held = isFirst ? undefined : line;
       isFirst = false;
       if (this.fault !== undefined) return;
@@ -119,7 +119,7 @@ class AuditRun {
         return;
     }
     if (isFirst) this.fault = `${name}: empty`;
-    else if (held !== undefined && !torn) this.#line(held);
+    else if (held !== undefined && !torn) this.fault = this.#line(held);
   }
 
   verdict(segments: number): AuditVerdict {
@@ -172,32 +172,23 @@ class AuditRun {
       this.fault = `${name}: does not follow from entry ${count}`;
   }
 
-  #line(line: string): void {
+  /** Returns the line's fault, if it has one. */
+  #line(line: string): string | undefined {
     const check = this.#check as ChainCheck;
     const before = check.head;
     const read = readLine(line);
-    if (read === undefined) {
-      this.fault = `entry ${before.count + 1}: not a valid audit log line`;
-      return;
-    }
-    if (!check.add(read.number, read.text, read.hash)) {
-      this.fault = check.end();
-      return;
-    }
-    const entry = entryOf(read.text);
-    if (entry === undefined) {
-      this.fault = `entry ${read.number}: not an entry`;
-      return;
-    }
+    if (read === undefined) return `entry ${before.count + 1}: not a valid audit log line`;
+    const { number, text, hash } = read;
+    if (!check.add(number, text, hash)) return check.end();
+    const entry = entryOf(text);
+    if (entry === undefined) return `entry ${number}: not an entry`;
     this.#entries++;
     const { head: noted } = this.#expected;
-    if (read.number === noted?.count) {
-      this.#seen = true;
-      if (read.hash !== noted.hash)
-        this.fault = `entry ${read.number}: does not match the noted hash`;
-    }
-    if (entry.kind === "log") this.#own(entry, before, read.number);
-    else this.#unsigned++;
+    this.#seen ||= number === noted?.count;
+    if (entry.kind !== "log") this.#unsigned++;
+    const fault = entry.kind === "log" ? this.#own(entry, before, number) : undefined;
+    const isOther = number === noted?.count && hash !== noted.hash;
+    return fault ?? (isOther ? `entry ${number}: does not match the noted hash` : undefined);
   }
 
   /** Fingerprint of the key that signed a checkpoint. */
@@ -210,19 +201,18 @@ class AuditRun {
   }
 
   /** Checks one of the log's own entries: a checkpoint, a rotation or a recovery note. */
-  #own(entry: AuditEntry, before: ChainHead, number: number): void {
+  #own(entry: AuditEntry, before: ChainHead, number: number): string | undefined {
     const { what, more = {} } = entry;
     if (what === "rotated") this.#validStarts.add(Number(more.through));
     if (what === "recovered" && more.isFault === true)
-      this.fault = `entry ${number}: the log was altered before this entry: ${String(more.found)}`;
-    if (what !== "checkpoint") return;
+      return `entry ${number}: the log was altered before this entry: ${String(more.found)}`;
+    if (what !== "checkpoint") return undefined;
     const signer = this.#signerOf(entry, before);
-    if (signer === undefined || signer !== this.#signer) {
-      this.fault = `entry ${number}: its checkpoint is not signed by the log's signer`;
-      return;
-    }
+    if (signer === undefined || signer !== this.#signer)
+      return `entry ${number}: its checkpoint is not signed by the log's signer`;
     this.#checkpoints++;
     this.#unsigned = 0;
+    return undefined;
   }
 }
 

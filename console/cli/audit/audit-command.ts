@@ -1,41 +1,39 @@
 /** `audit`: lists, shows and verifies the audit log. */
 
-import type { ConflictLog } from "../../../api/services/conflict-log.ts";
 import type { AuditStore } from "../../../api/services/store-api.ts";
 import type { ChainHead } from "../../../coordination/conflicts/log-chain.ts";
 import { authorizerOf } from "../../catalog/operators-command.ts";
+import type { Arguments } from "../../command/command.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choiceArgument, choiceOption, countOption } from "../../command/parameters.ts";
-import { chainHead, flag, text, wholeNumber } from "../../command/values.ts";
+import {
+  argument,
+  choiceArgument,
+  choiceOption,
+  countOption,
+  flagOption,
+  nameOption,
+  option,
+  textOption,
+} from "../../command/parameters.ts";
+import { chainHead, wholeNumber } from "../../command/values.ts";
 import type { NumberedEntry } from "../../operator/audit-entry.ts";
 import { type AuditSink, fits } from "../../operator/audit-sink.ts";
-import { ConsoleError, UsageError } from "../../terminal/exit.ts";
+import { ConsoleError } from "../../terminal/exit.ts";
 import { formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
-import { type Column, table } from "../../terminal/table.ts";
+import { tableOf } from "../../terminal/table.ts";
 import { escapeControls, jsonText } from "../../terminal/text-width.ts";
 import { type AuditVerdict, checkAudit, readAudit } from "./audit-check.ts";
 import { type AuditPaths, auditPaths } from "./audit-file.ts";
 import { AuditLog } from "./audit-log.ts";
 
 const ACTIONS = ["list", "show", "verify"] as const;
-type Action = (typeof ACTIONS)[number];
 const OUTCOMES = ["begun", "done", "failed", "error", "refused"] as const;
 /** Number of newest entries searched in a shared store. */
 const SHARED = 10_000;
 /** Default number of entries listed. */
 const LISTED = 50;
 const MAX_CELL = 60;
-
-const COLUMNS: readonly Column[] = [
-  { heading: "N", align: "right" },
-  { heading: "WHEN" },
-  { heading: "WHO" },
-  { heading: "BY" },
-  { heading: "WHAT" },
-  { heading: "OUTCOME" },
-];
-const NODE: Column = { heading: "NODE" };
 
 type Outcome =
   | { readonly action: "list" | "show"; readonly entries: readonly ListedEntry[] }
@@ -46,17 +44,24 @@ interface ListedEntry extends NumberedEntry {
   readonly elsewhere?: string;
 }
 
-interface Given {
-  readonly action?: Action | undefined;
-  readonly number?: number | undefined;
-  readonly who?: string | undefined;
-  readonly what?: string | undefined;
-  readonly outcome?: (typeof OUTCOMES)[number] | undefined;
-  readonly limit?: number | undefined;
-  readonly shared?: boolean | undefined;
-  readonly signer?: string | undefined;
-  readonly head?: ChainHead | undefined;
-}
+const PARAMETERS = {
+  action: choiceArgument(ACTIONS, "list (default), show or verify"),
+  number: argument(wholeNumber(1, 1e15).optional(), "the number of the entry to show"),
+  who: nameOption("filter by user"),
+  what: textOption("name", "a command", "filter by command or event"),
+  outcome: choiceOption("outcome", OUTCOMES, `filter by outcome: ${OUTCOMES.join(", ")}`),
+  limit: countOption(1, 100_000, `number of newest entries to list (default: ${LISTED})`),
+  shared: flagOption(
+    "list entries of all nodes that share the store, from among its newest 10,000",
+  ),
+  signer: textOption(
+    "fingerprint",
+    "the fingerprint of a key",
+    "verify: fingerprint of the expected signing key",
+  ),
+  head: option("N:HASH", chainHead(), "verify: a head saved earlier, as N:HASH"),
+};
+type Given = Arguments<typeof PARAMETERS>;
 
 /** `audit [list|show N|verify]`. */
 export const auditCommand: MeshCommand = meshCommand({
@@ -70,36 +75,7 @@ export const auditCommand: MeshCommand = meshCommand({
     "--head, and pin the signer with --signer. With --store, the log is also copied to the store, and --shared " +
     "lists the entries of all nodes. Works without a running mesh (--shared then needs MESH_STORE). Exit code 1 " +
     "if verification fails or the entry to show does not exist.",
-  parameters: {
-    action: choiceArgument(ACTIONS, "list (default), show or verify"),
-    number: {
-      schema: wholeNumber(1, 1e15).optional(),
-      help: "the number of the entry to show",
-      place: "positional",
-    },
-    who: { schema: text("a name").optional(), help: "filter by user", value: "name" },
-    what: {
-      schema: text("a command").optional(),
-      help: "filter by command or event",
-      value: "name",
-    },
-    outcome: choiceOption("outcome", OUTCOMES, `filter by outcome: ${OUTCOMES.join(", ")}`),
-    limit: countOption(1, 100_000, `number of newest entries to list (default: ${LISTED})`),
-    shared: {
-      schema: flag().optional(),
-      help: "list entries of all nodes that share the store, from among its newest 10,000",
-    },
-    signer: {
-      schema: text("the fingerprint of a key").optional(),
-      help: "verify: fingerprint of the expected signing key",
-      value: "fingerprint",
-    },
-    head: {
-      schema: chainHead().optional(),
-      help: "verify: a head saved earlier, as N:HASH",
-      value: "N:HASH",
-    },
-  },
+  parameters: PARAMETERS,
   examples: [
     "audit",
     "audit --outcome refused",
@@ -108,19 +84,16 @@ export const auditCommand: MeshCommand = meshCommand({
     "audit verify --json",
   ],
   changes: false,
-  check: ({ action = "list", number, who, what, outcome, limit, shared, signer, head }) => {
-    if ((action === "show") !== (number !== undefined)) {
-      const wrong =
-        action === "show" ? "show needs the <number> of an entry" : `${action} takes no <number>`;
-      throw new UsageError(`audit: ${wrong}`, "audit", "number");
-    }
-    if (action !== "list" && (who ?? what ?? outcome ?? limit ?? shared) !== undefined)
-      throw new UsageError(
-        "audit: --who, --what, --outcome, --limit and --shared apply only to list",
-        "audit",
+  check: ({ action = "list", number, who, what, outcome, limit, shared, signer, head }, refuse) => {
+    if ((action === "show") !== (number !== undefined))
+      refuse(
+        action === "show" ? "show needs the <number> of an entry" : `${action} takes no <number>`,
+        "number",
       );
+    if (action !== "list" && (who ?? what ?? outcome ?? limit ?? shared) !== undefined)
+      refuse("--who, --what, --outcome, --limit and --shared apply only to list");
     if (action !== "verify" && (signer ?? head) !== undefined)
-      throw new UsageError("audit: --signer and --head apply only to verify", "audit");
+      refuse("--signer and --head apply only to verify");
   },
   run: async (session, args): Promise<Outcome> => {
     if (args.shared === true) return inStore(session.mesh.audits, args);
@@ -131,8 +104,7 @@ export const auditCommand: MeshCommand = meshCommand({
   withoutMesh: (dataDir, args, { env, readLog }) => {
     if (args.shared !== true) return report(auditPaths(dataDir), args);
     if (!env.MESH_STORE) return inStore(undefined, args);
-    const list = (log: ConflictLog) => (limit: number) => log.audits(limit);
-    return readLog((log) => inStore({ list: list(log) }, args));
+    return readLog((log) => inStore({ list: (limit) => log.audits(limit) }, args));
   },
   render: renderOutcome,
   failed: (outcome) =>
@@ -188,18 +160,16 @@ function renderOutcome(outcome: Outcome, style: Style): string {
     return entry === undefined ? "there is no such entry, or it was pruned" : jsonText(entry, 2);
   }
   const isShared = outcome.entries.some(({ elsewhere }) => elsewhere !== undefined);
-  const rows = outcome.entries.map((entry) => [
-    String(entry.number),
-    new Date(entry.atMs).toISOString(),
-    entry.role === undefined ? entry.who : `${entry.who} (${entry.role})`,
-    entry.face ?? "",
-    cell(`${entry.what} ${argumentsOf(entry)}`),
-    cell(
-      [entry.outcome, entry.repeated && `× ${entry.repeated}`, entry.why].filter(Boolean).join(" "),
-    ),
-    ...(isShared ? [escapeControls(entry.elsewhere ?? "–")] : []),
-  ]);
-  return table(isShared ? [...COLUMNS, NODE] : COLUMNS, rows, "no audit entries", style);
+  return tableOf(outcome.entries, "no audit entries", style, {
+    N: { right: ({ number }) => String(number) },
+    WHEN: ({ atMs }) => new Date(atMs).toISOString(),
+    WHO: ({ who, role }) => (role === undefined ? who : `${who} (${role})`),
+    BY: ({ face }) => face ?? "",
+    WHAT: (entry) => cell(`${entry.what} ${argumentsOf(entry)}`),
+    OUTCOME: ({ outcome: end, repeated, why }) =>
+      cell([end, repeated && `× ${repeated}`, why].filter(Boolean).join(" ")),
+    NODE: isShared && (({ elsewhere }) => escapeControls(elsewhere ?? "–")),
+  });
 }
 
 function argumentsOf({ args = {} }: NumberedEntry): string {

@@ -18,6 +18,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  truncateSync,
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
@@ -130,20 +131,16 @@ export class AuditLog implements AuditSink {
     mkdirSync(paths.folder, { recursive: true, mode: 0o700 });
     const lock = lockFolder(join(paths.folder, "lock"));
     try {
-      return AuditLog.#openLocked(options, paths, lock);
+      const signer = logSigner(options.dataDir, options.env);
+      const found = lastSegment(paths, signer.publicKey);
+      const log = new AuditLog(options, signer, found?.last, lock);
+      if (found?.note !== undefined)
+        log.#note("recovered", { found: found.note, isFault: found.last.path === undefined });
+      return log;
     } catch (error) {
       lock.release();
       throw error;
     }
-  }
-
-  static #openLocked(options: AuditLogOptions, paths: AuditPaths, lock: FolderLock): AuditLog {
-    const signer = logSigner(options.dataDir, options.env);
-    const found = lastSegment(paths, signer.publicKey);
-    const log = new AuditLog(options, signer, found?.last, lock);
-    if (found?.note !== undefined)
-      log.#note("recovered", { found: found.note, isFault: found.last.path === undefined });
-    return log;
   }
 
   get head(): ChainHead {
@@ -232,14 +229,9 @@ export class AuditLog implements AuditSink {
   }
 
   #checkpoint(): void {
-    const atMs = Math.floor(this.#nowMs());
     const { count, hash } = this.#head;
-    const more = {
-      count,
-      hash,
-      signature: signHead(this.#signer, signedName(this.log), this.#head),
-    };
-    this.#append({ atMs, kind: "log", what: "checkpoint", who: "mesh", outcome: "done", more });
+    const signature = signHead(this.#signer, signedName(this.log), this.#head);
+    this.#note("checkpoint", { count, hash, signature });
     this.#checked = this.#head.count;
     this.#lacksCheckpoint = false;
   }
@@ -345,17 +337,12 @@ function lastSegment(
     const last = { log, path: undefined, head: behind };
     return { last, note: `${name} was altered` };
   }
-  const isWhole = end === text.length;
-  if (isWhole && unsigned === undefined) return { last: { log: head.log, path, head: at } };
-  if (isWhole)
-    return {
-      last: { log: head.log, path, head: at },
-      note: `its anchor, of ${anchor.count} entries, was written before anchors were signed`,
-    };
+  const last = { log: head.log, path, head: at };
+  if (end === text.length) {
+    const note = `its anchor, of ${anchor.count} entries, was written before anchors were signed`;
+    return unsigned === undefined ? { last } : { last, note };
+  }
   // The process died during a write, before the logged action ran.
-  const file = openSync(path, "r+");
-  ftruncateSync(file, Buffer.byteLength(text.slice(0, end)));
-  closeSync(file);
-  const note = `the last line was cut short after ${text.length - end} characters`;
-  return { last: { log: head.log, path, head: at }, note };
+  truncateSync(path, Buffer.byteLength(text.slice(0, end)));
+  return { last, note: `the last line was cut short after ${text.length - end} characters` };
 }

@@ -11,10 +11,10 @@ import {
   meshCommand,
 } from "../../command/command.ts";
 import { dataFolder } from "../../command/front-end.ts";
-import { choiceArgument } from "../../command/parameters.ts";
-import { flag, text } from "../../command/values.ts";
+import { argument, choiceArgument, directoryOption, flagOption } from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
 import { requestStop } from "../../process/stop-requests.ts";
-import { ConsoleError, UsageError } from "../../terminal/exit.ts";
+import { ConsoleError, usageError } from "../../terminal/exit.ts";
 import {
   formatBytes,
   formatCount,
@@ -23,23 +23,12 @@ import {
   formatNumber,
 } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
-import { type Column, table } from "../../terminal/table.ts";
+import { tableOf } from "../../terminal/table.ts";
 import { type Backup, listBackups, type Restored, restoreBackup, writeBackup } from "./backups.ts";
 
 const ACTIONS = ["now", "list"] as const;
 
 type Tell = ((progress: string) => void) | undefined;
-
-const COLUMNS: readonly Column[] = [
-  { heading: "BACKUP" },
-  { heading: "TAKEN" },
-  { heading: "AGENTS", align: "right" },
-  { heading: "STATES", align: "right" },
-  { heading: "NAMED", align: "right" },
-  { heading: "MESSAGES", align: "right" },
-  { heading: "CONFLICT LOG", align: "right" },
-  { heading: "SIZE", align: "right" },
-];
 
 type Outcome =
   | { readonly backups: readonly Backup[] }
@@ -70,7 +59,7 @@ export const backupCommand: MeshCommand = meshCommand({
       value: "dir",
       file: "elsewhere",
     },
-    stop: { schema: flag().optional(), help: "take a final backup, and stop all nodes" },
+    stop: flagOption("take a final backup, and stop all nodes"),
   },
   examples: ["backup", "backup --to /mnt/other-disk/mesh", "backup --stop", "backup list"],
   changes: ({ action }) => action !== "list",
@@ -131,27 +120,25 @@ async function listOf(folder: string): Promise<Outcome> {
 function folderOf(dataDir: string | undefined, to: string | undefined): string {
   if (to !== undefined) return resolve(to);
   if (dataDir !== undefined) return backupsOf(dataDir);
-  throw new UsageError(
-    "backup: this mesh has no data directory: give a destination with --to",
-    "backup",
-  );
+  throw usageError("backup", "this mesh has no data directory: give a destination with --to");
 }
 
 function renderOutcome(outcome: Outcome, style: Style): string {
   if ("backups" in outcome) {
-    const rows = outcome.backups.map((backup) => [
-      backup.path,
-      new Date(backup.takenMs).toISOString(),
-      formatNumber(backup.agents),
-      formatNumber(backup.snapshots),
-      backup.named === undefined
-        ? "–"
-        : formatNumber(Object.values(backup.named).reduce((sum, count) => sum + count, 0)),
-      formatNumber(backup.messages),
-      backup.conflictEntries === null ? "none" : formatNumber(backup.conflictEntries),
-      formatBytes(sizeOf(backup)),
-    ]);
-    return table(COLUMNS, rows, "no backups: create one with backup", style);
+    const total = (counts: Backup["named"]) =>
+      counts && Object.values(counts).reduce((sum, count) => sum + count, 0);
+    return tableOf(outcome.backups, "no backups: create one with backup", style, {
+      BACKUP: ({ path }) => path,
+      TAKEN: ({ takenMs }) => new Date(takenMs).toISOString(),
+      AGENTS: { right: ({ agents }) => formatNumber(agents) },
+      STATES: { right: ({ snapshots }) => formatNumber(snapshots) },
+      NAMED: { right: ({ named }) => formatNumber(total(named)) },
+      MESSAGES: { right: ({ messages }) => formatNumber(messages) },
+      "CONFLICT LOG": {
+        right: ({ conflictEntries: count }) => (count === null ? "none" : formatNumber(count)),
+      },
+      SIZE: { right: (backup) => formatBytes(sizeOf(backup)) },
+    });
   }
   const { backup, stoodMs, logsElsewhere = [], stopping } = outcome;
   return [
@@ -195,17 +182,12 @@ export const restoreCommand: FrontEndCommand = frontEndCommand({
     "Every file is checked against the manifest before anything is written. A folder that is not empty is " +
     "refused: name a new one with --data.",
   parameters: {
-    from: {
-      schema: text("the path of a backup"),
-      help: "directory of the backup, as shown by backup list",
-      place: "positional",
-    },
-    data: {
-      schema: text("the path of a directory").optional(),
-      help: "data directory to restore into (default: MESH_DATA, or .mesh-30k here)",
-      value: "dir",
-    },
-    dryRun: { schema: flag().optional(), help: "check the backup without writing anything" },
+    from: argument(
+      text("the path of a backup"),
+      "directory of the backup, as shown by backup list",
+    ),
+    data: directoryOption("data directory to restore into (default: MESH_DATA, or .mesh-30k here)"),
+    dryRun: flagOption("check the backup without writing anything"),
   },
   examples: ["restore .mesh-30k/backups/2026-11-24T20-55-50.728Z --data /srv/mesh"],
   inRepl: true,

@@ -4,29 +4,26 @@ import {
   DEFAULT_DAYS,
   MAX_DAYS,
   TIERS,
-  type Tier,
   type TierCertificate,
   TierCertificates,
   type TierRequest,
 } from "../../../platform/trust/keys/tier-certificates.ts";
+import type { Arguments } from "../../command/command.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choiceArgument, choiceOption, countOption } from "../../command/parameters.ts";
-import { flag, text } from "../../command/values.ts";
-import { UsageError } from "../../terminal/exit.ts";
+import {
+  choiceArgument,
+  choiceOption,
+  countOption,
+  flagOption,
+  textArgument,
+  textOption,
+} from "../../command/parameters.ts";
+import { usageError } from "../../terminal/exit.ts";
 import type { Style } from "../../terminal/style.ts";
-import { type Column, table } from "../../terminal/table.ts";
+import { tableOf } from "../../terminal/table.ts";
 
 const ACTIONS = ["init", "list", "issue", "rotate"] as const;
 type Action = (typeof ACTIONS)[number];
-
-const COLUMNS: readonly Column[] = [
-  { heading: "NAME" },
-  { heading: "TIER" },
-  { heading: "HOSTS" },
-  { heading: "UNTIL" },
-  { heading: "STATE" },
-  { heading: "FINGERPRINT" },
-];
 
 /** What `certs --json` prints. */
 interface Outcome {
@@ -39,14 +36,23 @@ interface Outcome {
   readonly certificates: readonly TierCertificate[];
 }
 
-interface Given {
-  readonly action: Action | undefined;
-  readonly name: string | undefined;
-  readonly tier: Tier | undefined;
-  readonly hosts: string | undefined;
-  readonly days: number | undefined;
-  readonly dryRun: boolean | undefined;
-}
+const PARAMETERS = {
+  action: choiceArgument(ACTIONS, "init, list (default), issue or rotate"),
+  name: textArgument("a name", "issue: the machine's name; rotate: a machine's name, all, or ca"),
+  tier: choiceOption("tier", TIERS, `issue: ${TIERS.join(", ")} (default: node)`),
+  hosts: textOption(
+    "a,b",
+    "names or addresses separated by commas",
+    "host names and addresses of a server (init default: localhost,127.0.0.1,::1)",
+  ),
+  days: countOption(
+    1,
+    MAX_DAYS,
+    `days of validity, at most ${MAX_DAYS} (default: 30; rotate: same as before)`,
+  ),
+  dryRun: flagOption("show what would be created, without creating it"),
+};
+type Given = Arguments<typeof PARAMETERS>;
 
 /** `certs [init|list|issue NAME|rotate [NAME|all|ca]]`. */
 export const certsCommand: MeshCommand = meshCommand({
@@ -62,26 +68,7 @@ export const certsCommand: MeshCommand = meshCommand({
     "left, rotate NAME renews one, and rotate all renews all. Old certificates stay valid until they expire. " +
     "rotate ca creates a new CA: distribute ca.pem, which then contains both CAs, before you run rotate all. " +
     "list exits with code 1 if a certificate has expired.",
-  parameters: {
-    action: choiceArgument(ACTIONS, "init, list (default), issue or rotate"),
-    name: {
-      schema: text("a name").optional(),
-      help: "issue: the machine's name; rotate: a machine's name, all, or ca",
-      place: "positional",
-    },
-    tier: choiceOption("tier", TIERS, `issue: ${TIERS.join(", ")} (default: node)`),
-    hosts: {
-      schema: text("names or addresses separated by commas").optional(),
-      help: "host names and addresses of a server (init default: localhost,127.0.0.1,::1)",
-      value: "a,b",
-    },
-    days: countOption(
-      1,
-      MAX_DAYS,
-      `days of validity, at most ${MAX_DAYS} (default: 30; rotate: same as before)`,
-    ),
-    dryRun: { schema: flag().optional(), help: "show what would be created, without creating it" },
-  },
+  parameters: PARAMETERS,
   examples: [
     "certs init --hosts nats,localhost,127.0.0.1",
     "certs issue node-2",
@@ -90,10 +77,7 @@ export const certsCommand: MeshCommand = meshCommand({
   ],
   changes: ({ action, dryRun }) => dryRun !== true && action !== undefined && action !== "list",
   destroys: true,
-  check: ({ action = "list", name, tier, hosts, days }) => {
-    const refuse = (message: string): never => {
-      throw new UsageError(`certs: ${message}`, "certs");
-    };
+  check: ({ action = "list", name, tier, hosts, days }, refuse) => {
     if (action === "issue" && name === undefined) refuse("issue needs a <name>");
     if ((action === "init" || action === "list") && name !== undefined)
       refuse(`${action} takes no <name>, got ${JSON.stringify(name)}`);
@@ -105,7 +89,7 @@ export const certsCommand: MeshCommand = meshCommand({
   },
   run: async ({ mesh }, args): Promise<Outcome> => {
     if (mesh.dataDir === undefined)
-      throw new UsageError("certs: this mesh has no data directory: start it with --data", "certs");
+      throw usageError("certs", "this mesh has no data directory: start it with --data");
     return act(mesh.dataDir, args, process.env);
   },
   withoutMesh: (dataDir, args, { env }) => act(dataDir, args, env),
@@ -138,24 +122,12 @@ function plan(store: TierCertificates, given: Given): readonly string[] {
 }
 
 async function change(store: TierCertificates, given: Given): Promise<readonly string[]> {
-  const { action = "list", name, days } = given;
-  switch (action) {
-    case "init":
-    case "issue": {
-      const requests = requestsOf(given);
-      if (action === "init") await store.init(requests);
-      else await store.issue(requests[0]);
-      return plan(store, given);
-    }
-    case "rotate":
-      if (name !== "ca") return store.rotate(name, days);
-      await store.rotateAuthority();
-      return ["ca"];
-    case "list":
-      return [];
-    default:
-      return action satisfies never;
-  }
+  const { action, name, days } = given;
+  if (action === "rotate" && name !== "ca") return store.rotate(name, days);
+  if (action === "rotate") await store.rotateAuthority();
+  if (action === "init") await store.init(requestsOf(given));
+  if (action === "issue") await store.issue(requestsOf(given)[0]);
+  return plan(store, given);
 }
 
 function requestsOf({ action, name, tier = "node", hosts, days }: Given): readonly TierRequest[] {
@@ -178,20 +150,15 @@ function renderOutcome(
     const what = made.length === 0 ? "nothing (none is due)" : made.join(", ");
     return `Would ${action === "rotate" ? "renew" : "create"} ${what} in ${folder}; nothing was done`;
   }
-  const rows = certificates.map(({ name, tier, hosts, notAfterMs, state, fingerprint }) => [
-    name,
-    tier,
-    hosts.join(" ") || "–",
-    new Date(notAfterMs).toISOString(),
-    state === "valid" ? state : style.yellow(state),
-    fingerprint.slice(0, 16),
-  ]);
-  const page = table(
-    COLUMNS,
-    rows,
-    `no certificates in ${folder}: create them with certs init`,
-    style,
-  );
+  const none = `no certificates in ${folder}: create them with certs init`;
+  const page = tableOf(certificates, none, style, {
+    NAME: ({ name }) => name,
+    TIER: ({ tier }) => tier,
+    HOSTS: ({ hosts }) => hosts.join(" ") || "–",
+    UNTIL: ({ notAfterMs }) => new Date(notAfterMs).toISOString(),
+    STATE: ({ state }) => (state === "valid" ? state : style.yellow(state)),
+    FINGERPRINT: ({ fingerprint }) => fingerprint.slice(0, 16),
+  });
   if (action === "list") return page;
   const word = action === "rotate" ? "Renewed" : "Created";
   const done =

@@ -9,13 +9,21 @@ import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
 import { hasKeys, keyPaths } from "../../../platform/trust/keys/key-files.ts";
 import { type KeyProgress, KeyStore } from "../../../platform/trust/keys/key-store.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
+import type { Arguments } from "../../command/command.ts";
 import { type Asker, type MeshCommand, meshCommand } from "../../command/command.ts";
-import { choiceArgument, countOption } from "../../command/parameters.ts";
-import { flag, text } from "../../command/values.ts";
-import { UsageError } from "../../terminal/exit.ts";
+import {
+  addressArgument,
+  choiceArgument,
+  countOption,
+  flagOption,
+} from "../../command/parameters.ts";
+import { text } from "../../command/values.ts";
+import { UsageError, usageError } from "../../terminal/exit.ts";
 import { formatCount, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
-import { type Column, table } from "../../terminal/table.ts";
+import type { Columns } from "../../terminal/table.ts";
+import { tableOf } from "../../terminal/table.ts";
+import type { StartingSize } from "./reserve.ts";
 import { keptReserve } from "./reserve.ts";
 
 const ACTIONS = ["init", "list", "rotate", "revoke"] as const;
@@ -29,19 +37,13 @@ const UNUSED = "The running mesh was started without these keys: restart it to u
 const MAX_NAMED = 5;
 const NOBODY = { agents: 0, by: [] };
 
-const COLUMNS: readonly Column[] = [
-  { heading: "IDENTITY" },
-  { heading: "FINGERPRINT" },
-  { heading: "SERIAL", align: "right" },
-  { heading: "UNTIL" },
-  { heading: "STATE" },
-];
-
-interface Shape {
-  readonly sectors: number;
-  readonly clustersPerSector: number;
-  readonly agentsPerCluster: number;
-}
+const COLUMNS: Columns<Listed> = {
+  IDENTITY: ({ address }) => address,
+  FINGERPRINT: ({ fingerprint }) => fingerprint,
+  SERIAL: { right: ({ serial }) => String(serial) },
+  UNTIL: ({ notAfterMs }) => new Date(notAfterMs).toISOString(),
+  STATE: ({ state }) => state,
+};
 
 /** What `keys --json` prints. */
 interface Outcome extends Partial<OperationsMet> {
@@ -76,14 +78,18 @@ interface Listed {
   readonly state: "valid" | "due" | "expired" | "revoked";
 }
 
-interface Given {
-  readonly action: Action | undefined;
-  readonly scope: string | undefined;
-  readonly dryRun: boolean | undefined;
-  readonly sectors: number | undefined;
-  readonly clusters: number | undefined;
-  readonly agents: number | undefined;
-}
+const PARAMETERS = {
+  action: choiceArgument(ACTIONS, "init, list (default), rotate or revoke"),
+  scope: addressArgument(
+    text("`all` or an address").optional(),
+    "all (default, except for revoke), or a sector, cluster or agent",
+  ),
+  sectors: countOption(1, 65_536, "init without a mesh: sectors (default: 100)"),
+  clusters: countOption(1, 65_536, "init without a mesh: clusters per sector (default: 10)"),
+  agents: countOption(1, 1_000, "init without a mesh: agents per cluster (default: 30)"),
+  dryRun: flagOption("show what would be affected, without changing anything"),
+};
+type Given = Arguments<typeof PARAMETERS>;
 
 /** `keys [init|list|rotate [SCOPE]|revoke SCOPE]`. */
 export const keysCommand: MeshCommand = meshCommand({
@@ -100,22 +106,7 @@ export const keysCommand: MeshCommand = meshCommand({
     "trust. Works without a running mesh. Sizes come from the mesh, or from --sectors, --clusters and --agents. " +
     "Keys created before the first start leave no capacity to add agents (`scale`), so prefer to create them " +
     "while the mesh runs.",
-  parameters: {
-    action: choiceArgument(ACTIONS, "init, list (default), rotate or revoke"),
-    scope: {
-      schema: text("`all` or an address").optional(),
-      help: "all (default, except for revoke), or a sector, cluster or agent",
-      place: "positional",
-      complete: "address",
-    },
-    sectors: countOption(1, 65_536, "init without a mesh: sectors (default: 100)"),
-    clusters: countOption(1, 65_536, "init without a mesh: clusters per sector (default: 10)"),
-    agents: countOption(1, 1_000, "init without a mesh: agents per cluster (default: 30)"),
-    dryRun: {
-      schema: flag().optional(),
-      help: "show what would be affected, without changing anything",
-    },
-  },
+  parameters: PARAMETERS,
   examples: [
     "keys init",
     "keys list sector-7",
@@ -124,21 +115,17 @@ export const keysCommand: MeshCommand = meshCommand({
   ],
   changes: ({ action, dryRun }) => dryRun !== true && action !== undefined && action !== "list",
   destroys: true,
-  check: ({ action, scope, sectors, clusters, agents }) => {
+  check: ({ action, scope, sectors, clusters, agents }, refuse) => {
     if (action === "revoke" && scope === undefined)
-      throw new UsageError(
-        "keys: revoke: expected an address or `all`, got nothing",
-        "keys",
-        "scope",
-      );
+      refuse("revoke: expected an address or `all`, got nothing", "scope");
     if (action === "init" && scope !== undefined)
-      throw new UsageError("keys: init creates all identities and takes no scope", "keys", "scope");
+      refuse("init creates all identities and takes no scope", "scope");
     if (action !== "init" && (sectors ?? clusters ?? agents) !== undefined)
-      throw new UsageError("keys: --sectors, --clusters and --agents apply only to init", "keys");
+      refuse("--sectors, --clusters and --agents apply only to init");
   },
   run: async ({ mesh, tell }, args): Promise<Outcome> => {
     if (mesh.dataDir === undefined)
-      throw new UsageError("keys: this mesh has no data directory: start it with --data", "keys");
+      throw usageError("keys", "this mesh has no data directory: start it with --data");
     const asker = { env: process.env, ...(tell && { tell }) };
     const isUsed = mesh.trust?.status().kept === true;
     if (args.action === "revoke" && args.dryRun !== true && !isUsed && hasKeys(mesh.dataDir))
@@ -169,7 +156,7 @@ async function act(
     tell?.(`${formatNumber(made)} of ${formatNumber(total)} identities`);
   if (action === "init") {
     const shape = running ?? shapeOfNext(dataDir, given);
-    const topology = topologyOf(shape);
+    const topology = keyedTopology(shape);
     if (dryRun) return withoutKeys(dataDir, action, topology);
     const store = await KeyStore.init(dataDir, shape, env, progress);
     return outcomeOf(store, dataDir, action, "all", rowsOf(topology, "all"), false);
@@ -179,9 +166,9 @@ async function act(
     return withoutKeys(dataDir, action, { sectors: 0, agents: 0 });
   const store = KeyStore.open(dataDir, env);
   const scope = given.scope ?? "all";
-  const rows = rowsOf(topologyOf(store.identities.shape), scope);
+  const topology = keyedTopology(store.identities.shape);
+  const rows = rowsOf(topology, scope);
   const { agents, by } = action === "rotate" ? store.staying(rows) : NOBODY;
-  const topology = topologyOf(store.identities.shape);
   const staying = { agents, by: by.map((revoked) => scopeOf(topology, revoked)) };
   if (action === "rotate" && !dryRun) await store.rotate(rows, progress);
   if (action === "revoke" && !dryRun) store.revoke(rows);
@@ -189,7 +176,7 @@ async function act(
 }
 
 /** The topology of the next mesh to start, including any growth reserve stored in the data directory. */
-function shapeOfNext(dataDir: string, given: Given): Shape {
+function shapeOfNext(dataDir: string, given: Given): StartingSize {
   const size = {
     sectors: given.sectors ?? 100,
     clustersPerSector: given.clusters ?? 10,
@@ -198,7 +185,12 @@ function shapeOfNext(dataDir: string, given: Given): Shape {
   return createTopology({ ...size, growth: keptReserve(size, dataDir) ?? 0 });
 }
 
-function topologyOf({ sectors, clustersPerSector, agentsPerCluster }: Shape): Topology {
+/** The topology whose agents have the keys of this size. */
+export function keyedTopology({
+  sectors,
+  clustersPerSector,
+  agentsPerCluster,
+}: StartingSize): Topology {
   return createTopology({ sectors, clustersPerSector, agentsPerCluster, spawnCapacity: 0 });
 }
 
@@ -250,7 +242,7 @@ function outcomeOf(
   dryRun: boolean,
 ): Outcome {
   const nowMs = systemClock.nowMs();
-  const topology = topologyOf(store.identities.shape);
+  const topology = keyedTopology(store.identities.shape);
   const states = { valid: 0, due: 0, expired: 0, revoked: 0 };
   const identities: Listed[] = [];
   const isListed = action === "list" && rows.to - rows.from <= MAX_LISTED;
@@ -299,7 +291,7 @@ function renderOutcome(outcome: Outcome, style: Style): string {
     ...(outcome.unused ? [style.yellow(UNUSED)] : []),
   ];
   if (action === "list") {
-    const page = table(COLUMNS, outcome.identities.map(rowOf), "", style);
+    const page = tableOf(outcome.identities, "", style, COLUMNS);
     return [...(outcome.identities.length > 0 ? [page] : []), many, ...facts].join("\n");
   }
   const done = { init: "Created", rotate: "Renewed", revoke: "Revoked" }[action];
@@ -319,11 +311,6 @@ function stayingLines({ staying: { agents, by } }: Outcome, style: Style): strin
     ),
     "To reinstate them: mesh-30k keys rotate, with one of these",
   ];
-}
-
-function rowOf({ address, fingerprint, serial, notAfterMs, state }: Listed): string[] {
-  const until = new Date(notAfterMs).toISOString();
-  return [address, fingerprint, String(serial), until, state];
 }
 
 function statesOf({ states }: Outcome): string {

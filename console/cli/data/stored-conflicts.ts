@@ -7,7 +7,7 @@ import { JOURNAL_DIRECTORY } from "../../../storage/journal/journal-files.ts";
 import { MemoryLog } from "../../../supervisors/conflicts/store/memory-log.ts";
 import { PostgresLog } from "../../../supervisors/conflicts/store/postgres-log.ts";
 import { SqliteLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
-import { readStore, type StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
+import { readStore } from "../../../supervisors/conflicts/store/store-plan.ts";
 import { ConsoleError, EXIT } from "../../terminal/exit.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -18,7 +18,8 @@ export async function readLog<T>(
   env: Environment,
   read: (log: ConflictLog) => Promise<T>,
 ): Promise<T> {
-  const store = storeOf(env);
+  const { MESH_STORE: url, MESH_STORE_NODE: node } = env;
+  const store = url ? readStore({ url, ...(node && { node }) }, env) : undefined;
   if (store !== undefined) {
     const log = await PostgresLog.openToRead({ store, dataDir });
     try {
@@ -41,9 +42,4 @@ export async function readLog<T>(
   } finally {
     file.close();
   }
-}
-
-function storeOf(env: Environment): StorePlan | undefined {
-  const { MESH_STORE: url, MESH_STORE_NODE: node } = env;
-  return url ? readStore({ url, ...(node && { node }) }, env) : undefined;
 }

@@ -6,7 +6,6 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import type { Evidence } from "../../../api/services/trust-types.ts";
 import { parseJson } from "../../../coordination/primitives/values.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
-import { createTopology } from "../../../coordination/topology/topology.ts";
 import { type Certificate, readCertificate } from "../../../platform/trust/crypto/certificate.ts";
 import { type Proven, verifyEvidence } from "../../../platform/trust/crypto/evidence.ts";
 import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
@@ -22,11 +21,18 @@ import {
   meshCommand,
 } from "../../command/command.ts";
 import { dataFolder } from "../../command/front-end.ts";
-import { durationOption } from "../../command/parameters.ts";
+import {
+  addressArgument,
+  argument,
+  directoryOption,
+  durationOption,
+  textOption,
+} from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
-import { EXIT, UsageError } from "../../terminal/exit.ts";
+import { EXIT, usageError } from "../../terminal/exit.ts";
 import { formatDuration } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
+import { keyedTopology } from "./keys-command.ts";
 
 const WITHIN_MS = 10_000;
 /** Maximum size of an evidence file, bytes. */
@@ -48,12 +54,7 @@ export const evidenceCommand: MeshCommand = meshCommand({
     "own identity vouches for the message; otherwise its thread does. Exit code 1 if no such message came in " +
     "time.",
   parameters: {
-    address: {
-      schema: text("the address of an agent"),
-      help: "the sending or receiving agent",
-      place: "positional",
-      complete: "address",
-    },
+    address: addressArgument(text("the address of an agent"), "the sending or receiving agent"),
     within: durationOption(1, HOUR_MS, `how long to wait (default: ${WITHIN_MS / 1_000}s)`),
   },
   examples: ["evidence sector-7/cluster-4/agent-12 --within 1m"],
@@ -100,34 +101,20 @@ export const verifyCommand: FrontEndCommand = frontEndCommand({
     "it belongs to the same mesh; otherwise only the list in the file, which may be out of date. Exit code 1, " +
     "with the reason, if the evidence is invalid.",
   parameters: {
-    file: {
-      schema: text("the path of a file"),
-      help: "file with the output of `evidence`",
-      place: "positional",
-    },
-    root: {
-      schema: text("32 hexadecimal digits").optional(),
-      help: "fingerprint of the trusted root",
-      value: "fingerprint",
-    },
-    data: {
-      schema: text("the path of a directory").optional(),
-      help: "data directory whose root is trusted (default: MESH_DATA, or .mesh-30k here)",
-      value: "dir",
-    },
+    file: argument(text("the path of a file"), "file with the output of `evidence`"),
+    root: textOption("fingerprint", "32 hexadecimal digits", "fingerprint of the trusted root"),
+    data: directoryOption(
+      "data directory whose root is trusted (default: MESH_DATA, or .mesh-30k here)",
+    ),
   },
   examples: [
     "verify message.json",
     "verify message.json --root 9f86d081884c7d659a2feaa0c55ad015 --json",
   ],
   inRepl: true,
-  check: ({ root }) => {
+  check: ({ root }, refuse) => {
     if (root !== undefined && !/^[0-9a-f]{32}$/.test(root))
-      throw new UsageError(
-        `verify: root: expected 32 hexadecimal digits, got ${JSON.stringify(root)}`,
-        "verify",
-        "root",
-      );
+      refuse(`root: expected 32 hexadecimal digits, got ${JSON.stringify(root)}`, "root");
   },
   run: (frontEnd, { file, root, data }): Verdict => {
     const known = knownMesh(dataFolder(frontEnd, data ?? frontEnd.data));
@@ -160,7 +147,7 @@ function readEvidence(path: string): unknown {
     bytes = readFileSync(path);
   } catch (error) {
     const why = (error as NodeJS.ErrnoException).code === "ENOENT" ? "no such file" : String(error);
-    throw new UsageError(`verify: file: expected evidence, got ${path}: ${why}`, "verify", "file");
+    throw usageError("verify", `file: expected evidence, got ${path}: ${why}`, "file");
   }
   if (bytes.length > MAX_FILE_BYTES) return undefined;
   return parseJson(bytes.toString("utf8"));
@@ -180,13 +167,7 @@ function knownMesh(dataDir: string): KnownMesh | undefined {
   const { shape, root } = identities;
   const revoked = readRevokedFile(revokedPath, identities);
   const certificate = readCertificate(root) as Certificate;
-  const { sectors, clustersPerSector, agentsPerCluster } = shape;
-  const topology = createTopology({
-    sectors,
-    clustersPerSector,
-    agentsPerCluster,
-    spawnCapacity: 0,
-  });
+  const topology = keyedTopology(shape);
   return {
     root: fingerprintOf(certificate.publicKey),
     revoked,
@@ -207,21 +188,17 @@ function renderVerdict(verdict: Verdict, style: Style): string {
       : proven.payload === undefined
         ? "no payload"
         : `${proven.payload.length / 2} bytes of msgpack, SHA-256 ${proven.payloadSha256}`;
-  return [
+  const lines = [
     `${style.green("VALID")}: ${proven.kind} from ${from} to ${target ?? `row ${proven.target}`}`,
     `sequence ${proven.sequence}, priority ${proven.priority}, ${new Date(proven.createdMs).toISOString()}`,
     content,
     `signed by thread ${proven.thread} in its incarnation ${proven.epoch}; ${voucher}`,
     `mesh ${proven.meshId}, root ${proven.root}`,
-    ...(rootCompared
-      ? []
-      : [style.yellow("The root was not checked: pass --root, or compare it manually")]),
-    ...(revocationsCompared
-      ? []
-      : [
-          style.yellow(
-            "Later revocations were not checked: only the revocation list in the file was available",
-          ),
-        ]),
-  ].join("\n");
+  ];
+  if (!rootCompared)
+    lines.push(style.yellow("The root was not checked: pass --root, or compare it manually"));
+  const unchecked =
+    "Later revocations were not checked: only the revocation list in the file was available";
+  if (!revocationsCompared) lines.push(style.yellow(unchecked));
+  return lines.join("\n");
 }

@@ -5,18 +5,26 @@ import type { TraceMix } from "../../../testing/demo/traces.ts";
 import { FAULT_PROFILES } from "../../../testing/simulator/faults.ts";
 import { MAX_SIMULATED_AGENTS } from "../../../testing/simulator/shape.ts";
 import { kpiTable, missedTargets } from "../../catalog/observe/kpis-command.ts";
+import type { Arguments } from "../../command/command.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
-import { choiceOption, countOption, durationOption } from "../../command/parameters.ts";
-import { seedRange, text } from "../../command/values.ts";
-import { EXIT, UsageError } from "../../terminal/exit.ts";
+import {
+  choiceOption,
+  countOption,
+  durationOption,
+  option,
+  textOption,
+} from "../../command/parameters.ts";
+import { seedRange } from "../../command/values.ts";
+import { EXIT, usageError } from "../../terminal/exit.ts";
 import { formatDuration, formatNumber } from "../../terminal/format.ts";
+import { Progress } from "../../terminal/progress.ts";
 import type { Style } from "../../terminal/style.ts";
+import type { Fact } from "../../terminal/table.ts";
 import { facts } from "../../terminal/table.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 import { loadScenario, type ScenarioDocument } from "./simulate-scenario.ts";
-import { SimulationProgress } from "./simulation-progress.ts";
-import { type SeedRange, type SeedRun, type Sweep, sweep } from "./sweep.ts";
+import { type SeedRun, type Sweep, sweep } from "./sweep.ts";
 
 const HOUR_MS = 3_600_000;
 /** Default durations in ms: of each run in a sweep, and of a `--scale` run. */
@@ -54,6 +62,50 @@ export interface RunDocument extends SeedRun {
 
 type Outcome = { readonly run: RunDocument | ScenarioDocument } | { readonly sweep: Sweep };
 
+const PARAMETERS = {
+  kinds: textOption(
+    "kinds.js",
+    "the path of a module",
+    "module whose exports are the kinds that the scenario uses",
+  ),
+  scenario: textOption(
+    "scenario.js",
+    "the path of a module",
+    "module whose default export, async (mesh, { random }), uses the mesh and throws if a result is wrong",
+  ),
+  agents: countOption(
+    2,
+    MAX_SIMULATED_AGENTS,
+    `number of agents (default: ${formatNumber(AGENTS)})`,
+  ),
+  scale: countOption(
+    2,
+    MAX_SIMULATED_AGENTS,
+    `like --agents, up to ${formatNumber(MAX_SIMULATED_AGENTS)}, but the run lasts ${SCALE_MS / 1000} s by ` +
+      "default",
+  ),
+  hours: countOption(1, 24 * 31, "hours of virtual time (default: 1)"),
+  for: durationOption(
+    1,
+    31 * 24 * HOUR_MS,
+    "duration in virtual time, instead of --hours; for a scenario, its limit (default: 31 days)",
+  ),
+  faults: choiceOption(
+    "name",
+    PROFILE_NAMES,
+    `fault profile: ${PROFILE_NAMES.join(", ")} (default: default)`,
+  ),
+  workers: countOption(
+    1,
+    254,
+    "number of simulated worker threads (default: 4; 3 in a small mesh, 2 for a scenario)",
+  ),
+  seed: countOption(0, Number.MAX_SAFE_INTEGER, "random seed (default: 1)"),
+  seeds: option("A..B", seedRange(), "run each of these seeds, such as 1..1000"),
+  jobs: countOption(1, 256, "number of processes that share the seeds (default: one per core)"),
+};
+type Given = Arguments<typeof PARAMETERS>;
+
 /** `simulate [--agents N] [--hours H] [--faults NAME] [--seed N | --seeds A..B]`. */
 export const simulateCommand: FrontEndCommand = frontEndCommand({
   name: "simulate",
@@ -66,52 +118,7 @@ export const simulateCommand: FrontEndCommand = frontEndCommand({
     "prints the smallest failing seed with the command that replays it. Exit code 1 if an invariant broke, or 3 " +
     "if none did but a single run missed a target. With --scenario, your own agents run instead of the built-in " +
     "load, and a run also fails if the scenario throws. Its faults are none, crashes (the default) or storm.",
-  parameters: {
-    kinds: {
-      schema: text("the path of a module").optional(),
-      help: "module whose exports are the kinds that the scenario uses",
-      value: "kinds.js",
-    },
-    scenario: {
-      schema: text("the path of a module").optional(),
-      help: "module whose default export, async (mesh, { random }), uses the mesh and throws if a result is wrong",
-      value: "scenario.js",
-    },
-    agents: countOption(
-      2,
-      MAX_SIMULATED_AGENTS,
-      `number of agents (default: ${formatNumber(AGENTS)})`,
-    ),
-    scale: countOption(
-      2,
-      MAX_SIMULATED_AGENTS,
-      `like --agents, up to ${formatNumber(MAX_SIMULATED_AGENTS)}, but the run lasts ${SCALE_MS / 1000} s by ` +
-        "default",
-    ),
-    hours: countOption(1, 24 * 31, "hours of virtual time (default: 1)"),
-    for: durationOption(
-      1,
-      31 * 24 * HOUR_MS,
-      "duration in virtual time, instead of --hours; for a scenario, its limit (default: 31 days)",
-    ),
-    faults: choiceOption(
-      "name",
-      PROFILE_NAMES,
-      `fault profile: ${PROFILE_NAMES.join(", ")} (default: default)`,
-    ),
-    workers: countOption(
-      1,
-      254,
-      "number of simulated worker threads (default: 4; 3 in a small mesh, 2 for a scenario)",
-    ),
-    seed: countOption(0, Number.MAX_SAFE_INTEGER, "random seed (default: 1)"),
-    seeds: {
-      schema: seedRange().optional(),
-      help: "run each of these seeds, such as 1..1000",
-      value: "A..B",
-    },
-    jobs: countOption(1, 256, "number of processes that share the seeds (default: one per core)"),
-  },
+  parameters: PARAMETERS,
   examples: [
     "simulate",
     "simulate --agents 30000 --hours 1 --faults default --seed 7 --json",
@@ -120,9 +127,8 @@ export const simulateCommand: FrontEndCommand = frontEndCommand({
     "simulate --scale 1000000",
     "simulate --kinds kinds.js --scenario scenario.js --seeds 1..1000",
   ],
-  check: (args) => {
-    const given = Object.entries(args).filter(([, value]) => value !== undefined);
-    const names = new Set(given.map(([name]) => name));
+  check: (args, refuse) => {
+    const has = (name: string): boolean => args[name as keyof Given] !== undefined;
     for (const [one, other] of [
       ["agents", "scale"],
       ["hours", "for"],
@@ -130,40 +136,21 @@ export const simulateCommand: FrontEndCommand = frontEndCommand({
       ["scenario", "agents"],
       ["scenario", "scale"],
     ]) {
-      if (names.has(one) && names.has(other))
-        throw new UsageError(`simulate: --${one} and --${other} cannot be combined`, "simulate");
+      if (has(one) && has(other)) refuse(`--${one} and --${other} cannot be combined`);
     }
-    if (names.has("kinds") && !names.has("scenario"))
-      throw new UsageError(
-        "simulate: --kinds needs --scenario, which calls the agents",
-        "simulate",
-      );
-    if (names.has("jobs") && !names.has("seeds"))
-      throw new UsageError("simulate: --jobs needs --seeds", "simulate");
+    if (has("kinds") && !has("scenario"))
+      refuse("--kinds needs --scenario, which calls the agents");
+    if (has("jobs") && !has("seeds")) refuse("--jobs needs --seeds");
   },
-  run: (frontEnd, args): Promise<Outcome> => start(frontEnd, args),
+  run: start,
   render: (outcome, style) => {
     if ("sweep" in outcome) return sweepPage(outcome.sweep, style);
     const { run } = outcome;
     return "scenario" in run ? scenarioPage(run, style) : runPage(run, style);
   },
   toJson: (outcome) => ("run" in outcome ? outcome.run : outcome.sweep),
-  exitCode: (outcome) => exitCodeOf(outcome),
+  exitCode: exitCodeOf,
 });
-
-interface Given {
-  readonly kinds: string | undefined;
-  readonly scenario: string | undefined;
-  readonly agents: number | undefined;
-  readonly scale: number | undefined;
-  readonly hours: number | undefined;
-  readonly for: number | undefined;
-  readonly faults: string | undefined;
-  readonly workers: number | undefined;
-  readonly seed: number | undefined;
-  readonly seeds: SeedRange | undefined;
-  readonly jobs: number | undefined;
-}
 
 async function start(frontEnd: FrontEnd, given: Given): Promise<Outcome> {
   const { seeds, scale, scenario, seed = 1 } = given;
@@ -175,7 +162,7 @@ async function start(frontEnd: FrontEnd, given: Given): Promise<Outcome> {
     faults: given.faults ?? (seeds === undefined ? "default" : "storm"),
     workers: given.workers,
   };
-  const progress = new SimulationProgress(frontEnd.stderr);
+  const progress = new Progress(frontEnd.stderr, "simulation");
   try {
     const isSweep = seeds !== undefined;
     const simulation =
@@ -200,7 +187,7 @@ async function start(frontEnd: FrontEnd, given: Given): Promise<Outcome> {
 async function runOne(
   request: SimulationRequest,
   seed: number,
-  progress?: SimulationProgress,
+  progress?: Progress,
 ): Promise<RunDocument> {
   // Imported lazily, because the simulator loads the whole runtime.
   const [{ simulate }, { loadWithin, shapeOf }, { loadTraceMix }] = await Promise.all([
@@ -209,16 +196,30 @@ async function runOne(
     import("../../../testing/demo/traces.ts"),
   ]);
   const { agents, forMs } = request;
-  const shape = readShape(() => shapeOf(agents), request);
+  const shape = await asUsage("simulate", () => shapeOf(agents));
+  const { workers = shape.workers } = request;
+  const { sectors = 1 } = shape.topology;
+  if (request.workers !== undefined && workers > sectors)
+    throw usageError(
+      "simulate",
+      `workers: expected at most ${sectors} (one per sector), got ${workers}`,
+    );
+  traces ??= loadTraceMix();
   const faults = FAULT_PROFILES.find(({ name }) => name === request.faults) ?? FAULT_PROFILES[0];
   const outcome = await simulate({
     ...shape,
+    workers,
     load: loadWithin(shape.load, forMs),
     seed,
     forMs,
     faults,
-    traces: await tracesOf(loadTraceMix),
-    onProgress: (elapsedMs) => progress?.time(elapsedMs, forMs),
+    traces: await traces,
+    onProgress: (elapsedMs) =>
+      progress?.advance(
+        elapsedMs,
+        forMs,
+        `simulated ${formatDuration(elapsedMs)} of ${formatDuration(forMs)}`,
+      ),
   });
   const { hourly, daily, operations: _, ...indicators } = outcome.kpis;
   return {
@@ -240,33 +241,16 @@ async function runOne(
   };
 }
 
+/** Loaded once for all seeds of a sweep. */
 let traces: Promise<TraceMix> | undefined;
 
-/** Loads the traces once for all seeds of a sweep. */
-function tracesOf(load: () => Promise<TraceMix>): Promise<TraceMix> {
-  traces ??= load();
-  return traces;
-}
-
-function readShape<S extends { readonly workers: number; readonly topology: { sectors?: number } }>(
-  read: () => S,
-  { workers }: SimulationRequest,
-): S {
-  let shape: S;
+/** Awaits `read`, and turns a RangeError into a UsageError of the command. */
+export async function asUsage<T>(command: string, read: () => T): Promise<Awaited<T>> {
   try {
-    shape = read();
+    return await read();
   } catch (error) {
-    if (error instanceof RangeError) throw new UsageError(`simulate: ${error.message}`, "simulate");
-    throw error;
+    throw error instanceof RangeError ? usageError(command, error.message) : error;
   }
-  if (workers === undefined) return shape;
-  const { sectors = 1 } = shape.topology;
-  if (workers > sectors)
-    throw new UsageError(
-      `simulate: workers: expected at most ${sectors} (one per sector), got ${workers}`,
-      "simulate",
-    );
-  return { ...shape, workers };
 }
 
 /** The arguments that describe a run, except its seed. */
@@ -297,10 +281,7 @@ function runPage(run: RunDocument, style: Style): string {
           ` + ${formatNumber(deadLettered)} dead-lettered; ${formatNumber(redelivered)} redelivered`,
       ],
       ["Events", `${formatNumber(run.events)}, SHA-256 ${run.digest}`],
-      [
-        "Invariants",
-        run.violation === null ? style.green("all held") : style.red(violationOf(run)),
-      ],
+      ["Invariants", invariantsOf(run, style)],
     ],
     style,
   );
@@ -313,45 +294,44 @@ function scenarioPage(run: ScenarioDocument, style: Style): string {
       ["Simulated", `${run.scenario} for ${formatDuration(run.elapsedMs)}, seed ${run.seed}`],
       ["Faults", `${run.faults}: ${faultsOf(run.happened)}`],
       ["Steps", `${formatNumber(run.steps)}, SHA-256 ${run.digest}`],
-      [
-        "Invariants",
-        run.violation === null ? style.green("all held") : style.red(violationOf(run)),
-      ],
+      ["Invariants", invariantsOf(run, style)],
     ],
     style,
   );
 }
 
-function faultsOf(happened: SeedRun["happened"]): string {
+/** `3 crashes, 1 stalls`: the faults that occurred. */
+export function faultsOf(happened: SeedRun["happened"]): string {
   const counts = Object.entries(happened).filter(([, count]) => count > 0);
   return (
     counts.map(([name, count]) => `${formatNumber(count)} ${name}`).join(", ") || "none happened"
   );
 }
 
-function violationOf({ violation, replay }: SeedRun): string {
-  if (!violation) return "";
+function invariantsOf(
+  { violation, replay }: SeedRun,
+  style: Style,
+  heading: string[] = [],
+): string {
+  if (violation === null) return style.green("all held");
   const { invariant, sentence: message, detail, atMs, step, seed } = violation;
-  return [
+  const lines = [
+    ...heading,
     `${invariant} broken: ${message}`,
     ...detail.split("\n").map(escapeControls),
     `seed ${seed}, virtual time ${(atMs / 1000).toFixed(6)} s, step ${formatNumber(step)}`,
     `replay: ${replay}`,
-  ].join("\n");
+  ];
+  return style.red(lines.join("\n"));
 }
 
 function sweepPage({ seeds, run, smallest, happened }: Sweep, style: Style): string {
-  return facts(
-    [
-      ["Seeds", `${formatNumber(run)} of ${seeds.from}..${seeds.to} run`],
-      ["Faults", faultsOf(happened)],
-      [
-        "Invariants",
-        smallest === null
-          ? style.green("all held")
-          : style.red(`smallest failing seed ${smallest.seed}\n${violationOf(smallest)}`),
-      ],
-    ],
-    style,
-  );
+  const broken =
+    smallest && invariantsOf(smallest, style, [`smallest failing seed ${smallest.seed}`]);
+  const pairs: Fact[] = [
+    ["Seeds", `${formatNumber(run)} of ${seeds.from}..${seeds.to} run`],
+    ["Faults", faultsOf(happened)],
+    ["Invariants", broken ?? style.green("all held")],
+  ];
+  return facts(pairs, style);
 }

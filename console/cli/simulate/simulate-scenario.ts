@@ -4,7 +4,7 @@ import { pathToFileURL } from "node:url";
 import { importUserModule } from "../../../platform/modules/user-module.ts";
 import { FAULT_MIXES, type FaultMixName } from "../../../testing/fault-mixes.ts";
 import type { Definitions, Scenario, TestMeshOptions } from "../../../testing/test-mesh-api.ts";
-import { UsageError } from "../../terminal/exit.ts";
+import { usageError } from "../../terminal/exit.ts";
 import type { SeedRun, Simulation } from "./sweep.ts";
 
 /** Default limit of a scenario's virtual time, ms: 31 days. */
@@ -44,16 +44,23 @@ export async function loadScenario(
   const module: ScenarioModule = await importUserModule(urlOf(request.scenario), "scenario");
   const { default: scenario, options } = module;
   if (typeof scenario !== "function")
-    throw usage(`--scenario: ${request.scenario} needs \`export default async (mesh) => { … }\``);
+    throw usageError(
+      "simulate",
+      `--scenario: ${request.scenario} needs \`export default async (mesh) => { … }\``,
+    );
   const kinds =
     request.kinds === undefined
       ? options?.kinds
       : await importUserModule(urlOf(request.kinds), "kinds");
   if (kinds === undefined && options?.agent === undefined)
-    throw usage("--scenario needs --kinds, unless it exports `options` with `kinds` or `agent`");
+    throw usageError(
+      "simulate",
+      "--scenario needs --kinds, unless it exports `options` with `kinds` or `agent`",
+    );
   const faults = (request.faults ?? options?.faults ?? "crashes") as FaultMixName;
   if (!Object.hasOwn(FAULT_MIXES, faults))
-    throw usage(
+    throw usageError(
+      "simulate",
       `--faults: expected one of ${Object.keys(FAULT_MIXES).join(", ")} for a scenario, got ${faults}`,
     );
   const shown = (path: string): string => relative(cwd, resolve(cwd, path));
@@ -86,8 +93,4 @@ export async function loadScenario(
 /** A word as a POSIX shell needs it. */
 function quoted(word: string): string {
   return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-}
-
-function usage(problem: string): UsageError {
-  return new UsageError(`simulate: ${problem}`, "simulate");
 }

@@ -2,9 +2,9 @@
 import { tmpdir } from "node:os";
 import { expect, test } from "vitest";
 import { Person } from "../../../test/support/person.ts";
+import { Progress } from "../../terminal/progress.ts";
 import { createStyle } from "../../terminal/style.ts";
 import { type RunDocument, simulateCommand } from "./simulate-command.ts";
-import { SimulationProgress } from "./simulation-progress.ts";
 import { sweep } from "./sweep.ts";
 
 test("a sweep reports its progress, the smallest failing seed and how to replay it, and exits with 1", async () => {
@@ -15,7 +15,7 @@ test("a sweep reports its progress, the smallest failing seed and how to replay 
     const replay = `mesh-30k simulate --seed ${seed}`;
     return { seed, happened: { lost: 1 }, violation, replay } as unknown as RunDocument;
   };
-  const progress = new SimulationProgress(person.face.stderr);
+  const progress = new Progress(person.face.stderr, "simulation");
   const swept = await sweep(person.face, { words: [], run }, { from: 1, to: 20 }, 1, progress);
   progress.done();
   expect(person.talk).toMatch(/ of 20/);

@@ -1,11 +1,16 @@
 /** Runs one simulation for many seeds, in this process or split across child processes. */
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { availableParallelism } from "node:os";
+import { text } from "node:stream/consumers";
+import { parseJson } from "../../../coordination/primitives/values.ts";
 import type { ScenarioFailure } from "../../../testing/scenario.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
+import { onStopSignals } from "../../command/stop-signals.ts";
 import { programScript } from "../../process/program.ts";
 import { ConsoleError } from "../../terminal/exit.ts";
-import type { SimulationProgress } from "./simulation-progress.ts";
+import { formatNumber } from "../../terminal/format.ts";
+import type { Progress } from "../../terminal/progress.ts";
 
 /** Seeds from the first to the last, both included. */
 export interface SeedRange {
@@ -50,65 +55,43 @@ export async function sweep(
   simulation: Simulation,
   seeds: SeedRange,
   jobs: number | undefined,
-  progress: SimulationProgress,
+  progress: Progress,
 ): Promise<Sweep> {
   const count = seeds.to - seeds.from + 1;
   const processes = Math.min(jobs ?? availableParallelism(), Math.ceil(count / SEEDS_PER_PROCESS));
   const script = processes > 1 ? programScript() : undefined;
-  return script === undefined
-    ? runHere(simulation, seeds, progress)
-    : runShared(frontEnd, simulation, seeds, processes, script, progress);
-}
-
-async function runHere(
-  simulation: Simulation,
-  seeds: SeedRange,
-  progress: SimulationProgress,
-): Promise<Sweep> {
   const happened: Record<string, number> = {};
-  let run = 0;
-  for (let seed = seeds.from; seed <= seeds.to; seed++) {
-    const one = await simulation.run(seed);
-    run++;
-    add(happened, one.happened);
-    if (one.violation !== null) return { seeds, run, happened, smallest: one };
-    progress.seeds(run, seeds.to - seeds.from + 1);
-  }
-  return { seeds, run, happened, smallest: null };
-}
-
-/** Hands out seeds in order, so that all seeds below the smallest failing one have run by the time it is reported. */
-async function runShared(
-  frontEnd: FrontEnd,
-  simulation: Simulation,
-  seeds: SeedRange,
-  processes: number,
-  script: string,
-  progress: SimulationProgress,
-): Promise<Sweep> {
-  const happened: Record<string, number> = {};
+  const failed: SeedRun[] = [];
   let next = seeds.from;
   let run = 0;
-  const failed: SeedRun[] = [];
+  // Seeds are handed out in order, so all below the smallest failing one have run by the time it is reported.
   const serve = async (): Promise<void> => {
     while (next <= seeds.to && failed.length === 0) {
       const from = next;
-      const to = Math.min(seeds.to, from + SEEDS_PER_PROCESS - 1);
+      const to = script === undefined ? from : Math.min(seeds.to, from + SEEDS_PER_PROCESS - 1);
       next = to + 1;
-      const part = await runInChildProcess(frontEnd, simulation, { from, to }, script);
+      const part = await (script === undefined
+        ? runHere(simulation, from)
+        : runInChildProcess(frontEnd, simulation, { from, to }, script));
       run += part.run;
-      add(happened, part.happened);
-      progress.seeds(run, seeds.to - seeds.from + 1);
+      for (const [name, times] of Object.entries(part.happened))
+        if (times > 0) happened[name] = (happened[name] ?? 0) + times;
       if (part.smallest !== null) failed.push(part.smallest);
+      else progress.advance(run, count, `${formatNumber(run)} of ${formatNumber(count)} seeds`);
     }
   };
-  await Promise.all(Array.from({ length: processes }, serve));
+  await Promise.all(Array.from({ length: script === undefined ? 1 : processes }, serve));
   failed.sort((a, b) => a.seed - b.seed);
   return { seeds, run, happened, smallest: failed[0] ?? null };
 }
 
+async function runHere(simulation: Simulation, seed: number): Promise<Omit<Sweep, "seeds">> {
+  const one = await simulation.run(seed);
+  return { run: 1, happened: one.happened, smallest: one.violation === null ? null : one };
+}
+
 /** Runs a range of seeds in a child process, with the same command. */
-function runInChildProcess(
+async function runInChildProcess(
   frontEnd: FrontEnd,
   simulation: Simulation,
   { from, to }: SeedRange,
@@ -121,28 +104,15 @@ function runInChildProcess(
     env: { ...frontEnd.env },
     cwd: frontEnd.cwd,
   });
-  const out: Buffer[] = [];
-  const stderrChunks: Buffer[] = [];
-  child.stdout.on("data", (bytes: Buffer) => out.push(bytes));
-  child.stderr.on("data", (bytes: Buffer) => stderrChunks.push(bytes));
-  const onSignal = (signal: NodeJS.Signals): unknown => child.kill(signal);
-  frontEnd.signals.on("SIGINT", onSignal).on("SIGTERM", onSignal);
-  return new Promise<Sweep>((resolve, reject) => {
-    child.on("error", reject);
-    child.on("close", () => {
-      try {
-        // The document comes last: a scenario may have printed before it.
-        const text = Buffer.concat(out).toString();
-        resolve(JSON.parse(text.slice(text.lastIndexOf("\n{") + 1)) as Sweep);
-      } catch {
-        const why = Buffer.concat(stderrChunks).toString().trim().split("\n").slice(-20).join("\n");
-        reject(new ConsoleError("CONSOLE_SWEEP", `seeds ${from}..${to} could not be run: ${why}`));
-      }
-    });
-  }).finally(() => frontEnd.signals.off("SIGINT", onSignal).off("SIGTERM", onSignal));
-}
-
-function add(sums: Record<string, number>, counts: Readonly<Record<string, number>>): void {
-  for (const [name, count] of Object.entries(counts))
-    if (count > 0) sums[name] = (sums[name] ?? 0) + count;
+  using _ = onStopSignals(frontEnd, (signal) => child.kill(signal));
+  const [out, errors] = await Promise.all([
+    text(child.stdout),
+    text(child.stderr),
+    once(child, "close"),
+  ]);
+  // The document comes last: a scenario may have printed before it.
+  const part = parseJson(out.slice(out.lastIndexOf("\n{") + 1));
+  if (part !== undefined) return part as Sweep;
+  const why = errors.trim().split("\n").slice(-20).join("\n");
+  throw new ConsoleError("CONSOLE_SWEEP", `seeds ${from}..${to} could not be run: ${why}`);
 }

@@ -12,10 +12,11 @@ import { readLineOf } from "../../command/typed-line.ts";
 import { text } from "../../command/values.ts";
 import { renderOperation } from "../../reports/operation-page.ts";
 import type { OperationDocument } from "../../reports/operation-report.ts";
-import { UsageError } from "../../terminal/exit.ts";
+import { usageError } from "../../terminal/exit.ts";
 import { formatDuration, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { facts } from "../../terminal/table.ts";
+import { asUsage, faultsOf } from "./simulate-command.ts";
 import { runWhatIf } from "./what-if-run.ts";
 
 const HOUR_MS = 3_600_000;
@@ -97,9 +98,8 @@ export const whatIfCommand: MeshCommand = meshCommand({
     "what-if --hours 1 --faults default",
   ],
   changes: false,
-  check: ({ every, hours }) => {
-    if (every !== undefined && hours === undefined)
-      throw new UsageError("what-if: --every needs --hours", "what-if", "every");
+  check: ({ every, hours }, refuse) => {
+    if (every !== undefined && hours === undefined) refuse("--every needs --hours", "every");
   },
   run: (session, { line = DEFAULT_LINE, kill, hours = 0, every = EVERY_MS, faults, seed }) => {
     checkLine(session, line);
@@ -122,14 +122,10 @@ function checkLine({ commands }: MeshSession, line: string): void {
   if (!TRIED.has(command.name)) {
     const expected = [...TRIED].join(" or ");
     const got = JSON.stringify(command.name);
-    throw new UsageError(`what-if: line: expected a ${expected}, got ${got}`, "what-if", "line");
+    throw usageError("what-if", `line: expected a ${expected}, got ${got}`, "line");
   }
   if (invocation.help || invocation.args.dryRun === true)
-    throw new UsageError(
-      "what-if: line: expected a command without --help or --dry-run",
-      "what-if",
-      "line",
-    );
+    throw usageError("what-if", "line: expected a command without --help or --dry-run", "line");
 }
 
 function lossOf({ mesh }: MeshSession, target: string): Loss {
@@ -140,7 +136,7 @@ function lossOf({ mesh }: MeshSession, target: string): Loss {
     const { workers } = mesh.status();
     const expected = `worker-1 to worker-${workers.length} or sector-1 to sector-${mesh.topology.sectors}`;
     const got = JSON.stringify(target);
-    throw new UsageError(`what-if: kill: expected ${expected}, got ${got}`, "what-if", "kill");
+    throw usageError("what-if", `kill: expected ${expected}, got ${got}`, "kill");
   }
   return kind === "worker" ? { kind, thread: number } : { kind: "sector", sector: number };
 }
@@ -149,7 +145,7 @@ async function tried(
   { mesh, tell, signal }: MeshSession,
   request: WhatIfRequest,
 ): Promise<WhatIfDocument> {
-  const picture = await readPicture(() => takePicture(mesh, () => turn()));
+  const picture = await asUsage("what-if", () => takePicture(mesh, () => turn()));
   const { last, outcome } = await runWhatIf({ ...request, picture }, signal, tell);
   const { hourly, daily, operations: _, ...indicators } = outcome.kpis;
   const { loss } = request;
@@ -169,24 +165,12 @@ async function tried(
   };
 }
 
-async function readPicture<P>(take: () => Promise<P>): Promise<P> {
-  try {
-    return await take();
-  } catch (error) {
-    if (error instanceof RangeError) throw new UsageError(`what-if: ${error.message}`, "what-if");
-    throw error;
-  }
-}
-
 function nameOf(loss: Loss): string {
   return loss.kind === "worker" ? `worker-${loss.thread}` : `sector-${loss.sector}`;
 }
 
 function renderWhatIf(data: WhatIfDocument, style: Style): string {
   const { line, agents, lost, faults, seed, runs, elapsedMs, last, kpis, violation } = data;
-  const happened = Object.entries(data.happened)
-    .filter(([, count]) => count > 0)
-    .map(([name, count]) => `${formatNumber(count)} ${name}`);
   const times = runs === 1 ? "once" : `${formatNumber(runs)} times`;
   const head = facts(
     [
@@ -195,10 +179,8 @@ function renderWhatIf(data: WhatIfDocument, style: Style): string {
         "Simulated",
         `${times} on ${formatNumber(agents)} agents like these, in ${formatDuration(elapsedMs)}, seed ${seed}`,
       ],
-      ["Faults", `${faults}: ${happened.join(", ") || "none happened"}`],
-      ...(violation === null
-        ? []
-        : [["Broken", style.red(`${violation.sentence}: ${violation.detail}`)] as const]),
+      ["Faults", `${faults}: ${faultsOf(data.happened)}`],
+      ["Broken", violation !== null && style.red(`${violation.sentence}: ${violation.detail}`)],
     ],
     style,
   );

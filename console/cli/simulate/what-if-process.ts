@@ -1,5 +1,6 @@
 /** Child process for `what-if`: reads a {@link WhatIfTask} from stdin and writes JSON lines to stdout. */
 
+import { json } from "node:stream/consumers";
 import { FAULT_PROFILES } from "../../../testing/simulator/faults.ts";
 import { type OperableMesh, simulateWhatIf } from "../../../testing/simulator/what-if.ts";
 import { readTyped } from "../../command/typed-line.ts";
@@ -14,12 +15,6 @@ const TOLD_EVERY_MS = 10_000;
 
 function say(line: WhatIfLine): void {
   process.stdout.write(`${JSON.stringify(toPlain(line))}\n`);
-}
-
-async function taskOf(input: AsyncIterable<Uint8Array>): Promise<WhatIfTask> {
-  const parts: Uint8Array[] = [];
-  for await (const part of input) parts.push(part);
-  return JSON.parse(Buffer.concat(parts).toString()) as WhatIfTask;
 }
 
 async function tryOut({ line, picture, ...task }: WhatIfTask): Promise<WhatIfLine> {
@@ -47,7 +42,7 @@ async function tryOut({ line, picture, ...task }: WhatIfTask): Promise<WhatIfLin
 }
 
 try {
-  say(await tryOut(await taskOf(process.stdin)));
+  say(await tryOut((await json(process.stdin)) as WhatIfTask));
 } catch (error) {
   const { code = "CONSOLE_REHEARSAL", message } = error as { code?: string; message: string };
   say({ error: { code, message } });

@@ -6,6 +6,7 @@
 import { spawn } from "node:child_process";
 import { constants, setPriority } from "node:os";
 import { fileURLToPath } from "node:url";
+import { attempt } from "../../../coordination/primitives/values.ts";
 import { codeUrl, loaderFlags } from "../../../platform/package-files.ts";
 import type { LivePicture } from "../../../testing/simulator/live-picture.ts";
 import type { WhatIfOutcome } from "../../../testing/simulator/what-if.ts";
@@ -70,7 +71,8 @@ function runSimulation(
   const child = spawn(process.execPath, [...words, fileURLToPath(file)], {
     stdio: ["pipe", "pipe", "pipe"],
   });
-  if (child.pid !== undefined) giveWay(child.pid);
+  // Let the mesh go first. This fails if the child has already exited, which the close handler reports.
+  attempt(() => child.pid && setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL));
   return new Promise<WhatIfResult>((resolve, reject) => {
     let stderrTail = "";
     const end = (why: string): void => {
@@ -111,13 +113,4 @@ function runSimulation(
     child.stdin.on("error", () => {});
     child.stdin.end(JSON.stringify(task));
   });
-}
-
-/** Lowers the child's scheduling priority below the mesh's. */
-function giveWay(pid: number): void {
-  try {
-    setPriority(pid, constants.priority.PRIORITY_BELOW_NORMAL);
-  } catch {
-    // The child has already exited, which the close handler reports.
-  }
 }

@@ -5,9 +5,8 @@ import { readStore } from "../../../supervisors/conflicts/store/store-plan.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
 import { dataFolder } from "../../command/front-end.ts";
-import { countOption } from "../../command/parameters.ts";
-import { text } from "../../command/values.ts";
-import { type CheckLine, renderLines } from "../../terminal/check-line.ts";
+import { countOption, directoryOption, textOption } from "../../command/parameters.ts";
+import { type CheckLine, checkLine, renderLines } from "../../terminal/check-line.ts";
 import { EXIT } from "../../terminal/exit.ts";
 import { formatBytes, formatCount, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -49,26 +48,14 @@ export const doctorCommand: FrontEndCommand = frontEndCommand({
     "that they keep what they acknowledge. Exit code 1 if a check fails.",
   parameters: {
     port: countOption(1, 65_535, `port that should be free (default: ${DEFAULT_PORT})`),
-    data: {
-      schema: text("the path of a directory").optional(),
-      help: "data directory (default: MESH_DATA, or .mesh-30k here)",
-      value: "dir",
-    },
-    store: {
-      schema: text("a URL").optional(),
-      help: "PostgreSQL database to check (default: MESH_STORE)",
-      value: "url",
-    },
-    join: {
-      schema: text("a URL").optional(),
-      help: "NATS server to check, with the login of the MESH_JOIN_* variables (default: MESH_JOIN)",
-      value: "url",
-    },
-    natsMonitor: {
-      schema: text("a URL").optional(),
-      help: "its monitoring port, which shows how JetStream syncs",
-      value: "url",
-    },
+    data: directoryOption("data directory (default: MESH_DATA, or .mesh-30k here)"),
+    store: textOption("url", "a URL", "PostgreSQL database to check (default: MESH_STORE)"),
+    join: textOption(
+      "url",
+      "a URL",
+      "NATS server to check, with the login of the MESH_JOIN_* variables (default: MESH_JOIN)",
+    ),
+    natsMonitor: textOption("url", "a URL", "its monitoring port, which shows how JetStream syncs"),
   },
   examples: ["doctor", "doctor --json", "doctor --data /srv/mesh --port 8080"],
   inRepl: true,
@@ -109,10 +96,6 @@ export function diagnose(machine: Machine, ofServers: Diagnosis["checks"] = []):
 
 type Check = CheckLine<MachineGrade>;
 
-function line(name: string, grade: MachineGrade, found: string, fix?: string): Check {
-  return { name, grade, found, ...(fix !== undefined && grade !== "ok" && { cure: fix }) };
-}
-
 async function servers(
   { env, cwd }: FrontEnd,
   url = env.MESH_STORE,
@@ -128,34 +111,39 @@ async function servers(
     nats: join && (await checkNats(nodeOptions(settings, join), plan !== undefined, monitor)),
   };
   return Object.entries(checks).flatMap(([name, check]) =>
-    check ? line(name, check.grade, check.found, check.fix) : [],
+    check ? checkLine(name, check.grade, check.found, check.fix) : [],
   );
 }
 
 function cores({ cores: count }: Machine): Check {
   const grade = count >= 2 ? "ok" : "warn";
   const found = formatCount(count, "core");
-  return line("cores", grade, found, "agents and the runtime share one core: use at least two");
+  return checkLine(
+    "cores",
+    grade,
+    found,
+    "agents and the runtime share one core: use at least two",
+  );
 }
 
 function memory({ memoryBytes, freeBytes }: Machine): Check {
   const grade = memoryBytes < MIN_MEMORY ? "fail" : memoryBytes < TIGHT_MEMORY ? "warn" : "ok";
   const found = `${formatBytes(memoryBytes)}, of which ${formatBytes(freeBytes)} are free now`;
   const fix = `${formatNumber(DEFAULT_AGENTS)} agents need 2 GiB: start with fewer --sectors, or less --custody`;
-  return line("memory", grade, found, fix);
+  return checkLine("memory", grade, found, fix);
 }
 
 function node({ node: version }: Machine): Check {
   const grade = version.localeCompare(MIN_NODE, "en", { numeric: true }) >= 0 ? "ok" : "fail";
-  return line("node", grade, version, `install Node ${MIN_NODE} or later`);
+  return checkLine("node", grade, version, `install Node ${MIN_NODE} or later`);
 }
 
 function files({ openFiles }: Machine): Check {
   if (openFiles === undefined)
-    return line("open files", "warn", "unknown", "check it with: ulimit -n");
+    return checkLine("open files", "warn", "unknown", "check it with: ulimit -n");
   const grade = openFiles < MIN_FILES ? "fail" : openFiles < FEW_FILES ? "warn" : "ok";
   const found = Number.isFinite(openFiles) ? formatNumber(openFiles) : "unlimited";
-  return line("open files", grade, found, "raise it before starting: ulimit -n 4096");
+  return checkLine("open files", grade, found, "raise it before starting: ulimit -n 4096");
 }
 
 function clock({ clockStepMs }: Machine): Check {
@@ -163,7 +151,7 @@ function clock({ clockStepMs }: Machine): Check {
   const found = Number.isFinite(clockStepMs)
     ? `steps of ${(clockStepMs * 1_000).toFixed(2)} µs`
     : "does not advance";
-  return line(
+  return checkLine(
     "clock",
     grade,
     found,
@@ -176,49 +164,50 @@ function sharing({ sharedMemory, waitAsync }: Machine): Check {
     ...(sharedMemory ? [] : ["SharedArrayBuffer"]),
     ...(waitAsync ? [] : ["Atomics.waitAsync"]),
   ];
-  if (missing.length === 0) return line("threads", "ok", "shared memory and Atomics.waitAsync");
+  if (missing.length === 0)
+    return checkLine("threads", "ok", "shared memory and Atomics.waitAsync");
   const fix = `run Node ${MIN_NODE} or later without flags that disable them`;
-  return line("threads", "fail", `without ${missing.join(" and ")}`, fix);
+  return checkLine("threads", "fail", `without ${missing.join(" and ")}`, fix);
 }
 
 function codec({ nativeCodec }: Machine): Check {
-  if (nativeCodec) return line("codec", "ok", "msgpackr with its native part");
+  if (nativeCodec) return checkLine("codec", "ok", "msgpackr with its native part");
   const fix = "strings are decoded more slowly: npm rebuild msgpackr-extract";
-  return line("codec", "warn", "msgpackr without its native part", fix);
+  return checkLine("codec", "warn", "msgpackr without its native part", fix);
 }
 
 function sqlite({ sqlite: driver }: Machine): Check {
-  if (driver !== undefined) return line("sqlite", "ok", driver);
+  if (driver !== undefined) return checkLine("sqlite", "ok", driver);
   const fix =
     "a mesh with a data directory needs it: npm install libsql, or run Node 22.13 or later";
-  return line("sqlite", "fail", "neither node:sqlite nor libsql", fix);
+  return checkLine("sqlite", "fail", "neither node:sqlite nor libsql", fix);
 }
 
 function folder({ data }: Machine): Check {
   const { path, exists, trouble } = data;
   const found = trouble ?? `${path} ${exists ? "is writable" : "can be created"}`;
   const fix = "choose a writable directory: --data DIR or MESH_DATA";
-  return line("data folder", trouble === undefined ? "ok" : "fail", found, fix);
+  return checkLine("data folder", trouble === undefined ? "ok" : "fail", found, fix);
 }
 
 function disk({ data: { freeBytes } }: Machine): Check {
   if (freeBytes === undefined)
-    return line("disk", "warn", "free space unknown", "check it with: df");
+    return checkLine("disk", "warn", "free space unknown", "check it with: df");
   const grade = freeBytes < MIN_DISK ? "fail" : freeBytes < LITTLE_DISK ? "warn" : "ok";
   const fix = "free some space, or choose a directory on another disk: --data DIR";
-  return line("disk", grade, `${formatBytes(freeBytes)} free for the data directory`, fix);
+  return checkLine("disk", grade, `${formatBytes(freeBytes)} free for the data directory`, fix);
 }
 
 function port({ port: { number, trouble } }: Machine): Check {
-  if (trouble === undefined) return line("port", "ok", `${number} is free`);
+  if (trouble === undefined) return checkLine("port", "ok", `${number} is free`);
   const fix = "a running mesh may be using it (check with status); otherwise choose another port";
-  return line("port", "warn", `${number} is in use: ${trouble}`, fix);
+  return checkLine("port", "warn", `${number} is in use: ${trouble}`, fix);
 }
 
 function socket({ socket: found }: Machine): Check {
   if ("path" in found)
-    return line("socket", "ok", `${found.path} (${Buffer.byteLength(found.path)} bytes)`);
-  return line(
+    return checkLine("socket", "ok", `${found.path} (${Buffer.byteLength(found.path)} bytes)`);
+  return checkLine(
     "socket",
     "fail",
     found.trouble,

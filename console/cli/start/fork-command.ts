@@ -8,14 +8,14 @@ import { fileURLToPath } from "node:url";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { writeCut } from "../../../storage/freeze/cut-file.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { countOption } from "../../command/parameters.ts";
+import { countOption, textOption } from "../../command/parameters.ts";
 import { type Settings, variableOf } from "../../command/settings.ts";
 import { text } from "../../command/values.ts";
 import { ControlClient } from "../../control/control-client.ts";
 import { programScript } from "../../process/program.ts";
 import { pidPath, socketPath } from "../../process/socket-path.ts";
 import { type Variables, variablesOf } from "../../process/start-variables.ts";
-import { ConsoleError, NoMeshError, UsageError } from "../../terminal/exit.ts";
+import { ConsoleError, NoMeshError, type UsageError, usageError } from "../../terminal/exit.ts";
 import { formatDuration } from "../../terminal/format.ts";
 import { readConfig } from "./config.ts";
 import { traceAgent } from "./mesh-options.ts";
@@ -87,12 +87,11 @@ export const forkCommand: MeshCommand = meshCommand({
       value: "file",
       fromText: (written) => resolve(written),
     },
-    stop: { schema: text("such as fork-1").optional(), help: "stop this copy", value: "id" },
+    stop: textOption("id", "such as fork-1", "stop this copy"),
   },
   examples: ["fork", "fork frozen.mesh --agent ./my-agent.js", "fork --stop fork-1"],
-  check: ({ file, stop }) => {
-    if (file !== undefined && stop !== undefined)
-      throw new UsageError("fork: <file> and --stop cannot be combined", "fork");
+  check: ({ file, stop }, refuse) => {
+    if (file !== undefined && stop !== undefined) refuse("<file> and --stop cannot be combined");
   },
   changes: true,
   // These arguments run code chosen by the caller.
@@ -259,7 +258,7 @@ function notStarted(what: string, log: string): ConsoleError {
 }
 
 function noFork(why: string): UsageError {
-  return new UsageError(`fork: stop: ${why}`, "fork", "stop");
+  return usageError("fork", `stop: ${why}`, "stop");
 }
 
 async function stopFork(dataDir: string, id: string): Promise<Outcome> {

@@ -15,6 +15,7 @@ import { createServer } from "node:net";
 import { availableParallelism, freemem } from "node:os";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
+import { attempt } from "../../../coordination/primitives/values.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import { memoryLimitBytes } from "../../../platform/heap.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
@@ -109,26 +110,15 @@ function clockStepMs(): number {
 
 /** The codec silently falls back to JavaScript without its native addon, so probe for the addon directly. */
 function hasNativeCodec(): boolean {
-  try {
-    const load = createRequire(import.meta.url);
-    const codec = createRequire(load.resolve("msgpackr"));
-    codec("msgpackr-extract");
-    return true;
-  } catch {
-    return false;
-  }
+  const load = createRequire(import.meta.url);
+  return attempt(() => createRequire(load.resolve("msgpackr"))("msgpackr-extract")) !== undefined;
 }
 
 function sqliteDriver(): string | undefined {
   const [major, minor] = process.versions.node.split(".").map(Number);
   // Node 22.13 is the first version whose SQLite needs no flag.
   if (major > 22 || (major === 22 && minor >= 13)) return "node:sqlite";
-  try {
-    createRequire(import.meta.url)("libsql");
-    return "libsql";
-  } catch {
-    return undefined;
-  }
+  return attempt(() => createRequire(import.meta.url)("libsql")) && "libsql";
 }
 
 function dataFolderAt(path: string): DataFolder {
@@ -136,7 +126,9 @@ function dataFolderAt(path: string): DataFolder {
   // A missing directory would be created in its nearest existing parent.
   let folder = path;
   while (!existsSync(folder) && dirname(folder) !== folder) folder = dirname(folder);
-  return { path, exists, trouble: writeError(folder, exists), freeBytes: freeBytes(folder) };
+  const disk = attempt(() => statfsSync(folder));
+  const freeBytes = disk && disk.bavail * disk.bsize;
+  return { path, exists, trouble: writeError(folder, exists), freeBytes };
 }
 
 function writeError(folder: string, isData: boolean): string | undefined {
@@ -153,15 +145,6 @@ function writeError(folder: string, isData: boolean): string | undefined {
     return undefined;
   } catch (error) {
     return errorMessageOf(error);
-  }
-}
-
-function freeBytes(folder: string): number | undefined {
-  try {
-    const { bavail, bsize } = statfsSync(folder);
-    return bavail * bsize;
-  } catch {
-    return undefined;
   }
 }
 

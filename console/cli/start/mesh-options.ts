@@ -22,35 +22,26 @@ export interface Boot {
 
 /** Builds the options of `createMesh`. Unset settings are omitted, so that the mesh's own defaults apply. */
 export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
-  const mailbox = {
-    ...defined({ maxMessages: settings.mailboxMessages, maxBytes: settings.mailboxBytes }),
-    ...(settings.mailboxOverflow !== undefined && {
-      overflow: settings.mailboxOverflow as NonNullable<MeshOptions["mailbox"]>["overflow"] & {},
-    }),
-  };
+  const { mailboxMessages: maxMessages, mailboxBytes: maxBytes } = settings;
+  const mailbox = defined({ maxMessages, maxBytes, overflow: settings.mailboxOverflow });
   const storeNode = settings.storeNode ?? settings.node;
   return {
     ...(!hasOnlyKinds(settings) && fixedAgents(settings, boot)),
     ...(settings.kinds !== undefined && { kinds: pathToFileURL(settings.kinds) }),
-    ...defined({
-      remoteKinds: settings.remoteKinds,
-      llm: settings.llm,
-      maxActive: settings.maxActive,
-      from: boot.from,
-    }),
-    mailbox,
+    mailbox: mailbox as NonNullable<MeshOptions["mailbox"]>,
     dataDir: settings.data,
     ...(settings.store !== undefined && {
-      store: {
-        url: settings.store,
-        ...(storeNode !== undefined && { node: storeNode }),
-      },
+      store: { url: settings.store, ...defined({ node: storeNode }) },
     }),
     log: settings.log,
     signal: boot.signal,
     onProgress: boot.onProgress,
     ...(boot.fresh === true && { fresh: true }),
     ...defined({
+      remoteKinds: settings.remoteKinds,
+      llm: settings.llm,
+      maxActive: settings.maxActive,
+      from: boot.from,
       logFile: boot.logFile,
       logBodies: settings.logBodies,
       watch: settings.watch,

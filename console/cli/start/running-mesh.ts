@@ -8,6 +8,7 @@ import { countNamed } from "../../../named/stores/cut-counts.ts";
 import { defaultDataWaitMs, notifyReady, whenFree } from "../../../platform/deploys.ts";
 import { Deferred, withDeadline } from "../../../platform/promises.ts";
 import { rootSecretFault } from "../../../platform/trust/keys/root-proof.ts";
+import { unlessAborted } from "../../../platform/until-aborted.ts";
 import { countStates } from "../../../storage/freeze/cut-states.ts";
 import { renderReload } from "../../catalog/repair/reload-command.ts";
 import { type FrontEnd, type LanguageModel, say } from "../../command/front-end.ts";
@@ -56,19 +57,26 @@ interface Endpoints {
   readonly authorizer: Authorizer;
 }
 
+/** What `start` has read besides the settings. */
+interface Plan {
+  /** Whether to set the previous journal aside. */
+  readonly fresh: boolean;
+  /** Undefined when HTTP is off. */
+  readonly http: HttpPlan | undefined;
+  readonly clients: ClientPlan | undefined;
+  /** The settings as environment variables, for starting a copy of this mesh. */
+  readonly variables: Variables;
+  /** The frozen mesh that this one starts from. */
+  readonly from?: Cut;
+}
+
 /** One run of `start`. */
 export class RunningMesh {
   readonly #frontEnd: FrontEnd;
   readonly #settings: Settings;
-  /** The settings as environment variables, for starting a copy of this mesh. */
-  readonly #variables: Variables;
-  /** The frozen mesh that this one starts from. */
-  readonly #from: Cut | undefined;
+  readonly #plan: Plan;
   /** The `--run` commands. */
   readonly #lines: readonly TypedLine[];
-  /** Undefined when HTTP is off. */
-  readonly #http: HttpPlan | undefined;
-  readonly #clients: ClientPlan | undefined;
   /** Number of `--run` commands that failed. */
   #failed = 0;
   /** A stop request or a change ended the run, rather than the REPL, `--for` or the last command. */
@@ -77,26 +85,9 @@ export class RunningMesh {
   readonly #typed: boolean;
   /** Handles sentences that the grammar does not understand. */
   readonly #model: LanguageModel | undefined;
-  /** Whether to set the previous journal aside. */
-  readonly #fresh: boolean;
 
-  constructor(
-    frontEnd: FrontEnd,
-    settings: Settings,
-    lines: readonly TypedLine[],
-    begin: {
-      readonly fresh: boolean;
-      readonly http: HttpPlan | undefined;
-      readonly clients: ClientPlan | undefined;
-      readonly variables: Variables;
-      readonly from?: Cut;
-    },
-  ) {
-    this.#variables = begin.variables;
-    this.#fresh = begin.fresh;
-    this.#from = begin.from;
-    this.#http = begin.http;
-    this.#clients = begin.clients;
+  constructor(frontEnd: FrontEnd, settings: Settings, lines: readonly TypedLine[], plan: Plan) {
+    this.#plan = plan;
     this.#frontEnd = frontEnd;
     this.#settings = settings;
     this.#model = languageModel(frontEnd.env, settings);
@@ -114,8 +105,7 @@ export class RunningMesh {
     const waitMs = this.#settings.dataWait ?? defaultDataWaitMs();
     let attempts = 0;
     const open = (): Promise<Control> => {
-      if (++attempts === 2)
-        say(this.#frontEnd, "waiting for the running mesh to release the data directory");
+      if (++attempts === 2) this.#say("waiting for the running mesh to release the data directory");
       return this.#openControl(ready.promise, authorizer);
     };
     const control = await whenFree(open, "CONSOLE_RUNNING", waitMs, stops.signal);
@@ -134,7 +124,7 @@ export class RunningMesh {
       clients = await this.#openClients();
       const mesh = await this.#boot(stops.signal);
       clients?.attach(mesh);
-      keepVariables(mesh, this.#variables);
+      keepVariables(mesh, this.#plan.variables);
       onStopRequest(mesh, () => stops.request());
       ready.resolve(mesh);
       authorizer.shareWith(mesh.audits);
@@ -145,7 +135,7 @@ export class RunningMesh {
     } catch (error) {
       ready.reject(error);
       if (stops.signal.aborted && error === stops.signal.reason) {
-        say(this.#frontEnd, "stopped before the mesh was ready");
+        this.#say("stopped before the mesh was ready");
         return this.#outcome(stops.code, undefined);
       }
       throw error;
@@ -159,26 +149,30 @@ export class RunningMesh {
 
   /** Runs before the boot, so that a port in use fails fast. */
   async #openHttp(mesh: Promise<Mesh>, authorizer: Authorizer): Promise<HttpFrontEnd | undefined> {
-    if (this.#http === undefined) return undefined;
+    if (this.#plan.http === undefined) return undefined;
     // Load the HTTP code only when it is needed.
     const { openHttpFrontEnd } = await import("../../http-front-end.ts");
-    return openHttpFrontEnd(this.#http, this.#frontEnd.commands, mesh, authorizer);
+    return openHttpFrontEnd(this.#plan.http, this.#frontEnd.commands, mesh, authorizer);
   }
 
   async #openClients(): Promise<ClientServer | undefined> {
-    if (this.#clients === undefined) return undefined;
+    if (this.#plan.clients === undefined) return undefined;
     const { openClientServer } = await import("./client-server.ts");
-    return openClientServer(this.#clients, this.#settings);
+    return openClientServer(this.#plan.clients, this.#settings);
   }
 
   #outcome(exitCode: number, status: StatusDocument | undefined): StartOutcome {
     return { exitCode, status, seen: this.#typed, ran: this.#lines.length > 0, restarts: false };
   }
 
+  #say(message: string): void {
+    say(this.#frontEnd, message);
+  }
+
   #createAuthorizer(): Authorizer {
     const { data, requireLogin, tokenRole, socketRole, authenticators, authenticatorRoots } =
       this.#settings;
-    const isBeyond = this.#http !== undefined && !isLoopback(this.#http.address.host);
+    const isBeyond = this.#plan.http !== undefined && !isLoopback(this.#plan.http.address.host);
     return new Authorizer({
       dataDir: data,
       rootSecretFault,
@@ -210,17 +204,22 @@ export class RunningMesh {
       ...(kinds === undefined ? [] : [`the kinds of ${escapeControls(basename(kinds))}`]),
       ...Object.keys(remoteKinds ?? {}).map((kind) => `the remote kind ${escapeControls(kind)}`),
     ];
-    say(this.#frontEnd, `starting ${parts.join(", and ")}`);
-    const progress = new Progress(this.#frontEnd.stderr);
+    this.#say(`starting ${parts.join(", and ")}`);
+    const progress = new Progress(this.#frontEnd.stderr, "boot");
     const abort = new AbortController();
     const onStop = (): void => abort.abort(signal.reason);
     signal.addEventListener("abort", onStop, { once: true });
     const options = meshOptions(this.#settings, {
-      fresh: this.#fresh,
+      fresh: this.#plan.fresh,
       logFile: this.#logFile(),
-      from: this.#from,
+      from: this.#plan.from,
       signal: abort.signal,
-      onProgress: (made) => progress.show(made),
+      onProgress: ({ ready, total: all }) =>
+        progress.advance(
+          ready,
+          all,
+          `booting: ${formatNumber(ready)} / ${formatNumber(all)} agents`,
+        ),
     });
     try {
       const mesh = await this.#frontEnd.createMesh(options);
@@ -247,20 +246,19 @@ export class RunningMesh {
     const names = mesh.named?.kinds.map(({ name }) => name);
     const kinds =
       names === undefined ? [] : [`${formatCount(names.length, "kind")} (${names.join(", ")})`];
-    say(
-      this.#frontEnd,
+    this.#say(
       `mesh ready: ${[...fixed, ...kinds].join(" and ")} on ${formatNumber(workers.length)} workers ` +
         `in ${formatDuration(uptimeMs)}; control socket ${control.path}`,
     );
     notifyReady().catch((error) =>
-      say(this.#frontEnd, escapeControls(`could not notify systemd: ${error.message}`)),
+      this.#say(escapeControls(`could not notify systemd: ${error.message}`)),
     );
     const restored = restoredLine(mesh);
-    if (restored !== undefined) say(this.#frontEnd, restored);
-    if (this.#from !== undefined) say(this.#frontEnd, thawMessage(this.#from));
-    if (http !== undefined) say(this.#frontEnd, http.sentence);
-    if (clients !== undefined) say(this.#frontEnd, escapeControls(clients.sentence));
-    for (const line of joinLines(mesh, this.#settings, http?.server.url)) say(this.#frontEnd, line);
+    if (restored !== undefined) this.#say(restored);
+    if (this.#plan.from !== undefined) this.#say(thawMessage(this.#plan.from));
+    if (http !== undefined) this.#say(http.sentence);
+    if (clients !== undefined) this.#say(escapeControls(clients.sentence));
+    for (const line of joinLines(mesh, this.#settings, http?.server.url)) this.#say(line);
     const repl = this.#settings.repl
       ? new Repl(
           this.#frontEnd,
@@ -269,7 +267,7 @@ export class RunningMesh {
         )
       : undefined;
     const forget = this.#reportEvents(mesh, (message) => {
-      if (repl === undefined) say(this.#frontEnd, message);
+      if (repl === undefined) this.#say(message);
       else repl.notice(message);
     });
     const over = new AbortController();
@@ -302,34 +300,28 @@ export class RunningMesh {
     stop: AbortSignal,
   ): Promise<void> {
     const { promise, resolve, reject } = new Deferred<void>();
-    const ends: (() => void)[] = [];
-    const onStop = (): void => resolve();
-    stop.addEventListener("abort", onStop);
-    ends.push(() => stop.removeEventListener("abort", onStop));
-    if (stop.aborted) resolve();
     const gone = "the mesh has stopped because its supervisors gave up; see the log";
-    ends.push(
-      mesh.on("state", (state) => {
-        if (state === "stopped") reject(new ConsoleError("CONSOLE_MESH_GONE", gone));
-      }),
-    );
+    const forget = mesh.on("state", (state) => {
+      if (state === "stopped") reject(new ConsoleError("CONSOLE_MESH_GONE", gone));
+    });
     // Keeps the event loop alive when there is no REPL or timer.
     const alive = setInterval(() => {}, 3_600_000);
-    ends.push(() => clearInterval(alive));
+    if (stop.aborted) resolve();
     if (repl !== undefined) this.#converse(repl).then(resolve, reject);
     // --for starts counting after the --run commands finish.
     const lifeMs = this.#settings.for ?? (this.#lines.length > 0 ? 0 : undefined);
     let ended = false;
+    let timer: NodeJS.Timeout | undefined;
     ran.then(() => {
-      if (lifeMs === undefined || ended) return;
-      const timer = setTimeout(resolve, lifeMs);
-      ends.push(() => clearTimeout(timer));
+      if (lifeMs !== undefined && !ended) timer = setTimeout(resolve, lifeMs);
     }, reject);
     try {
-      await promise;
+      await unlessAborted(promise, stop);
     } finally {
       ended = true;
-      for (const end of ends) end();
+      forget();
+      clearInterval(alive);
+      clearTimeout(timer);
     }
   }
 
@@ -342,7 +334,7 @@ export class RunningMesh {
   /** Runs the REPL. Resolves only if the end of the REPL should stop the mesh. */
   async #converse(repl: Repl): Promise<void> {
     if (this.#typed) {
-      say(this.#frontEnd, "help lists commands; .exit or Ctrl-D stops this mesh");
+      this.#say("help lists commands; .exit or Ctrl-D stops this mesh");
     }
     await repl.run();
     if (this.#typed) return;
@@ -354,7 +346,7 @@ export class RunningMesh {
   async #drain(mesh: Mesh): Promise<void> {
     const { drain } = this.#settings;
     const message = `stopping: up to ${formatDuration(drain)} for work in progress`;
-    say(this.#frontEnd, this.#typed ? `${message}; Ctrl-C stops at once` : message);
+    this.#say(this.#typed ? `${message}; Ctrl-C stops at once` : message);
     const limitMs = drain + STOP_GRACE_MS;
     const text = `the mesh has not stopped within ${formatDuration(limitMs)}`;
     await withDeadline(
@@ -362,7 +354,7 @@ export class RunningMesh {
       limitMs,
       () => new ConsoleError("CONSOLE_STOP", text),
     );
-    say(this.#frontEnd, "stopped");
+    this.#say("stopped");
   }
 
   /** Reports reloads, threats, and lost or recovered workers. Returns a function that unsubscribes. */

@@ -4,6 +4,7 @@ import type { Cut } from "../../../api/mesh/cut.ts";
 import { readCut } from "../../../storage/freeze/cut-file.ts";
 import { type FrontEndCommand, frontEndCommand, type Parameter } from "../../command/command.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
+import { flagOption, textOption } from "../../command/parameters.ts";
 import {
   flagOf,
   hasOnlyKinds,
@@ -123,7 +124,7 @@ function httpPlan(settings: Settings, isNamed: boolean, isScript: boolean): Http
 /** Where clients are served, if anywhere. */
 function clientPlan({ settings, sources }: Config): ClientPlan | undefined {
   const { clients, clientAuth, clientTokenFile, kinds, remoteKinds } = settings;
-  if (clients === undefined && [sources.clientAuth, sources.clientTokenFile].includes("flag"))
+  if (clients === undefined && [sources.clientAuth, sources.clientTokenFile].some(isFlagSource))
     throw new ConfigError(["clients: expected the address for clients, such as 7301, got none"]);
   if (clients === undefined || clients === "off") return undefined;
   if ((kinds ?? remoteKinds) === undefined)
@@ -131,6 +132,11 @@ function clientPlan({ settings, sources }: Config): ClientPlan | undefined {
   if (clientAuth !== undefined && clientTokenFile !== undefined)
     throw new ConfigError(["client-auth, client-token-file: expected one of them, got both"]);
   return { address: clients, tls: tlsOf(settings, clients, "clients") };
+}
+
+/** Variables and files may be shared with meshes that serve no clients, but a flag is meant for this one. */
+function isFlagSource(source: string): boolean {
+  return source.startsWith("--");
 }
 
 /** Reads the TLS files. A non-loopback address requires them, unless `--http-plain` is set. */
@@ -173,11 +179,11 @@ function sizedLike({ topology }: Cut, { settings, sources }: Config): Settings {
 /** The settings as flags. config.ts parses their values, because it knows the source of each. */
 function startParameters(): Record<string, Parameter> {
   const parameters: Record<string, Parameter> = {
-    config: {
-      schema: text("the path of a YAML file").optional(),
-      help: "YAML file of settings; relative paths in it resolve against its directory",
-      value: "file",
-    },
+    config: textOption(
+      "file",
+      "the path of a YAML file",
+      "YAML file of settings; relative paths in it resolve against its directory",
+    ),
   };
   for (const [key, { help, value, fallback, alias }] of Object.entries(SETTINGS)) {
     if (FLAGS.includes(key)) continue;
@@ -199,10 +205,9 @@ function startParameters(): Record<string, Parameter> {
     value: "command",
     repeats: true,
   };
-  parameters.fresh = {
-    schema: flag().optional(),
-    help: "set aside the states and messages in the data directory, and start empty",
-  };
+  parameters.fresh = flagOption(
+    "set aside the states and messages in the data directory, and start empty",
+  );
   parameters.beside = {
     schema: flag().optional(),
     help:
@@ -210,12 +215,9 @@ function startParameters(): Record<string, Parameter> {
       NOT_SHARED.map(flagOf).join(", "),
   };
   for (const key of ["httpPlain", "requireLogin", "watch", "logBodies"] as const)
-    parameters[key] = { schema: flag().optional(), help: SETTINGS[key].help };
-  parameters.noRepl = { schema: flag().optional(), help: "do not read commands from stdin" };
-  parameters.noHttp = {
-    schema: flag().optional(),
-    help: "do not serve the dashboard or the HTTP API",
-  };
+    parameters[key] = flagOption(SETTINGS[key].help);
+  parameters.noRepl = flagOption("do not read commands from stdin");
+  parameters.noHttp = flagOption("do not serve the dashboard or the HTTP API");
   return parameters;
 }
 

@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
+import { attempt } from "../../../coordination/primitives/values.ts";
 import { ModuleWatch } from "../../../runtime/modules/module-watch.ts";
 import { type FrontEnd, say } from "../../command/front-end.ts";
 import { report } from "../../command/perform.ts";
@@ -58,7 +59,9 @@ async function waitForChange(frontEnd: FrontEnd, changed: AbortSignal): Promise<
 function sourcesOf(entry: string): string[] {
   const files = new Set([entry]);
   for (const file of files) {
-    for (const [, specifier] of sourceText(file).matchAll(RELATIVE_IMPORT)) {
+    // The start reports a missing file, and the watch notices when it appears.
+    const source = attempt(() => readFileSync(file, "utf8"), "");
+    for (const [, specifier] of source.matchAll(RELATIVE_IMPORT)) {
       const path = resolve(dirname(file), specifier);
       const endings = [".ts", ".js", "/index.ts", "/index.js"];
       const variants = [path.replace(/js$/, "ts"), ...endings.map((ending) => path + ending)];
@@ -66,13 +69,4 @@ function sourcesOf(entry: string): string[] {
     }
   }
   return [...files].map((file) => pathToFileURL(file).href);
-}
-
-function sourceText(file: string): string {
-  try {
-    return readFileSync(file, "utf8");
-  } catch {
-    // The start reports a missing file, and the watch notices when it appears.
-    return "";
-  }
 }
