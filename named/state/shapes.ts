@@ -14,12 +14,13 @@ export interface Shape {
   readonly keys: readonly string[];
   /** A shallow copy of such an object. */
   copy(object: object): object;
-  /** An object with these values, each object among them replaced by `inner` of it. */
-  build(values: readonly unknown[], inner: (value: object) => object): object;
-  /** Whether an object has just these keys and values, with `inner` to judge each object among the `values`. */
+  /** An object with these values. Each whose bit is set in `nested` is replaced by `inner` of it. */
+  build(values: readonly unknown[], nested: number, inner: (value: object) => object): object;
+  /** Whether an object has just these keys and values, with `inner` to judge the `nested` ones. */
   has(
     object: object,
     values: readonly unknown[],
+    nested: number,
     inner: (value: object, own: unknown) => boolean,
   ): boolean;
 }
@@ -69,18 +70,18 @@ function follow({ next }: KeyNode, key: string): KeyNode | undefined {
 function compile(keys: readonly string[]): Shape | null {
   if (keys.length > MAX_KEYS) return null;
   const names = keys.map((key) => JSON.stringify(key));
-  const isInner = (i: number): string => `typeof (v = values[${i}]) === "object" && v !== null`;
   const copied = names.map((name) => `${name}: object[${name}]`);
-  const built = names.map((name, i) => `${name}: ${isInner(i)} ? inner(v) : v`);
+  const built = names.map((name, i) => `${name}: nested & ${1 << i} ? inner(v[${i}]) : v[${i}]`);
   const tests = names.map(
-    (name, i) => ` && (${isInner(i)} ? inner(v, object[${name}]) : Object.is(v, object[${name}]))`,
+    (name, i) =>
+      ` && (nested & ${1 << i} ? inner(v[${i}], object[${name}]) : Object.is(v[${i}], object[${name}]))`,
   );
   const source = `return {
     keys,
     copy: (object) => ({${copied}}),
-    build(values, inner) { let v; return {${built}}; },
-    has(object, values, inner) {
-      let v, count = 0;
+    build: (v, nested, inner) => ({${built}}),
+    has(object, v, nested, inner) {
+      let count = 0;
       for (const key in object) if (key !== keys[count++]) return false;
       return count === ${keys.length}${tests.join("")};
     },

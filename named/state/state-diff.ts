@@ -95,10 +95,10 @@ function compare(old: unknown, value: unknown, at: number, depth: number): unkno
 
 /** The quick test for most parts of a state: they are still the copies, with the same contents. */
 function isUntouched(old: object, value: unknown): boolean {
-  const { type, shape, values, size } = old as StateNode;
+  const { type, shape, values, size, nested } = old as StateNode;
   if (copies[cursor + size - 1] !== value || value === undefined) return false;
   if (shape !== undefined) {
-    if (!shape.has(value as object, values, isUntouched)) return false;
+    if (!shape.has(value as object, values, nested, isUntouched)) return false;
   } else {
     const list = value as unknown[];
     if (type !== NodeType.ARRAY || list.length !== values.length) return false;
@@ -106,9 +106,10 @@ function isUntouched(old: object, value: unknown): boolean {
       const item = values[i];
       // It could be a hole.
       if (item === undefined) return false;
-      if (!(isObject(item) ? isUntouched(item, list[i]) : Object.is(item, list[i]))) return false;
+      const isNode = size > 1 && isObject(item);
+      if (!(isNode ? isUntouched(item, list[i]) : Object.is(item, list[i]))) return false;
     }
-    if (Object.keys(list).length !== list.length) return false;
+    if (Object.values(list).length !== list.length) return false;
   }
   cursor++;
   return true;

@@ -25,6 +25,8 @@ export class StateNode {
   /** The number of nodes in it, with itself. */
   readonly size: number;
   readonly shape: Shape | undefined;
+  /** With a shape, a bit for each value that is a node. `typeof` would fetch every string of the state from memory. */
+  readonly nested: number;
   /** Its frozen copy, once a read has needed it. */
   frozen: object | undefined = undefined;
 
@@ -39,8 +41,14 @@ export class StateNode {
     this.keys = this.shape?.keys ?? keys;
     this.values = values;
     let size = 1;
-    if (type !== NodeType.LEAF) for (let i = 0; i < values.length; i++) size += sizeOf(values[i]);
+    let nested = 0;
+    for (let i = 0; type !== NodeType.LEAF && i < values.length; i++) {
+      if (!isObject(values[i])) continue;
+      size += (values[i] as StateNode).size;
+      nested |= 1 << i;
+    }
     this.size = size;
+    this.nested = nested;
   }
 }
 
@@ -70,7 +78,7 @@ export function nodeTypeOf(value: object): number {
 
 /** Throws {@link NOT_A_TREE} for an array with holes or other properties. */
 export function checkDense(list: readonly unknown[]): void {
-  if (Object.keys(list).length !== list.length) throw NOT_A_TREE;
+  if (Object.values(list).length !== list.length) throw NOT_A_TREE;
   // A hole and a property would cancel out.
   if (list.includes(undefined) && list.filter(() => true).length !== list.length) throw NOT_A_TREE;
 }
@@ -80,14 +88,12 @@ export function treeOf(value: unknown, met: Set<object>, depth = 0): unknown {
   if (!isObject(value)) return value;
   if (depth > MAX_TREE_DEPTH || met.size === met.add(value).size) throw NOT_A_TREE;
   const type = nodeTypeOf(value);
-  const inner = (each: unknown): unknown => treeOf(each, met, depth + 1);
   if (type === NodeType.LEAF) return new StateNode(type, [copyLeaf(value)]);
-  if (type === NodeType.OBJECT)
-    return new StateNode(type, Object.values(value).map(inner), keysOf(value));
-  if (value instanceof Map)
-    return new StateNode(type, [...value.values()].map(inner), keysOf(value));
-  checkDense(value as unknown[]);
-  return new StateNode(type, (value as unknown[]).map(inner));
+  if (type === NodeType.ARRAY) checkDense(value as unknown[]);
+  // Changed in place: `map` gives several kinds of array, and each new one discards the walks' compiled code.
+  const values = value instanceof Map ? [...value.values()] : Object.values(value);
+  for (let i = 0; i < values.length; i++) values[i] = treeOf(values[i], met, depth + 1);
+  return new StateNode(type, values, type === NodeType.ARRAY ? NO_KEYS : keysOf(value));
 }
 
 /** The keys of an object or a Map. Throws {@link NOT_A_TREE} for one that cannot be a step of a path. */
@@ -121,7 +127,7 @@ export function copyTree(root: StateNode): { readonly state: object; readonly co
 function copyNode(node: StateNode): object {
   const { shape, values } = node;
   let copy: object;
-  if (shape !== undefined) copy = shape.build(values, copyNode as (node: object) => object);
+  if (shape !== undefined) copy = shape.build(values, node.nested, copyNode as (node: object) => object);
   else if (node.type === NodeType.ARRAY) {
     const list = values.slice();
     if (node.size > 1)
