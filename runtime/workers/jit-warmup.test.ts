@@ -3,7 +3,7 @@ import { journalBytes } from "../../actors/thread/journal-memory.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_ARRIVAL_F64, CONTROL_TURNS } from "../../mailbox/layout.ts";
 import { barePlan } from "../config/bare-plan.ts";
-import { warmUp, yieldToWorkers } from "./jit-warmup.ts";
+import { untilCalm, warmUp, yieldToWorkers } from "./jit-warmup.ts";
 import { warmUpNamed } from "./named-warmup.ts";
 
 const plan = barePlan({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 }, 1, 65_536);
@@ -72,10 +72,22 @@ test("the spare thread pauses around a T, and not long before it", async () => {
   let nowMs = 0;
   const between = yieldToWorkers(plan, { nowMs: () => (nowMs += 100) });
   await between();
-  expect(nowMs).toBe(200);
+  expect(nowMs).toBeLessThan(400);
   nowMs = 1700;
   await between();
   expect(nowMs).toBe(2100);
+});
+
+test.each(["the work ends", "a T is set"])("a warm-up waits until %s", async (reason) => {
+  const control = controlOf(plan.memory.control, 1);
+  const work = setInterval(() => (control[CONTROL_TURNS] += 1e7), 10);
+  onTestFinished(() => clearInterval(work));
+  let checks = 0;
+  await untilCalm(plan, () => {
+    if (++checks === 2 && reason === "the work ends") clearInterval(work);
+    return checks === 2 && reason === "a T is set";
+  });
+  expect(checks).toBe(2);
 });
 
 test("every named agent of the warm-up acts in each operation", async () => {

@@ -31,11 +31,14 @@ const BUSY_PAUSE_MS = 20;
 const MAX_PAUSES = 5;
 /** A worker is busy above this rate of turns. The first call of a named agent takes as long as fifty tells. */
 const [BUSY_TURNS_PER_MS, BUSY_NAMED_TURNS_PER_MS] = [200, 4];
+/** The time over which the workers must be below that rate before a warm-up of named agents begins, ms. */
+const CALM_MS = 200;
 /** The spare pauses this long before and after a T, ms: the compiler's threads take a while to finish their jobs. */
 const BEFORE_T_MS = 400;
 const AFTER_T_MS = 100;
 /** The most that it pauses for all operations together, ms, so that a steady tick does not keep it cold. */
 const MAX_FOR_OPERATIONS_MS = 10_000;
+
 /**
  * Warms up the JIT on a new thread. Without it, the first operation takes three times as long as the second, and
  * thousands of agents miss T. The thread builds a small in-memory mesh with a virtual clock and runs operations on it,
@@ -109,26 +112,11 @@ export function yieldToWorkers(
   clock: Clock = systemClock,
   beforeMs: number = BEFORE_T_MS,
 ): () => Promise<void> {
-  const controls = Array.from({ length: plan.threads - 1 }, (_, worker) =>
-    controlOf(plan.memory.control, worker + 1),
-  );
-  const readTurns = () => ({
-    atMs: clock.nowMs(),
-    turns: controls.map((control) => Atomics.load(control, CONTROL_TURNS)),
-  });
-  const busyRate = plan.topology.named ? BUSY_NAMED_TURNS_PER_MS : BUSY_TURNS_PER_MS;
-  let last = readTurns();
-  const isBusy = (): boolean => {
-    const before = last;
-    last = readTurns();
-    const most = busyRate * (last.atMs - before.atMs);
-    // The counters wrap around.
-    return last.turns.some((turns, worker) => ((turns - before.turns[worker]) | 0) > most);
-  };
-  const doubles = controls.map((_, worker) => controlDoublesOf(plan.memory.control, worker + 1));
+  const isBusy = busyMeter(plan, clock);
+  const doubles = workersOf(plan).map((worker) => controlDoublesOf(plan.memory.control, worker));
   const isNearT = (): boolean =>
     doubles.some((control) => {
-      const inMs = control[CONTROL_ARRIVAL_F64] - last.atMs;
+      const inMs = control[CONTROL_ARRIVAL_F64] - clock.nowMs();
       return control[CONTROL_ARRIVAL_F64] > 0 && inMs < beforeMs && inMs > -AFTER_T_MS;
     });
   const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, BUSY_PAUSE_MS));
@@ -137,8 +125,40 @@ export function yieldToWorkers(
     for (let pauses = 0; pauses < MAX_PAUSES && isBusy(); pauses++) await pause();
     for (; leftMs > 0 && isNearT(); leftMs -= BUSY_PAUSE_MS) {
       await pause();
-      last = readTurns();
+      isBusy();
     }
     await turnOfEventLoop();
+  };
+}
+
+/**
+ * Resolves when no worker is busy, or `isUrgent`. Busy named agents compile their own code, and a second mesh on their
+ * thread would make V8 discard it. Does not keep the thread alive.
+ */
+export async function untilCalm(plan: MeshPlan, isUrgent: () => boolean): Promise<void> {
+  const isBusy = busyMeter(plan, systemClock);
+  do await new Promise((resolve) => setTimeout(resolve, CALM_MS).unref());
+  while (isBusy() && !isUrgent());
+}
+
+function workersOf({ threads }: MeshPlan): number[] {
+  return Array.from({ length: threads - 1 }, (_, worker) => worker + 1);
+}
+
+/** A function that tells whether a worker has been busy since its last call. */
+function busyMeter(plan: MeshPlan, clock: Clock): () => boolean {
+  const controls = workersOf(plan).map((worker) => controlOf(plan.memory.control, worker));
+  const readTurns = () => ({
+    atMs: clock.nowMs(),
+    turns: controls.map((control) => Atomics.load(control, CONTROL_TURNS)),
+  });
+  const busyRate = plan.topology.named ? BUSY_NAMED_TURNS_PER_MS : BUSY_TURNS_PER_MS;
+  let last = readTurns();
+  return () => {
+    const before = last;
+    last = readTurns();
+    const most = busyRate * (last.atMs - before.atMs);
+    // The counters wrap around.
+    return last.turns.some((turns, worker) => ((turns - before.turns[worker]) | 0) > most);
   };
 }

@@ -7,6 +7,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { AgentHost } from "../../api/mesh/agent-api.ts";
 import {
+  CONTROL_ARRIVAL_F64,
   CONTROL_BOOTED,
   CONTROL_COMMAND,
   CONTROL_THREAD_ID,
@@ -30,7 +31,7 @@ import {
 } from "../modules/behavior-modules.ts";
 import { type Changed, serveVersions, type VersionOrder } from "../modules/reload-channel.ts";
 import { runDuty } from "./duty.ts";
-import { hasReachedT, inSlices, warmUp, yieldToWorkers } from "./jit-warmup.ts";
+import { hasReachedT, inSlices, untilCalm, warmUp, yieldToWorkers } from "./jit-warmup.ts";
 import { MAIN_SERVICE, MainThreadRpc } from "./main-thread-rpc.ts";
 import { bootShard, stopShard } from "./shard-boot.ts";
 import { isOpen, untilOpen, type WarmUpGate } from "./warmup-gate.ts";
@@ -200,6 +201,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
       if (named > 0) {
         // It goes on while an operation waits for its T, which is often the only idle time before the first.
         const isLate = (): boolean => hasReachedT(view) || isStopped();
+        await untilCalm(plan, () => view.controlDoubles[CONTROL_ARRIVAL_F64] > 0);
         const { warmUpNamed } = await import("./named-warmup.ts");
         if (!isLate()) await warmUpNamed(plan, inSlices(isLate, yieldToWorkers(plan)));
       }
