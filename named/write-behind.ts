@@ -47,7 +47,7 @@ export class WriteBehind {
   readonly #parts: WriteBehindParts;
   readonly #thread: NamedThread;
   readonly #maxSnapshotWords: number;
-  readonly #queue = new Set<Activation>();
+  #queue = new Set<Activation>();
   /** The rows of agents whose index fields may differ from those in the store. */
   readonly #changedFields = new Set<number>();
   /** Settles with the running pass, or with its first failure. */
@@ -135,7 +135,7 @@ export class WriteBehind {
       // A flush waits only for the agents that were queued before it, so busy agents cannot hold it up.
       const listeners = this.#listeners.splice(0);
       let pass = [...this.#queue];
-      this.#queue.clear();
+      this.#queue = new Set();
       // Agents with rows left to delete. Each pass deletes a page, so that other agents are saved in between.
       const postponed: Activation[] = [];
       try {
@@ -148,7 +148,10 @@ export class WriteBehind {
           else listener.resolve();
         }
       } catch (error) {
-        for (const activation of pass) this.#queue.add(activation);
+        for (const activation of pass) {
+          activation.profile = undefined;
+          this.#queue.add(activation);
+        }
         for (const { reject } of [...listeners, ...this.#listeners.splice(0)]) reject(error);
         if (failures === 0) {
           const fields = { agents: pass.length, error: thrownMessage(error, 500) };
@@ -167,7 +170,7 @@ export class WriteBehind {
 
   /** Saves the first of these agents; returns how many of them it has dealt with. */
   async #writeBatch(queued: readonly Activation[], postponed: Activation[]): Promise<number> {
-    const { store, directory, onSaved } = this.#parts;
+    const { directory, onSaved } = this.#parts;
     // Also lets the turn that queued an agent end, and take its snapshot.
     await thawed(this.#thread);
     const batch = new Map<Activation, StoredAgent>();
@@ -206,18 +209,38 @@ export class WriteBehind {
       for (let at = 0; at < incomplete.length; at += READS)
         await Promise.all(incomplete.slice(at, at + READS).map(complete));
       await thawed(this.#thread);
-      // Their sector has left meanwhile, and its next holder may not have these changes.
-      for (const activation of batch.keys())
-        if (directory.at(activation.row) === undefined) batch.delete(activation);
-      for (const name of await store.save([...batch.values()])) {
-        // Another node has the sector, and is about to take it from this one.
-        for (const activation of batch.keys())
-          if (activation.name === name) batch.delete(activation);
-      }
-      await this.#dropSnapshots(batch);
+      const { revisions, saved } = this.#send(batch);
+      batch.clear();
+      // Another node has their sector, and is about to take it from this one.
+      const refused = new Set(await saved);
+      for (const activation of revisions.keys())
+        if (refused.has(activation.name)) revisions.delete(activation);
+      await this.#dropSnapshots(revisions);
     }
     onSaved(queued.slice(0, taken).filter((activation) => !postponed.includes(activation)));
     return taken;
+  }
+
+  /**
+   * Hands a batch to the store, and keeps only its revisions: −1 − revision for a destroyed agent. Objects for each agent
+   * would outlive the young generation while the store writes.
+   */
+  #send(batch: ReadonlyMap<Activation, StoredAgent>): {
+    readonly revisions: Map<Activation, number>;
+    readonly saved: Promise<readonly string[]>;
+  } {
+    const revisions = new Map<Activation, number>();
+    const agents: StoredAgent[] = [];
+    for (const [activation, stored] of batch) {
+      // Its sector has left meanwhile, and the next holder may not have these changes.
+      if (this.#parts.directory.at(activation.row) === undefined) continue;
+      const { revision, record, profile } = stored;
+      revisions.set(activation, record === undefined ? -1 - revision : revision);
+      agents.push(stored);
+      if (profile && activation.profile?.length === profile.length) activation.profile.set(profile);
+      else activation.profile = profile;
+    }
+    return { revisions, saved: this.#parts.store.save(agents) };
   }
 
   async #hasRowsLeft({ name, rows, row }: Activation): Promise<boolean> {
@@ -254,18 +277,19 @@ export class WriteBehind {
   }
 
   /** The journal must record each drop in the same cycle, or it would keep a record that the store has overtaken. */
-  async #dropSnapshots(batch: ReadonlyMap<Activation, StoredAgent>): Promise<void> {
+  async #dropSnapshots(batch: ReadonlyMap<Activation, number>): Promise<void> {
     const { journal, checkpoints, freezeBarrier } = this.#thread;
     while (freezeBarrier.isFrozen || journal?.hasRoomFor([batch.size * ENDED_BYTES]) === false)
       await pause(this.#thread, 1);
-    for (const [activation, { revision, record, profile }] of batch) {
+    for (const [activation, sent] of batch) {
       if (this.#parts.directory.at(activation.row) !== activation) continue;
-      activation.profile = profile;
+      const isDestroyed = sent < 0;
+      const revision = isDestroyed ? -1 - sent : sent;
       activation.rows?.trim(revision);
-      activation.storedRevision = record === undefined ? -1 : revision;
-      if (record !== undefined) activation.tracked?.onStored(revision);
+      activation.storedRevision = isDestroyed ? -1 : revision;
+      if (!isDestroyed) activation.tracked?.onStored(revision);
       if (activation.revision !== revision) continue;
-      activation.snapshot ??= record && activation.record;
+      activation.snapshot ??= isDestroyed ? undefined : activation.record;
       activation.isUnsaved = false;
       this.#changedFields.delete(activation.row);
       checkpoints.forget(activation.row);

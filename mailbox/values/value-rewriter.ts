@@ -57,7 +57,7 @@ export class ValueRewriter {
   #depth = 0;
   #parts = 0;
   /** In exact mode: the part count of each finished object, and the ids of objects that occur more than once. */
-  readonly #done = new Map<object, number>();
+  #done = new Map<object, number>();
   readonly #sharedIds = new Map<object, number>();
   readonly #pathOf = (): string => this.#path();
 
@@ -85,7 +85,8 @@ export class ValueRewriter {
       this.#ancestorSteps = [];
       throw error;
     } finally {
-      if (this.#done.size > 0) this.#done.clear();
+      // A cleared Map keeps its old table, and so the value, until the next full collection.
+      if (this.#done.size > 0) this.#done = new Map();
       if (this.#sharedIds.size > 0) this.#sharedIds.clear();
     }
   }

@@ -32,7 +32,7 @@ let copies: readonly object[] = [];
 let inPlace = new Int32Array(1024);
 let comparison = 0;
 /** The objects that are new, or are somewhere else. */
-const moved = new Set<object>();
+let moved = new Set<object>();
 const path: unknown[] = [];
 /** The index of the next copy that {@link isUntouched} expects. */
 let cursor = 0;
@@ -57,7 +57,7 @@ export function diffTree(
     return tree === root ? undefined : { tree: tree as StateNode, edits };
   } finally {
     copies = [];
-    if (moved.size > 0) moved.clear();
+    if (moved.size > 0) moved = new Set();
   }
 }
 

@@ -127,7 +127,8 @@ export function copyTree(root: StateNode): { readonly state: object; readonly co
 function copyNode(node: StateNode): object {
   const { shape, values } = node;
   let copy: object;
-  if (shape !== undefined) copy = shape.build(values, node.nested, copyNode as (node: object) => object);
+  if (shape !== undefined)
+    copy = shape.build(values, node.nested, copyNode as (node: object) => object);
   else if (node.type === NodeType.ARRAY) {
     const list = values.slice();
     if (node.size > 1)

@@ -112,13 +112,13 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   /** Messages of open turns for which a SENT entry may follow in the open cycle. */
   #expected = 0;
   /** By agent: the ring position of its STATE entry in the open cycle. */
-  readonly #states = new Map<number, number>();
+  #states = new Map<number, number>();
   /** Agents whose state has changed since it was last written to the ring. */
   readonly #changed = new Set<number>();
   /** A timer is scheduled to write those states. */
   #isScheduled = false;
   /** Agents whose state was deleted. */
-  readonly #ended = new Set<number>();
+  #ended = new Set<number>();
   /** Agents whose turn waits for ring space; `#ending` has the turns whose end does. */
   readonly #held = new Set<number>();
   #ending: (() => void)[] = [];
@@ -429,14 +429,18 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     if (this.#outcomes.length > 0) this.#ring.wantRoom();
     this.#writeItems(EntryKind.DONE, this.#deadLettered, 2, true);
     if (this.#dead.length > 0) this.#writeDead();
-    for (const agent of this.#ended) {
-      if (this.#freeCells() < this.#spareCells) break;
-      const word = this.#ring.tryClaim(ENTRY_BYTES);
-      if (word === FULL) break;
-      writeEntry(this.#ring.words, word, ENTRY_BYTES, EntryKind.ENDED, agent, 0);
-      this.#ended.delete(agent);
-    }
+    if (this.#ended.size > 0) this.#writeEnded();
     if (this.#ring.dirty) this.#ring.prepare(cycle);
+  }
+
+  #writeEnded(): void {
+    const ended = this.#ended;
+    this.#ended = new Set();
+    for (const agent of ended) {
+      const word = this.hasRoom ? this.#ring.tryClaim(ENTRY_BYTES) : FULL;
+      if (word === FULL) this.#ended.add(agent);
+      else writeEntry(this.#ring.words, word, ENTRY_BYTES, EntryKind.ENDED, agent, 0);
+    }
   }
 
   #writeHandedOver(): void {
@@ -445,7 +449,8 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
 
   /** After the commit, before the lanes. */
   publish(): void {
-    if (this.#states.size > 0) this.#states.clear();
+    // Not cleared: V8 links a Map's old table to its new one, so every table would reach the old generation.
+    if (this.#states.size > 0) this.#states = new Map();
     if (this.#open.length > 0) {
       const position = this.#ring.claimed;
       for (const each of this.#open) {
