@@ -99,6 +99,11 @@ export class PayloadCodec {
     this.#smallReader.learn(shapes);
   }
 
+  /** A codec for payloads that were encoded with this table of shapes. */
+  static ofShapes(shapes: readonly Shape[], values?: ValuePolicy): PayloadCodec {
+    return new PayloadCodec({ read: () => [...shapes], replace: () => false }, values);
+  }
+
   /** A codec without shapes that re-encodes decoded values unchanged, for other nodes and for files. */
   static forwarding(): PayloadCodec {
     return new PayloadCodec(undefined, { mode: "forward" });
@@ -111,6 +116,12 @@ export class PayloadCodec {
   encode(value: unknown, root: string = "value"): number {
     const length = this.#shown(this.#smallWriter.write(value));
     return length === NOT_SMALL ? this.#encode(this.#packr, this.#packable(value, root)) : length;
+  }
+
+  /** Like {@link encode}, but returns a copy of the output. */
+  encodeBytes(value: unknown, root: string = "value"): Uint8Array {
+    const length = this.encode(value, root);
+    return this.bytes.slice(0, length);
   }
 
   /** Makes what the small writer has written the output, unless `length` is NOT_SMALL. */

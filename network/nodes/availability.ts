@@ -1,8 +1,7 @@
-import type { Log } from "../../api/actor/ports.ts";
 import type { NodeOutage } from "../../api/mesh/node-api.ts";
 import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import type { SectorLeases } from "./leases/sector-leases.ts";
-import type { NodeBus } from "./transport/node-bus.ts";
+import type { NodeParts } from "./node-parts.ts";
 
 /** How long a node is without its lease before it counts as an outage, ms. */
 const LAPSE_MS = 1_000;
@@ -10,10 +9,8 @@ const LAPSE_MS = 1_000;
 const GRACE_MS = 3_000;
 
 /** Dependencies of {@link Availability}. */
-export interface AvailabilityPorts {
-  readonly bus: NodeBus;
+export interface AvailabilityPorts extends NodeParts<"bus" | "log"> {
   readonly endpoint: Pick<NodeEndpoint, "store">;
-  readonly log: Log;
   readonly onOutage?: (outage: NodeOutage | undefined) => void;
 }
 

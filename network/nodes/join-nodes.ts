@@ -6,6 +6,7 @@ import {
   type NodeOptions,
   SHARED_STORES,
 } from "../../api/mesh/node-api.ts";
+import { systemSeed } from "../../platform/clock.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import type { NodeTrust } from "../../platform/trust/authority/node-trust.ts";
 import type { StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
@@ -38,29 +39,11 @@ const FRAME_OVERHEAD = 64 * 1024;
 /** A smaller `maxPayloadBytes` is not worth suggesting. */
 const MIN_PAYLOAD = 1024;
 
-/** The ports that are passed through to {@link Membership}. */
-type PassedPorts = Pick<
-  MembershipPorts,
-  | "endpoint"
-  | "tail"
-  | "clock"
-  | "later"
-  | "log"
-  | "onLoss"
-  | "onConfig"
-  | "cut"
-  | "isFresh"
-  | "onPeerProtocol"
-  | "onOutage"
-  | "onRejoined"
->;
-
 /** The ports that the mesh provides to {@link openNode}. */
-export interface JoinPorts extends PassedPorts {
+export interface JoinPorts
+  extends Omit<MembershipPorts, "options" | "name" | "incarnation" | "soon" | "bus"> {
   /** The mesh's maximum message size, bytes. */
   readonly maxPayloadBytes: number;
-  readonly random: () => number;
-  readonly pid: number;
   /** The PostgreSQL database, if the mesh has one. */
   readonly store: StorePlan | undefined;
   /** Undefined if messages are not signed. */
@@ -73,7 +56,7 @@ export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Me
   if (typeof nodes.join === "string") options.text("join");
   else if (!Array.isArray(nodes.join) || nodes.join.length === 0)
     throw new InvalidOptionError("nodes.join", nodes.join, "the URL of a NATS server, or several");
-  const name = nameOf("name", options.text("name") ?? defaultName(ports.pid));
+  const name = nameOf("name", options.text("name") ?? defaultName());
   const mesh = nameOf("mesh", options.text("mesh") ?? "mesh");
   const limits = {
     leaseMs: options.number("leaseMs", DEFAULT_LEASE_MS, 200, 600_000),
@@ -102,7 +85,7 @@ export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Me
         : `at most ${max}, or a max_payload of at least ${neededBytes}: ${accepts}`;
     throw new InvalidOptionError("maxPayloadBytes", ports.maxPayloadBytes, expected);
   }
-  const incarnation = Math.floor(ports.random() * 2 ** 48).toString(36);
+  const incarnation = (systemSeed() * 2 ** 16).toString(36);
   const soon = (act: () => void): void => void setImmediate(act);
   const identity = { options: limits, name, incarnation, soon };
   return new Membership({ ...ports, ...identity, bus: signed(bus, ports) });
@@ -114,8 +97,8 @@ function signed(bus: NodeBus, { trust, clock, onLoss }: JoinPorts): NodeBus {
   return new SignedBus({ bus, trust, clock, onRefused: (...what) => rejections.add(...what) });
 }
 
-function defaultName(pid: number): string {
-  return `${hostname().replaceAll(/[^A-Za-z0-9_-]/g, "-")}-${pid}`;
+function defaultName(): string {
+  return `${hostname().replaceAll(/[^A-Za-z0-9_-]/g, "-")}-${process.pid}`;
 }
 
 function nameOf(field: string, name: string): string {

@@ -3,7 +3,6 @@
  * publishes status. `sector-leases.ts` and `node-link.ts` make the decisions; this file carries them out.
  */
 
-import type { Clock, Log } from "../../api/actor/ports.ts";
 import type {
   NodeOptions,
   NodeOutage,
@@ -14,16 +13,17 @@ import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { supports } from "../../named/calls/code-features.ts";
 import { backOffMs } from "../../platform/back-off.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
+import { logFailure } from "../../platform/log-failure.ts";
+import { pauseOn } from "../../platform/promises.ts";
 import type { JournalTail } from "../../storage/journal/journal-tail.ts";
 import { Availability } from "./availability.ts";
-import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import { discoverNodes, refuseUntrusted } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
 import type { LeaseRecord, LeaseWrite, NodeRecord } from "./leases/lease-records.ts";
 import { CONFIG_KEY, keyOf, NODE_PROTOCOL, nodeKey, ORCHESTRATOR } from "./leases/lease-records.ts";
 import { SectorLeases } from "./leases/sector-leases.ts";
 import { beginMesh, shapeOf } from "./mesh-start.ts";
+import type { NodeParts } from "./node-parts.ts";
 import { NodePeers, type Peer } from "./node-peers.ts";
 import { nodesStatus } from "./nodes-status.ts";
 import { RegistryGossip } from "./registry-gossip.ts";
@@ -31,7 +31,6 @@ import type { CutStart } from "./replication/cut-start.ts";
 import { SectorStates } from "./replication/sector-states.ts";
 import { SharedConfigStore } from "./replication/shared-config-store.ts";
 import { acquireSector, type StoreFencePorts } from "./replication/store-fences.ts";
-import type { NodeBus } from "./transport/node-bus.ts";
 
 /** Checks of leases and links per lease period. */
 const CHECKS_PER_LEASE = 16;
@@ -56,22 +55,15 @@ const RETAIN_BACK_OFF = { firstMs: 250, mostMs: 30_000 };
 const RETAIN_TRIES = 3;
 
 /** Dependencies of {@link Membership}. */
-export interface MembershipPorts {
+export interface MembershipPorts
+  extends NodeParts<"name" | "bus" | "endpoint" | "clock" | "later" | "soon" | "log"> {
   readonly options: Required<
     Pick<NodeOptions, "leaseMs" | "expected" | "patienceMs" | "drainMs" | "frames">
   >;
-  readonly name: string;
   /** Different at each start. */
   readonly incarnation: string;
-  readonly bus: NodeBus;
-  readonly endpoint: NodeEndpoint;
   /** This node's journal; undefined without a data directory. */
   readonly tail: JournalTail | undefined;
-  readonly clock: Clock;
-  readonly later: Scheduler;
-  /** Runs `act` on the next iteration of the event loop. */
-  readonly soon: (act: () => void) => void;
-  readonly log: Log;
   /** Reports an incident to operators. `subject` is a sector or `nodes`. */
   readonly onLoss: (subject: string, text: string) => void;
   /** Called when the shared configuration changes. */
@@ -285,7 +277,7 @@ export class Membership {
   }
 
   #onChange(change: LeaseChange): void {
-    const { endpoint, log, onLoss, name } = this.#ports;
+    const { endpoint, log, name } = this.#ports;
     const { sectors } = endpoint.topology;
     if (change.kind === "declared-dead") {
       log.warn(
@@ -324,9 +316,8 @@ export class Membership {
         this.#enqueueMove(leaseId, () => this.#handOff(leaseId, holds));
         break;
       case "lost": {
-        const address = addressOf(endpoint.topology, coordinatorOf(endpoint.topology, leaseId));
-        onLoss(
-          address,
+        this.#report(
+          leaseId,
           "its lease went to another node: this node's work in it since then is void",
         );
         this.#released.delete(leaseId);
@@ -384,7 +375,7 @@ export class Membership {
 
   /** A sector whose states cannot be stored keeps running here, and the handover is retried later. */
   async #mayHandOver(leaseId: number, holds: () => boolean): Promise<boolean> {
-    const { endpoint, clock, onLoss } = this.#ports;
+    const { clock } = this.#ports;
     let why =
       this.#ports.bus.sharedStore === "postgres"
         ? "the database does not store its states"
@@ -400,11 +391,13 @@ export class Membership {
     const tries = (this.#retained.get(leaseId)?.tries ?? 0) + 1;
     const waitMs = backOffMs(RETAIN_BACK_OFF, tries);
     this.#retained.set(leaseId, { tries, untilMs: clock.nowMs() + waitMs });
-    if (tries === RETAIN_TRIES) {
-      const address = addressOf(endpoint.topology, coordinatorOf(endpoint.topology, leaseId));
-      onLoss(address, `it stays on this node: ${why}`);
-    }
+    if (tries === RETAIN_TRIES) this.#report(leaseId, `it stays on this node: ${why}`);
     return false;
+  }
+
+  #report(sector: number, text: string): void {
+    const { endpoint, onLoss } = this.#ports;
+    onLoss(addressOf(endpoint.topology, coordinatorOf(endpoint.topology, sector)), text);
   }
 
   async #takeOver(leaseId: number, epoch: number, holds: () => boolean): Promise<void> {
@@ -422,10 +415,7 @@ export class Membership {
     // Make the host a peer first. Messages queued for a node are rerouted only when it is dropped as a peer.
     if (host !== undefined && this.#peers.get(keyOf(host)) === undefined) this.#openLink();
     const epoch = this.#leases.epochOf(leaseId);
-    this.#ports.endpoint.moved(leaseId, {
-      node: host === undefined ? undefined : keyOf(host),
-      epoch,
-    });
+    this.#ports.endpoint.moved(leaseId, { node: host && keyOf(host), epoch });
   }
 
   #enqueueMove(sector: number, act: () => Promise<void>): void {
@@ -436,12 +426,9 @@ export class Membership {
         this.#moving.add(sector);
         return act().finally(() => this.#moving.delete(sector));
       })
-      .catch((error) => {
-        this.#ports.log.error(
-          { sector: sector + 1, error: String(error) },
-          "sector migration failed",
-        );
-      });
+      .catch(
+        logFailure(this.#ports.log, "error", "sector migration failed", { sector: sector + 1 }),
+      );
     this.#moves.set(sector, after);
     after.then(() => {
       if (this.#moves.get(sector) === after) this.#moves.delete(sector);
@@ -497,7 +484,12 @@ export class Membership {
     while (clock.nowMs() < endMs) {
       // Also wait for unacknowledged messages in both directions, while this node can still handle them.
       const isFree = this.#leases.held === 0 && this.#moves.size === 0;
-      if (isFree && endpoint.held === 0 && endpoint.unfinishedInbound === 0 && !this.isSending)
+      if (
+        isFree &&
+        endpoint.held === 0 &&
+        endpoint.gateway.unfinishedInbound === 0 &&
+        !this.isSending
+      )
         return;
       // All nodes are stopping, so their journals keep the rest.
       if (this.#moves.size === 0 && !this.#leases.hasSuccessor) return;
@@ -594,6 +586,6 @@ export class Membership {
   }
 
   #wait(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#ports.later(ms, () => resolve()));
+    return pauseOn(this.#ports.later, ms);
   }
 }

@@ -1,17 +1,16 @@
 /** The entry to the multi-node code. The runtime imports it on demand, so a single-node mesh loads none of it. */
 
-import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { NodeOptions, Nodes, NodesStatus, SharedConfig } from "../../api/mesh/node-api.ts";
 import type { DeviceHub } from "../../api/named/devices.ts";
 import type { NamedClient } from "../../named/client.ts";
 import { systemSeed } from "../../platform/clock.ts";
+import { logFailure } from "../../platform/log-failure.ts";
 import { systemLater } from "../../platform/scheduler.ts";
-import type { NodeTrust } from "../../platform/trust/authority/node-trust.ts";
 import { isolatedIn } from "../../storage/freeze/isolated-parts.ts";
 import type { MeshJournal } from "../../storage/journal/journal.ts";
-import type { StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
 import { NodeEndpoint, type NodeEndpointPorts } from "./gateway/node-endpoint.ts";
+import type { JoinPorts } from "./join-nodes.ts";
 import { openNode } from "./join-nodes.ts";
 import type { CutStart } from "./replication/cut-start.ts";
 import { RollingUpgrade } from "./rolling-upgrade.ts";
@@ -37,29 +36,24 @@ export function createSeam(): NodeSeam {
 }
 
 /** Dependencies of {@link NodeLayer}. */
-export interface NodeLayerPorts {
+export interface NodeLayerPorts
+  extends Pick<
+    JoinPorts,
+    "endpoint" | "store" | "maxPayloadBytes" | "isFresh" | "trust" | "clock" | "log"
+  > {
   readonly options: NodeOptions;
   readonly local: LocalServices;
   /** Only with named agents. */
   readonly named?: NamedClient | undefined;
-  readonly store: StorePlan | undefined;
   /** Only with remote kinds: makes the hub that relays devices to the nodes of their sectors. */
   readonly openRelay?:
     | ((nodes: NodeClient, endpoint: NodeEndpoint) => NodeLayer["devices"])
     | undefined;
   readonly peers: DistributedPeers;
-  readonly endpoint: NodeEndpoint;
   readonly journal: MeshJournal | undefined;
-  readonly maxPayloadBytes: number;
   readonly dataDir: string | undefined;
-  /** Start fresh, ignoring the state of any earlier run. */
-  readonly isFresh: boolean;
   /** Stops this node, unless its program listens for "stop" itself. */
   readonly stop: () => void;
-  /** Undefined if messages are not signed. */
-  readonly trust: NodeTrust | undefined;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /**
@@ -96,27 +90,19 @@ export class NodeLayer implements Nodes {
 
   /** Connects to the server, or throws. No sector runs here before {@link join}. */
   async open(): Promise<void> {
-    const { options, local, endpoint, journal, maxPayloadBytes, trust, clock, log } = this.#ports;
+    const { options, local, named, journal, trust, clock } = this.#ports;
     const member = await openNode(options, {
-      maxPayloadBytes,
-      trust,
-      clock,
-      log,
-      endpoint,
+      ...this.#ports,
       tail: journal?.tail,
       later: systemLater,
-      random: () => systemSeed() / 2 ** 32,
-      pid: process.pid,
-      store: this.#ports.store,
       onConfig: (config: SharedConfig) => this.#applyConfig(config),
       cut: local.sharedCut && cutStartOf(local.sharedCut),
-      isFresh: this.#ports.isFresh,
       onOutage: (outage) => local.events.emit("outage", outage),
       onRejoined: (formerKey) => {
-        this.#ports.named?.events.hub.onRejoined(formerKey);
-        this.#ports.named?.watches.refresh();
+        named?.events.hub.onRejoined(formerKey);
+        named?.watches.refresh();
       },
-      onPeerProtocol: (lowest: number) => this.#ports.named?.table.setPeerProtocol(lowest),
+      onPeerProtocol: (lowest: number) => named?.table.setPeerProtocol(lowest),
       onLoss: (subject: string, error: string) =>
         local.incidents.add({
           atMs: clock.nowMs(),
@@ -127,7 +113,6 @@ export class NodeLayer implements Nodes {
         }),
     });
     this.#nodes.connect(member);
-    const { named } = this.#ports;
     this.#upgrade = named && new RollingUpgrade(member, named, clock);
     if (trust !== undefined) trust.revoked.onChange = () => this.#publishKeyOrders();
   }
@@ -149,12 +134,7 @@ export class NodeLayer implements Nodes {
     if (trust?.revoked.isUnreported !== true) return;
     this.#nodes.joined
       .updateConfig(({ keyOrders = [] }) => ({ keyOrders: trust.revoked.added(keyOrders) }))
-      .catch((error) => {
-        log.warn(
-          { error: String(error) },
-          "could not publish key revocations to the other nodes yet",
-        );
-      });
+      .catch(logFailure(log, "warn", "could not publish key revocations to the other nodes yet"));
   }
 
   #applyConfig(config: SharedConfig): void {
@@ -167,6 +147,7 @@ export class NodeLayer implements Nodes {
 
   /** Called about once a second while the mesh runs. */
   tick(): void {
+    const { local, log } = this.#ports;
     const node = this.#nodes.member;
     if (node === undefined) return;
     this.services.freezer.applyConfig(node.config);
@@ -177,20 +158,15 @@ export class NodeLayer implements Nodes {
     void this.#upgrade?.tick();
     this.#publishKeyOrders();
     void this.services.handover.publish();
-    this.services.inbox.catchUpWith(node.others).catch((error) => {
-      this.#ports.log.warn({ error: String(error) }, "could not fetch inbox decisions from a node");
-    });
-    const { mode } = this.#ports.local.modes;
+    this.services.inbox
+      .catchUpWith(node.others)
+      .catch(logFailure(log, "warn", "could not fetch inbox decisions from a node"));
+    const { mode } = local.modes;
     if (!node.isLeader || node.config.mode === mode) return;
     // The leading node publishes its mode. This also retries a change that could not be published earlier.
     node
       .updateConfig(({ forced }) => (forced ? {} : { mode }))
-      .catch((error) => {
-        this.#ports.log.warn(
-          { mode, error: String(error) },
-          "could not publish the mode to the other nodes",
-        );
-      });
+      .catch(logFailure(log, "warn", "could not publish the mode to the other nodes", { mode }));
   }
 
   async leave(drainMs: number): Promise<void> {

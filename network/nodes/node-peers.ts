@@ -1,11 +1,8 @@
-import type { Clock } from "../../api/actor/ports.ts";
 import type { FrameTransport } from "../../api/mesh/node-api.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
-import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
+import type { NodeParts } from "./node-parts.ts";
 import { BufferPool, behind } from "./transport/buffer-pool.ts";
 import { streamedSubject } from "./transport/frame-stream.ts";
-import type { NodeBus } from "./transport/node-bus.ts";
 import { type LinkPacket, NodeLink } from "./transport/node-link.ts";
 import { NodeKind, type NodeMessage } from "./transport/node-message.ts";
 
@@ -31,16 +28,11 @@ export interface Peer {
   heardMs: number;
 }
 
-export interface NodePeersPorts {
-  readonly name: string;
+export interface NodePeersPorts
+  extends NodeParts<"name" | "bus" | "endpoint" | "clock" | "soon" | "later"> {
   /** This node's current incarnation. */
   readonly incarnation: () => string;
   readonly frames: FrameTransport;
-  readonly bus: NodeBus;
-  readonly endpoint: NodeEndpoint;
-  readonly clock: Clock;
-  readonly soon: (act: () => void) => void;
-  readonly later: Scheduler;
   /** Called for a new link. The peer knows nothing about this node yet. */
   readonly onLinked: (peer: Peer) => void;
 }
@@ -166,8 +158,7 @@ export class NodePeers {
       const all = [...messages.slice(0, -1), empty];
       return this.#memory.join(this.#codec.encodeAhead(all, block.length), block);
     }
-    const length = this.#codec.encode(messages);
-    return this.#codec.bytes.slice(0, length);
+    return this.#codec.encodeBytes(messages);
   }
 
   /** Decodes a payload. Agent messages are decoded in place, since they are copied on; others may be retained. */

@@ -1,21 +1,15 @@
-import type { Clock } from "../../api/actor/ports.ts";
 import type { NodeOutage, NodeStatus, NodesStatus } from "../../api/mesh/node-api.ts";
-import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import { keyOf } from "./leases/lease-records.ts";
-import type { SectorLeases, SeenNode } from "./leases/sector-leases.ts";
+import type { SeenNode } from "./leases/sector-leases.ts";
+import type { NodeParts } from "./node-parts.ts";
 import type { NodePeers } from "./node-peers.ts";
-import type { NodeBus } from "./transport/node-bus.ts";
 
 /** A node silent for this long is reported as unresponsive, ms. Every node sends something each second. */
 const SILENT_MS = 2_500;
 /** How long lost nodes stay listed, ms. */
 const LOST_MS = 3_600_000;
 
-interface StatusParts {
-  readonly bus: NodeBus;
-  readonly endpoint: NodeEndpoint;
-  readonly clock: Clock;
-  readonly leases: SectorLeases;
+interface StatusParts extends NodeParts<"bus" | "endpoint" | "clock" | "leases"> {
   readonly peers: NodePeers;
   /** By name: when a node was lost. Expired entries are deleted from this map. */
   readonly lost: Map<string, number>;

@@ -1,9 +1,7 @@
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
-import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import { changedRows, isFullSector, type SectorRows } from "./gateway/remote-rows.ts";
 import type { LeaseHolder } from "./leases/lease-records.ts";
-import type { SectorLeases } from "./leases/sector-leases.ts";
-import type { NodeBus } from "./transport/node-bus.ts";
+import type { NodeParts } from "./node-parts.ts";
 
 /** Interval between updates for an unchanged sector, ms. */
 const UNCHANGED_MS = 10_000;
@@ -28,11 +26,7 @@ type SectorUpdate = readonly [epoch: number, sector: number, number: number, row
 type RowsMessage = readonly [incarnation: string, sectors: readonly SectorUpdate[]];
 
 /** Dependencies of {@link RegistryGossip}. */
-export interface RegistryGossipPorts {
-  readonly name: string;
-  readonly bus: NodeBus;
-  readonly endpoint: NodeEndpoint;
-  readonly leases: SectorLeases;
+export interface RegistryGossipPorts extends NodeParts<"name" | "bus" | "endpoint" | "leases"> {
   /** Estimated one-way latency to a node, ms. */
   readonly latencyTo: (host: LeaseHolder) => number;
 }
@@ -90,8 +84,8 @@ export class RegistryGossip {
 
   #publish(updates: readonly SectorUpdate[]): void {
     const { bus, leases, name } = this.#ports;
-    const length = this.#codec.encode([leases.incarnation, updates] satisfies RowsMessage);
-    bus.publish(`rows.${name}`, this.#codec.bytes.slice(0, length));
+    const message: RowsMessage = [leases.incarnation, updates];
+    bus.publish(`rows.${name}`, this.#codec.encodeBytes(message));
   }
 
   /** The next update for a sector; undefined if none is due. */

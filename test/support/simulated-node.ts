@@ -86,7 +86,7 @@ export class SimulatedNode {
     const { nodes } = this.member.status();
     const isFree =
       nodes.find(({ here }) => here)?.sectors === 0 &&
-      this.mesh.mainServices.nodes?.unfinishedInbound === 0;
+      this.mesh.mainServices.nodes?.gateway.unfinishedInbound === 0;
     if (isFree) await this.member.close();
     this.die();
   }

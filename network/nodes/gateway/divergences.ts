@@ -26,8 +26,7 @@ export class Divergences {
 
   /** The message that reports an agent's local state to its current host. */
   report(agent: number, state: unknown): NodeMessage {
-    const length = this.#codec.encode(state);
-    return [NodeKind.DIVERGED, agent, this.#codec.bytes.slice(0, length)];
+    return [NodeKind.DIVERGED, agent, this.#codec.encodeBytes(state)];
   }
 
   /** Compares another node's encoded state of a local agent with the current one. */

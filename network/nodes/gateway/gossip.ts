@@ -122,8 +122,7 @@ export class Gossip {
       kpis: changes,
       events: cursor === undefined ? [] : events.since(cursor.events),
     };
-    const length = this.#codec.encode(message);
-    return this.#codec.bytes.slice(0, length);
+    return this.#codec.encodeBytes(message);
   }
 
   #incidentsSince(count: number): ReturnType<Incidents["since"]> {

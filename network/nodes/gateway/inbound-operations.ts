@@ -116,13 +116,7 @@ export class InboundOperations {
     if (shares.size === 0) return;
     const localId = this.#ports.gathers.nextOperation();
     const root = this.#rootOf(node, plan.root ?? operation, localId);
-    const padded = new Uint8Array((payload.length + 7) & ~7);
-    padded.set(payload);
-    const words = new Int32Array(padded.buffer);
-    const [body, facts] = this.#wire.decode(words, padded, 0, payload.length) as [
-      unknown,
-      OperationFacts,
-    ];
+    const [body, facts] = this.#wire.decodeBytes(payload) as [unknown, OperationFacts];
     const { gated, isCall, root: _root, ...numbers } = plan;
     const { journal, losses } = this.#ports.commits;
     if (isCall && journal()?.opened(root, recordOfPart(facts.messageId))) record.journaledAs = root;

@@ -1,8 +1,5 @@
 import type { Hooks } from "../../../actors/hooks.ts";
-import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
 import { FrameRouter } from "../../../actors/sending/frame-router.ts";
-import type { Outbox } from "../../../actors/sending/outbox.ts";
-import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { FrameFlag, frameFlags } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import { emptyHeader, type Header, readHeader } from "../../../mailbox/header.ts";
@@ -11,44 +8,37 @@ import { firstNameAt } from "../../../mailbox/origin-id.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { broughtSendsAt } from "../../../mailbox/sent-digests.ts";
 import { durableNameAt, type InboundDurable } from "./inbound-durable.ts";
+import type { RemoteRepliesParts } from "./remote-replies.ts";
 
 /** Flags of a message whose completion must be reported. */
 export const PROMISED: number = FrameFlag.RECEIPT | FrameFlag.DURABLE;
 /** Flags that a message keeps when it returns to a local agent. */
 const KEPT_FLAGS = FrameFlag.VOLATILE | FrameFlag.PROBE | FrameFlag.REDELIVERED | PROMISED;
 
+type ReturnParts = RemoteRepliesParts & { readonly hooks: Pick<Hooks, "inbox"> };
+
 /** The result of a return: forwarded to its agent, already known, no room yet, or undecodable. */
 export type Returned = "home" | "known" | "full" | "unreadable";
 
 /** Delivers messages in main's custody to agents that have moved from another node to this one. */
 export class MessageReturns {
-  readonly #thread: ThreadContext;
-  readonly #payloadReader: PayloadReader;
-  readonly #outbox: Outbox;
+  readonly #parts: ReturnParts;
   /** Undefined without a journal. */
   readonly #durable: InboundDurable | undefined;
   readonly #frames: FrameRouter;
   readonly #header: Header = emptyHeader();
 
-  constructor(
-    thread: ThreadContext,
-    hooks: Pick<Hooks, "inbox">,
-    payloadReader: PayloadReader,
-    outbox: Outbox,
-    durable: InboundDurable | undefined,
-  ) {
-    this.#thread = thread;
-    this.#payloadReader = payloadReader;
-    this.#outbox = outbox;
+  constructor(parts: ReturnParts, durable: InboundDurable | undefined) {
+    this.#parts = parts;
     this.#durable = durable;
-    this.#frames = new FrameRouter(thread, hooks);
+    this.#frames = new FrameRouter(parts.thread, parts.hooks);
   }
 
   /** Sends the message in a slot to its agent's thread, as if from main. */
   place(slot: number): Returned {
     if (this.#durable?.promise(slot) === false) return "full";
-    const { view } = this.#thread;
-    const { custody } = view;
+    const { thread, payloadReader } = this.#parts;
+    const { custody } = thread.view;
     const at = slot + SLOT_FRAME;
     const name = durableNameAt(custody, at);
     if (name !== null && this.#durable?.isKnown(name) === true) return "known";
@@ -57,7 +47,7 @@ export class MessageReturns {
     try {
       length = this.#frames.encode(
         header,
-        this.#payloadReader.decodeAt(custody.words, custody.bytes, at),
+        payloadReader.decodeAt(custody.words, custody.bytes, at),
       );
     } catch {
       return "unreadable";
@@ -77,7 +67,8 @@ export class MessageReturns {
     const header = readHeader(words, doubles, word, this.#header);
     header.priority = Frame.priority(words, word);
     // A durable message keeps its sequence number, which identifies it in the journal.
-    if ((header.flags & FrameFlag.DURABLE) === 0) header.sequence = this.#outbox.nextSequence();
+    if ((header.flags & FrameFlag.DURABLE) === 0)
+      header.sequence = this.#parts.outbox.nextSequence();
     header.flags = header.release = header.payload = 0;
     return header;
   }

@@ -86,19 +86,8 @@ export class NodeEndpoint {
 
   /** Marks every sector as remote, before any thread looks for its agents. */
   constructor(ports: NodeEndpointPorts) {
-    const {
-      thread,
-      hooks,
-      payloadReader,
-      outbox,
-      replyRouter,
-      asks,
-      deadLetterRouter,
-      conflictReporter,
-      gathers,
-      journal,
-    } = ports;
-    this.#journal = journal;
+    const { thread, hooks, conflictReporter, gathers } = ports;
+    this.#journal = ports.journal;
     this.store = ports.agentStore;
     const { plan, view } = thread;
     this.topology = view.topology;
@@ -115,17 +104,12 @@ export class NodeEndpoint {
       map.place(sector, false);
       map.placeLeads(sector, false);
     }
-    const gateway = new NodeGateway(
-      { thread, hooks, payloadReader, outbox, replyRouter, asks, deadLetterRouter },
-      map,
-      rows,
-      {
-        wanted: (node) => this.wanted(node),
-        onAcksPending: (node) => this.onAcksPending(node),
-        isCopied: () => this.isCopied(),
-        losses: () => (this.confirmsAnswers ? this.losses : undefined),
-      },
-    );
+    const gateway = new NodeGateway(ports, map, rows, {
+      wanted: (node) => this.wanted(node),
+      onAcksPending: (node) => this.onAcksPending(node),
+      isCopied: () => this.isCopied(),
+      losses: () => (this.confirmsAnswers ? this.losses : undefined),
+    });
     this.gateway = gateway;
     const send = (node: string, message: NodeMessage): void => gateway.send(node, message);
     this.rpc = new NodeRpc({ later: ports.later, send });
@@ -151,10 +135,6 @@ export class NodeEndpoint {
   /** Number of outbound messages that other nodes have not finished. */
   get held(): number {
     return this.gateway.held;
-  }
-
-  get unfinishedInbound(): number {
-    return this.gateway.unfinishedInbound;
   }
 
   /** Whether no message is in transit through this node. */

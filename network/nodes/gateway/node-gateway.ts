@@ -1,11 +1,11 @@
 import type { Hooks } from "../../../actors/hooks.ts";
 import type { DeadLetterRouter } from "../../../actors/messaging/dead-letter-router.ts";
 import type { Gateway } from "../../../actors/messaging/gateway.ts";
-import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
 import { DeadLetterCode } from "../../../actors/sending/dead-letter-code.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { CutMessage } from "../../../api/mesh/cut.ts";
 import { isCall } from "../../../api/named/call.ts";
+import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { isNamedRow, kindOf, sectorOf } from "../../../coordination/topology/topology.ts";
 import { Fifo } from "../../../mailbox/fifo.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind } from "../../../mailbox/frame.ts";
@@ -59,6 +59,8 @@ interface Held {
   isReturned: boolean;
 }
 
+const newQueue = (): Fifo<number> => new Fifo();
+
 function nothingHeld(): Held {
   return {
     id: 0,
@@ -88,11 +90,9 @@ export interface GatewayPorts {
   readonly losses: () => number | undefined;
 }
 
-type NodeGatewayHooks = Pick<Hooks, "cycle" | "inbox" | "journal">;
-
 /** The collaborators of {@link NodeGateway}. */
 export interface NodeGatewayParts extends RemoteRepliesParts {
-  readonly hooks: NodeGatewayHooks;
+  readonly hooks: Pick<Hooks, "cycle" | "inbox" | "journal">;
   readonly deadLetterRouter: DeadLetterRouter;
 }
 
@@ -103,9 +103,7 @@ export interface NodeGatewayParts extends RemoteRepliesParts {
  */
 export class NodeGateway implements Gateway {
   readonly #thread: ThreadContext;
-  readonly #hooks: NodeGatewayHooks;
-  readonly #deadLetterRouter: DeadLetterRouter;
-  readonly #payloadReader: PayloadReader;
+  readonly #parts: NodeGatewayParts;
   readonly #map: SectorMap;
   readonly #rows: RemoteRows;
   readonly #ports: GatewayPorts;
@@ -129,16 +127,10 @@ export class NodeGateway implements Gateway {
   /** Undefined without a journal. */
   readonly durable: InboundDurable | undefined;
 
-  constructor(
-    { thread, hooks, payloadReader, outbox, replyRouter, asks, deadLetterRouter }: NodeGatewayParts,
-    map: SectorMap,
-    rows: RemoteRows,
-    ports: GatewayPorts,
-  ) {
+  constructor(parts: NodeGatewayParts, map: SectorMap, rows: RemoteRows, ports: GatewayPorts) {
+    const { thread, hooks, payloadReader } = parts;
     this.#thread = thread;
-    this.#hooks = hooks;
-    this.#deadLetterRouter = deadLetterRouter;
-    this.#payloadReader = payloadReader;
+    this.#parts = parts;
     this.#map = map;
     this.#rows = rows;
     this.#ports = ports;
@@ -156,35 +148,25 @@ export class NodeGateway implements Gateway {
       const held = this.#named.get(...name);
       if (held !== undefined) this.#drop(held.id, held.slot);
     };
-    this.#answers = new RemoteReplies(
-      { thread, payloadReader, outbox, replyRouter, asks },
-      map,
-      this.#pendingAcks,
-      (node, message, agent) => {
-        const losses = isNamedRow(thread.view.topology, agent) ? ports.losses() : undefined;
-        if (losses === undefined) this.send(node, message);
-        // After a loss, the caller's node gives the call up as uncertain.
-        else
-          this.#unwritten?.whenCopied(() => losses === ports.losses() && this.send(node, message));
-      },
-    );
+    this.#answers = new RemoteReplies(parts, map, this.#pendingAcks, (node, message, agent) => {
+      const losses = isNamedRow(thread.view.topology, agent) ? ports.losses() : undefined;
+      if (losses === undefined) this.send(node, message);
+      // After a loss, the caller's node gives the call up as uncertain.
+      else this.#unwritten?.whenCopied(() => losses === ports.losses() && this.send(node, message));
+    });
     this.durable = journal && new InboundDurable(thread, hooks, journal, lanes, superseded);
     this.#unwritten =
       journal && new AwaitingJournal(thread, journal, ports.isCopied, (id) => this.#written(id));
     const { durable } = this;
-    this.#returns = new MessageReturns(thread, hooks, payloadReader, outbox, durable);
-    const sendBack = (node: string, id: number): void => this.send(node, [NodeKind.BACK, [id]]);
+    this.#returns = new MessageReturns(parts, durable);
     this.inbound = new InboundMessages({
-      thread,
-      hooks,
-      outbox,
-      deadLetterRouter,
+      ...parts,
       map,
       lanes,
       durable,
       owed: this.#pendingAcks,
       whenCopied: (then) => this.#unwritten?.whenCopied(then),
-      back: sendBack,
+      back: (node, id) => this.send(node, [NodeKind.BACK, [id]]),
     });
   }
 
@@ -250,7 +232,7 @@ export class NodeGateway implements Gateway {
       return false;
     try {
       const at = held.slot + SLOT_FRAME;
-      const call = this.#payloadReader.decodeAt(custody.words, custody.bytes, at);
+      const call = this.#parts.payloadReader.decodeAt(custody.words, custody.bytes, at);
       return isCall(call) && fieldsOf(headerOf(call)).idempotencyKey !== undefined;
     } catch {
       // It becomes a dead letter on its way.
@@ -325,12 +307,7 @@ export class NodeGateway implements Gateway {
       this.#end(held.id, held.slot);
       return;
     }
-    let unsent = this.#unsent.get(node);
-    if (unsent === undefined) {
-      unsent = new Fifo();
-      this.#unsent.set(node, unsent);
-    }
-    unsent.push(held.id);
+    getOrCreate(this.#unsent, node, newQueue).push(held.id);
     held.unsentTo = node;
     this.#ports.wanted(node);
   }
@@ -498,12 +475,7 @@ export class NodeGateway implements Gateway {
 
   /** Queues a protocol message for a node, in order. */
   send(node: string, message: NodeMessage): void {
-    let queued = this.#queued.get(node);
-    if (queued === undefined) {
-      queued = [];
-      this.#queued.set(node, queued);
-    }
-    queued.push(message);
+    getOrCreate(this.#queued, node, Array).push(message);
     this.#ports.wanted(node);
   }
 
@@ -582,14 +554,14 @@ export class NodeGateway implements Gateway {
 
   #deadLetter(id: number, slot: number, code: number): void {
     this.#forget(id, slot);
-    this.#deadLetterRouter.deadLetter(slot, code);
+    this.#parts.deadLetterRouter.deadLetter(slot, code);
   }
 
   /** Finishes a held message that was handed on or completed remotely. */
   #end(id: number, slot: number): void {
     this.#forget(id, slot);
     this.#thread.counters.counts[Count.HANDLED]++;
-    this.#hooks.cycle.finish(slot, true);
+    this.#parts.hooks.cycle.finish(slot, true);
   }
 
   /** Drops a duplicate. This node has another copy, which stays open in the journal. */
@@ -603,12 +575,8 @@ export class NodeGateway implements Gateway {
     const held = this.#held.take(id);
     if (held === undefined) return;
     if (held.name !== null) this.#named.take(...held.name);
-    if (held.counted) this.#uncount(held.row, slot);
-    this.departures.ended(this.#held.size);
-  }
-
-  #uncount(row: number, slot: number): void {
     const { words } = this.#thread.view.custody;
-    this.#rows.count(row, Frame.length(words, slot + SLOT_FRAME), -1);
+    if (held.counted) this.#rows.count(held.row, Frame.length(words, slot + SLOT_FRAME), -1);
+    this.departures.ended(this.#held.size);
   }
 }

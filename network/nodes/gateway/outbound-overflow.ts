@@ -3,6 +3,7 @@ import { MAX_WAITING_BYTES } from "../../../actors/sending/send-backlog.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
+import { entryMemory } from "../../../mailbox/journal-entry.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { LaneQueue } from "./lane-queue.ts";
 import type { RemoteRows } from "./remote-rows.ts";
@@ -49,12 +50,7 @@ export class OutboundOverflow implements DepartureQueue {
     this.#urgent = new LaneQueue(thread);
     const { threads, lanes } = thread.plan;
     this.#maxBytes = (threads - 1) * MAX_WAITING_BYTES;
-    const memory = new ArrayBuffer(lanes.bulkBytes);
-    this.#frame = {
-      words: new Int32Array(memory),
-      doubles: new Float64Array(memory),
-      bytes: new Uint8Array(memory),
-    };
+    this.#frame = entryMemory(new ArrayBuffer(lanes.bulkBytes));
   }
 
   get length(): number {

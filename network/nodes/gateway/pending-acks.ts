@@ -1,4 +1,5 @@
 import { GATEWAY_IDS } from "../../../actors/messaging/gateway.ts";
+import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { NumberedEntries } from "./numbered-entries.ts";
 
 /** An inbound message whose completion its source node is waiting for. */
@@ -8,11 +9,7 @@ export interface Owed {
   readonly isAsk: boolean;
 }
 
-interface Entry extends Owed {
-  node: string;
-  id: number;
-  isAsk: boolean;
-}
+type Entry = { -readonly [Key in keyof Owed]: Owed[Key] };
 
 /** Tracks unfinished inbound messages by a local number, and the completions still to be sent. */
 export class PendingAcks {
@@ -70,11 +67,7 @@ export class PendingAcks {
     const owed = this.giveUp(number);
     if (owed === undefined) return;
     const { node, id } = owed;
-    let runs = this.#finished.get(node);
-    if (runs === undefined) {
-      runs = [];
-      this.#finished.set(node, runs);
-    }
+    const runs = getOrCreate(this.#finished, node, Array);
     if (runs.length === 0) this.#wanted(node);
     if (runs.length > 0 && runs[runs.length - 1] === id - 1) runs[runs.length - 1] = id;
     else runs.push(id, id);

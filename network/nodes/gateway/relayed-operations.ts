@@ -12,12 +12,12 @@ import type { ThreadContext } from "../../../actors/thread/context.ts";
 import { GateState } from "../../../actors/thread/wave-gate.ts";
 import { evictOldest, getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
+import { entryMemory, entryRoom } from "../../../mailbox/journal-entry.ts";
 import {
   OperationFlag,
   REPORT_PLANNED_F64,
   REPORT_TAKEN_F64,
 } from "../../../mailbox/operation-frame.ts";
-import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import {
   MAX_MESSAGE_BYTES,
@@ -103,7 +103,7 @@ export class RelayedOperations implements GatherRelay {
   /** Lost nodes whose operations have not been taken over yet. */
   readonly lost: Set<string> = new Set();
   /** Messages from this node to itself. */
-  #loopback: NodeMessage[] = [];
+  readonly #loopback: NodeMessage[] = [];
 
   constructor(
     thread: ThreadContext,
@@ -228,9 +228,7 @@ export class RelayedOperations implements GatherRelay {
     }
     if (this.#loopback.length === 0)
       this.#soon(() => {
-        const loopback = this.#loopback;
-        this.#loopback = [];
-        for (const each of loopback) this.receive(HERE, each, 0);
+        for (const each of this.#loopback.splice(0)) this.receive(HERE, each, 0);
       });
     this.#loopback.push(message);
   }
@@ -328,14 +326,17 @@ export class RelayedOperations implements GatherRelay {
       return;
     }
     sent.reportedGate = state;
-    for (const node of new Set([...sent.nodeOf.values(), ...sent.keepers]))
-      this.#send(node, [NodeKind.GATE, operation, state]);
+    this.#tellAll(sent, [NodeKind.GATE, operation, state]);
+  }
+
+  /** Sends to the nodes that have a part or a record of the operation. */
+  #tellAll({ nodeOf, keepers }: Sent, message: NodeMessage): void {
+    for (const node of new Set([...nodeOf.values(), ...keepers])) this.#send(node, message);
   }
 
   timesMoved({ operation, plan: { arrivalMs, closeMs, deadlineMs } }: Gather): void {
     const sent = this.#sent.get(operation);
-    for (const node of new Set(sent && [...sent.nodeOf.values(), ...sent.keepers]))
-      this.#send(node, [NodeKind.TIMES, operation, { arrivalMs, closeMs, deadlineMs }]);
+    if (sent) this.#tellAll(sent, [NodeKind.TIMES, operation, { arrivalMs, closeMs, deadlineMs }]);
   }
 
   ended({ operation }: Gather, end: GatherEnd): void {
@@ -345,8 +346,7 @@ export class RelayedOperations implements GatherRelay {
     this.#due.delete(sent);
     // The operation continues without this node, as if the node were lost.
     if (end === "mesh-stopped") return;
-    for (const node of new Set([...sent.nodeOf.values(), ...sent.keepers]))
-      this.#send(node, [NodeKind.OVER, operation]);
+    this.#tellAll(sent, [NodeKind.OVER, operation]);
   }
 
   /** Records that a node or its link is lost. The node with the orchestrator role finds out which. */
@@ -432,7 +432,8 @@ export class RelayedOperations implements GatherRelay {
   ): void {
     // Ignore reports from a node that no longer has the sector.
     if (this.#sent.get(operation)?.nodeOf.get(sector) !== node) return;
-    const memory = memoryOf(frame);
+    const memory = entryMemory(new ArrayBuffer(entryRoom(frame.length)));
+    memory.bytes.set(frame);
     const { doubles } = memory;
     Frame.setOperation(doubles, 0, operation);
     const createdMs = Frame.createdMs(doubles, 0);
@@ -441,11 +442,4 @@ export class RelayedOperations implements GatherRelay {
       if (doubles[field] !== 0) doubles[field] -= offsetMs;
     this.#gathers.onReport(memory, 0);
   }
-}
-
-function memoryOf(frame: Uint8Array): FrameMemory {
-  const bytes = new Uint8Array((frame.length + 7) & ~7);
-  bytes.set(frame);
-  const { buffer } = bytes;
-  return { bytes, words: new Int32Array(buffer), doubles: new Float64Array(buffer) };
 }

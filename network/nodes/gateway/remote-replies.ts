@@ -33,27 +33,19 @@ export interface RemoteRepliesParts {
 
 /** Routes replies between local and remote agents, in both directions. */
 export class RemoteReplies {
-  readonly #thread: ThreadContext;
-  readonly #payloadReader: PayloadReader;
-  readonly #outbox: Outbox;
-  readonly #replyRouter: ReplyRouter;
-  readonly #asks: PendingAsks;
+  readonly #parts: RemoteRepliesParts;
   readonly #map: SectorMap;
   readonly #pendingAcks: PendingAcks;
   readonly #send: (node: string, message: NodeMessage, agent: number) => void;
   readonly #wire = PayloadCodec.forwarding();
 
   constructor(
-    { thread, payloadReader, outbox, replyRouter, asks }: RemoteRepliesParts,
+    parts: RemoteRepliesParts,
     map: SectorMap,
     pendingAcks: PendingAcks,
     send: (node: string, message: NodeMessage, agent: number) => void,
   ) {
-    this.#thread = thread;
-    this.#payloadReader = payloadReader;
-    this.#outbox = outbox;
-    this.#replyRouter = replyRouter;
-    this.#asks = asks;
+    this.#parts = parts;
     this.#map = map;
     this.#pendingAcks = pendingAcks;
     this.#send = send;
@@ -62,7 +54,7 @@ export class RemoteReplies {
   /** Delivers a remote reply to the sender of the ask in a slot of main's custody. */
   take(slot: number, trinary: number, flags: number, bytes: Uint8Array): void {
     const value = this.#wire.decodeBytes(bytes);
-    const type = this.#thread.view.custody.typeOf(slot);
+    const type = this.#parts.thread.view.custody.typeOf(slot);
     if (frameKind(type) === FrameKind.ASK) this.#relay(slot, trinary, flags, value);
     else this.#replyControl(slot, value);
   }
@@ -71,27 +63,27 @@ export class RemoteReplies {
   lose(slot: number, node: string): void {
     const text = `node ${node} was lost before it answered; the call has run once or not at all`;
     const error = new MeshError("MESH_CALL_UNCERTAIN", text);
-    this.#relay(slot, 1, 0, errorReply(error, this.#thread.plan.maxPayloadBytes));
+    this.#relay(slot, 1, 0, errorReply(error, this.#parts.thread.plan.maxPayloadBytes));
   }
 
   #relay(slot: number, trinary: number, flags: number, value: unknown): void {
     try {
-      this.#replyRouter.relay(slot, trinary, flags, value);
+      this.#parts.replyRouter.relay(slot, trinary, flags, value);
     } catch (error) {
       // The reply can be too long here if the shape table is full. Fail only this ask, not the messages after it.
-      this.#replyRouter.refuse(slot, FrameFlag.FAILED, String(error));
+      this.#parts.replyRouter.refuse(slot, FrameFlag.FAILED, String(error));
     }
   }
 
   #replyControl(slot: number, value: unknown): void {
-    const { view } = this.#thread;
+    const { view } = this.#parts.thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
     const asker = Frame.source(words, at);
     const id = Frame.operation(doubles, at);
     if (id === 0) return;
-    if (asker === view.topology.orchestrator) this.#asks.resolve(id, { state: 1, value });
-    else this.#outbox.posts.replyControl(Frame.target(words, at), asker, id, value);
+    if (asker === view.topology.orchestrator) this.#parts.asks.resolve(id, { state: 1, value });
+    else this.#parts.outbox.posts.replyControl(Frame.target(words, at), asker, id, value);
   }
 
   /** Handles a reply on one of main's lanes. False if it is for neither a remote agent nor a departing one. */
@@ -105,7 +97,7 @@ export class RemoteReplies {
       let length: number;
       let flags = frameFlags(type) & (FrameFlag.FAILED | FrameFlag.REFUSED);
       try {
-        length = this.#wire.encode(this.#payloadReader.decodeAt(words, ring.bytes, word));
+        length = this.#wire.encode(this.#parts.payloadReader.decodeAt(words, ring.bytes, word));
         if (length > MAX_MESSAGE_BYTES)
           throw new RangeError(`an answer of ${length} bytes is too long for another node`);
       } catch (error) {
@@ -124,7 +116,7 @@ export class RemoteReplies {
 
   /** Forwards a reply to an agent whose sector is leaving. Main treats it as remote, but it still waits here. */
   #forwardToLeaving(ring: FrameMemory, word: number): boolean {
-    const { view } = this.#thread;
+    const { view } = this.#parts.thread;
     const target = Frame.target(ring.words, word);
     const sector = sectorOf(view.topology, target);
     if (sector < 0) return false;
@@ -136,7 +128,7 @@ export class RemoteReplies {
     if (lane === undefined || to === FULL) return true;
     const from = word * 4;
     lane.draft.bytes.set(ring.bytes.subarray(from, from + length), to * 4);
-    this.#thread.dirty = true;
+    this.#parts.thread.dirty = true;
     return true;
   }
 }

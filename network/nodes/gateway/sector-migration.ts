@@ -3,7 +3,7 @@ import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { NamedRow, SavedState } from "../../../actors/thread/control-requests.ts";
 import { MeshStoppedError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import { RouteMark } from "../../../coordination/routing/routes.ts";
-import { leadOf } from "../../../coordination/topology/topology.ts";
+import { clusterOf, leadOf } from "../../../coordination/topology/topology.ts";
 import { controlOf } from "../../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../../mailbox/layout.ts";
 import { pauseOn } from "../../../platform/promises.ts";
@@ -203,7 +203,7 @@ export class SectorMigration {
   async #statesOf(from: number, to: number, isLast: boolean): Promise<StateChunk[]> {
     const { thread, requests } = this.#ports;
     const { topology } = thread.view;
-    const lead = leadOf(topology, Math.floor(from / topology.agentsPerCluster));
+    const lead = leadOf(topology, clusterOf(topology, from));
     try {
       const request = { verb: "states", from, to, isLast } as const;
       let answer: unknown;
@@ -238,7 +238,7 @@ export class SectorMigration {
     const { log } = thread.ports;
     const { topology } = thread.view;
     const { from, to, states } = chunk;
-    const lead = leadOf(topology, Math.floor(from / topology.agentsPerCluster));
+    const lead = leadOf(topology, clusterOf(topology, from));
     // Double the timeout each time, because unread requests stay in the worker's lane.
     for (let timeoutMs = REQUEST_MS; tenure.holds(); timeoutMs = longer(timeoutMs)) {
       try {

@@ -3,7 +3,7 @@
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Log } from "../../../api/actor/ports.ts";
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
-import { errorText } from "../../../coordination/primitives/values.ts";
+import { errorText, parseJson } from "../../../coordination/primitives/values.ts";
 import type { BucketRecord, BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import type { Kvm, NatsMessaging } from "../transport/nats-messaging.ts";
 import type { LogEntry, RecordListener, SharedRecords } from "../transport/node-bus.ts";
@@ -131,7 +131,7 @@ class JetStreamStore implements SharedRecords {
     const manager = this.#kvm();
     let bucket = await manager.open(this.#name, this.#bucketOptions);
     const known = await bucket.status().catch((error) => {
-      if (!isMissing(error)) throw error;
+      if ((error as { code?: number }).code !== NO_STREAM) throw error;
     });
     if (known === undefined) bucket = await this.#createBucket(this.#name, RECORDS_BYTES);
     const { streamInfo } = known ?? (await bucket.status());
@@ -288,15 +288,12 @@ class JetStreamStore implements SharedRecords {
       this.#listener?.onForeign(entry.key, entry.revision);
       return;
     }
-    let value: BucketRecord;
-    try {
-      value = JSON.parse(new TextDecoder().decode(entry.value));
-    } catch {
+    const value = parseJson(new TextDecoder().decode(entry.value)) as BucketRecord | undefined;
+    if (value !== undefined) this.#listener?.onEntry(entry.key, value, entry.revision);
+    else {
       this.#log.warn({ key: entry.key }, "a record is not valid JSON");
       this.#listener?.onForeign(entry.key, entry.revision);
-      return;
     }
-    this.#listener?.onEntry(entry.key, value, entry.revision);
   }
 
   async keep(name: string, bytes: Uint8Array): Promise<boolean> {
@@ -419,11 +416,6 @@ async function withIdleTimeout(
   } finally {
     clearTimeout(timer);
   }
-}
-
-/** Whether the error means that the bucket or stream does not exist. */
-function isMissing(error: unknown): boolean {
-  return (error as { code?: number }).code === NO_STREAM;
 }
 
 function versionOf({ key, revision, created }: Entry): RecordVersion {

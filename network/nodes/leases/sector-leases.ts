@@ -519,10 +519,9 @@ export class SectorLeases {
 
   /** The leases held by the named node, if it is not this one. */
   #leasesOf(name: string): number[] {
-    const leaseIds: number[] = [];
-    for (let leaseId = 0; leaseId < this.#entries.length; leaseId++)
-      if (name !== this.name && this.hostOf(leaseId)?.node === name) leaseIds.push(leaseId);
-    return leaseIds;
+    return [...this.#entries.keys()].filter(
+      (id) => name !== this.name && this.hostOf(id)?.node === name,
+    );
   }
 
   #onLocalRecord(record: NodeRecord): void {
@@ -544,9 +543,7 @@ export class SectorLeases {
 
   /** Starts a new incarnation, because this node was declared dead or another node uses its name. */
   #startNewIncarnation(): void {
-    const held: number[] = [];
-    for (let leaseId = 0; leaseId < this.#entries.length; leaseId++)
-      if (this.holds(leaseId)) held.push(leaseId);
+    const held = [...this.#entries.keys()].filter((leaseId) => this.holds(leaseId));
     this.#incarnation = `${this.#options.incarnation}-${++this.#generation}`;
     this.#lease.end();
     this.#changes.push({ kind: "declared-dead" });

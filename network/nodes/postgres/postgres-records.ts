@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../../../api/actor/ports.ts";
+import { parseJson } from "../../../coordination/primitives/values.ts";
 import type { PgFailure, PgRow, PgValue } from "../../../platform/databases/postgres.ts";
 import { PgPool } from "../../../platform/databases/postgres-pool.ts";
 import {
@@ -145,9 +146,9 @@ export class PostgresRecords implements SharedRecords {
     this.#revision = latest;
     for (const { key, value, revision } of rows) {
       if (typeof key !== "string") continue;
-      const record = parsed(value as string);
+      const record = parseJson(value as string);
       if (record === undefined) listener.onForeign(key, Number(revision));
-      else listener.onEntry(key, record, Number(revision));
+      else listener.onEntry(key, Object(record), Number(revision));
     }
   }
 
@@ -245,12 +246,4 @@ function entryOf(row: PgRow): LogEntry {
     writtenMs: Number(row.written_ms),
     bytes: row.bytes as Uint8Array,
   };
-}
-
-function parsed(text: string): BucketWrite["value"] | undefined {
-  try {
-    return Object(JSON.parse(text));
-  } catch {
-    return undefined;
-  }
 }

@@ -1,5 +1,6 @@
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 
@@ -34,7 +35,7 @@ export function callConfirmer(
       if (isConfirmed(endpoint, sinceMs)) return value;
       if (clock.nowMs() >= endMs)
         throw uncertain("the shared store has not confirmed this node's journal");
-      await new Promise<void>((resolve) => void later(POLL_MS, resolve));
+      await pauseOn(later, POLL_MS);
     }
     throw uncertain("other nodes have taken over from this one");
   };

@@ -3,19 +3,13 @@
  * as starting from the cut, and each node then restores its share from its own file. This overrides the records of an
  * earlier run in the bucket. A running mesh is left untouched.
  */
+
 import { MeshError } from "../../../api/actor/errors.ts";
-import type { Clock } from "../../../api/actor/ports.ts";
 import type { Cut } from "../../../api/mesh/cut.ts";
 import type { MeshShape, SharedConfig } from "../../../api/mesh/node-api.ts";
-import {
-  cutMarker,
-  isCutMarker,
-  type LeaseRecord,
-  type LeaseWrite,
-  MARGIN,
-} from "../leases/lease-records.ts";
+import { cutMarker, isCutMarker, type LeaseRecord, MARGIN } from "../leases/lease-records.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";
-import type { SharedConfigStore } from "./shared-config-store.ts";
+import type { NodeParts } from "../node-parts.ts";
 
 /** Polling interval, ms. */
 const POLL_MS = 25;
@@ -33,14 +27,9 @@ export interface CutStart {
 }
 
 /** Dependencies for writing the sectors' initial records. */
-export interface StartPorts {
-  readonly leases: SectorLeases;
-  readonly config: SharedConfigStore;
+export interface StartPorts extends NodeParts<"leases" | "config" | "clock" | "wait" | "write"> {
   /** The size of this node's mesh. */
   readonly size: MeshShape;
-  readonly clock: Clock;
-  readonly wait: (ms: number) => Promise<void>;
-  readonly write: (write: LeaseWrite) => void;
 }
 
 /** Resolves when all sectors are marked with the cut, or other nodes started from it. Rejects if another mesh runs. */

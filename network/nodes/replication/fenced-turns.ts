@@ -1,14 +1,12 @@
-import type { Clock, Log } from "../../../api/actor/ports.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
-import type { JournalTail } from "../../../storage/journal/journal-tail.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type {
   LaterMessage,
   OrphanedJournal,
   UnfinishedMessage,
 } from "../../../storage/journal/orphaned-journal.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
-import type { SectorLeases } from "../leases/sector-leases.ts";
+import type { NodeParts } from "../node-parts.ts";
 
 /** Between two checks that the discarded messages have ended in the journal, ms. */
 const CHECK_MS = 20;
@@ -26,13 +24,8 @@ export interface Fence {
 }
 
 /** What {@link FencedTurns} needs. */
-export interface FencedTurnsPorts {
-  readonly endpoint: NodeEndpoint;
-  readonly leases: SectorLeases;
-  readonly tail: JournalTail;
-  readonly clock: Clock;
-  readonly later: Scheduler;
-  readonly log: Log;
+export interface FencedTurnsPorts
+  extends NodeParts<"endpoint" | "leases" | "tail" | "clock" | "later" | "log"> {
   /** The rollback is over, and the journal may be copied again. */
   readonly onDone: () => void;
 }
@@ -128,7 +121,7 @@ export class FencedTurns {
       if (check === 0)
         log.warn({ messages: discarded.length }, "rolled back the turns of lost sectors");
       endpoint.discard(discarded);
-      await new Promise<void>((resolve) => later(CHECK_MS, resolve));
+      await pauseOn(later, CHECK_MS);
     }
   }
 }

@@ -1,4 +1,4 @@
-import type { PayloadCodec } from "../../../mailbox/values/payload.ts";
+import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
 import { isEmptyChunk, type StateChunk } from "../gateway/sector-migration.ts";
 import type { NodeBus } from "../transport/node-bus.ts";
@@ -29,11 +29,10 @@ type Part = StateChunk | MessageNames;
  */
 export class HandoffState {
   readonly #bus: NodeBus;
-  readonly #codec: PayloadCodec;
+  readonly #codec = PayloadCodec.forwarding();
 
-  constructor(bus: NodeBus, codec: PayloadCodec) {
+  constructor(bus: NodeBus) {
     this.#bus = bus;
-    this.#codec = codec;
   }
 
   /** Stores a handoff for the sector's next holder after `epoch`. Resolves with false on failure. */
@@ -42,11 +41,13 @@ export class HandoffState {
     for (let at = 0; at < finished.length; at += NAMES_PER_PART)
       parts.push(finished.slice(at, at + NAMES_PER_PART));
     const kept = await Promise.all(
-      parts.map((part, i) => this.#bus.keep(nameOf(sector, i), this.#encode([epoch, part]))),
+      parts.map((part, i) =>
+        this.#bus.keep(nameOf(sector, i), this.#codec.encodeBytes([epoch, part])),
+      ),
     );
     // The manifest commits the handoff, so write it last and only if all parts were stored.
     if (kept.includes(false)) return false;
-    return this.#bus.keep(`${sector + 1}`, this.#encode([epoch, parts.length]));
+    return this.#bus.keep(`${sector + 1}`, this.#codec.encodeBytes([epoch, parts.length]));
   }
 
   /** The handoff stored under `epoch`. Rejects with StatesMissingError if it is incomplete. */
@@ -73,11 +74,6 @@ export class HandoffState {
     if (bytes === undefined || bytes.length === 0) return undefined;
     const [of, value] = this.#codec.decodeBytes(bytes) as [number, T];
     return of === epoch ? value : undefined;
-  }
-
-  #encode(value: unknown): Uint8Array {
-    const length = this.#codec.encode(value);
-    return this.#codec.bytes.slice(0, length);
   }
 }
 

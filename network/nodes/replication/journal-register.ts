@@ -1,9 +1,7 @@
-import type { Clock, Log } from "../../../api/actor/ports.ts";
 import type { JournalKeeper, SharedConfig } from "../../../api/mesh/node-api.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
-import type { SectorLeases } from "../leases/sector-leases.ts";
-import type { SharedConfigStore } from "./shared-config-store.ts";
+import { pauseOn } from "../../../platform/promises.ts";
+import type { NodeParts } from "../node-parts.ts";
 
 /** First and maximum retry delay, ms. */
 const BACK_OFF = { firstMs: 500, mostMs: 60_000 };
@@ -12,12 +10,8 @@ const POLL_MS = 10;
 
 type Journals = NonNullable<SharedConfig["journals"]>;
 
-export interface JournalRegisterPorts {
-  readonly config: SharedConfigStore;
-  readonly leases: SectorLeases;
-  readonly clock: Clock;
-  readonly later: Scheduler;
-  readonly log: Log;
+export interface JournalRegisterPorts
+  extends NodeParts<"config" | "leases" | "clock" | "later" | "log"> {
   /** Whether a log belongs to this node's journal. */
   readonly owns: (log: string) => boolean;
   /** Seals a log and moves its open messages into this node's journal. Resolves with false if that is impossible. */
@@ -68,7 +62,7 @@ export class JournalRegister {
     // Without a valid lease, other nodes would treat the log as a dead node's.
     while (clock.nowMs() >= leases.validUntilMs) {
       if (clock.nowMs() > endMs) throw new Error("this node has no lease");
-      await new Promise<void>((resolve) => later(POLL_MS, resolve));
+      await pauseOn(later, POLL_MS);
     }
     const keeper = { ...this.#self, isHeir: false };
     await this.#change((journals) =>

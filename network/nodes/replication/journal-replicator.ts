@@ -1,10 +1,9 @@
-import type { Clock, Log } from "../../../api/actor/ports.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { pauseOn } from "../../../platform/promises.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
-import type { JournalPart, JournalTail } from "../../../storage/journal/journal-tail.ts";
+import type { JournalPart } from "../../../storage/journal/journal-tail.ts";
 import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
-import type { LogEntry, NodeBus } from "../transport/node-bus.ts";
+import type { NodeParts } from "../node-parts.ts";
+import type { LogEntry } from "../transport/node-bus.ts";
 import type { JournalRegister } from "./journal-register.ts";
 
 /** An entry in a journal's server-side log. `madeMs` is its creation time by the writer's clock. */
@@ -35,12 +34,8 @@ const AGAIN_MS = 250;
 const TIMEOUT_MS = 10_000;
 const POLL_MS = 10;
 
-export interface JournalReplicatorPorts {
-  readonly bus: NodeBus;
-  readonly tail: JournalTail;
-  readonly clock: Clock;
-  readonly later: Scheduler;
-  readonly log: Log;
+export interface JournalReplicatorPorts
+  extends NodeParts<"bus" | "tail" | "clock" | "later" | "log"> {
   /** Called when the named log has been sealed. */
   readonly sealed: (log: string) => Promise<void>;
   /** The server has lost the log or its tail. The log had reached `at` in this run, and may have been sealed. */
@@ -341,8 +336,7 @@ export function behind({ segment, offset, bytes }: JournalPart): JournalPlace {
 }
 
 export function encodeRecord(codec: PayloadCodec, record: LogRecord): Uint8Array {
-  const length = codec.encode(record);
-  return codec.bytes.slice(0, length);
+  return codec.encodeBytes(record);
 }
 
 export function decodeRecord(codec: PayloadCodec, { bytes }: LogEntry): LogRecord {

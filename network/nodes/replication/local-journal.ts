@@ -1,15 +1,15 @@
 import { topologySize } from "../../../coordination/topology/topology.ts";
 import { pauseOn } from "../../../platform/promises.ts";
-import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
 import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
 import {
   OrphanedJournal,
   type UnfinishedMessage,
 } from "../../../storage/journal/orphaned-journal.ts";
 import type { StateChunk } from "../gateway/sector-migration.ts";
+import type { NodeParts } from "../node-parts.ts";
 import { DiskSectors } from "./disk-sectors.ts";
 import { type Fence, FencedTurns, handledAgain, isSentAgain, lostAgents } from "./fenced-turns.ts";
-import { JournalRegister, type JournalRegisterPorts } from "./journal-register.ts";
+import { JournalRegister } from "./journal-register.ts";
 import { isBefore, JournalReplicator, type JournalReplicatorPorts } from "./journal-replicator.ts";
 import { LocalFinished } from "./local-finished.ts";
 import type { OrphanedJournals } from "./orphaned-journals.ts";
@@ -21,8 +21,8 @@ const TIMEOUT_MS = 10_000;
 
 export interface LocalJournalPorts
   extends SplitBrainRepairPorts,
-    Pick<JournalReplicatorPorts, "bus" | "renamed">,
-    Pick<JournalRegisterPorts, "leases" | "config"> {
+    Pick<JournalReplicatorPorts, "renamed">,
+    NodeParts<"bus" | "leases" | "config"> {
   readonly orphans: OrphanedJournals;
 }
 
@@ -34,9 +34,9 @@ export class LocalJournal {
   readonly copy: JournalReplicator;
   readonly disk: DiskSectors;
   readonly splitBrain: SplitBrainRepair;
+  readonly finished: LocalFinished;
   readonly #ports: LocalJournalPorts;
   readonly #register: JournalRegister;
-  readonly #finished: LocalFinished;
   readonly #fenced: FencedTurns;
   /** Where the journal ended when this node started. */
   readonly #startedAt: JournalPlace;
@@ -58,7 +58,7 @@ export class LocalJournal {
 
   constructor(ports: LocalJournalPorts) {
     this.#ports = ports;
-    const { endpoint, tail, later, log } = ports;
+    const { endpoint, tail, later } = ports;
     this.disk = new DiskSectors(tail.files, topologySize(endpoint.topology), later);
     this.#heldWhileIsolated = tail.wasAlone ? this.#onDisk : [];
     this.#startedAt = tail.end;
@@ -72,7 +72,7 @@ export class LocalJournal {
     endpoint.isCopied = () =>
       tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending && isLeased();
     endpoint.confirmsAnswers = needsLease;
-    this.#finished = new LocalFinished(tail, endpoint, later, log);
+    this.finished = new LocalFinished(ports);
     this.#register = new JournalRegister({
       ...ports,
       owns: (name) => this.copy.owns(name),
@@ -116,11 +116,6 @@ export class LocalJournal {
   /** Whether other nodes could recover everything that this node has acknowledged. */
   get isCopied(): boolean {
     return this.copy.isCaughtUp && !this.splitBrain.isOpen;
-  }
-
-  /** See {@link LocalFinished.of}. */
-  finishedOf(sector: number): Promise<MessageNames> {
-    return this.#finished.of(sector);
   }
 
   /** Call at startup, before writing any sector record. */

@@ -1,13 +1,12 @@
-import type { Clock } from "../../../api/actor/ports.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { JournalReader } from "../../../storage/journal/journal-files.ts";
 import { segmentName } from "../../../storage/journal/journal-segments.ts";
 import type { JournalPart } from "../../../storage/journal/journal-tail.ts";
 import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
 import { OrphanedJournal } from "../../../storage/journal/orphaned-journal.ts";
-import type { LogEntry, NodeBus } from "../transport/node-bus.ts";
+import type { NodeParts } from "../node-parts.ts";
+import type { LogEntry } from "../transport/node-bus.ts";
 import { behind, decodeRecord, encodeRecord, type LogRecord } from "./journal-replicator.ts";
 
 /** How long a log that was read stays cached for other sectors of the same node, ms. */
@@ -34,10 +33,7 @@ interface Foreseen {
   readonly orphan?: OrphanedJournal;
 }
 
-interface OrphanedJournalsPorts {
-  readonly bus: NodeBus;
-  readonly clock: Clock;
-  readonly later: Scheduler;
+interface OrphanedJournalsPorts extends NodeParts<"bus" | "clock" | "later"> {
   /** Whether the log's open messages still need a successor node. */
   readonly needsSuccessor: (log: string) => boolean;
 }
@@ -81,7 +77,7 @@ export class OrphanedJournals {
     const entries = await this.#ports.bus.entries(log);
     const parts: JournalPart[] = [];
     for (const entry of entries) {
-      const record = this.#decodeRecord(entry);
+      const record = decodeRecord(this.#codec, entry);
       if (record.kind === "seal") break;
       parts.push(record.part);
     }
@@ -128,7 +124,7 @@ export class OrphanedJournals {
     let lastNumber: number | undefined;
     const prefetched = await this.#prefetched.get(log);
     for (const entry of await this.#entries(log, prefetched?.entries ?? [])) {
-      const record = this.#decodeRecord(entry);
+      const record = decodeRecord(this.#codec, entry);
       const sinceMs = record.madeMs - entry.writtenMs;
       if (record.kind === "seal") {
         // If several nodes sealed the log, the first seal counts.
@@ -158,10 +154,6 @@ export class OrphanedJournals {
     // Reread the last known entry too, because the next entry must name it as its predecessor.
     const rest = await this.#ports.bus.entries(log, known.at(-1)?.number);
     return [...known.slice(0, -1), ...rest];
-  }
-
-  #decodeRecord(entry: LogEntry): LogRecord {
-    return decodeRecord(this.#codec, entry);
   }
 }
 

@@ -1,11 +1,9 @@
-import type { Log } from "../../../api/actor/ports.ts";
 import { coordinatorOf, type Topology } from "../../../coordination/topology/topology.ts";
-import type { JournalTail } from "../../../storage/journal/journal-tail.ts";
 import { OrphanedJournal } from "../../../storage/journal/orphaned-journal.ts";
 import type { StateChunk } from "../gateway/sector-migration.ts";
 import { MARGIN } from "../leases/lease-records.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";
-import type { StartPorts } from "./cut-start.ts";
+import type { NodeParts } from "../node-parts.ts";
 import type { DiskSectors } from "./disk-sectors.ts";
 import { type Handoff, type HandoffState, isEmpty } from "./handoff-state.ts";
 
@@ -14,12 +12,11 @@ const POLL_MS = 10;
 /** Timeout for writing one record, ms. */
 const TIMEOUT_MS = 10_000;
 
-interface SectorReturnPorts extends Pick<StartPorts, "leases" | "clock" | "wait" | "write"> {
+interface SectorReturnPorts
+  extends NodeParts<"leases" | "tail" | "clock" | "wait" | "write" | "log"> {
   readonly disk: DiskSectors;
-  readonly tail: JournalTail;
   readonly handoff: HandoffState;
   readonly topology: Topology;
-  readonly log: Log;
 }
 
 /**
@@ -85,13 +82,17 @@ async function initialize(
 
 /** Builds a sector's handoff from a journal. */
 export function handoffOf(orphan: OrphanedJournal, topology: Topology, sector: number): Handoff {
-  const from = sector * topology.agentsPerSector;
-  const finished = orphan.finishedOf(
-    from,
-    from + topology.agentsPerSector,
-    coordinatorOf(topology, sector),
-  );
+  const finished = orphan.finishedOf(...targetsOf(topology, sector));
   return { chunks: statesOf(orphan, topology, sector), finished };
+}
+
+/** The rows that a sector's messages are addressed to: its agents, and for calls its coordinator. */
+export function targetsOf(
+  topology: Topology,
+  sector: number,
+): [from: number, to: number, coordinator: number] {
+  const from = sector * topology.agentsPerSector;
+  return [from, from + topology.agentsPerSector, coordinatorOf(topology, sector)];
 }
 
 /** The states of a sector's agents in a journal, in chunks that each fit into one message. */

@@ -1,31 +1,20 @@
-import type { Clock, Log } from "../../../api/actor/ports.ts";
-import { coordinatorOf } from "../../../coordination/topology/topology.ts";
-import { PayloadCodec } from "../../../mailbox/values/payload.ts";
+import { logFailure } from "../../../platform/log-failure.ts";
 import { pauseOn } from "../../../platform/promises.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
 import { JournalCorruptError } from "../../../storage/journal/journal-segments.ts";
 import type { JournalTail } from "../../../storage/journal/journal-tail.ts";
 import { OrphanedJournal } from "../../../storage/journal/orphaned-journal.ts";
 import { type DurablePast, NO_PAST } from "../gateway/inbound-durable.ts";
-import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { SectorStart, StateChunk } from "../gateway/sector-migration.ts";
-import {
-  cutMarker,
-  isCutMarker,
-  type LeaseRecord,
-  type LeaseWrite,
-} from "../leases/lease-records.ts";
-import type { SectorLeases } from "../leases/sector-leases.ts";
-import type { NodeBus } from "../transport/node-bus.ts";
+import { cutMarker, isCutMarker, type LeaseRecord } from "../leases/lease-records.ts";
+import type { NodeParts } from "../node-parts.ts";
 import type { CutStart } from "./cut-start.ts";
 import type { DiskSector, DiskSectors } from "./disk-sectors.ts";
 import { HandoffState, isEmpty, StatesMissingError } from "./handoff-state.ts";
 import type { JournalReplicator } from "./journal-replicator.ts";
 import { LocalJournal } from "./local-journal.ts";
 import { OrphanedJournals } from "./orphaned-journals.ts";
-import { handoffOf, returnSectors } from "./sector-return.ts";
-import type { SharedConfigStore } from "./shared-config-store.ts";
+import { handoffOf, returnSectors, targetsOf } from "./sector-return.ts";
 
 /** Polling interval for a record change, and retry delay for reading or storing states, ms. */
 const POLL_MS = 10;
@@ -40,19 +29,14 @@ const SILENT = 0.75;
 
 const STATE_LOST = "a sector's agents start without state";
 
-export interface SectorStatesPorts {
-  readonly bus: NodeBus;
-  readonly endpoint: NodeEndpoint;
-  readonly leases: SectorLeases;
-  readonly config: SharedConfigStore;
+export interface SectorStatesPorts
+  extends NodeParts<
+    "bus" | "endpoint" | "leases" | "config" | "write" | "clock" | "later" | "log"
+  > {
   /** How long a node that starts waits for the others, ms. */
   readonly patienceMs: number;
   /** This node's journal; undefined without a data directory. */
   readonly tail: JournalTail | undefined;
-  readonly write: (write: LeaseWrite) => void;
-  readonly clock: Clock;
-  readonly later: Scheduler;
-  readonly log: Log;
   /** The cut that the mesh starts from. */
   readonly cut: CutStart | undefined;
 }
@@ -90,7 +74,7 @@ export class SectorStates {
     this.#ports = ports;
     const { bus, tail, config } = ports;
     const needsSuccessor = (log: string): boolean => config.current.journals?.[log] !== undefined;
-    this.#handoff = new HandoffState(bus, PayloadCodec.forwarding());
+    this.#handoff = new HandoffState(bus);
     this.#orphans = new OrphanedJournals({ ...ports, needsSuccessor });
     this.journal =
       tail &&
@@ -173,7 +157,7 @@ export class SectorStates {
           const { tail, endpoint } = this.#ports;
           if (tail && endpoint.store)
             this.#learnOperations(states, () => new OrphanedJournal(tail.files));
-          return found("own", await this.journal?.finishedOf(sector));
+          return found("own", await this.journal?.finished.of(sector));
         }
         if (this.#ports.cut !== undefined && states === cutMarker(this.#ports.cut.name))
           return found("cut");
@@ -236,25 +220,18 @@ export class SectorStates {
     this.#learnOperations(log, () => orphan);
     const { topology } = endpoint;
     const { chunks, finished } = handoffOf(orphan, topology, sector);
-    const from = sector * topology.agentsPerSector;
-    const open = orphan.messagesFor(
-      from,
-      from + topology.agentsPerSector,
-      coordinatorOf(topology, sector),
-    );
+    const open = orphan.messagesFor(...targetsOf(topology, sector));
     return { states: chunks, past: { finished, open, offsetMs } };
   }
 
   /** Points the sector's record at this node's journal, once the states are in it. False if the sector was lost. */
   async settle(sector: number, holds: () => boolean): Promise<boolean> {
     const { endpoint, leases, log } = this.#ports;
-    await endpoint.flushed().catch((error) => {
-      // The sector starts anyway. If this node is lost too, its agents restart without state.
-      log.error(
-        { sector: sector + 1, error: String(error) },
-        "could not journal a sector's states",
-      );
+    // The sector starts anyway. If this node is lost too, its agents restart without state.
+    const onFailure = logFailure(log, "error", "could not journal a sector's states", {
+      sector: sector + 1,
     });
+    await endpoint.flushed().catch(onFailure);
     await this.journal?.beforePromises(sector, () => holds() && !this.#isClosed);
     if (!holds()) return false;
     this.#left.delete(sector);
@@ -321,7 +298,7 @@ export class SectorStates {
   ): Promise<number | undefined> {
     const { leases, clock } = this.#ports;
     const epoch = leases.epochOf(sector);
-    const left = { chunks, finished: (await this.journal?.finishedOf(sector)) ?? [] };
+    const left = { chunks, finished: (await this.journal?.finished.of(sector)) ?? [] };
     // The sector stays with this node until the server has the states.
     while (!isEmpty(left)) {
       // Other nodes will use the journal instead.
@@ -361,12 +338,8 @@ export class SectorStates {
   }
 
   async #logSaveFailure(saved: Promise<void> | undefined): Promise<void> {
-    await saved?.catch((error) =>
-      this.#ports.log.error(
-        { error: String(error) },
-        "could not record this node's sectors on disk",
-      ),
-    );
+    const { log } = this.#ports;
+    await saved?.catch(logFailure(log, "error", "could not record this node's sectors on disk"));
   }
 
   async close(): Promise<void> {

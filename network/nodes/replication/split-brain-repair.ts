@@ -1,15 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import type { SavedState } from "../../../actors/thread/control-requests.ts";
-import type { Clock, Log } from "../../../api/actor/ports.ts";
 import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type { JournalFolder } from "../../../storage/journal/journal-files.ts";
-import type { JournalTail } from "../../../storage/journal/journal-tail.ts";
 import type { JournalPlace } from "../../../storage/journal/journal-writer.ts";
 import { OrphanedJournal } from "../../../storage/journal/orphaned-journal.ts";
-import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { StateChunk } from "../gateway/sector-migration.ts";
+import type { NodeParts } from "../node-parts.ts";
 import { isSentAgain, lostAgents } from "./fenced-turns.ts";
 import { statesOf } from "./sector-return.ts";
 
@@ -35,12 +33,8 @@ interface SplitPoint {
 /** The last local states of a sector that another node had already taken. */
 type LostSector = readonly [sector: number, chunks: readonly StateChunk[], lostMs: number];
 
-export interface SplitBrainRepairPorts {
-  readonly endpoint: NodeEndpoint;
-  readonly tail: JournalTail;
-  readonly clock: Clock;
-  readonly later: Scheduler;
-  readonly log: Log;
+export interface SplitBrainRepairPorts
+  extends NodeParts<"endpoint" | "tail" | "clock" | "later" | "log"> {
   /** Called after each repair attempt for a sector, which may now be complete. */
   readonly onRepaired: (sector: number) => void;
 }
@@ -203,7 +197,7 @@ export class SplitBrainRepair {
     const endMs = clock.nowMs() + TIMEOUT_MS;
     while (!endpoint.reconcile(sector, changed)) {
       if (clock.nowMs() > endMs) return false;
-      await new Promise<void>((resolve) => later(AGAIN_MS, resolve));
+      await pauseOn(later, AGAIN_MS);
     }
     return true;
   }

@@ -1,19 +1,17 @@
 /** A node's use of the store that all nodes share for named agents. Without kinds, these functions do nothing. */
-import type { Clock, Log } from "../../../api/actor/ports.ts";
+
+import type { Log } from "../../../api/actor/ports.ts";
 import type { SharedStore } from "../../../named/stores/store.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
 import { MARGIN } from "../leases/lease-records.ts";
-import type { SectorLeases } from "../leases/sector-leases.ts";
+import type { NodeParts } from "../node-parts.ts";
 import type { CutStart } from "./cut-start.ts";
 
 const RETRY_BACK_OFF = { firstMs: 50, mostMs: 2_000 };
 
 /** The dependencies of these functions. */
-export interface StoreFencePorts {
+export interface StoreFencePorts extends NodeParts<"leases" | "clock" | "wait"> {
   readonly store: SharedStore | undefined;
-  readonly leases: SectorLeases;
-  readonly clock: Clock;
-  readonly wait: (ms: number) => Promise<void>;
 }
 
 /** Resolves when no earlier holder can write the sector's agents, or when this node no longer `holds` it. */

@@ -81,12 +81,8 @@ export class DistributedActors implements ActorAccess {
       .ask(child.node, "child.ask", [child.address, message, rest], timeoutMs)
       .then((outcome) => {
         if (!("refusal" in outcome)) return outcome;
-        throw new RefusalError(
-          outcome.refusal.code,
-          outcome.refusal.message,
-          String(target),
-          dataOf(outcome.refusal),
-        );
+        const { refusal } = outcome;
+        throw new RefusalError(refusal.code, refusal.message, String(target), dataOf(refusal));
       });
   }
 

@@ -1,5 +1,4 @@
 import type {
-  ConflictEvents,
   ConflictFilter,
   ConflictHistory,
   Conflicts,
@@ -94,18 +93,7 @@ export class DistributedConflicts implements Conflicts {
     };
   }
 
-  counts(): ReturnType<Conflicts["counts"]> {
-    return this.#local.counts();
-  }
-
-  settled(): Promise<void> {
-    return this.#local.settled();
-  }
-
-  on<E extends keyof ConflictEvents>(
-    event: E,
-    listener: (detail: ConflictEvents[E]) => void,
-  ): () => void {
-    return this.#local.on(event, listener);
-  }
+  readonly counts: Conflicts["counts"] = () => this.#local.counts();
+  readonly settled: Conflicts["settled"] = () => this.#local.settled();
+  readonly on: Conflicts["on"] = (event, listener) => this.#local.on(event, listener);
 }

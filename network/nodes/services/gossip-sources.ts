@@ -1,8 +1,8 @@
-import type { Clock } from "../../../api/actor/ports.ts";
 import type { NodeCounts } from "../../../api/mesh/node-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
+import type { GossipSources } from "../gateway/gossip.ts";
 import { Gossip } from "../gateway/gossip.ts";
-import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
+import type { NodeParts } from "../node-parts.ts";
 import type { DistributedEvents } from "./events.ts";
 import type { LocalServices } from "./local-services.ts";
 
@@ -18,21 +18,17 @@ type Sources = Pick<
 >;
 
 /** The sources of a node's gossip. */
-export interface GossipPorts {
+export interface GossipPorts
+  extends NodeParts<"endpoint" | "clock">,
+    Pick<GossipSources, "name" | "origin"> {
   readonly local: Sources;
-  readonly endpoint: NodeEndpoint;
   readonly events: DistributedEvents;
-  readonly clock: Clock;
-  /** This node's name. */
-  readonly name: () => string;
-  /** Identifies this process; different at each start. */
-  readonly origin: string;
 }
 
 /** Sets up the exchange of status gossip with other nodes. */
 export function openGossip({ local, endpoint, events, clock, name, origin }: GossipPorts): Gossip {
   const { incidents, deadLetters, scores } = local;
-  const gossip = new Gossip({
+  endpoint.gossip = new Gossip({
     name,
     origin,
     counts: () => countsOf(local),
@@ -42,8 +38,7 @@ export function openGossip({ local, endpoint, events, clock, name, origin }: Gos
     events: events.recent,
     heard: (node, remote) => events.emitRemote(node, remote),
   });
-  endpoint.gossip = gossip;
-  return gossip;
+  return endpoint.gossip;
 }
 
 function countsOf(local: Sources): NodeCounts {

@@ -2,10 +2,10 @@ import {
   type Decision,
   decidingComment,
   type HumanInbox,
-  type InboxEvents,
   type InboxItem,
   type Question,
 } from "../../../api/services/conflict-api.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { InboxEnding } from "./calls.ts";
 import type { NodeClient } from "./node-client.ts";
@@ -51,9 +51,7 @@ export class DistributedInbox implements HumanInbox {
     });
   }
 
-  async list(
-    options: { readonly all?: boolean; readonly here?: boolean } = {},
-  ): Promise<readonly InboxItem[]> {
+  async list(options: Parameters<HumanInbox["list"]>[0] = {}): Promise<readonly InboxItem[]> {
     const { name } = this.#nodes;
     const lists = await this.#nodes.askAll("inbox.list", [options]);
     const firsts = new Map<string, Copy>();
@@ -111,7 +109,7 @@ export class DistributedInbox implements HumanInbox {
     let [first] = await this.#copies(itemId);
     while (first !== undefined) {
       if (first.item.state !== "open") return first.item;
-      await new Promise<void>((resolve) => void this.#later(POLL_MS, resolve));
+      await pauseOn(this.#later, POLL_MS);
       const { node } = first;
       const item = await this.#nodes.ask(node, "inbox.show", [itemId]).catch((error) => {
         // This mesh has stopped. The item stays open, and its answer goes to the next caller that asks.
@@ -125,9 +123,7 @@ export class DistributedInbox implements HumanInbox {
     return this.#local.decision(itemId);
   }
 
-  on<E extends keyof InboxEvents>(event: E, listener: (item: InboxEvents[E]) => void): () => void {
-    return this.#local.on(event, listener);
-  }
+  readonly on: HumanInbox["on"] = (event, listener) => this.#local.on(event, listener);
 
   /** Asks new nodes for decisions on items that are open here. `nodes` maps live nodes' names to per-start keys. */
   async catchUpWith(nodes: ReadonlyMap<string, string>): Promise<void> {

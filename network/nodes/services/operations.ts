@@ -1,10 +1,10 @@
 import { SectorShare } from "../../../actors/operations/orchestrator/gather.ts";
-import type { Clock, Log } from "../../../api/actor/ports.ts";
 import { sectorAddress } from "../../../coordination/topology/address.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
-import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
+import { logFailure } from "../../../platform/log-failure.ts";
 import { type KnownOperation, wordsOf } from "../gateway/operation-records.ts";
 import { HERE } from "../gateway/relayed-operations.ts";
+import type { NodeParts } from "../node-parts.ts";
 import type { Args, Call, Result } from "./calls.ts";
 import type { LocalServices } from "./local-services.ts";
 import type { NodeClient } from "./node-client.ts";
@@ -17,12 +17,9 @@ interface NodeReport {
 }
 
 /** Dependencies of {@link DistributedOperations}. */
-export interface DistributedOperationPorts {
+export interface DistributedOperationPorts extends NodeParts<"endpoint" | "clock" | "log"> {
   readonly local: Pick<LocalServices, "gathers" | "unfinished">;
   readonly nodes: NodeClient;
-  readonly endpoint: NodeEndpoint;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /**
@@ -58,15 +55,10 @@ export class DistributedOperations {
 
   /** Called about once a second. */
   tick(): void {
-    const { isLeader, config, others } = this.#ports.nodes.joined;
-    const { lost } = this.#ports.endpoint.operations;
-    if (
-      this.#isResuming ||
-      !isLeader ||
-      config.frozen !== null ||
-      !this.#ports.endpoint.isFullyHosted
-    )
-      return;
+    const { nodes, endpoint, log } = this.#ports;
+    const { isLeader, config, others } = nodes.joined;
+    const { lost } = endpoint.operations;
+    if (this.#isResuming || !isLeader || config.frozen !== null || !endpoint.isFullyHosted) return;
     // A node that is back was only briefly unreachable.
     for (const node of others.values()) lost.delete(node);
     const [node] = lost;
@@ -74,13 +66,8 @@ export class DistributedOperations {
     this.#isResuming = true;
     this.#resumeAll(node)
       .then(() => lost.delete(node))
-      .catch((error) => {
-        // A node did not answer. Retry on the next tick.
-        this.#ports.log.warn(
-          { node, error: String(error) },
-          "could not resume a lost node's operations yet",
-        );
-      })
+      // A node did not answer. Retry on the next tick.
+      .catch(logFailure(log, "warn", "could not resume a lost node's operations yet", { node }))
       .finally(() => {
         this.#isResuming = false;
       });

@@ -55,9 +55,7 @@ export class DistributedQuarantine implements Quarantine {
     return this.#nodes.askOwner(node, "quarantine.discard", [conflictId, options]);
   }
 
-  counts(): ReturnType<Quarantine["counts"]> {
-    return this.#local.counts();
-  }
+  readonly counts: Quarantine["counts"] = () => this.#local.counts();
 
   /** The other node that holds a conflict's data; undefined if this node or none does. */
   async #hostOf(conflictId: string): Promise<string | undefined> {

@@ -2,6 +2,7 @@ import type { MeshRoutes } from "../../../actors/operations/orchestrator/mesh-ro
 import type { Log } from "../../../api/actor/ports.ts";
 import type { SharedConfig } from "../../../api/mesh/node-api.ts";
 import type { AvoidedRoute, Routes } from "../../../api/mesh/operation-api.ts";
+import { logFailure } from "../../../platform/log-failure.ts";
 import type { NodeClient } from "./node-client.ts";
 
 type Options = Parameters<Routes["avoid"]>[1];
@@ -48,24 +49,15 @@ export class DistributedRoutes implements Routes {
     return allowed;
   }
 
-  list(): readonly AvoidedRoute[] {
-    return this.#local.list();
-  }
-
-  revoked(): readonly string[] {
-    return this.#local.revoked();
-  }
+  readonly list: Routes["list"] = () => this.#local.list();
+  readonly revoked: Routes["revoked"] = () => this.#local.revoked();
 
   #updateConfig(change: (avoided: readonly AvoidedRoute[]) => readonly AvoidedRoute[]): void {
-    const written = this.#nodes.joined.updateConfig((config) => ({
-      avoided: change(config.avoided),
-    }));
-    written.catch((error) => {
-      this.#log.warn(
-        { error: String(error) },
-        "could not publish the avoided routes to the other nodes",
+    this.#nodes.joined
+      .updateConfig((config) => ({ avoided: change(config.avoided) }))
+      .catch(
+        logFailure(this.#log, "warn", "could not publish the avoided routes to the other nodes"),
       );
-    });
   }
 }
 

@@ -3,7 +3,6 @@ import type {
   GrowOptions,
   GrowResult,
   Scale,
-  ScaleStatus,
   ShrinkOptions,
   ShrinkResult,
 } from "../../../api/services/scale-api.ts";
@@ -53,9 +52,7 @@ export class DistributedScale implements Scale {
     });
   }
 
-  status(): ScaleStatus {
-    return this.#local.status();
-  }
+  readonly status: Scale["status"] = () => this.#local.status();
 
   async add(count: number, options: GrowOptions = {}): Promise<GrowResult> {
     const local = this.#local;

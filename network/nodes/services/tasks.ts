@@ -36,17 +36,9 @@ export class DistributedTasks implements Tasks {
       .catch(() => false);
   }
 
-  forecast(select?: string): ReturnType<Tasks["forecast"]> {
-    return this.#local.forecast(select);
-  }
-
-  list(): ReturnType<Tasks["list"]> {
-    return this.#local.list();
-  }
-
-  misassigned(): ReturnType<Tasks["misassigned"]> {
-    return this.#local.misassigned();
-  }
+  readonly forecast: Tasks["forecast"] = (select) => this.#local.forecast(select);
+  readonly list: Tasks["list"] = () => this.#local.list();
+  readonly misassigned: Tasks["misassigned"] = () => this.#local.misassigned();
 
   async reassign(agents: readonly string[], options: Options = {}): Promise<ReassignResult> {
     const waitMs = (options.timeoutMs ?? TASK_MS) + GRACE_MS;

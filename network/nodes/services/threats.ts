@@ -69,13 +69,8 @@ export class DistributedThreats implements Threats {
         throw new MeshError("MESH_SUSPENDED", `${who.name} is suspended at node ${node}`);
   }
 
-  sign(sign: Parameters<Threats["sign"]>[0]): void {
-    this.#local.sign(sign);
-  }
-
-  enrol(...args: Parameters<Threats["enrol"]>): void {
-    this.#local.enrol(...args);
-  }
+  readonly sign: Threats["sign"] = (sign) => this.#local.sign(sign);
+  readonly enrol: Threats["enrol"] = (...args) => this.#local.enrol(...args);
 }
 
 function both(one: ThreatStatus, other: ThreatStatus): ThreatStatus {

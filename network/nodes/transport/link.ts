@@ -20,13 +20,13 @@ export interface Acknowledgement {
   readonly through: number;
 }
 
+/** Minimum and maximum retransmission timeout, ms. */
+const [MIN_RETRY_MS, MAX_RETRY_MS] = [50, 10_000];
+
 /** Limits of a sender. */
 export interface LinkOptions {
   /** Maximum number of unacknowledged frames. Default 64. */
   readonly windowFrames?: number;
-  /** Minimum and maximum retransmission timeout, ms. Default 50 and 10,000. */
-  readonly minRetryMs?: number;
-  readonly maxRetryMs?: number;
   /** Retransmission timeout before the first round trip is measured, ms. Default 1,000 (RFC 6298). */
   readonly firstRetryMs?: number;
 }
@@ -42,8 +42,6 @@ interface Unacknowledged<T> {
 export class LinkSender<T> {
   readonly epoch: number;
   readonly #windowFrames: number;
-  readonly #minRetryMs: number;
-  readonly #maxRetryMs: number;
   readonly #unacknowledged: Unacknowledged<T>[] = [];
   #sequence = 0;
   /** Smoothed round trip and its deviation, ms (Jacobson); NaN before the first. */
@@ -59,8 +57,6 @@ export class LinkSender<T> {
     this.epoch = epoch;
     this.#arrived = arrived;
     this.#windowFrames = options.windowFrames ?? 64;
-    this.#minRetryMs = options.minRetryMs ?? 50;
-    this.#maxRetryMs = options.maxRetryMs ?? 10_000;
     this.#retryMs = options.firstRetryMs ?? 1000;
   }
 
@@ -107,17 +103,12 @@ export class LinkSender<T> {
     const due: LinkFrame<T>[] = [];
     for (const entry of this.#unacknowledged) {
       if (entry.dueMs > nowMs) continue;
-      const waitMs = backOffMs({ firstMs: this.#retryMs, mostMs: this.#maxRetryMs }, ++entry.tries);
+      const waitMs = backOffMs({ firstMs: this.#retryMs, mostMs: MAX_RETRY_MS }, ++entry.tries);
       entry.dueMs = nowMs + waitMs;
       this.retries++;
       due.push(entry.frame);
     }
     return due;
-  }
-
-  /** Drops all unacknowledged frames. */
-  abandon(): void {
-    this.#unacknowledged.length = 0;
   }
 
   #measure(roundTripMs: number): void {
@@ -130,7 +121,7 @@ export class LinkSender<T> {
       this.#roundTripMs += error / 8;
     }
     const retryMs = this.#roundTripMs + 4 * this.#deviationMs;
-    this.#retryMs = Math.min(this.#maxRetryMs, Math.max(this.#minRetryMs, retryMs));
+    this.#retryMs = Math.min(MAX_RETRY_MS, Math.max(MIN_RETRY_MS, retryMs));
   }
 }
 
@@ -142,8 +133,6 @@ export class LinkReceiver<T> {
   readonly #held = new Map<number, T>();
   #epoch = 0;
   #deliveredThrough = 0;
-  /** Number of duplicate frames received. */
-  duplicates = 0;
 
   /** Accepts a frame. Returns the payloads that can now be delivered, in send order. */
   take({ epoch, sequence, payload }: LinkFrame<T>): T[] {
@@ -154,10 +143,7 @@ export class LinkReceiver<T> {
       this.#deliveredThrough = 0;
       this.#held.clear();
     }
-    if (sequence <= this.#deliveredThrough || this.#held.has(sequence)) {
-      this.duplicates++;
-      return [];
-    }
+    if (sequence <= this.#deliveredThrough || this.#held.has(sequence)) return [];
     if (sequence > this.#deliveredThrough + HOLD_BACK) return [];
     this.#held.set(sequence, payload);
     const ready: T[] = [];

@@ -16,9 +16,8 @@ import {
 import { FrameStream } from "./frame-stream.ts";
 import type { Join, Messaging } from "./node-bus.ts";
 
-type KvModule = typeof import("@nats-io/kv");
 /** The client's entry to JetStream. */
-export type Kvm = InstanceType<KvModule["Kvm"]>;
+export type Kvm = import("@nats-io/kv").Kvm;
 
 /** Retry delay for reaching the server, and the interval between checks of a stream, ms. */
 const AGAIN_MS = 250;
@@ -44,14 +43,6 @@ const REFUSALS: ReadonlySet<string> = new Set([
 const READ_COPIES = 3;
 
 const PACKAGES = "@nats-io/transport-node @nats-io/kv";
-
-async function loadKv(): Promise<KvModule> {
-  try {
-    return await import("@nats-io/kv");
-  } catch (error) {
-    throw noClient("nodes.join", PACKAGES, error);
-  }
-}
 
 /** Connects. Rejects with MESH_JOIN if no server answers, or MESH_NO_NATS if the client is not installed. */
 export async function openMessaging(
@@ -146,10 +137,7 @@ export class NatsMessaging implements Messaging {
         subscription.unsubscribe();
         resolve(error === null);
       };
-      const subscription = this.#connection.subscribe(subject, {
-        timeout,
-        callback,
-      });
+      const subscription = this.#connection.subscribe(subject, { timeout, callback });
     });
   }
 
@@ -159,7 +147,9 @@ export class NatsMessaging implements Messaging {
 
   /** Loads the JetStream client. Rejects with MESH_NO_NATS. */
   async jetStream(): Promise<() => Kvm> {
-    const kv = await loadKv();
+    const kv = await import("@nats-io/kv").catch((error) => {
+      throw noClient("nodes.join", PACKAGES, error);
+    });
     return () => new kv.Kvm(this.#connection);
   }
 

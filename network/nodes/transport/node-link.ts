@@ -89,27 +89,15 @@ export class NodeLink<T> {
 
   /** Handles a message from the other end. Returns the replies to send now, and the delivered payloads in order. */
   take(packet: LinkPacket<T>, nowMs: number): { packets: LinkPacket<T>[]; payloads: readonly T[] } {
-    switch (packet.kind) {
-      case "ping":
-        return {
-          packets: [{ kind: "pong", t0Ms: packet.t0Ms, t1Ms: nowMs, t2Ms: nowMs }],
-          payloads: [],
-        };
-      case "pong":
-        this.#clock.observe(packet.t0Ms, packet.t1Ms, packet.t2Ms, nowMs);
-        return { packets: [], payloads: [] };
-      case "ack":
-        this.#sender.acknowledge(packet.ack, nowMs);
-        return { packets: [], payloads: [] };
-      case "frame":
-        if (packet.ack !== null) this.#sender.acknowledge(packet.ack, nowMs);
-        // Drop the frame. By the time it is resent, its timestamps can be converted.
-        if (this.#clock.reading === undefined) return { packets: [], payloads: [] };
-        this.#unacknowledged++;
-        return { packets: [], payloads: this.#receiver.take(packet.frame) };
-      default:
-        packet satisfies never;
-        return { packets: [], payloads: [] };
+    if (packet.kind === "ping") {
+      const { t0Ms } = packet;
+      return { packets: [{ kind: "pong", t0Ms, t1Ms: nowMs, t2Ms: nowMs }], payloads: [] };
     }
+    if (packet.kind === "pong") this.#clock.observe(packet.t0Ms, packet.t1Ms, packet.t2Ms, nowMs);
+    else if (packet.ack) this.#sender.acknowledge(packet.ack, nowMs);
+    // An early frame is dropped. By the time it is resent, its timestamps can be converted.
+    if (packet.kind !== "frame" || this.clock === undefined) return { packets: [], payloads: [] };
+    this.#unacknowledged++;
+    return { packets: [], payloads: this.#receiver.take(packet.frame) };
   }
 }
