@@ -2,6 +2,7 @@ import { InvalidOptionError, UnknownActorError } from "../../api/actor/errors.ts
 import type { DeviceTags, Tags } from "../../api/named/device-access.ts";
 import { keyOfName } from "../../api/named/name.ts";
 import { MAX_TAGS } from "../../api/protocol/frames.ts";
+import { isRecord } from "../../coordination/primitives/values.ts";
 import { encodeFields } from "../../named/queries/fields.ts";
 import type { KeyRecords, StoredTags } from "./key-records.ts";
 
@@ -20,7 +21,7 @@ export class TagRegistry implements DeviceTags {
   }
 
   async set(address: string, changes: Parameters<DeviceTags["set"]>[1]): Promise<Tags> {
-    if (typeof changes !== "object" || changes === null || Array.isArray(changes))
+    if (!isRecord(changes))
       throw new InvalidOptionError("tags", changes, 'an object such as { room: "kitchen" }');
     if (!(await this.#exists(address)))
       throw new UnknownActorError(address, "a device that has joined at least once");

@@ -12,11 +12,13 @@ import { NOT_ACTIONS } from "../../api/named/handle-display.ts";
 import type { KindOutline, NamedAgents } from "../../api/named/named-agents.ts";
 import { checkOptions } from "../../client/options.ts";
 import { type ArrivalTime, readArrivalTime } from "../../coordination/planning/arrival-time.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { ErrorLog } from "../../named/access/error-log.ts";
 import { CALL_TIMEOUT_MS } from "../../named/calls/calls.ts";
 import { streamNeedsReader } from "../../named/calls/stream-reader.ts";
 import { FORBIDDEN, forbidden, identityOf, scopedTo } from "../../named/users.ts";
 import { wallNowMs } from "../../platform/clock.ts";
+import { withDeadline } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ClientLimits, ClientPolicy, ClientRequest, Credentials } from "./api.ts";
 import { ErrorAudience, TransientError } from "./error-audience.ts";
@@ -189,14 +191,11 @@ export class Access implements AccessPorts {
     const { identity } = principal;
     this.checkCall(kind, action, args, false);
     const ticket = given && { ...given, sentMs: wallNowMs(this.clock) };
-    const origin: CallOrigin =
-      options.idempotencyKey === undefined
-        ? { user, ticket }
-        : {
-            user,
-            ticket,
-            quota: { owner: scopedTo(identity, ""), maxBytes: this.limits.maxResultBytes },
-          };
+    let origin: CallOrigin = { user, ticket };
+    if (options.idempotencyKey !== undefined) {
+      const quota = { owner: scopedTo(identity, ""), maxBytes: this.limits.maxResultBytes };
+      origin = { user, ticket, quota };
+    }
     const send = (): unknown => this.named.port.call(kind, key, action, args, options, origin);
     return this.queue(principal, request, send, options.oneWay === true);
   }
@@ -210,9 +209,8 @@ export class Access implements AccessPorts {
   ): Promise<Awaited<T>> {
     const { identity, isNamed, key: client = identity } = principal;
     // A crowd of guests must not share the limit of one user.
-    return this.#queued.run(isNamed ? identity : client, kind, key, isOneWay, send) as Promise<
-      Awaited<T>
-    >;
+    const owner = isNamed ? identity : client;
+    return this.#queued.run(owner, kind, key, isOneWay, send) as Promise<Awaited<T>>;
   }
 
   /** Likewise for `all`. Rejects with MESH_CALL_LIMIT. */
@@ -303,21 +301,15 @@ export class Access implements AccessPorts {
 
   #leadMs(at: unknown): number {
     const nowMs = wallNowMs(this.clock);
-    try {
-      const arrival = readArrivalTime(at as ArrivalTime, nowMs);
-      return arrival.kind === "time" ? arrival.atMs - nowMs : 0;
-    } catch {
-      // The mesh reports it.
-      return 0;
-    }
+    // The mesh reports a time that is not valid.
+    const arrival = attempt(() => readArrivalTime(at as ArrivalTime, nowMs));
+    return arrival?.kind === "time" ? arrival.atMs - nowMs : 0;
   }
 
   #inTime(result: unknown): Promise<unknown> {
     if (!isThenable(result)) return Promise.resolve(result);
-    return new Promise((resolve, reject) => {
-      const cancel = this.later(HOOK_MS, () => reject(new Error(`no answer in ${HOOK_MS} ms`)));
-      Promise.resolve(result).then(resolve, reject).finally(cancel);
-    });
+    const late = (): Error => new Error(`no answer in ${HOOK_MS} ms`);
+    return withDeadline(Promise.resolve(result), HOOK_MS, late, this.later);
   }
 
   #hookFailed(hook: string, code: string, error: unknown): MeshError {

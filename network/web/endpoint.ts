@@ -1,6 +1,7 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { ClientWelcome } from "../../api/protocol/client-frames.ts";
 import { evictOldest, setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { scopedTo } from "../../named/users.ts";
 import type { Access, Principal } from "./access.ts";
 import type { Credentials } from "./api.ts";
@@ -136,7 +137,8 @@ export class ClientEndpoint implements ConnectionHost {
     const nowMs = this.access.clock.nowMs();
     for (const [test, untilMs] of this.#disconnects) {
       if (untilMs <= nowMs) this.#disconnects.delete(test);
-      else if (mayPass(test, principal)) return true;
+      // A test that was written for the users of its time must not lock out a later one by throwing.
+      else if (attempt(() => passes(test, principal), true)) return true;
     }
     return false;
   }
@@ -171,14 +173,5 @@ export class ClientEndpoint implements ConnectionHost {
       for (const connection of this.#connections) connection.tick();
       if (this.connections > 0) this.#scheduleTick();
     });
-  }
-}
-
-/** A test that was written for the users of its time must not lock out a later one by throwing. */
-function mayPass(test: UserTest, principal: Principal): boolean {
-  try {
-    return passes(test, principal);
-  } catch {
-    return true;
   }
 }

@@ -1,10 +1,11 @@
 /** Checks the form of what a client sends. */
+
 import { MeshError } from "../../api/actor/errors.ts";
 import { type ClientFrame, MAX_READ_AHEAD } from "../../api/protocol/client-frames.ts";
+import { isCount, parseJson } from "../../coordination/primitives/values.ts";
 
 type Field = readonly [name: string, expected: string, isValid: (value: unknown) => boolean];
 
-const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (value as number) >= 0;
 const isText = (value: unknown): value is string => typeof value === "string";
 const count = (name: string): Field => [name, "a whole number from 0", isCount];
 const text = (name: string): Field => [name, "a string", isText];
@@ -15,7 +16,7 @@ const AGENT = [ID, text("kind"), text("key")];
 const CALL = [...AGENT, text("action"), value("args"), value("options")];
 const STREAM: Field[] = [
   ...CALL,
-  ["readAhead", `0 to ${MAX_READ_AHEAD}`, (n) => isCount(n) && (n as number) <= MAX_READ_AHEAD],
+  ["readAhead", `0 to ${MAX_READ_AHEAD}`, (n) => isCount(n) && n <= MAX_READ_AHEAD],
 ];
 
 const FRAMES = new Map<unknown, readonly Field[]>(
@@ -50,12 +51,7 @@ export function badFrame(problem: string): MeshError {
 
 /** The frames of a message, with their values still encoded. Further fields are ignored. Throws MESH_BAD_FRAME. */
 export function parseFrames(message: string): readonly ClientFrame[] {
-  let frames: unknown;
-  try {
-    frames = JSON.parse(message);
-  } catch {
-    // Reported below.
-  }
+  const frames = parseJson(message);
   if (!Array.isArray(frames) || frames.length === 0)
     throw badFrame("message: expected a JSON array of one or more frames");
   for (const frame of frames) {

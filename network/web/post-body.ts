@@ -1,7 +1,9 @@
 /** Reads the body of a POST as the arguments of a call. */
+
 import type { IncomingMessage } from "node:http";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { valueText } from "../../client/mesh/values.ts";
+import { parseJson } from "../../coordination/primitives/values.ts";
 import type { ClientLimits } from "./api.ts";
 import { limitError } from "./limits.ts";
 
@@ -30,12 +32,7 @@ export async function readBody(request: IncomingMessage, limits: ClientLimits): 
 /** A JSON array is the arguments, and a JSON object the only one. Throws InvalidOptionError and MESH_UNSUPPORTED_VALUE. */
 export function parseArguments(body: Buffer, contentType = ""): unknown[] {
   const text = decode(body, contentType);
-  let value: unknown;
-  try {
-    value = JSON.parse(text || "[]");
-  } catch {
-    // Reported below.
-  }
+  const value = parseJson(text || "[]");
   if (typeof value !== "object" || value === null)
     throw new InvalidOptionError("body", text, "a JSON object, or a JSON array of arguments");
   const args = Array.isArray(value) ? value : [value];

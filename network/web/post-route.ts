@@ -1,9 +1,11 @@
 /** `POST /mesh/kind/key/action`: one call in plain JSON, for webhooks and other languages. */
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { toWire } from "../../client/errors.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { withCollections } from "../../platform/json-collections.ts";
 import type { Access } from "./access.ts";
 import { TransientError } from "./error-audience.ts";
 import { limitError, Rate } from "./limits.ts";
@@ -140,10 +142,10 @@ function plain(this: Record<string, unknown>, key: string, value: unknown): unkn
     return Buffer.from(original.buffer, original.byteOffset, original.byteLength).toString(
       "base64",
     );
-  if (value instanceof Map) return Object.fromEntries(value);
-  if (value instanceof Set) return [...value];
   if (value instanceof Error) return toWire(value);
-  return typeof value === "bigint" || value instanceof RegExp ? String(value) : value;
+  return typeof value === "bigint" || value instanceof RegExp
+    ? String(value)
+    : withCollections(key, value);
 }
 
 function send(response: ServerResponse, status: number, value: unknown): void {

@@ -164,13 +164,10 @@ export class A2aPeers {
     const fetchImpl = this.#fetchOf(request, clock, trouble);
     const options = { fetchImpl, legacyCompat: { enabled: true } };
     const known = this.#cardOf(sdk, request, clock, CARD_MS);
-    let card: AgentCard;
-    try {
-      card = await untilAborted(known.card, [request.signal]);
-    } catch (error) {
+    const card = await untilAborted(known.card, [request.signal]).catch((error) => {
       Object.assign(trouble, known.trouble);
       throw error;
-    }
+    });
     const factory = new sdk.ClientFactory({
       transports: [new sdk.JsonRpcTransportFactory(options), new sdk.RestTransportFactory(options)],
     });

@@ -1,5 +1,5 @@
 /** Sends webhook notifications: signed, with an idempotency key, retried with backoff, from a bounded queue. */
-import type { Clock, Log, Random } from "../../../api/actor/ports.ts";
+import type { ThreadPorts } from "../../../actors/thread/context.ts";
 import { type BackOff, backOffMs, retryAfterMs } from "../../../platform/back-off.ts";
 import { HttpPool, originOf } from "../../../platform/http/http-pool.ts";
 import { withCollections } from "../../../platform/json-collections.ts";
@@ -23,19 +23,18 @@ function withBigints(name: string, value: unknown): unknown {
   return typeof value === "bigint" ? `${value}n` : withCollections(name, value);
 }
 
+type NoticePorts = Pick<ThreadPorts, "clock" | "random" | "log">;
+
 /** The notification queue of one sender. */
 export class WebhookNotices {
   readonly #target: NoticeTarget;
-  readonly #ports: { readonly clock: Clock; readonly random: Random; readonly log: Log };
+  readonly #ports: NoticePorts;
   readonly #pool = new HttpPool({ connections: 4, maxResponseBytes: 65_536 });
   readonly #waits = new Set<NodeJS.Timeout>();
   #inFlight = 0;
   #closed = false;
 
-  constructor(
-    target: NoticeTarget,
-    ports: { readonly clock: Clock; readonly random: Random; readonly log: Log },
-  ) {
+  constructor(target: NoticeTarget, ports: NoticePorts) {
     this.#target = target;
     this.#ports = ports;
   }
@@ -60,10 +59,13 @@ export class WebhookNotices {
 
   async #attempt(id: string, body: string, attempt: number): Promise<void> {
     const { clock, random, log } = this.#ports;
+    const { url } = this.#target;
     let why: string;
     let askedMs: number | undefined;
     try {
-      const { status, retryAfter } = await this.#post(id, body);
+      const headers = webhookHeaders(this.#target, id, clock.nowMs(), body);
+      const request = { method: "POST", url, body, timeoutMs: TIMEOUT_MS, headers } as const;
+      const { status, retryAfter } = await this.#pool.send(request);
       if (status >= 200 && status < 300) {
         this.#inFlight--;
         return;
@@ -76,34 +78,15 @@ export class WebhookNotices {
     if (this.#closed) return;
     if (attempt >= ATTEMPTS) {
       this.#inFlight--;
-      log.warn(
-        { notice: id, why, to: originOf(this.#target.url) },
-        "the webhook notice could not be delivered",
-      );
+      log.warn({ notice: id, why, to: originOf(url) }, "the webhook notice could not be delivered");
       return;
     }
-    const wait = setTimeout(
-      () => {
-        this.#waits.delete(wait);
-        this.#attempt(id, body, attempt + 1);
-      },
-      Math.min(BACK_OFF.mostMs, askedMs ?? backOffMs(BACK_OFF, attempt, random.next())),
-    );
-    wait.unref();
+    const delayMs = askedMs ?? backOffMs(BACK_OFF, attempt, random.next());
+    const retry = (): void => {
+      this.#waits.delete(wait);
+      this.#attempt(id, body, attempt + 1);
+    };
+    const wait = setTimeout(retry, Math.min(BACK_OFF.mostMs, delayMs)).unref();
     this.#waits.add(wait);
-  }
-
-  #post(
-    id: string,
-    body: string,
-  ): Promise<{ readonly status: number; readonly retryAfter: string | undefined }> {
-    const { url } = this.#target;
-    return this.#pool.send({
-      method: "POST",
-      url,
-      body,
-      timeoutMs: TIMEOUT_MS,
-      headers: webhookHeaders(this.#target, id, this.#ports.clock.nowMs(), body),
-    });
   }
 }

@@ -1,5 +1,6 @@
 // Adapter for untrusted agents. Their code runs in a separate process, and only this proxy on their worker touches the
 // mesh. The agents of one module on one thread share a process.
+
 import { type Behavior, type CleanupReason, defineAgent } from "../../../api/actor/behavior.ts";
 import type {
   ActorContext,
@@ -16,7 +17,7 @@ import type { AgentHost, IsolatedAgentOptions } from "../../../api/mesh/agent-ap
 import type { MeshOptions } from "../../../api/mesh/mesh-api.ts";
 import { KindOptions } from "../../../platform/kind-options.ts";
 import { isolatedCommand } from "./isolated-command.ts";
-import type { ChildMessage, Order, Who } from "./isolated-messages.ts";
+import type { ChildMessage, Order, Step } from "./isolated-messages.ts";
 import { IsolatedProcess } from "./isolated-process.ts";
 
 const MEMBERS: readonly (keyof IsolatedAgentOptions | "mesh")[] = [
@@ -84,18 +85,14 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
   const isCritical = read.flag("critical");
   const program = new IsolatedProcess(module, options.options, limits);
   const seedOf = (self: number): number => host.thread * 0x9e3779b1 + self;
-  const begin = (
-    ctx: ActorContext,
-    make: (turn: number, who: Who) => Order,
-    signal?: AbortSignal,
-  ): Promise<Done> =>
+  const begin = (ctx: ActorContext, step: Step, signal?: AbortSignal): Promise<Done> =>
     new Promise((resolve, reject) => {
       const { self, address, impedanceClass, clock } = ctx;
       const who = { self, address, impedanceClass, nowMs: clock.nowMs(), seed: seedOf(self) };
       const asks = new Map<number, AbortController>();
       const say = (childMessage: ChildMessage): void =>
         carryOut(childMessage, ctx, program, isCritical, asks);
-      program.begin((turn) => make(turn, who), { resolve, reject, say, signal });
+      program.begin((turn) => ({ ...step, turn, who }), { resolve, reject, say, signal });
     });
 
   /** Ensures that the current process holds the agent's state, or fails the turn. */
@@ -106,10 +103,10 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
       throw new MeshError("MESH_ISOLATED", "the agent's state was lost when its process exited");
     const { snapshot } = state;
     const { generation } = program;
-    const made =
-      snapshot === undefined
-        ? await begin(ctx, (turn, who) => ({ kind: "init", turn, who }))
-        : await begin(ctx, (turn, who) => ({ kind: "restore", turn, who, snapshot }));
+    const made = await begin(
+      ctx,
+      snapshot === undefined ? { kind: "init" } : { kind: "restore", snapshot },
+    );
     state.snapshot = made.snapshot;
     state.generation = generation;
   };
@@ -123,8 +120,7 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
     await home(state, ctx);
     const envelope = plainEnvelope(ctx);
     state.turned = true;
-    const make = (turn: number, who: Who): Order => ({ kind, turn, who, message, envelope });
-    const done = await begin(ctx, make, ctx.signal);
+    const done = await begin(ctx, { kind, message, envelope }, ctx.signal);
     const isDropped = done.state === 0 && done.snapshot === undefined;
     if (!isDropped) state.snapshot = done.snapshot;
     // The next turn restores the state from before this one.
@@ -146,7 +142,7 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
     cleanup(_, why, ctx) {
       // If the process has died, its resources have been released with it.
       if (!program.cleansUp || !program.isRunning) return undefined;
-      return begin(ctx, (turn, who) => cleanupOrder(turn, who, why)).then(() => {});
+      return begin(ctx, cleanupStep(why)).then(() => {});
     },
     snapshot: ({ snapshot }) => snapshot,
     restore: (snapshot) => ({ generation: 0, snapshot: snapshot as Uint8Array, turned: false }),
@@ -155,9 +151,9 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
 
 type Done = Extract<ChildMessage, { kind: "done" }>;
 
-function cleanupOrder(turn: number, who: Who, { reason, error }: CleanupReason): Order {
+function cleanupStep({ reason, error }: CleanupReason): Step {
   const details = error === undefined ? undefined : withoutInternals(describeError(error));
-  return { kind: "cleanup", turn, who, reason, error: details };
+  return { kind: "cleanup", reason, error: details };
 }
 
 function resultOf({ state, value }: Done): Result | RefusalError {

@@ -67,10 +67,7 @@ export class FrameReader {
 
   #decode(bytes: Buffer): unknown {
     this.#check?.(bytes);
-    const words = new Int32Array((bytes.length + 3) >>> 2);
-    const copy = new Uint8Array(words.buffer);
-    copy.set(bytes);
-    return this.#codec.decode(words, copy, 0, bytes.length);
+    return this.#codec.decodeBytes(bytes);
   }
 
   #join(): void {

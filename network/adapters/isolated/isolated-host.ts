@@ -1,5 +1,6 @@
 // Entry point of a process for untrusted agents. It has one pipe to its worker, which validates everything it receives.
 // The checks in this file only help well-behaved agents; they are not a security boundary.
+
 import { Socket } from "node:net";
 import type { Behavior, CleanupReason } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
@@ -8,6 +9,7 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import { isRefusal, RefusalError, reasonOf } from "../../../api/actor/refusal.ts";
 import { asResult } from "../../../api/actor/result.ts";
 import { UnsupportedValueError } from "../../../api/actor/unsupported-value.ts";
+import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { ValueMode } from "../../../mailbox/values/value-modes.ts";
 import { seededRandom, systemClock } from "../../../platform/clock.ts";
@@ -108,19 +110,17 @@ type TurnOrder = Exclude<Order, { kind: "answer" | "refusal" | "abort" }>;
 async function turn(order: TurnOrder): Promise<void> {
   const { who } = order;
   const own = behavior as Behavior;
+  const done = (state: 1 | 0 | -1, value?: unknown, snapshot?: Uint8Array): void =>
+    say({ kind: "done", turn: order.turn, state, value, snapshot });
   openTurns.set(order.turn, new AbortController());
   for (const text of lateLines.get(who.self) ?? []) say({ kind: "log", turn: order.turn, text });
   lateLines.delete(who.self);
   try {
     const ctx = contextOf(order);
     if (order.kind === "cleanup") {
-      await cleanUp(
-        who.self,
-        { reason: order.reason, ...(order.error && { error: reviveError(order.error) }) },
-        ctx,
-      );
-      say({ kind: "done", turn: order.turn, state: 1, value: undefined, snapshot: undefined });
-      return;
+      const cause = order.error && { error: reviveError(order.error) };
+      await cleanUp(who.self, { reason: order.reason, ...cause }, ctx);
+      return done(1);
     }
     // After a refusal that was thrown, the state is restored over the one that the turn has changed.
     if (order.kind === "restore" && states.has(who.self))
@@ -143,17 +143,12 @@ async function turn(order: TurnOrder): Promise<void> {
       }
     }
     codec.check(value, "answer");
-    const snapshot = own.snapshot && encoded(own.snapshot(states.get(who.self)));
-    say({ kind: "done", turn: order.turn, state, value, snapshot });
+    const snapshot =
+      own.snapshot && codec.encodeBytes(own.snapshot(states.get(who.self)), "snapshot");
+    done(state, value, snapshot);
   } catch (error) {
     if ((isRefusal(error) || error instanceof UnsupportedValueError) && "message" in order)
-      say({
-        kind: "done",
-        turn: order.turn,
-        state: 0,
-        value: reasonOf(error),
-        snapshot: undefined,
-      });
+      done(0, reasonOf(error));
     else say({ kind: "failed", turn: order.turn, error: describeError(error) });
   } finally {
     openTurns.delete(order.turn);
@@ -168,14 +163,8 @@ async function cleanUp(agent: number, why: CleanupReason, ctx: ActorContext): Pr
 }
 
 function logLate(agent: number, text: string): void {
-  const lines = lateLines.get(agent) ?? [];
-  lateLines.set(agent, lines);
+  const lines = getOrCreate(lateLines, agent, () => []);
   if (lines.length < MAX_LATE_LINES) lines.push(text);
-}
-
-function encoded(value: unknown): Uint8Array {
-  const length = codec.encode(value, "snapshot");
-  return codec.bytes.slice(0, length);
 }
 
 /** The subset of the actor context that is available in an isolated process. */
@@ -193,6 +182,8 @@ function contextOf(order: TurnOrder): ActorContext {
   const missing = (name: string) => (): never => {
     throw new MeshError("MESH_ISOLATED", `${name}: not available to isolated agents`);
   };
+  const allMissing = (names: readonly string[], prefix = ""): object =>
+    Object.fromEntries(names.map((name) => [name, missing(prefix + name)]));
   const ask = (to: number | string, message: unknown, options?: object): Promise<unknown> =>
     new Promise((resolve, reject) => {
       checkOpen("ask");
@@ -235,16 +226,11 @@ function contextOf(order: TurnOrder): ActorContext {
     ask,
     waitsFor() {},
     measured() {},
-    remote: {
-      exchanged: missing("remote.exchanged"),
-      toMeshMs: missing("remote.toMeshMs"),
-      resetTimes: missing("remote.resetTimes"),
-      setPresence: missing("remote.setPresence"),
-      setQueueDepth: missing("remote.setQueueDepth"),
-      actedAt: missing("remote.actedAt"),
-    },
+    remote: allMissing(
+      ["exchanged", "toMeshMs", "resetTimes", "setPresence", "setQueueDepth", "actedAt"],
+      "remote.",
+    ),
   };
   const others = ["spawn", "stop", "watch", "unwatch", "stash", "unstashAll", "become", "passOn"];
-  const refused = Object.fromEntries(others.map((name) => [name, missing(name)]));
-  return { ...refused, ...context } as unknown as ActorContext;
+  return { ...allMissing(others), ...context } as unknown as ActorContext;
 }

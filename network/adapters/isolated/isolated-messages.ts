@@ -5,29 +5,24 @@ import type { CleanupReason } from "../../../api/actor/behavior.ts";
 import type { ErrorDetails } from "../../../api/actor/error-details.ts";
 import { isCount } from "../../../coordination/primitives/values.ts";
 
-/** A command from the worker to the process. */
-export type Order =
-  | { readonly kind: "init"; readonly turn: number; readonly who: Who }
-  | {
-      readonly kind: "restore";
-      readonly turn: number;
-      readonly who: Who;
-      readonly snapshot: Uint8Array;
-    }
+/** What the process is to do in a turn. */
+export type Step =
+  | { readonly kind: "init" }
+  | { readonly kind: "restore"; readonly snapshot: Uint8Array }
   | {
       readonly kind: "receive" | "act";
-      readonly turn: number;
-      readonly who: Who;
       readonly message: unknown;
       readonly envelope: Readonly<Record<string, unknown>>;
     }
   | {
       readonly kind: "cleanup";
-      readonly turn: number;
-      readonly who: Who;
       readonly reason: CleanupReason["reason"];
       readonly error: ErrorDetails | undefined;
-    }
+    };
+
+/** A command from the worker to the process. */
+export type Order =
+  | (Step & { readonly turn: number; readonly who: Who })
   /** The signal of an open turn has aborted. */
   | { readonly kind: "abort"; readonly turn: number; readonly reason: ErrorDetails }
   | { readonly kind: "answer"; readonly call: number; readonly outcome: unknown }
@@ -69,22 +64,16 @@ export type ChildMessage =
   | { readonly kind: "failed"; readonly turn: number; readonly error: ErrorDetails }
   /** The signal of an ask has aborted. */
   | { readonly kind: "abort"; readonly turn: number; readonly call: number }
-  | {
-      readonly kind: "tell";
-      readonly turn: number;
-      readonly to: number | string;
-      readonly message: unknown;
-      readonly options: object | undefined;
-    }
-  | {
-      readonly kind: "ask";
-      readonly turn: number;
-      readonly call: number;
-      readonly to: number | string;
-      readonly message: unknown;
-      readonly options: object | undefined;
-    }
+  | (Send & { readonly kind: "tell" })
+  | (Send & { readonly kind: "ask"; readonly call: number })
   | { readonly kind: "log"; readonly turn: number; readonly text: string };
+
+interface Send {
+  readonly turn: number;
+  readonly to: number | string;
+  readonly message: unknown;
+  readonly options: object | undefined;
+}
 
 /** Texts are truncated to this many characters. */
 const MAX_TEXT = 1_000;

@@ -1,11 +1,13 @@
 // The process for one module's untrusted agents. It has no shared memory, no environment and no handle except one pipe,
 // and its memory, turn time and message rate are limited. At worst it dies, which fails the agents that had open turns
 // in it.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Duplex } from "node:stream";
 import { describeError, reviveError, withoutInternals } from "../../../api/actor/error-details.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
+import { attempt } from "../../../coordination/primitives/values.ts";
 import type { ValueMode } from "../../../mailbox/values/value-modes.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
 import { PendingRequests } from "../../../platform/pending-requests.ts";
@@ -217,16 +219,7 @@ export class IsolatedProcess {
   #checkMemory(child: ChildProcess): void {
     this.#strayErrorsLeft = Math.min(STRAYS_AT_ONCE, this.#strayErrorsLeft + 1);
     const pid = child.pid as number;
-    let pages: number;
-    try {
-      // With namespaces, the Node process is a child of the process that created them.
-      const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "latin1").split(" ");
-      const all = [`${pid}`, ...children.filter(Boolean)];
-      pages = all.reduce((sum, one) => sum + pagesOf(one), 0);
-    } catch {
-      return;
-    }
-    const mib = (pages * 4_096) / 1024 / 1024;
+    const mib = (attempt(() => pagesWithChildren(pid), 0) * 4_096) / 1024 / 1024;
     if (mib > this.#limits.memoryMb + BASE_MIB)
       this.#kill(child, `${Math.round(mib)} MiB of memory`);
   }
@@ -251,6 +244,12 @@ export class IsolatedProcess {
     this.#turns.rejectAll(error);
     this.#failStart?.(error);
   }
+}
+
+/** With namespaces, the Node process is a child of the process that created them. */
+function pagesWithChildren(pid: number): number {
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, "latin1").split(" ");
+  return [`${pid}`, ...children.filter(Boolean)].reduce((sum, one) => sum + pagesOf(one), 0);
 }
 
 function pagesOf(pid: string): number {

@@ -1,9 +1,11 @@
 // Computes the files that an untrusted process can see: its module and dependencies, minus any private files among
 // them.
+
 import { existsSync, lstatSync, readdirSync, realpathSync } from "node:fs";
 import { dirname, join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
+import { attempt } from "../../../coordination/primitives/values.ts";
 import { packageUrl, runsFromSource } from "../../../platform/package-files.ts";
 
 /** The visible and hidden paths of an isolated process. */
@@ -46,8 +48,10 @@ function secretsIn(folder: string): string[] {
   const folders = [folder];
   let entries = 0;
   if (folder === "/") throw new InvalidOptionError("agent.module", folder, OWN_FOLDER);
-  for (let at = folders.pop(); at !== undefined; at = folders.pop()) {
-    for (const name of namesIn(at)) {
+  while (folders.length > 0) {
+    const at = folders.pop() as string;
+    // It may be no directory, or unreadable for this process too.
+    for (const name of attempt(() => readdirSync(at), [])) {
       if (++entries > MAX_ENTRIES) throw new InvalidOptionError("agent.module", folder, OWN_FOLDER);
       const path = join(at, name);
       const stats = lstatSync(path, { throwIfNoEntry: false });
@@ -59,15 +63,6 @@ function secretsIn(folder: string): string[] {
     }
   }
   return found;
-}
-
-function namesIn(folder: string): readonly string[] {
-  try {
-    return readdirSync(folder);
-  } catch {
-    // Not a directory, or unreadable for this process too.
-    return [];
-  }
 }
 
 /** A path and, if it exists, its real path. */

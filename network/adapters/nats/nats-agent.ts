@@ -1,20 +1,18 @@
 // Adapter for NATS agents. Each message is a timed request on the agent's subject, retried with the same id until it is
 // answered. Any process that serves the subjects can be the responder. While the server or the responder is down, the
 // agents wait and do not fail.
+
 import { type Behavior, defineAgent } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
-import { InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
-import type { Result } from "../../../api/actor/result.ts";
+import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import type { AgentHost, NatsAgentOptions } from "../../../api/mesh/agent-api.ts";
-import { backOffMs } from "../../../platform/back-off.ts";
 import { classifyResponse } from "../../../platform/http/http-answer.ts";
 import { KindOptions, type Retries } from "../../../platform/kind-options.ts";
 import { withoutLogin } from "../../../platform/nats-login.ts";
 import { refuseWebSocket, requireNatsClient } from "../../../platform/nats-transport.ts";
-import { ActReports, type Answered } from "../shared/act-reports.ts";
-import { messageBody } from "../shared/message-body.ts";
-import { messageKey } from "../shared/message-key.ts";
 import { RemoteAgents } from "../shared/remote-agents.ts";
+import type { RemoteTransport } from "../shared/remote-turns.ts";
+import { remoteTurns } from "../shared/remote-turns.ts";
 import { NatsClient, type NatsReply } from "./nats-client.ts";
 import { NatsPresence } from "./nats-presence.ts";
 import { NatsProbes } from "./nats-probes.ts";
@@ -43,110 +41,43 @@ const HOUR_MS = 3_600_000;
 const SERVER = /^(?:nats|tls):\/\/[^\s,]+$/i;
 const PREFIX = /^[\w-]+(?:\.[\w-]+)*$/;
 
-/** The outcome of one attempt. */
-type Heard =
-  | ({ readonly kind: "result" } & Answered)
-  | { readonly kind: "refused" | "retry" | "transit" | "away"; readonly why: string };
-
 interface NatsSettings extends Retries {
   readonly prefix: string;
   readonly presenceMs: number | undefined;
 }
 
-/** The endpoint shared by a thread's agents. Any thread can take a message over. */
-class NatsEndpoint {
-  readonly #settings: NatsSettings;
-  readonly #line: NatsClient;
-  readonly #agents: RemoteAgents;
-  readonly #presence: NatsPresence | undefined;
-  readonly #acts: ActReports;
-
-  constructor(
-    settings: NatsSettings,
-    line: NatsClient,
-    agents: RemoteAgents,
-    presence: NatsPresence | undefined,
-  ) {
-    this.#settings = settings;
-    this.#line = line;
-    this.#agents = agents;
-    this.#presence = presence;
-    this.#acts = new ActReports(agents);
-  }
-
-  /** Registers an agent's new incarnation. */
-  add(ctx: ActorContext): null {
-    if (this.#presence === undefined) this.#agents.add(ctx, "present");
-    else this.#presence.add(ctx, placeOf(ctx.address));
-    this.#line.open();
-    return null;
-  }
-
-  async receive(message: unknown, ctx: ActorContext): Promise<Result> {
-    const key = messageKey(ctx);
-    const answer = await this.#send(
-      messageBody(key, message, ctx, this.#agents.arrivalMs(ctx)),
-      ctx,
-    );
-    this.#agents.answered(ctx, answer);
-    this.#acts.answered(ctx, key, answer);
-    return answer.result;
-  }
-
-  act(ctx: ActorContext): Promise<Result> {
-    return this.#acts.collect(ctx, messageKey(ctx), (_id, body) => this.#send(body, ctx));
-  }
-
-  /** Retries until the request is answered. Rejects at the deadline, which the caller sees as TRANSIT. */
-  async #send(body: string, ctx: ActorContext): Promise<Answered> {
-    const { attempts, backOff } = this.#settings;
-    const place = placeOf(ctx.address);
-    const isBound = Number.isFinite(ctx.envelope.deadlineMs);
-    for (let attempt = 1, failed = 0, polls = 0; ; attempt++) {
-      const heard = await this.#attempt(place, body, ctx);
-      if (heard.kind === "result")
-        return { ...heard, isRepeated: failed + polls > 0 || ctx.envelope.redelivered };
-      if (heard.kind === "refused") throw new MeshError("MESH_REMOTE_REFUSED", heard.why);
-      if (heard.kind === "retry") failed++;
-      if (heard.kind === "transit") polls++;
-      if (!isBound && (failed >= attempts || polls >= MAX_POLLS)) {
-        const text = `failed after ${failed + polls} attempts: ${heard.why}`;
-        throw new MeshError("MESH_REMOTE_UNAVAILABLE", text);
-      }
-      ctx.waitsFor(heard.why);
-      // A sleep past the deadline ends the turn at the deadline, as TRANSIT.
-      await ctx.timers.sleep(backOffMs(backOff, attempt, ctx.random.next()));
-    }
-  }
-
-  async #attempt(place: string, body: string, ctx: ActorContext): Promise<Heard> {
-    const { prefix, presenceMs, timeoutMs } = this.#settings;
-    if (this.#presence?.isHere(ctx) === false) {
-      const silence = `no presence announcement on ${prefix}.here for ${presenceMs} ms`;
-      return { kind: "away", why: this.#line.trouble ?? silence };
-    }
-    const subject = `${prefix}.ask.${place}`;
-    const sentMs = ctx.clock.nowMs();
-    const reply = await this.#line.request({ subject, body, timeoutMs, signal: ctx.signal });
-    if (this.#presence === undefined) this.#notePresence(reply, ctx);
-    if (reply.kind === "silent") return { kind: "retry", why: reply.why };
-    if (reply.kind !== "reply") return reply;
-    const outcome = classifyResponse({ ...reply, retryAfter: undefined });
-    switch (outcome.kind) {
-      case "result":
-        return { ...outcome, sentMs, heardMs: ctx.clock.nowMs() };
-      case "refused":
-        return { kind: "refused", why: `${subject}: ${outcome.why}` };
-      default:
-        return { kind: outcome.kind, why: `${subject}: status ${reply.status}` };
-    }
-  }
-
+function transportOf(
+  { prefix, presenceMs, timeoutMs, attempts, backOff }: NatsSettings,
+  line: NatsClient,
+  agents: RemoteAgents,
+  presence: NatsPresence | undefined,
+): RemoteTransport {
   /** Without announcements, requests show whether an agent is there. */
-  #notePresence({ kind }: NatsReply, ctx: ActorContext): void {
-    if (kind === "reply") this.#agents.reached(ctx);
-    else if (kind !== "refused" && this.#line.trouble === undefined) this.#agents.missed(ctx);
-  }
+  const notePresence = ({ kind }: NatsReply, ctx: ActorContext): void => {
+    if (kind === "reply") agents.reached(ctx);
+    else if (kind !== "refused" && line.trouble === undefined) agents.missed(ctx);
+  };
+  return {
+    backOff,
+    isSpent: (failed, polls) => failed >= attempts || polls >= MAX_POLLS,
+    async attempt({ body, isRepeated }, ctx) {
+      if (presence?.isHere(ctx) === false) {
+        const silence = `no presence announcement on ${prefix}.here for ${presenceMs} ms`;
+        return { kind: "away", why: line.trouble ?? silence };
+      }
+      const subject = `${prefix}.ask.${placeOf(ctx.address)}`;
+      const sentMs = ctx.clock.nowMs();
+      const reply = await line.request({ subject, body, timeoutMs, signal: ctx.signal });
+      if (presence === undefined) notePresence(reply, ctx);
+      if (reply.kind === "silent") return { kind: "retry", why: reply.why };
+      if (reply.kind !== "reply") return reply;
+      const outcome = classifyResponse({ ...reply, retryAfter: undefined });
+      if (outcome.kind === "result")
+        return { ...outcome, sentMs, heardMs: ctx.clock.nowMs(), isRepeated };
+      const why = outcome.kind === "refused" ? outcome.why : `status ${reply.status}`;
+      return { kind: outcome.kind, why: `${subject}: ${why}` };
+    },
+  };
 }
 
 /** Creates the NATS behavior. Throws InvalidOptionError for a bad option, or MESH_NO_NATS if the client is missing. */
@@ -156,11 +87,7 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
   const prefix = prefixOf(read);
   const presenceMs =
     read.raw("presenceMs") === undefined ? undefined : read.number("presenceMs", 0, 10, HOUR_MS);
-  const settings: NatsSettings = {
-    prefix,
-    presenceMs,
-    ...read.retries(10_000),
-  };
+  const settings: NatsSettings = { prefix, presenceMs, ...read.retries(10_000) };
   const tls = read.within("tls", ["ca", "cert", "key"]);
   const agents = new RemoteAgents("unknown");
   const presence =
@@ -190,7 +117,6 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
   );
   const isProbed = read.flag("probe");
   requireNatsClient("agent.nats", "@nats-io/transport-node");
-  const endpoint = new NatsEndpoint(settings, line, agents, presence);
   const probes = new NatsProbes({
     subject: `${prefix}.probe`,
     timeoutMs: settings.timeoutMs,
@@ -201,9 +127,13 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
   });
   return defineAgent<null, unknown, unknown>({
     capabilities: read.names("capabilities", ["nats"]),
-    init: (ctx) => endpoint.add(ctx),
-    receive: (_state, message, ctx) => endpoint.receive(message, ctx),
-    act: (_state, _message, ctx) => endpoint.act(ctx),
+    init(ctx) {
+      if (presence === undefined) agents.add(ctx, "present");
+      else presence.add(ctx, placeOf(ctx.address));
+      line.open();
+      return null;
+    },
+    ...remoteTurns(transportOf(settings, line, agents, presence), agents),
     ...(isProbed && { probe: (_state, ctx) => probes.probe(ctx, placeOf(ctx.address)) }),
   }) as Behavior;
 }

@@ -8,6 +8,7 @@ import {
   type NatsAccess,
   type NatsConnection,
 } from "../../../platform/nats-transport.ts";
+import { Deferred } from "../../../platform/promises.ts";
 import { untilAborted } from "../../../platform/until-aborted.ts";
 
 /** The outcome of one request. */
@@ -60,11 +61,9 @@ export class NatsClient {
   #logged: string | undefined;
   /** Aborted when the server is lost, because pending requests will get no answer. */
   #up: AbortController | undefined;
-  #onTried = (): void => {};
+  readonly #tried = new Deferred<void>();
   /** Resolves when the first attempt to connect has succeeded or failed. */
-  readonly tried: Promise<void> = new Promise((resolve) => {
-    this.#onTried = resolve;
-  });
+  readonly tried: Promise<void> = this.#tried.promise;
 
   constructor(options: NatsLineOptions, log: Log) {
     this.#options = options;
@@ -109,10 +108,7 @@ export class NatsClient {
     subject: string,
     timeoutMs: number,
   ): { readonly first: Promise<NatsReply>; readonly isAlone: Promise<boolean> } {
-    let answer = (_: NatsReply): void => {};
-    const first = new Promise<NatsReply>((resolve) => {
-      answer = resolve;
-    });
+    const { promise: first, resolve: answer } = new Deferred<NatsReply>();
     const count = async (): Promise<boolean> => {
       const options = { strategy: "stall", stall: SECOND_REPLY_MS, maxWait: timeoutMs } as const;
       let replies = 0;
@@ -152,18 +148,12 @@ export class NatsClient {
   open(): void {
     if (this.#connecting) return;
     this.#connecting = true;
-    this.#connect().then(
+    const { servers, access } = this.#options;
+    const options = { name: "mesh-30k agents", reconnectTimeWait: AGAIN_MS };
+    connectNats("agent.nats", "@nats-io/transport-node", servers, access, options).then(
       (connection) => this.#keep(connection),
       (error) => this.#lost(error),
     );
-  }
-
-  #connect(): Promise<NatsConnection> {
-    const { servers, access } = this.#options;
-    return connectNats("agent.nats", "@nats-io/transport-node", servers, access, {
-      name: "mesh-30k agents",
-      reconnectTimeWait: AGAIN_MS,
-    });
   }
 
   #keep(connection: NatsConnection): void {
@@ -184,8 +174,10 @@ export class NatsClient {
   }
 
   #isUp(): void {
-    this.#up = serverIsUp();
-    this.#onTried();
+    this.#up = new AbortController();
+    // Every agent waiting for an answer adds a listener, so lift the limit.
+    setMaxListeners(0, this.#up.signal);
+    this.#tried.resolve();
     this.#options.onServer(true);
     if (this.#logged !== undefined)
       this.#log.info({}, "agent.nats: reconnected to the NATS server");
@@ -197,7 +189,7 @@ export class NatsClient {
     if (this.#logged !== why)
       this.#log.warn({ why }, "agent.nats: no server is reachable; its agents are waiting");
     this.#logged = why;
-    this.#onTried();
+    this.#tried.resolve();
     this.#options.onServer(false);
     this.#up?.abort();
     this.#up = undefined;
@@ -224,11 +216,4 @@ export class NatsClient {
         },
       });
   }
-}
-
-function serverIsUp(): AbortController {
-  const controller = new AbortController();
-  // Every agent waiting for an answer adds a listener, so lift the limit.
-  setMaxListeners(0, controller.signal);
-  return controller;
 }

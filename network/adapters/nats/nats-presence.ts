@@ -1,5 +1,6 @@
 import type { ActorContext } from "../../../api/actor/context.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
+import { parseJson } from "../../../coordination/primitives/values.ts";
 import type { RemoteAgents } from "../shared/remote-agents.ts";
 
 /** Checks for lapsed announcements in each `presenceMs`. */
@@ -93,11 +94,7 @@ interface Member {
 
 function queueDepthOf(body: Uint8Array): number | undefined {
   if (body.length === 0 || body.length > MAX_BODY_BYTES) return undefined;
-  try {
-    const { queueDepth } = Object(JSON.parse(Buffer.from(body).toString()));
-    return typeof queueDepth === "number" ? queueDepth : undefined;
-  } catch {
-    // The body of an announcement may be anything.
-    return undefined;
-  }
+  // The body of an announcement may be anything.
+  const { queueDepth } = Object(parseJson(Buffer.from(body).toString()));
+  return typeof queueDepth === "number" ? queueDepth : undefined;
 }

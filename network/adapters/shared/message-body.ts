@@ -12,20 +12,12 @@ export function messageBody(
   arrivalMs?: number,
 ): string {
   const { deadlineMs, operation } = ctx.envelope;
-  return JSON.stringify(
-    {
-      id,
-      agent: ctx.address,
-      message,
-      ...(Number.isFinite(deadlineMs) && { deadlineMs }),
-      ...(operation !== undefined && {
-        operation: {
-          id: operation.id,
-          verb: operation.verb,
-          arrivalMs,
-        },
-      }),
-    },
-    withCollections,
-  );
+  const body = {
+    id,
+    agent: ctx.address,
+    message,
+    ...(Number.isFinite(deadlineMs) && { deadlineMs }),
+    ...(operation && { operation: { id: operation.id, verb: operation.verb, arrivalMs } }),
+  };
+  return JSON.stringify(body, withCollections);
 }

@@ -5,6 +5,7 @@ import type { MeshEvents } from "../../../api/mesh/mesh-api.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import type { KindSelections } from "../../../named/groups/kind-selections.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 
 /** Time that devices get to confirm an abort, and the first delay between two checks, which doubles; ms. */
@@ -57,7 +58,7 @@ export class AbortReports implements GatherWatcher {
         return [];
       });
     for (let waitMs = FIRST_CHECK_MS; sectors.length > 0 && clock.nowMs() < endMs; waitMs *= 2) {
-      await new Promise<void>((resolve) => later(Math.min(waitMs, endMs - clock.nowMs()), resolve));
+      await pauseOn(later, Math.min(waitMs, endMs - clock.nowMs()));
       const names = await Promise.all(sectors.map(ask));
       sectors = sectors.filter((_, i) => names[i].length > 0);
       unreached = names.flat().sort();

@@ -4,7 +4,7 @@ import { isUtf8 } from "node:buffer";
 import { MAX_DEPTH, MAX_FRAME_BYTES } from "../../../api/protocol/frames.ts";
 import { depthOf } from "../../../api/protocol/parse-device-frame.ts";
 import { tagValues } from "../../../api/protocol/typed-json.ts";
-import { isPlainObject } from "../../../coordination/primitives/values.ts";
+import { attempt, isPlainObject } from "../../../coordination/primitives/values.ts";
 
 /** The payload for a call's argument. Throws TypeError for a value that JSON would lose. */
 export function encodePayload(argument: unknown): string | Buffer {
@@ -22,11 +22,7 @@ export function decodePayload(payload: Buffer, maxBytes: number = MAX_FRAME_BYTE
     throw new RangeError(`expected at most ${maxBytes} bytes, got ${payload.length}`);
   if (!isUtf8(payload)) return Buffer.from(payload);
   const text = payload.toString();
-  try {
-    return depthOf(payload) > MAX_DEPTH ? text : JSON.parse(text);
-  } catch {
-    return text;
-  }
+  return attempt(() => (depthOf(payload) > MAX_DEPTH ? text : JSON.parse(text)), text);
 }
 
 /** The fields of a call's argument, as its device gets them; none unless it is a JSON object. */

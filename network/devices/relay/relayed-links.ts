@@ -1,6 +1,7 @@
 import type { Delivery, DeviceLink, DeviceSession } from "../../../api/named/devices.ts";
 import type { BatchQueue } from "../../../platform/batch-queue.ts";
-import type { FromDevice, SessionFacts, ToDevice } from "../../nodes/transport/device-relay.ts";
+import type { Args } from "../../nodes/services/calls.ts";
+import type { FromDevice, ToDevice } from "../../nodes/transport/device-relay.ts";
 import { relayQueue } from "./relay-queue.ts";
 
 /** A device's clock estimate, which only `inspect` reads, goes with one heartbeat in this many. */
@@ -19,13 +20,7 @@ export interface RelayCalls {
   /** A number that no link of this process has had. */
   newId(): number;
   attach(
-    id: number,
-    kind: string,
-    key: string,
-    claimed: readonly string[],
-    joinedMs: number,
-    schedules: boolean,
-    facts: SessionFacts,
+    ...args: Args<"devices.attach"> extends [from: string, ...infer Rest] ? Rest : never
   ): Promise<unknown>;
   send(items: readonly FromDevice[]): Promise<unknown>;
 }
