@@ -51,6 +51,7 @@ import { OPERATION_FLAGS, OPERATION_MAP, OperationFlag } from "../../mailbox/ope
 import { broughtNameAt } from "../../mailbox/origin-id.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import { broughtNotesAt } from "../../mailbox/sent-digests.ts";
+import { COUNTERS, cutCounts } from "./cut-counts.ts";
 import { withChildRows } from "./cut-rows.ts";
 
 /** Registry columns left out of a cut: transient values, and those derived from behaviors or options. */
@@ -87,19 +88,21 @@ export function takeCut(
   { routes, gathers, guards, deadLetters = [] }: MainState,
   takenMs: number,
 ): Cut {
-  const snapshots: CutSnapshot[] = [];
-  const messages: CutMessage[] = [];
-  const operations: CutOperation[] = [];
-  const resources: ActorResource[] = [];
-  const into = { snapshots, messages, operations, belongings: resources };
-  for (let thread = 1; thread < plan.threads; thread++)
-    readThread(plan, view, thread, takenMs, into);
+  const into: Collected = {
+    plan,
+    view,
+    takenMs,
+    snapshots: [],
+    messages: [],
+    operations: [],
+    belongings: [],
+  };
+  const { snapshots, messages, operations, belongings } = into;
+  for (let thread = 1; thread < plan.threads; thread++) readThread(thread, into);
   // What follows was sent but not accepted, for lack of custody. The mesh that starts from the cut has space for it.
   const accepted = messages.length + operations.length;
-  for (let thread = 1; thread < plan.threads; thread++)
-    readLanes(plan, view, thread, takenMs, into);
-  for (let thread = 1; thread < plan.threads; thread++)
-    readOutgoing(plan, view, thread, takenMs, into);
+  for (let thread = 1; thread < plan.threads; thread++) readLanes(thread, into);
+  for (let thread = 1; thread < plan.threads; thread++) readOutgoing(thread, into);
   const waiting = messages.length + operations.length - accepted;
   const { classes } = plan.topology;
   const spawnCapacity = storedSpawnCapacity(plan, view);
@@ -116,7 +119,7 @@ export function takeCut(
     snapshots: snapshots.sort((a, b) => a.agent - b.agent),
     messages,
     ...(deadLetters.length > 0 && { deadLetters }),
-    belongings: resources,
+    belongings,
     operations,
     gathers,
     registry: readRegistry(view.registry, view.topology.spawnBase + spawnCapacity),
@@ -140,20 +143,19 @@ function highestEpoch(plan: MeshPlan): number {
   return highest;
 }
 
+/** The mesh that is being read, and what has been found so far. */
 interface Collected {
+  readonly plan: MeshPlan;
+  readonly view: ThreadView;
+  readonly takenMs: number;
   readonly snapshots: CutSnapshot[];
   readonly messages: CutMessage[];
   readonly operations: CutOperation[];
   readonly belongings: ActorResource[];
 }
 
-function readThread(
-  plan: MeshPlan,
-  view: ThreadView,
-  thread: number,
-  takenMs: number,
-  into: Collected,
-): void {
+function readThread(thread: number, into: Collected): void {
+  const { plan, view, takenMs } = into;
   const committed = controlDoublesOf(plan.memory.control, thread)[CONTROL_COMMITTED_F64];
   const { topology } = view;
   const { custody, overflow } = openMessages(plan, thread, topology);
@@ -183,14 +185,9 @@ function readThread(
   }
 }
 
-function readLanes(
-  plan: MeshPlan,
-  view: ThreadView,
-  thread: number,
-  takenMs: number,
-  into: Collected,
-): void {
-  const { topology } = view;
+function readLanes(thread: number, into: Collected): void {
+  const { plan, takenMs } = into;
+  const { topology } = into.view;
   for (const { ring } of viewMemory(plan, thread, 0).lanes.incoming) {
     ring.peek((word) => {
       const kind = Frame.kind(ring.words, word);
@@ -202,13 +199,8 @@ function readLanes(
 }
 
 /** Messages from finished turns that wait for their lane. They come after everything on the lanes. */
-function readOutgoing(
-  plan: MeshPlan,
-  { topology }: ThreadView,
-  thread: number,
-  takenMs: number,
-  { messages }: Collected,
-): void {
+function readOutgoing(thread: number, { plan, view, takenMs, messages }: Collected): void {
+  const { topology } = view;
   const committed = controlDoublesOf(plan.memory.control, thread)[CONTROL_COMMITTED_F64];
   const { overflow } = openMessages(plan, thread, topology);
   // Custody has only replies, and the callers that wait for them are not in the cut.
@@ -313,16 +305,6 @@ function readTotals(plan: MeshPlan, inCustody: number, onLanes: number): CutCoun
     readCounts(controlDoublesOf(plan.memory.control, thread), counts);
     for (let i = 0; i < COUNT_COUNT; i++) sums[i] += counts[i];
   }
-  return {
-    sent: sums[Count.SENT],
-    accepted: sums[Count.ACCEPTED] - elsewhere + onLanes,
-    handled: sums[Count.HANDLED],
-    expired: sums[Count.EXPIRED],
-    deadLettered: sums[Count.DEAD_LETTERED],
-    inFlight: inCustody + onLanes,
-    conflicts: sums[Count.CONFLICTS],
-    restarts: sums[Count.RESTARTS],
-    redelivered: sums[Count.REDELIVERED],
-    heartbeats: sums[Count.HEARTBEATS],
-  };
+  const accepted = sums[Count.ACCEPTED] - elsewhere + onLanes;
+  return { ...cutCounts((name) => sums[COUNTERS[name]]), accepted, inFlight: inCustody + onLanes };
 }

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import type { CutSnapshot } from "../../api/mesh/cut.ts";
 import {
   type Cut,
   type CutDeadLetter,
@@ -123,9 +124,7 @@ export function storedOffset(beginning: Buffer): number {
 /** Encodes a cut as consecutive chunks. Given its `stored` section, they end before that. */
 export function encodeCut(cut: Cut, stored?: StoredSection): readonly Uint8Array[] {
   const names = cut.stored === undefined ? SECTIONS.slice(0, MIN_SECTIONS) : SECTIONS;
-  const sections = names.map((name) =>
-    name === "stored" && stored ? [] : encodeSection(name, cut),
-  );
+  const sections = names.map((name) => (name === "stored" && stored ? [] : ENCODERS[name](cut)));
   const table = Buffer.alloc(names.length * ENTRY_BYTES);
   let at = HEADER_BYTES + table.length;
   for (const [i, pieces] of sections.entries()) {
@@ -154,61 +153,48 @@ export function encodeCut(cut: Cut, stored?: StoredSection): readonly Uint8Array
 export function decodeCut(bytes: Buffer, stored?: StoredSection): Cut {
   const sections = readTable(bytes, stored);
   const { deadLetters, ...about } = readAbout(sections.about);
+  const { registry, arrivals } = about;
   const cut: Cut = {
     ...about,
     ...(deadLetters !== undefined && { deadLetters: deadLetters.map(readLetter) }),
     ...(sections.stored !== undefined && { stored: stored?.chunks ?? [sections.stored] }),
-    snapshots: decodeSnapshots(sections.snapshots),
-    messages: decodeMessages(sections.messages),
-    belongings: decodeResources(sections.belongings),
+    snapshots: decodeList("snapshots", sections.snapshots, SNAPSHOT_BYTES, decodeSnapshot),
+    messages: decodeList("messages", sections.messages, MESSAGE_BYTES, decodeMessage, (at) =>
+      bytesBehind(sections.messages[at + 3]),
+    ),
+    belongings: decodeList("belongings", sections.belongings, RESOURCE_BYTES, decodeResource),
     operations: decodeOperations(sections.operations),
     gathers: decodeGathers(sections.gathers),
     registry: {
-      rows: about.registry.rows,
+      rows: registry.rows,
       columns: Object.fromEntries(
-        split("registry", sections.registry, about.registry.columns, ([, length]) => length).map(
-          (column, i) => [about.registry.columns[i][0], column],
+        split("registry", sections, registry.columns, ([, length]) => length).map(
+          ([[name], bytes]) => [name, bytes],
         ),
       ),
     },
     arrivals: {
-      kind: about.arrivals.kind,
-      shares: split(
-        "arrivals",
-        sections.arrivals,
-        about.arrivals.shares,
-        (share) => share.bytes,
-      ).map((share, i) => ({ ...about.arrivals.shares[i], bytes: share })),
+      kind: arrivals.kind,
+      shares: split("arrivals", sections, arrivals.shares, (share) => share.bytes).map(
+        ([share, bytes]) => ({ ...share, bytes }),
+      ),
     },
   };
   checkCut(cut);
   return cut;
 }
 
-function encodeSection(name: SectionName, cut: Cut): Uint8Array[] {
-  switch (name) {
-    case "about":
-      return [encodeAbout(cut)];
-    case "snapshots":
-      return [encodeSnapshots(cut.snapshots)];
-    case "messages":
-      return [encodeMessages(cut.messages)];
-    case "belongings":
-      return [encodeResources(cut.belongings)];
-    case "operations":
-      return [Buffer.from(JSON.stringify(cut.operations))];
-    case "gathers":
-      return [encodeGathers(cut.gathers)];
-    case "registry":
-      return Object.values(cut.registry.columns);
-    case "arrivals":
-      return cut.arrivals.shares.map(({ bytes }) => bytes);
-    case "stored":
-      return [...(cut.stored ?? [])];
-    default:
-      return name satisfies never;
-  }
-}
+const ENCODERS: Readonly<Record<SectionName, (cut: Cut) => readonly Uint8Array[]>> = {
+  about: (cut) => [encodeAbout(cut)],
+  snapshots: (cut) => [encodeSnapshots(cut.snapshots)],
+  messages: (cut) => [encodeMessages(cut.messages)],
+  belongings: (cut) => [encodeResources(cut.belongings)],
+  operations: (cut) => [Buffer.from(JSON.stringify(cut.operations))],
+  gathers: (cut) => [encodeGathers(cut.gathers)],
+  registry: (cut) => Object.values(cut.registry.columns),
+  arrivals: (cut) => cut.arrivals.shares.map(({ bytes }) => bytes),
+  stored: (cut) => [...(cut.stored ?? [])],
+};
 
 function encodeAbout(cut: Cut): Buffer {
   const { snapshots: _1, messages: _2, belongings: _3, operations: _4, ...others } = cut;
@@ -423,14 +409,11 @@ function decodeOperations(section: Buffer): Cut["operations"] {
 }
 
 function encodeGathers(gathers: Cut["gathers"]): Buffer {
-  return Buffer.from(
-    JSON.stringify(
-      gathers.map(({ payload, ...gather }) => ({
-        ...gather,
-        payload: Buffer.from(payload).toString("base64"),
-      })),
-    ),
-  );
+  const written = gathers.map(({ payload, ...gather }) => ({
+    ...gather,
+    payload: Buffer.from(payload).toString("base64"),
+  }));
+  return Buffer.from(JSON.stringify(written));
 }
 
 function decodeGathers(section: Buffer): Cut["gathers"] {
@@ -459,48 +442,46 @@ function readAbout(section: Buffer): About {
   throw new CutError("about", "lacks required fields");
 }
 
-/** Splits a section into pieces of the given lengths, which must add up to its size. */
+/** Gives each item its piece of a section. Their lengths must add up to its size. */
 function split<T>(
-  part: SectionName,
-  section: Buffer,
+  part: "registry" | "arrivals",
+  { [part]: section }: Sections,
   items: readonly T[],
   bytesOf: (item: T) => number,
-): Uint8Array[] {
+): (readonly [T, Uint8Array])[] {
   let at = 0;
   const pieces = items.map((item) => {
     const from = at;
     at += bytesOf(item);
     // Copy, so that the piece is aligned for any column type.
-    return new Uint8Array(section.subarray(from, at));
+    return [item, new Uint8Array(section.subarray(from, at))] as const;
   });
   if (at === section.length) return pieces;
   throw new CutError(part, `expected ${at} bytes, got ${section.length}`);
 }
 
-function decodeSnapshots(section: Buffer): Cut["snapshots"] {
-  const snapshots: { agent: number; bytes: Uint8Array }[] = [];
+/** Decodes a list whose entries have a header that ends with the length of their data, and then `behind` bytes more. */
+function decodeList<T>(
+  part: SectionName,
+  section: Buffer,
+  headerBytes: number,
+  decode: (section: Buffer, at: number, length: number) => T,
+  behind = (_at: number): number => 0,
+): T[] {
+  const entries: T[] = [];
   for (let at = 0; at < section.length; ) {
-    needs("snapshots", section, at, SNAPSHOT_BYTES);
-    const agent = section.readUInt32LE(at);
-    const length = section.readUInt32LE(at + 4);
-    needs("snapshots", section, at + SNAPSHOT_BYTES, length);
-    snapshots.push({ agent, bytes: copyOf(section, at + SNAPSHOT_BYTES, length) });
-    at += SNAPSHOT_BYTES + length;
+    needs(part, section, at, headerBytes);
+    const length = section.readUInt32LE(at + headerBytes - 4);
+    const rest = length + behind(at);
+    needs(part, section, at + headerBytes, rest);
+    entries.push(decode(section, at, length));
+    at += headerBytes + rest;
   }
-  return snapshots;
+  return entries;
 }
 
-function decodeMessages(section: Buffer): Cut["messages"] {
-  const messages: CutMessage[] = [];
-  for (let at = 0; at < section.length; ) {
-    needs("messages", section, at, MESSAGE_BYTES);
-    const length = section.readUInt32LE(at + 40);
-    const more = bytesBehind(section[at + 3]);
-    needs("messages", section, at + MESSAGE_BYTES, length + more);
-    messages.push(decodeMessage(section, at, length));
-    at += MESSAGE_BYTES + length + more;
-  }
-  return messages;
+function decodeSnapshot(section: Buffer, at: number, length: number): CutSnapshot {
+  return { agent: section.readUInt32LE(at), bytes: copyOf(section, at + SNAPSHOT_BYTES, length) };
 }
 
 function decodeMessage(section: Buffer, at: number, length: number): CutMessage {
@@ -532,27 +513,19 @@ function decodeMessage(section: Buffer, at: number, length: number): CutMessage 
   };
 }
 
-function decodeResources(section: Buffer): Cut["belongings"] {
-  const resources: ActorResource[] = [];
-  for (let at = 0; at < section.length; ) {
-    needs("belongings", section, at, RESOURCE_BYTES);
-    const length = section.readUInt32LE(at + 32);
-    needs("belongings", section, at + RESOURCE_BYTES, length);
-    const row = {
-      kind: section.readUInt32LE(at),
-      owner: section.readUInt32LE(at + 4),
-      peer: section.readUInt32LE(at + 8),
-      module: section.readUInt32LE(at + 12),
-      leftMs: section.readDoubleLE(at + 16),
-      periodMs: section.readDoubleLE(at + 24),
-      bytes: copyOf(section, at + RESOURCE_BYTES, length),
-    };
-    const resource = resourceOf(row);
-    if (resource === undefined) throw new CutError("belongings", `unknown kind ${row.kind}`);
-    resources.push(resource);
-    at += RESOURCE_BYTES + length;
-  }
-  return resources;
+function decodeResource(section: Buffer, at: number, length: number): ActorResource {
+  const row = {
+    kind: section.readUInt32LE(at),
+    owner: section.readUInt32LE(at + 4),
+    peer: section.readUInt32LE(at + 8),
+    module: section.readUInt32LE(at + 12),
+    leftMs: section.readDoubleLE(at + 16),
+    periodMs: section.readDoubleLE(at + 24),
+    bytes: copyOf(section, at + RESOURCE_BYTES, length),
+  };
+  const resource = resourceOf(row);
+  if (resource === undefined) throw new CutError("belongings", `unknown kind ${row.kind}`);
+  return resource;
 }
 
 function needs(part: SectionName, section: Buffer, at: number, bytes: number): void {

@@ -7,7 +7,6 @@ import { withSpawnCapacity } from "../../coordination/topology/spawn-capacity.ts
 import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
-import type { Shape } from "../../mailbox/values/shapes.ts";
 
 /** The differences from one cut to another. Lists are in index order and have at most `limit` items each. */
 export interface CutDiff {
@@ -105,7 +104,7 @@ function changeOf(
 
 /** Each agent's snapshot in a comparable form, independent of the cut's shape table. */
 function snapshotsOf(cut: Cut): (agent: number) => string | undefined {
-  const codec = codecOf(cut.shapes);
+  const codec = PayloadCodec.ofShapes(cut.shapes, { mode: "forward" });
   const byAgent = new Map(cut.snapshots.map(({ agent, bytes }) => [agent, bytes]));
   return (agent) => {
     const bytes = byAgent.get(agent);
@@ -114,13 +113,8 @@ function snapshotsOf(cut: Cut): (agent: number) => string | undefined {
 }
 
 function textOf(codec: PayloadCodec, bytes: Uint8Array): string {
-  codec.adopt(bytes, bytes.length);
-  const length = codec.encodeKeyed(codec.decodeOwn(bytes.length));
+  const length = codec.encodeKeyed(codec.decodeBytes(bytes));
   return Buffer.from(codec.bytes.subarray(0, length)).toString("latin1");
-}
-
-function codecOf(shapes: readonly Shape[]): PayloadCodec {
-  return new PayloadCodec({ read: () => [...shapes], replace: () => false }, { mode: "forward" });
 }
 
 function stateOf(cut: Cut, agent: number): string {
@@ -205,8 +199,7 @@ function diffRoutes(first: Cut, second: Cut): CutDiff["routes"] {
 
 function diffCounts(first: CutCounts, second: CutCounts): Record<keyof CutCounts, number> {
   const keys = Object.keys(first) as (keyof CutCounts)[];
-  return Object.fromEntries(keys.map((key) => [key, second[key] - first[key]])) as Record<
-    keyof CutCounts,
-    number
-  >;
+  return Object.fromEntries(
+    keys.map((key) => [key, second[key] - first[key]]),
+  ) as CutDiff["counts"];
 }

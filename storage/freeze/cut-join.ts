@@ -1,15 +1,14 @@
 import { type Cut, type CutCounts, type CutMessage, checkCut } from "../../api/mesh/cut.ts";
 import { arrivalBytes } from "../../coordination/prediction/arrival-columns.ts";
 import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { runsOf } from "../../coordination/topology/growth-plan.ts";
 import { createTopology, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
 import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { Shape } from "../../mailbox/values/shapes.ts";
+import { cutCounts } from "./cut-counts.ts";
 import { withChildRows } from "./cut-rows.ts";
-
-/** Initial size of the buffer for decoding payloads, bytes; it grows as needed. */
-const SCRATCH_BYTES = 4_096;
 
 /** One node's cut and the sectors that the node ran. The cut has nothing valid about other sectors. */
 export interface CutPart {
@@ -64,14 +63,10 @@ function partOf(
     messages: cut.messages
       .filter(({ target }) => target < spawnBase)
       .map((message) => readableMessage(message, readable, spawnBase)),
-    deadLetters: (cut.deadLetters ?? []).map((letter) => {
-      try {
-        return readableMessage(letter, readable, spawnBase);
-      } catch {
-        // It may be a dead letter because it cannot be decoded.
-        return letter;
-      }
-    }),
+    // It may be a dead letter because it cannot be decoded.
+    deadLetters: (cut.deadLetters ?? []).map((letter) =>
+      attempt(() => readableMessage(letter, readable, spawnBase), letter),
+    ),
     belongings: cut.belongings
       .filter((resource) => isKept(resource, isOwn, spawnBase))
       .map((one) => (one.kind === "timer" ? { ...one, bytes: readable(one.bytes) } : one)),
@@ -105,17 +100,9 @@ function isKept(
 
 /** Returns a function that re-encodes payloads with their keys instead of these shapes' numbers. */
 function translator(shapes: readonly Shape[]): (bytes: Uint8Array) => Uint8Array {
-  const numbered = new PayloadCodec({ read: () => [...shapes], replace: () => false });
+  const numbered = PayloadCodec.ofShapes(shapes);
   const plain = PayloadCodec.forwarding();
-  let scratch = new Uint8Array(SCRATCH_BYTES);
-  return (bytes) => {
-    if (bytes.length === 0) return bytes;
-    if (bytes.length > scratch.length) scratch = new Uint8Array((bytes.length + 3) & ~3);
-    scratch.set(bytes);
-    const value = numbered.decode(new Int32Array(scratch.buffer), scratch, 0, bytes.length);
-    const length = plain.encode(value);
-    return plain.bytes.slice(0, length);
-  };
+  return (bytes) => (bytes.length === 0 ? bytes : plain.encodeBytes(numbered.decodeBytes(bytes)));
 }
 
 /** Takes each sector's rows from the node that ran it, and all other rows from the first node. */
@@ -186,21 +173,8 @@ function joinGuards(parts: readonly CutPart[]): Pick<Cut, "guards"> {
 }
 
 function joinCounts(parts: readonly CutPart[], inFlight: number): CutCounts {
-  const sum = (of: keyof CutCounts): number =>
-    parts.reduce((all, { cut }) => all + cut.counts[of], 0);
-  const [handled, expired, deadLettered] = [sum("handled"), sum("expired"), sum("deadLettered")];
-  const accepted = handled + expired + deadLettered + inFlight;
-  return {
-    // Messages between nodes were counted as sent twice, and none is in transit now.
-    sent: accepted,
-    accepted,
-    handled,
-    expired,
-    deadLettered,
-    inFlight,
-    conflicts: sum("conflicts"),
-    restarts: sum("restarts"),
-    redelivered: sum("redelivered"),
-    heartbeats: sum("heartbeats"),
-  };
+  const sums = cutCounts((name) => parts.reduce((sum, { cut }) => sum + cut.counts[name], 0));
+  const accepted = sums.handled + sums.expired + sums.deadLettered + inFlight;
+  // Messages between nodes were counted as sent twice, and none is in transit now.
+  return { ...sums, sent: accepted, accepted, inFlight };
 }

@@ -3,6 +3,7 @@ import { openPredictor } from "../../actors/operations/sector/lead-times.ts";
 import { type MeshPlan, openMessages, viewMemory } from "../../actors/thread/memory.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { CutCounts } from "../../api/mesh/cut.ts";
 import {
   type Cut,
   CutError,
@@ -24,7 +25,6 @@ import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
 import {
   CONTROL_COUNTS_F64,
   CONTROL_EPOCH,
-  Count,
   SLOT_AUX,
   SLOT_DEATHS,
   SLOT_FRAME,
@@ -34,6 +34,7 @@ import { bytesOfFirstName, FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { ShapeTable } from "../../mailbox/values/shapes.ts";
 import { carriedOperations } from "./carried-operations.ts";
+import { COUNTERS, countsOfHeld } from "./cut-counts.ts";
 import { spawnRowsNeeded } from "./cut-rows.ts";
 
 /** Share of the custody not used by states that restored messages fill. The others go to the overflow. */
@@ -52,8 +53,6 @@ const KINDS: Readonly<Record<CutMessageKind, number>> = {
 export function cutForNode(cut: Cut): Cut {
   const { spawnBase } = createTopology(cut.topology);
   const messages = cut.messages.filter(({ target }) => target < spawnBase);
-  const held = messages.length;
-  const none = Object.fromEntries(Object.keys(cut.counts).map((name) => [name, 0]));
   return {
     ...cut,
     snapshots: cut.snapshots.filter(({ agent }) => agent < spawnBase),
@@ -61,7 +60,7 @@ export function cutForNode(cut: Cut): Cut {
     belongings: cut.belongings.filter((one) => isOfMessages(one) && one.agent < spawnBase),
     operations: [],
     gathers: [],
-    counts: { ...(none as unknown as Cut["counts"]), sent: held, accepted: held, inFlight: held },
+    counts: countsOfHeld(messages.length),
   };
 }
 
@@ -90,7 +89,11 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
   const view = viewMemory(plan, 0, cut.epoch + 1);
   for (let thread = 0; thread < plan.threads; thread++)
     controlOf(plan.memory.control, thread)[CONTROL_EPOCH] = cut.epoch;
-  if (cut.shapes.length > 0 && !new ShapeTable(plan.memory.shapes, 0).replace(cut.shapes, always))
+  // No other thread writes the table yet.
+  if (
+    cut.shapes.length > 0 &&
+    !new ShapeTable(plan.memory.shapes, 0).replace(cut.shapes, () => true)
+  )
     throw new CutError("shapes", `${cut.shapes.length} shapes do not fit into their table`);
   restoreRegistry(view.registry, cut, view.topology.spawnBase);
   if (cut.arrivals.kind === plan.predictor) restoreArrivals(plan, cut);
@@ -118,14 +121,7 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
   for (const message of cut.messages) {
     const thread = view.placement[message.target];
     const { custody, overflow } = threads[thread];
-    const slot = restoreMessage(
-      plan,
-      custody,
-      message,
-      outside,
-      nowMs,
-      isShared ? FrameFlag.SHARED : 0,
-    );
+    const slot = restoreMessage(plan, custody, message, outside, nowMs, isShared);
     const stays =
       custody.hasShareLeft(RESTORED_SHARE, stateWords[thread]) && !custody.isInReserve(slot);
     if (stays || open.has(message.sequence)) continue;
@@ -147,11 +143,6 @@ function ownerOf(resource: ActorResource): number {
     default:
       return resource satisfies never;
   }
-}
-
-/** No other thread writes the table yet. */
-function always(): boolean {
-  return true;
 }
 
 function checkTopology(plan: MeshPlan, cut: Cut): void {
@@ -248,7 +239,7 @@ function restoreMessage(
   message: CutMessage,
   outside: number,
   nowMs: number,
-  shared: number,
+  isShared: boolean,
 ): number {
   const { payload, priority, target, firstName } = message;
   // Without a journal no message is durable.
@@ -259,7 +250,7 @@ function restoreMessage(
   const whole = length + (firstName === undefined ? 0 : FIRST_NAME_BYTES);
   const slot = allocate(custody, whole, true);
   const flags =
-    shared |
+    (isShared ? FrameFlag.SHARED : 0) |
     (firstName === undefined ? 0 : FrameFlag.NAMED) |
     (payload === undefined ? FrameFlag.NOTHING : bytes === undefined ? FrameFlag.NUMBER : 0) |
     (message.redelivered ? FrameFlag.REDELIVERED : 0) |
@@ -297,16 +288,8 @@ function restoreMessage(
 function restoreCounts(plan: MeshPlan, { counts, operations }: Cut, carried: number): void {
   const doubles = controlDoublesOf(plan.memory.control, 1);
   const deadLettered = counts.deadLettered + operations.length - carried;
-  const set = (count: number, value: number): void => {
-    doubles[CONTROL_COUNTS_F64 + count] = value;
-  };
-  set(Count.ACCEPTED, counts.handled + counts.expired + deadLettered);
-  set(Count.HANDLED, counts.handled);
-  set(Count.EXPIRED, counts.expired);
-  set(Count.DEAD_LETTERED, deadLettered);
-  set(Count.SENT, counts.sent - carried);
-  set(Count.CONFLICTS, counts.conflicts);
-  set(Count.RESTARTS, counts.restarts);
-  set(Count.REDELIVERED, counts.redelivered);
-  set(Count.HEARTBEATS, counts.heartbeats);
+  const accepted = counts.handled + counts.expired + deadLettered;
+  const restored = { ...counts, accepted, deadLettered, sent: counts.sent - carried, inFlight: 0 };
+  for (const [name, counter] of Object.entries(COUNTERS))
+    doubles[CONTROL_COUNTS_F64 + counter] = restored[name as keyof CutCounts];
 }

@@ -35,7 +35,7 @@ export class FreezeBarrier implements FreezeGate {
   #kept = false;
   /** The lanes hold frames that do not fit in custody. */
   #hasUndrainedFrames = false;
-  #waiting: Continuation[] = [];
+  readonly #waiting: Continuation[] = [];
 
   constructor(
     thread: ThreadContext,
@@ -125,9 +125,7 @@ export class FreezeBarrier implements FreezeGate {
     this.#outbox.unsent.releaseHeld(pausedMs);
     Atomics.store(view.control, CONTROL_QUIET, 0);
     Atomics.store(view.control, CONTROL_FROZEN, 0);
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const continuation of waiting) continuation();
+    for (const continuation of this.#waiting.splice(0)) continuation();
   }
 
   #shiftMessages(pausedMs: number): void {

@@ -32,6 +32,7 @@ import {
   Command,
   ThreadState,
 } from "../../mailbox/layout.ts";
+import { pauseOn } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
 import { type MainState, takeCut } from "./cut-capture.ts";
@@ -433,7 +434,7 @@ export class Freezer {
 
   /** Waits one polling interval. */
   #waitOneTick(): Promise<void> {
-    return new Promise((resolve) => void this.#ports.later(1, resolve));
+    return pauseOn(this.#ports.later, 1);
   }
 
   /** With all workers paused, waits until each has taken in what the others sent, as far as capacity allows. */

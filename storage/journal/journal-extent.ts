@@ -2,6 +2,7 @@
  * Records the journal's extent in a separate file. A journal that has lost its end looks exactly like one with a torn
  * write, so only a separate record can tell the two apart.
  */
+
 import {
   closeSync,
   constants,
@@ -13,6 +14,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
+import { attempt, parseJson } from "../../coordination/primitives/values.ts";
 import { syncDirectory } from "../../platform/files/atomic-write.ts";
 import { JOURNAL_DIRECTORY } from "./journal-files.ts";
 import { type ReadJournal, segmentName } from "./journal-segments.ts";
@@ -93,14 +95,10 @@ export class ExtentFile {
 
   /** Undefined when there is no record, or a full disk left it incomplete. */
   #read(): (JournalExtent & { readonly id: number }) | undefined {
-    try {
-      const { id, first, last, bytes } = JSON.parse(readFileSync(this.#path, "utf8"));
-      return [id, first, last, bytes].every(Number.isSafeInteger)
-        ? { id, first, last, bytes }
-        : undefined;
-    } catch {
-      return undefined;
-    }
+    const text = attempt(() => readFileSync(this.#path, "utf8"), "");
+    const { id, first, last, bytes } = Object(parseJson(text));
+    const isWhole = [id, first, last, bytes].every(Number.isSafeInteger);
+    return isWhole ? { id, first, last, bytes } : undefined;
   }
 }
 

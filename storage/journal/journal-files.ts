@@ -11,6 +11,7 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { replaceFile, syncDirectory } from "../../platform/files/atomic-write.ts";
 
 /** The journal's subdirectory in a data directory. */
@@ -69,12 +70,8 @@ export function openJournalFiles(directory: string): JournalFolder {
 }
 
 function readPart(path: string, offset: number, length: number): Uint8Array | undefined {
-  let file: number;
-  try {
-    file = openSync(path, "r");
-  } catch {
-    return undefined;
-  }
+  const file = attempt(() => openSync(path, "r"));
+  if (file === undefined) return undefined;
   try {
     const bytes = new Uint8Array(length);
     return bytes.subarray(0, readSync(file, bytes, 0, length, offset));

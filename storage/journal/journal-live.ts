@@ -47,14 +47,10 @@ export class LiveEntries<Value> {
 
   /** Rebuilds an instance from parts that were cloned between threads. */
   static of<Value>(parts: LiveParts<Value>): LiveEntries<Value> {
-    const live = new LiveEntries<Value>();
-    for (const [agent, value] of parts.states) live.states.set(agent, value);
-    for (const [origin, messages] of parts.messages)
-      live.messages.set(origin, SequenceMap.of(messages));
-    for (const [origin, letters] of parts.letters) live.letters.set(origin, letters);
-    for (const [operation, standing] of parts.operations) live.operations.set(operation, standing);
-    for (const [origin, turns] of parts.sends) live.sends.set(origin, turns);
-    return live;
+    const messages = new Map(
+      Array.from(parts.messages, ([key, map]) => [key, SequenceMap.of(map)]),
+    );
+    return Object.assign(new LiveEntries<Value>(), parts, { messages });
   }
 
   /** Applies the entry at `word`; `keep` returns the value to store for it. */

@@ -18,6 +18,7 @@ import {
 } from "../../mailbox/journal-entry.ts";
 import { broughtNameAt } from "../../mailbox/origin-id.ts";
 import type { Shape } from "../../mailbox/values/shapes.ts";
+import { countsOfHeld } from "../freeze/cut-counts.ts";
 import { withChildRows } from "../freeze/cut-rows.ts";
 import { FinishedMessages } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
@@ -98,7 +99,8 @@ export function recoverJournal(files: JournalReader, isForStart = false): Recove
   return { read, live, mesh, shapes, epoch, stopped, finished };
 }
 
-function textOf({ words, bytes }: EntryMemory, word: number): string {
+/** The text of a RUN or SHAPES entry. */
+export function textOf({ words, bytes }: EntryMemory, word: number): string {
   const from = (word + ENTRY_DATA) * 4;
   return new TextDecoder().decode(bytes.subarray(from, from + words[word + ENTRY_SUBJECT]));
 }
@@ -160,7 +162,6 @@ export function cutOfJournal(
         ? message
         : { ...message, sender, leftMs };
     });
-  const held = messages.length;
   return withChildRows({
     version: CUT_VERSION,
     takenMs: nowMs,
@@ -179,18 +180,7 @@ export function cutOfJournal(
     registry: { rows, columns: {} },
     arrivals: { kind: predictor, shares: [] },
     routes: [],
-    counts: {
-      sent: held,
-      accepted: held,
-      handled: 0,
-      expired: 0,
-      deadLettered: 0,
-      inFlight: held,
-      conflicts: 0,
-      restarts: 0,
-      redelivered: 0,
-      heartbeats: 0,
-    },
+    counts: countsOfHeld(messages.length),
   });
 }
 

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { attempt } from "../../coordination/primitives/values.ts";
 import {
   createTopology,
   type TopologySize,
@@ -17,11 +18,7 @@ import { segmentName, segmentNumbers } from "./journal-segments.ts";
 export function sizeOfJournal(dataDir: string): TopologySize | undefined {
   const directory = join(dataDir, JOURNAL_DIRECTORY);
   if (!existsSync(directory)) return undefined;
-  try {
-    return new PopulationFile(directory).size ?? sizeInSegments(directory);
-  } catch {
-    return undefined;
-  }
+  return attempt(() => new PopulationFile(directory).size ?? sizeInSegments(directory));
 }
 
 /** For a mesh without a population file, which had no growth reserve and never changed size. */

@@ -1,4 +1,5 @@
 import { RetryLock, releaseRetryLock, tryRetryLock } from "../../actors/thread/retry-lock.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SEGMENT_BYTES, segmentHeader } from "../../mailbox/journal-batch.ts";
@@ -333,11 +334,8 @@ export class JournalWriter {
     if (file === undefined) return;
     this.#file = undefined;
     this.#segments.push({ number: this.#number, bytes: this.#bytes });
-    try {
-      file.close();
-    } catch {
-      // The file is abandoned anyway.
-    }
+    // It is abandoned even if that fails.
+    attempt(() => file.close());
   }
 
   #releaseRingSpace(): void {

@@ -14,11 +14,13 @@ import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { Shape } from "../../mailbox/values/shapes.ts";
 import type { MessageNames } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
+import type { LiveOperation } from "./journal-live.ts";
 import {
   messageAt,
   messagesOf,
   type RecoveredJournal,
   recoverJournal,
+  textOf,
 } from "./journal-recovery.ts";
 import { readJournal } from "./journal-segments.ts";
 import { NameMap } from "./name-map.ts";
@@ -55,7 +57,7 @@ export class OrphanedJournal {
   /** Throws JournalCorruptError when the files are damaged. */
   constructor(files: JournalReader) {
     this.#journal = recoverJournal(files);
-    this.#codec = codecOf(this.#journal.shapes);
+    this.#codec = PayloadCodec.ofShapes(this.#journal.shapes);
   }
 
   /** See {@link FinishedMessages.between}. */
@@ -84,16 +86,14 @@ export class OrphanedJournal {
     const found: SavedState[] = [];
     for (let agent = from; agent < to; agent++) {
       const state = states.get(agent);
-      if (state !== undefined) found.push([agent, decode(this.#codec, state.value as Uint8Array)]);
+      if (state !== undefined)
+        found.push([agent, this.#codec.decodeBytes(state.value as Uint8Array)]);
     }
     return found;
   }
 
   /** The unfinished operations, encoded, with each agent's outcome so far. */
-  get operations(): readonly {
-    readonly opened: Uint8Array;
-    readonly outcomes: ReadonlyMap<number, number>;
-  }[] {
+  get operations(): readonly LiveOperation<Uint8Array>[] {
     return [...this.#journal.live.operations.values()].map(({ opened, outcomes }) => {
       return { opened: opened.value as Uint8Array, outcomes };
     });
@@ -127,7 +127,7 @@ export class OrphanedJournal {
     isWanted: (message: LaterMessage) => boolean,
   ): UnfinishedMessage[] {
     const { entries, shapes } = this.#readLater(files);
-    const codec = codecOf(shapes);
+    const codec = PayloadCodec.ofShapes(shapes);
     return entries
       .filter(({ message, wasOpen, end }) => {
         const isHandled = end === "handled" || (end === "handed over" && message.hasSent);
@@ -145,12 +145,11 @@ export class OrphanedJournal {
     const noted = new NameMap<number>();
     let shapes = "[]";
     readJournal(files, (memory, word, ordinal) => {
-      const { words, doubles, bytes } = memory;
+      const { words, doubles } = memory;
       const kind = Frame.kind(words, word);
       const subject = words[word + ENTRY_SUBJECT];
       const at = (word + ENTRY_DATA) >>> 1;
-      if (kind === EntryKind.SHAPES)
-        shapes = new TextDecoder().decode(bytes.subarray(at * 8, at * 8 + subject));
+      if (kind === EntryKind.SHAPES) shapes = textOf(memory, word);
       else if (kind === EntryKind.SENT) noted.set(doubles[at], doubles[at + 1], subject + 1);
       else if (kind === EntryKind.ACCEPT) {
         const message = messageAt(memory, word);
@@ -198,17 +197,7 @@ function provisionalOf(type: number): LaterMessage["provisional"] {
   return (flags & FrameFlag.NAMED) === 0 ? "turn" : "node";
 }
 
-function codecOf(shapes: readonly Shape[]): PayloadCodec {
-  return new PayloadCodec({ read: () => [...shapes], replace: () => false });
-}
-
 function payloadOf(codec: PayloadCodec, { payload }: CutMessage): unknown {
   if (payload === undefined) return undefined;
-  return "number" in payload ? payload.number : decode(codec, payload.bytes);
-}
-
-function decode(codec: PayloadCodec, bytes: Uint8Array): unknown {
-  const padded = new Uint8Array((bytes.length + 7) & ~7);
-  padded.set(bytes);
-  return codec.decode(new Int32Array(padded.buffer), padded, 0, bytes.length);
+  return "number" in payload ? payload.number : codec.decodeBytes(payload.bytes);
 }

@@ -121,7 +121,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
   #ended = new Set<number>();
   /** Agents whose turn waits for ring space; `#ending` has the turns whose end does. */
   readonly #held = new Set<number>();
-  #ending: (() => void)[] = [];
+  readonly #ending: (() => void)[] = [];
   /** Callbacks registered in the open cycle. */
   #open: Waiting[] = [];
   #waiting: Waiting[] = [];
@@ -528,9 +528,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     if (count === 0 || !this.hasRoom) return 0;
     for (const agent of this.#held) this.#thread.runQueue.push(agent);
     this.#held.clear();
-    const ending = this.#ending;
-    this.#ending = [];
-    for (const then of ending) then();
+    for (const then of this.#ending.splice(0)) then();
     return count;
   }
 
