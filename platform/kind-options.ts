@@ -2,6 +2,7 @@
 
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import type { Secret } from "../api/mesh/agent-api.ts";
+import { isRecord } from "../coordination/primitives/values.ts";
 import type { BackOff } from "./back-off.ts";
 import { maskLogin } from "./logging/mask-login.ts";
 
@@ -33,13 +34,18 @@ export class KindOptions {
       throw new InvalidOptionError(field, unknown, `members among ${known.join(", ")}`);
   }
 
+  /** The error for an option that is not what was `expected`. */
+  invalid(name: string, value: unknown, expected: string): InvalidOptionError {
+    return new InvalidOptionError(`${this.#field}.${name}`, value, expected);
+  }
+
   /** A number from `least` to `most`, defaulting to `standard`. Must be an integer unless `fractions` is set. */
   number(name: string, standard: number, least: number, most: number, fractions = false): number {
     const value = this.#options[name] ?? standard;
     const isOne = typeof value === "number" && (fractions || Number.isInteger(value));
     if (isOne && value >= least && value <= most) return value;
     const expected = `a ${fractions ? "" : "whole "}number from ${least} to ${most}`;
-    throw new InvalidOptionError(`${this.#field}.${name}`, value, expected);
+    throw this.invalid(name, value, expected);
   }
 
   /** Reads `timeoutMs`, `attempts`, `backoffMs` and `maxBackoffMs`. */
@@ -58,21 +64,21 @@ export class KindOptions {
   flag(name: string): boolean {
     const value = this.#options[name] ?? false;
     if (typeof value === "boolean") return value;
-    throw new InvalidOptionError(`${this.#field}.${name}`, value, "true or false");
+    throw this.invalid(name, value, "true or false");
   }
 
   /** One of `words`, the first by default. */
   oneOf<Word extends string>(name: string, words: readonly Word[]): Word {
     const value = this.#options[name] ?? words[0];
     if (words.includes(value as Word)) return value as Word;
-    throw new InvalidOptionError(`${this.#field}.${name}`, value, words.join(" or "));
+    throw this.invalid(name, value, words.join(" or "));
   }
 
   /** A non-empty string; undefined if absent. */
   text(name: string): string | undefined {
     const value = this.#options[name];
     if (value === undefined || (typeof value === "string" && value !== "")) return value;
-    throw new InvalidOptionError(`${this.#field}.${name}`, value, "text that is not empty");
+    throw this.invalid(name, value, "text that is not empty");
   }
 
   /** A secret, given directly or as an environment variable; undefined if absent. */
@@ -83,13 +89,12 @@ export class KindOptions {
   /** An http or https URL; undefined if absent. Errors do not show its login. */
   url(name: string): string | undefined {
     const given = this.#options[name];
-    if (given instanceof URL)
-      throw new InvalidOptionError(`${this.#field}.${name}`, "a URL object", "text: use its href");
+    if (given instanceof URL) throw this.invalid(name, "a URL object", "text: use its href");
     const value = this.text(name);
     if (value === undefined || /^https?:$/.test(protocolOf(filled(value)))) return value;
     const expected =
       "an http or https URL; {address}, {sector}, {cluster}, {agent} may be used as placeholders";
-    throw new InvalidOptionError(`${this.#field}.${name}`, maskLogin(value), expected);
+    throw this.invalid(name, maskLogin(value), expected);
   }
 
   /** Throws InvalidOptionError if the URL `name` has a login although another option sets Authorization. */
@@ -99,14 +104,14 @@ export class KindOptions {
     const { username, password } = new URL(filled(value));
     if (username === "" && password === "") return;
     const expected = "a URL without a login, because another option sets the Authorization header";
-    throw new InvalidOptionError(`${this.#field}.${name}`, maskLogin(value), expected);
+    throw this.invalid(name, maskLogin(value), expected);
   }
 
   /** A required http or https URL. */
   required(name: string): string {
     const value = this.url(name);
     if (value !== undefined) return value;
-    throw new InvalidOptionError(`${this.#field}.${name}`, value, "where to POST");
+    throw this.invalid(name, value, "where to POST");
   }
 
   /** A list of names, such as capabilities. */
@@ -114,7 +119,7 @@ export class KindOptions {
     const value = this.#options[name] ?? standard;
     if (Array.isArray(value) && value.every((one) => typeof one === "string" && one !== ""))
       return value;
-    throw new InvalidOptionError(`${this.#field}.${name}`, value, "a list of names");
+    throw this.invalid(name, value, "a list of names");
   }
 
   /** A list of http or https origins, normalized; empty by default. */
@@ -122,23 +127,18 @@ export class KindOptions {
     return this.names(name, []).map((value) => {
       if (/^https?:$/.test(protocolOf(value))) return new URL(value).origin;
       const expected = "origins such as https://api.example";
-      throw new InvalidOptionError(`${this.#field}.${name}`, maskLogin(value), expected);
+      throw this.invalid(name, maskLogin(value), expected);
     });
   }
 
   /** HTTP headers by lower-case name, with their secrets resolved. Errors do not show their values. */
   headers(name: string): Readonly<Record<string, string>> {
     const value = this.#options[name] ?? {};
-    if (typeof value !== "object" || value === null || Array.isArray(value))
-      throw new InvalidOptionError(
-        `${this.#field}.${name}`,
-        Array.isArray(value) ? "a list" : typeof value,
-        "headers by name",
-      );
+    if (!isRecord(value))
+      throw this.invalid(name, Array.isArray(value) ? "a list" : typeof value, "headers by name");
     return Object.fromEntries(
       Object.entries(value).map(([header, secret]) => {
-        if (!HEADER_NAME.test(header))
-          throw new InvalidOptionError(`${this.#field}.${name}`, header, "valid header names");
+        if (!HEADER_NAME.test(header)) throw this.invalid(name, header, "valid header names");
         const field = `${this.#field}.${name}.${header}`;
         // A secret that was read from a file often ends in a line break.
         const text = readSecret(field, secret)?.trim() ?? "";

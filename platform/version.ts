@@ -1,13 +1,11 @@
 /** Reads the package version. */
+
 import { readFileSync } from "node:fs";
+import { attempt } from "../coordination/primitives/values.ts";
 import { packageUrl } from "./package-files.ts";
 
 /** The version in package.json; "unknown" if that file cannot be read. */
 export function packageVersion(): string {
-  try {
-    const { name, version } = JSON.parse(readFileSync(packageUrl("package.json"), "utf8"));
-    return (name === "mesh-30k" ? version : undefined) ?? "unknown";
-  } catch {
-    return "unknown";
-  }
+  const manifest = attempt(() => JSON.parse(readFileSync(packageUrl("package.json"), "utf8")));
+  return (manifest?.name === "mesh-30k" ? manifest.version : undefined) ?? "unknown";
 }

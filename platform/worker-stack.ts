@@ -1,5 +1,6 @@
 import { Session, url } from "node:inspector";
-import { SerialTasks } from "./promises.ts";
+import { Deferred, SerialTasks } from "./promises.ts";
+import { clearTimeout, setTimeout } from "./real-timers.ts";
 
 /** Time that a thread has to report its stack, ms. */
 const STACK_MS = 1500;
@@ -32,8 +33,17 @@ interface InspectorMessage {
  * the thread is not running JavaScript or has exited. Calls run one at a time, because a session attaches to all
  * threads.
  */
-export function stackOfThread(threadId: number): Promise<readonly string[] | undefined> {
-  return inSession((session) => paused(session, threadId));
+export async function stackOfThread(threadId: number): Promise<readonly string[] | undefined> {
+  const urls = new Map<string, string>();
+  let frames: readonly Frame[] | undefined;
+  await debugThread(threadId, ["Debugger.enable", "Debugger.pause"], ({ method, params }, tell) => {
+    if (method === "Debugger.scriptParsed") urls.set(params?.scriptId ?? "", params?.url ?? "");
+    if (method !== "Debugger.paused") return false;
+    tell("Debugger.resume");
+    frames = params?.callFrames ?? [];
+    return true;
+  });
+  return frames?.slice(0, MAX_CALLS).map((frame) => written(frame, urls));
 }
 
 /** What the watchdog needs to know of a debugger. */
@@ -47,87 +57,59 @@ export interface DebuggerPort {
 /** The inspector of this process. */
 export const systemDebugger: DebuggerPort = {
   isOpen: () => process.features.inspector && url() !== undefined,
-  isPaused: (threadId) => inSession((session) => isPaused(session, threadId)).catch(() => false),
+  isPaused: (threadId) => isPaused(threadId).catch(() => false),
 };
+
+/** A paused thread reports that to every session that enables its debugger, and stays paused when the session ends. */
+async function isPaused(threadId: number): Promise<boolean> {
+  let saidPaused = false;
+  await debugThread(threadId, ["Debugger.enable", "Debugger.disable"], ({ id, method }) => {
+    saidPaused ||= method === "Debugger.paused";
+    return id === 1;
+  });
+  return saidPaused;
+}
 
 const sessions = new SerialTasks();
 
-function inSession<T>(use: (session: Session) => Promise<T>): Promise<T> {
-  return sessions.run(async () => {
+/** Sends commands, with ids from 0, and passes on the thread's messages until `hear` returns true or time is up. */
+function debugThread(
+  threadId: number,
+  commands: readonly string[],
+  hear: (message: InspectorMessage, tell: (method: string) => void) => boolean,
+): Promise<void> {
+  return sessions.run(() => {
     const session = new Session();
     session.connect();
-    try {
-      return await use(session);
-    } finally {
-      session.disconnect();
-    }
-  });
-}
-
-/** A paused thread reports that to every session that enables its debugger, and stays paused when the session ends. */
-function isPaused(session: Session, threadId: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    let saidPaused = false;
-    const end = (): void => {
-      clearTimeout(timer);
-      session.post("NodeWorker.disable", () => resolve(saidPaused));
-    };
-    const timer = setTimeout(end, STACK_MS);
-    session.on("NodeWorker.attachedToWorker", ({ params: { sessionId, workerInfo } }) => {
-      if (workerInfo.title !== `[worker ${threadId}]`) return;
-      for (const [id, method] of ["Debugger.enable", "Debugger.disable"].entries())
-        session.post("NodeWorker.sendMessageToWorker", {
-          sessionId,
-          message: JSON.stringify({ id, method }),
-        });
-    });
-    session.on("NodeWorker.receivedMessageFromWorker", ({ params }) => {
-      const reported = JSON.parse(params.message) as InspectorMessage;
-      if (reported.method === "Debugger.paused") saidPaused = true;
-      if (reported.id === 1) end();
-    });
-    session.post("NodeWorker.enable", { waitForDebuggerOnStart: false });
-  });
-}
-
-function paused(session: Session, threadId: number): Promise<readonly string[] | undefined> {
-  return new Promise((resolve, reject) => {
+    const { promise, resolve, reject } = new Deferred<void>();
     let sessionId = "";
-    const urls = new Map<string, string>();
-    const timer = setTimeout(() => end(undefined), STACK_MS);
-    const tell = (method: string, params: object = {}): void => {
-      const message = JSON.stringify({ id: 1, method, params });
+    let nextId = 0;
+    const tell = (method: string): void => {
+      const message = JSON.stringify({ id: nextId++, method });
       session.post("NodeWorker.sendMessageToWorker", { sessionId, message });
     };
-    const end = (stack: readonly string[] | undefined): void => {
-      clearTimeout(timer);
+    const end = (): void => {
       if (sessionId !== "") tell("Debugger.disable");
-      session.post("NodeWorker.disable", () => resolve(stack));
+      session.post("NodeWorker.disable", () => resolve());
     };
+    const timer = setTimeout(end, STACK_MS);
     session.on("NodeWorker.attachedToWorker", ({ params }) => {
       // `workerId` numbers the attached workers; the real thread id is in the title.
       if (params.workerInfo.title !== `[worker ${threadId}]`) return;
       sessionId = params.sessionId;
-      tell("Debugger.enable");
-      tell("Debugger.pause");
+      for (const command of commands) tell(command);
     });
     session.on("NodeWorker.receivedMessageFromWorker", ({ params }) => {
-      if (params.sessionId !== sessionId) return;
-      const reported = JSON.parse(params.message) as InspectorMessage;
-      if (reported.method === "Debugger.scriptParsed")
-        urls.set(reported.params?.scriptId ?? "", reported.params?.url ?? "");
-      if (reported.method !== "Debugger.paused") return;
-      tell("Debugger.resume");
-      end(
-        (reported.params?.callFrames ?? [])
-          .slice(0, MAX_CALLS)
-          .map((frame) => written(frame, urls)),
-      );
+      if (params.sessionId === sessionId && hear(JSON.parse(params.message), tell)) end();
     });
-    session.post("NodeWorker.enable", { waitForDebuggerOnStart: false }, (error) => {
-      if (error === null) return;
+    session.post(
+      "NodeWorker.enable",
+      { waitForDebuggerOnStart: false },
+      (error) => error && reject(error),
+    );
+    return promise.finally(() => {
       clearTimeout(timer);
-      reject(error);
+      session.disconnect();
     });
   });
 }

@@ -1,4 +1,5 @@
 /** The TLS settings of a PostgreSQL URL, read as libpq and therefore `psql` read them. */
+
 import { existsSync, readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { homedir } from "node:os";
@@ -10,6 +11,7 @@ import {
   type SecureVersion,
 } from "node:tls";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 
 const MODES = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] as const;
 type Mode = (typeof MODES)[number];
@@ -79,10 +81,11 @@ export function takeTls(
     if (value === undefined || known.includes(value as T)) return value as T | undefined;
     throw invalid(name, value, `one of ${known.join(", ")}`);
   };
+  // A container may run under a user id that has no home directory.
   const home =
     process.platform === "win32"
       ? join(env.APPDATA ?? "", "postgresql")
-      : join(env.HOME || homeDirectory(), ".postgresql");
+      : join(env.HOME || attempt(homedir, "/"), ".postgresql");
   const file = (name: Parameter, usual: string): TlsFile => ({
     path: given(name) ?? join(home, usual),
     isRequired: inUrl(name) !== undefined,
@@ -117,15 +120,6 @@ export function takeTls(
   for (const name of [...Object.keys(VARIABLES), "ssl", "sslpassword", "uselibpqcompat"])
     if (url.searchParams.has(name)) url.searchParams.delete(name);
   return tls;
-}
-
-/** A container may run under a user id that has no home directory. */
-function homeDirectory(): string {
-  try {
-    return homedir();
-  } catch {
-    return "/";
-  }
 }
 
 /** The ways to connect, in the order in which to try them; `false` is without TLS. Throws if a file is unreadable. */

@@ -1,6 +1,8 @@
 import { closeSync, openSync } from "node:fs";
 import { createRequire } from "node:module";
 import { MeshError } from "../../api/actor/errors.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 
 /** A prepared statement with positional parameters. */
 export interface SqliteStatement {
@@ -42,11 +44,7 @@ export function openPrivateSqlite(path: string): SqliteDatabase {
 /** A `prepare` that keeps every statement, so the number of different texts must be bounded. */
 export function cachedPrepare(db: SqliteDatabase): SqliteDatabase["prepare"] {
   const statements = new Map<string, SqliteStatement>();
-  return (text) => {
-    const statement = statements.get(text) ?? db.prepare(text);
-    statements.set(text, statement);
-    return statement;
-  };
+  return (text) => getOrCreate(statements, text, () => db.prepare(text));
 }
 
 /** Runs `write` in a transaction. If that or the commit throws, nothing is written. */
@@ -56,11 +54,8 @@ export function transaction(db: SqliteDatabase, write: () => void): void {
     write();
     db.exec("COMMIT");
   } catch (error) {
-    try {
-      db.exec("ROLLBACK");
-    } catch {
-      // On a full disk SQLite may already have rolled back.
-    }
+    // On a full disk SQLite may already have rolled back.
+    attempt(() => db.exec("ROLLBACK"));
     throw error;
   }
 }
@@ -75,11 +70,9 @@ const OWN_FROM: readonly [number, number] = [22, 13];
 
 /** Whether Node has SQLite or `libsql` is installed. Loads neither. */
 export function hasSqlite(): boolean {
-  try {
-    return nodeHasSqlite() || Boolean(createRequire(import.meta.url).resolve("libsql"));
-  } catch {
-    return false;
-  }
+  return (
+    nodeHasSqlite() || Boolean(attempt(() => createRequire(import.meta.url).resolve("libsql")))
+  );
 }
 
 function nodeHasSqlite(): boolean {

@@ -12,6 +12,7 @@ import {
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { isHolderAlive, type LockHolder, ownLockText, parseLock } from "./lock-holder.ts";
 
 /** Real paths of the locks that this thread holds. */
@@ -36,7 +37,7 @@ export function lockFolder(path: string): FolderLock {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   const key = join(realpathSync(dirname(path)), basename(path));
   if (held.has(key)) throw inUse(path, process.pid);
-  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+  for (let tries = 0; tries < ATTEMPTS; tries++) {
     const file = tryCreate(path);
     if (file !== undefined) return hold(key, file);
     const holder = awaitHolder(path);
@@ -56,11 +57,8 @@ function hold(path: string, file: number): FolderLock {
       if (!isHeld) return;
       isHeld = false;
       held.delete(path);
-      try {
-        rmSync(path, { force: true });
-      } catch {
-        // A disk that has become read-only keeps the file, which is stale from now on.
-      }
+      // A disk that has become read-only keeps the file, which is stale from now on.
+      attempt(() => rmSync(path, { force: true }));
       closeSync(file);
     },
   };

@@ -1,7 +1,10 @@
 /** Lists of bytes that are too large for memory. They are arrays, whose items are read from an open file at each access. */
+
 import { randomUUID } from "node:crypto";
-import { closeSync, openSync, readSync, unlinkSync } from "node:fs";
+import { closeSync, readSync } from "node:fs";
 import { join } from "node:path";
+import { attempt } from "../../coordination/primitives/values.ts";
+import { createScratchFile } from "./scratch-file.ts";
 
 /** Where a chunk is in a file, bytes. */
 export interface FileRange {
@@ -18,14 +21,7 @@ const unused = new FinalizationRegistry<number>(closeSync);
 
 /** Opens a private file that has no name, and so disappears when it is closed. Undefined if the directory takes none. */
 export function openUnnamedFile(directory: string): number | undefined {
-  const path = join(directory, `${randomUUID()}.part`);
-  try {
-    const fd = openSync(path, "wx+", 0o600);
-    unlinkSync(path);
-    return fd;
-  } catch {
-    return undefined;
-  }
+  return attempt(() => createScratchFile(join(directory, `${randomUUID()}.part`), "wx+"));
 }
 
 /**

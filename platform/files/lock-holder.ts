@@ -1,6 +1,8 @@
 /** Whether the process that wrote a lock file still runs. Process ids are reused, so the id alone proves nothing. */
+
 import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, type Stats, statSync } from "node:fs";
+import { attempt } from "../../coordination/primitives/values.ts";
 
 /** Tolerance, ms: `ps` reports start times in seconds, and some file systems round modification times down to 2 s. */
 const CLOCK_SLACK_MS = 2_000;
@@ -52,49 +54,26 @@ export function isHolderAlive(holder: LockHolder): boolean {
 function statusOf(
   pid: number,
 ): { readonly state: string; readonly startTicks: string } | undefined {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-    return { state: fields[0], startTicks: fields[19] };
-  } catch {
-    return undefined;
-  }
+  const stat = attempt(() => readFileSync(`/proc/${pid}/stat`, "utf8"));
+  const fields = stat?.slice(stat.lastIndexOf(")") + 2).split(" ");
+  return fields && { state: fields[0], startTicks: fields[19] };
 }
 
 function bootId(): string {
-  try {
-    return readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-  } catch {
-    return "";
-  }
+  return attempt(() => readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim(), "");
 }
 
 function hasOpen(pid: number, { dev, ino }: Stats): boolean {
-  let descriptors: string[];
-  try {
-    descriptors = readdirSync(`/proc/${pid}/fd`);
-  } catch {
-    return false;
-  }
-  return descriptors.some((descriptor) => {
-    try {
-      const open = statSync(`/proc/${pid}/fd/${descriptor}`);
-      return open.dev === dev && open.ino === ino;
-    } catch {
-      return false;
-    }
+  return attempt(() => readdirSync(`/proc/${pid}/fd`), []).some((descriptor) => {
+    const open = attempt(() => statSync(`/proc/${pid}/fd/${descriptor}`));
+    return open?.dev === dev && open.ino === ino;
   });
 }
 
 /** Where there is no /proc: a process that started after the lock was written did not write it. */
 function startedAfter(pid: number, writtenMs: number): boolean {
-  try {
-    const started = execFileSync("ps", ["-o", "lstart=", "-p", String(pid)], {
-      encoding: "utf8",
-      env: { ...process.env, LC_ALL: "C", TZ: "UTC" },
-    });
-    return Date.parse(`${started.trim()} UTC`) > writtenMs + CLOCK_SLACK_MS;
-  } catch {
-    return false;
-  }
+  const env = { ...process.env, LC_ALL: "C", TZ: "UTC" };
+  const args = ["-o", "lstart=", "-p", String(pid)];
+  const started = attempt(() => execFileSync("ps", args, { encoding: "utf8", env }), "");
+  return Date.parse(`${started.trim()} UTC`) > writtenMs + CLOCK_SLACK_MS;
 }

@@ -5,8 +5,8 @@ import type { OverflowFile } from "../../mailbox/overflow-space.ts";
  * Creates a file without a name and returns its descriptor, which every thread of the process can use. The system frees
  * its space when it is closed, also after a crash. Throws the file system's errors.
  */
-export function createScratchFile(path: string): number {
-  const descriptor = openSync(path, "w+", 0o600);
+export function createScratchFile(path: string, flags = "w+"): number {
+  const descriptor = openSync(path, flags, 0o600);
   rmSync(path);
   return descriptor;
 }

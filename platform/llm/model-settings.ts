@@ -1,6 +1,5 @@
 /** Validates the options of a language model. */
 
-import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
 import { isRecord } from "../../coordination/primitives/values.ts";
 import type { BackOff } from "../back-off.ts";
@@ -66,12 +65,12 @@ const NOT_IN_REQUEST = ["model", "messages", "prompt", "system", "maxTokens", ..
 /** Reads {@link LlmAgentOptions}. Throws InvalidOptionError, which names the option as a member of `field`. */
 export function readModelSettings(field: string, options: unknown): ModelSettings {
   const read = new KindOptions(field, options, MEMBERS);
-  const endpoint = readEndpoint(field, read);
+  const endpoint = readEndpoint(read);
   const defaults = endpoint.api === "responses" ? RESPONSES_DEFAULTS : {};
   return {
     endpoint,
-    chat: readChat(field, read, defaults),
-    ...readBudget(field, read),
+    chat: readChat(read, defaults),
+    ...readBudget(read),
     ...("include" in defaults && { optional: ["include"] }),
     timeoutMs: optionalNumber(read, "timeoutMs", 1, HOUR_MS),
     maxResponseBytes: optionalNumber(read, "maxResponseBytes", 1, 67_108_864),
@@ -84,14 +83,13 @@ export function readModelSettings(field: string, options: unknown): ModelSetting
   };
 }
 
-function readEndpoint(field: string, read: KindOptions): Endpoint {
+function readEndpoint(read: KindOptions): Endpoint {
   const given = read.url("url");
-  if (given === undefined)
-    throw new InvalidOptionError(`${field}.url`, given, "the base URL of an API");
+  if (given === undefined) throw read.invalid("url", given, "the base URL of an API");
   const key = read.secret("apiKey")?.trim();
   // Checked here, because the error of `Headers` would quote the key.
   if (key !== undefined && !/^[\x20-\x7e\x80-\xff]+$/.test(key))
-    throw new InvalidOptionError(`${field}.apiKey`, "other characters", "one line of Latin-1 text");
+    throw read.invalid("apiKey", "other characters", "one line of Latin-1 text");
   const own = read.headers("headers");
   read.oneLogin("url", key !== undefined || "authorization" in own);
   const { url, headers: login } = splitLogin(given);
@@ -113,9 +111,9 @@ function readEndpoint(field: string, read: KindOptions): Endpoint {
   };
 }
 
-function readChat(field: string, read: KindOptions, defaults: Fields): ChatDefaults {
+function readChat(read: KindOptions, defaults: Fields): ChatDefaults {
   const model = read.text("model");
-  if (model === undefined) throw new InvalidOptionError(`${field}.model`, model, "a model");
+  if (model === undefined) throw read.invalid("model", model, "a model");
   const price = read.within("price", ["input", "output"]);
   const dollars = (name: string): number =>
     (price?.number(name, 0, 0, 1e6, true) ?? 0) * NANO_USD_PER_TOKEN;
@@ -125,7 +123,7 @@ function readChat(field: string, read: KindOptions, defaults: Fields): ChatDefau
     system: read.text("system"),
     fields: {
       ...defaults,
-      ...readRequest(field, read),
+      ...readRequest(read),
       ...(temperature !== undefined && { temperature }),
     },
     maxTokens: optionalNumber(read, "maxTokens", 1, MAX_TOKENS),
@@ -137,22 +135,21 @@ function readChat(field: string, read: KindOptions, defaults: Fields): ChatDefau
   try {
     chatRequest("", chat);
   } catch (error) {
-    throw new InvalidOptionError(`${field}.request`, (error as Error).message, "valid JSON fields");
+    throw read.invalid("request", (error as Error).message, "valid JSON fields");
   }
   return chat;
 }
 
-function readRequest(field: string, read: KindOptions): Fields {
+function readRequest(read: KindOptions): Fields {
   const request = read.raw("request") ?? {};
-  if (!isRecord(request))
-    throw new InvalidOptionError(`${field}.request`, request, "request fields by name");
+  if (!isRecord(request)) throw read.invalid("request", request, "request fields by name");
   const taken = NOT_IN_REQUEST.find((name) => name in request);
   if (taken === undefined) return request;
   const expected = "no field that the message or the options model, system and maxTokens set";
-  throw new InvalidOptionError(`${field}.request`, taken, expected);
+  throw read.invalid("request", taken, expected);
 }
 
-function readBudget(field: string, read: KindOptions): Pick<ModelSettings, "limits" | "period"> {
+function readBudget(read: KindOptions): Pick<ModelSettings, "limits" | "period"> {
   const { input, output } = fieldsOf(read.raw("price"));
   const budget = read.within("budget", ["mesh", "sector", "cluster", "period"]);
   const limitOf = (tier: string): Limits["mesh"] => {
@@ -161,7 +158,7 @@ function readBudget(field: string, read: KindOptions): Pick<ModelSettings, "limi
     const usd = optionalNumber(limit, "usd", 0, 1e9, true);
     if (usd !== undefined && (input ?? output) === undefined) {
       const expected = `{ input, output } in dollars per million tokens, which budget.${tier}.usd needs`;
-      throw new InvalidOptionError(`${field}.price`, undefined, expected);
+      throw read.invalid("price", undefined, expected);
     }
     return {
       nanoUsd: usd === undefined ? undefined : usd * NANO_USD,

@@ -1,8 +1,10 @@
 /** A thread's log: NDJSON, or human-readable lines when it is written to a terminal. */
+
 import { createRequire } from "node:module";
 import { isatty } from "node:tty";
 import { describeError, type ErrorDetails, formatError } from "../../api/actor/error-details.ts";
 import type { Log } from "../../api/actor/ports.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { LogDestination } from "./log-destination.ts";
 import { RecentLog } from "./recent-log.ts";
 import { harmlessJson } from "./terminal-safe-json.ts";
@@ -53,11 +55,8 @@ export function createLog(options: LogOptions): Log {
   const destination = new LogDestination(file);
   let opened: Log | undefined;
   const open = (): Log | undefined => {
-    try {
-      opened ??= openPino(options, destination);
-    } catch {
-      // The next line retries.
-    }
+    // If that fails, the next line retries.
+    opened ??= attempt(() => openPino(options, destination));
     return opened;
   };
   setTimeout(open, LOAD_AFTER_MS).unref();

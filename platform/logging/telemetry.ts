@@ -3,7 +3,7 @@
  * registrations under a global symbol, and that symbol is checked once.
  */
 
-import type { Attributes, Context, Span, SpanKind, TimeInput } from "@opentelemetry/api";
+import type { Attributes, Context, Span, TimeInput } from "@opentelemetry/api";
 import { describeError } from "../../api/actor/error-details.ts";
 
 export type { Attributes, Context, Span } from "@opentelemetry/api";
@@ -87,10 +87,10 @@ export class Telemetry {
   }
 
   /** Begins a span in a context, by default the active one. */
-  begin({ name, role, attributes, startMs }: SpanStart, parent?: Context): Span {
-    const { trace, context } = this.#api;
+  begin({ name, role = "internal", attributes, startMs }: SpanStart, parent?: Context): Span {
+    const { trace, context, SpanKind } = this.#api;
     const options = {
-      kind: this.#kindOf(role),
+      kind: SpanKind[role.toUpperCase() as Uppercase<SpanRole>],
       ...(attributes !== undefined && { attributes }),
       ...(startMs !== undefined && { startTime: timeOf(startMs) }),
     };
@@ -162,22 +162,6 @@ export class Telemetry {
   /** Adds an event to a span, unless `atMs` is undefined. */
   event(span: Span, name: string, atMs: number | undefined): void {
     if (atMs !== undefined) span.addEvent(name, timeOf(atMs));
-  }
-
-  #kindOf(role: SpanRole = "internal"): SpanKind {
-    const { SpanKind } = this.#api;
-    switch (role) {
-      case "internal":
-        return SpanKind.INTERNAL;
-      case "server":
-        return SpanKind.SERVER;
-      case "client":
-        return SpanKind.CLIENT;
-      case "producer":
-        return SpanKind.PRODUCER;
-      case "consumer":
-        return SpanKind.CONSUMER;
-    }
   }
 }
 

@@ -1,9 +1,11 @@
 /** Helpers that add the source location to errors from loading users' modules. */
+
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
 import { runInNewContext } from "node:vm";
 import { thrownMessage } from "../../api/actor/error-details.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 
 const MAX_MESSAGE = 2000;
 /** File name of the script that {@link addSourceLine} runs. */
@@ -82,18 +84,10 @@ function importOf(message: string): string | undefined {
 }
 
 function stackOf(error: unknown): string {
-  try {
-    const { stack } = error as Error;
-    return typeof stack === "string" ? stack : "";
-  } catch {
-    return "";
-  }
+  const stack = attempt(() => (error as Error).stack);
+  return typeof stack === "string" ? stack : "";
 }
 
 function pathOf(place: string): string {
-  try {
-    return fileURLToPath(place);
-  } catch {
-    return place;
-  }
+  return attempt(() => fileURLToPath(place), place);
 }

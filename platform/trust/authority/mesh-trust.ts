@@ -1,7 +1,6 @@
-import type { TokenRequest } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Log } from "../../../api/actor/ports.ts";
-import type { ReadToken, TrustStatus } from "../../../api/services/trust-api.ts";
+import type { TrustStatus } from "../../../api/services/trust-api.ts";
 import {
   EVIDENCE_FORMAT,
   type Evidence,
@@ -14,7 +13,7 @@ import { type Certificate, readCertificate } from "../crypto/certificate.ts";
 import { LIFETIME_MS } from "../crypto/certificate-chain.ts";
 import { fingerprintOf, issueSession } from "../crypto/identity.ts";
 import { hasKeyOrders } from "../crypto/key-orders.ts";
-import { lastLinkOf, type TrustedToken } from "../crypto/token-chain.ts";
+import { toHex } from "../crypto/signed-head.ts";
 import { certificateOf } from "../keys/identity-file.ts";
 import { type KeyEnvironment, keyPaths, keysVersion } from "../keys/key-files.ts";
 import type { KeyStore } from "../keys/key-store.ts";
@@ -43,7 +42,7 @@ import {
   SessionIssuer,
   type SessionSigner,
 } from "./session-issuer.ts";
-import { type PassOnRequest, TokenIssuer } from "./token-issuer.ts";
+import { TokenIssuer } from "./token-issuer.ts";
 
 /** How often main polls the evidence tap while it waits for a message, ms. */
 const POLL_MS = 5;
@@ -92,7 +91,7 @@ export class MeshTrust {
   readonly #kept: boolean;
   readonly #tap: EvidenceTap;
   readonly #open = new Map<number, Open>();
-  readonly #tokens: TokenIssuer;
+  readonly tokens: TokenIssuer;
   /** Signs this node's messages to other nodes and verifies theirs. */
   readonly nodes: NodeTrust;
   readonly #revoked: RevokedRows;
@@ -100,7 +99,6 @@ export class MeshTrust {
   readonly #root: PassingRoot | undefined;
   #conductorMs: number;
   readonly #accused: ForgeryDetector;
-  #checks: TokenChecks | undefined;
   readonly #sealKeys = new SealKeys();
   /** The key store cached for tokens, and the version of its files when it was read. */
   #keyStore: KeyStore | undefined;
@@ -120,11 +118,6 @@ export class MeshTrust {
   constructor(options: MeshTrustOptions) {
     const { level, topology, threads, dataDir } = options;
     this.#options = options;
-    this.#tokens = new TokenIssuer(
-      topology,
-      () => this.#granting(),
-      (token, nowMs) => this.#verify(token, nowMs),
-    );
     const { rows } = topology;
     const memory = new SharedArrayBuffer(TrustMemory.bytes(threads, rows));
     this.#memory = new TrustMemory(memory, threads, rows);
@@ -139,6 +132,11 @@ export class MeshTrust {
     const tap = new SharedArrayBuffer(EvidenceTap.bytes);
     this.#tap = new EvidenceTap(tap);
     this.plan = { level, meshId: conductor.meshId, root: conductor.chain[0], memory, tap };
+    this.tokens = new TokenIssuer(
+      topology,
+      () => this.#granting(),
+      new TokenChecks(this.plan, this.#memory),
+    );
     this.#sessionIssuer = new SessionIssuer(this.#memory, conductor);
     this.#revoked = new RevokedRows(this.#memory, topology.agents, topology.agentsPerSector);
     const currentConductor = (): SessionSigner => this.#sessionIssuer.conductor;
@@ -201,14 +199,10 @@ export class MeshTrust {
     try {
       const store = this.#store();
       const rows = store.due(nowMs);
-      if (rows !== undefined)
-        await store.renew(
-          rows,
-          (made, total) => {
-            this.#rotation = { made, total };
-          },
-          nowMs,
-        );
+      const progress = (made: number, total: number): void => {
+        this.#rotation = { made, total };
+      };
+      if (rows !== undefined) await store.renew(rows, progress, nowMs);
       this.refresh(nowMs, hand);
       this.#rotationError = undefined;
       if (rows === undefined) return null;
@@ -273,40 +267,6 @@ export class MeshTrust {
         hand(thread, this.open(thread, epoch, nowMs));
   }
 
-  /** Issues a token to an agent; see `Trust.grant`. */
-  grant(tokenRequest: TokenRequest, nowMs: number): Uint8Array {
-    return this.#tokens.grant(tokenRequest, nowMs);
-  }
-
-  /** Delegates a token at the request of an agent on some thread. */
-  delegateToken(
-    request: PassOnRequest,
-    isOnThread: (row: number) => boolean,
-    nowMs: number,
-  ): Uint8Array {
-    return this.#tokens.delegateToken(request, isOnThread, nowMs);
-  }
-
-  /** Delegates part of a token on behalf of its holder. Main has the keys of all agents. */
-  narrow(token: Uint8Array, tokenRequest: TokenRequest, nowMs: number): Uint8Array {
-    const holder = lastLinkOf(token)?.holderRow ?? -1;
-    return this.#tokens.delegateToken(
-      { kind: "pass-on", holder, token, tokenRequest },
-      () => true,
-      nowMs,
-    );
-  }
-
-  /** See `Trust.read`. */
-  read(token: Uint8Array, nowMs: number): ReadToken {
-    return this.#tokens.read(token, this.#verify(token, nowMs));
-  }
-
-  #verify(token: Uint8Array, nowMs: number): TrustedToken | string {
-    this.#checks ??= new TokenChecks(this.plan, this.#memory);
-    return this.#checks.verify(token, nowMs);
-  }
-
   #granting(): KeyStore {
     if (!this.#kept)
       throw new MeshError(
@@ -354,12 +314,12 @@ export class MeshTrust {
     const sender = Frame.source(new Int32Array(frame.slice(0, FRAME_BYTES).buffer), 0);
     return {
       format: EVIDENCE_FORMAT,
-      frame: hexOf(frame),
-      header: hexOf(header),
+      frame: toHex(frame),
+      header: toHex(header),
       index,
-      proof: levels.map(hexOf),
+      proof: levels.map(toHex),
       lane: { target, urgent },
-      session: [this.plan.root, ...posted].map(hexOf),
+      session: [this.plan.root, ...posted].map(toHex),
       ...this.#identityOf(sender, readCertificate(posted[1]) as Certificate),
     };
   }
@@ -375,8 +335,8 @@ export class MeshTrust {
     const issue = { meshId, serial, nowMs: notBeforeMs, notAfterMs, thread, epoch, ...rows };
     const delegation = issueSession(publicKey, store.agentSigner(sender), issue);
     return {
-      identity: [...store.chainOf(sender), delegation].map(hexOf),
-      revoked: hexOf(store.revokedBytes),
+      identity: [...store.chainOf(sender), delegation].map(toHex),
+      revoked: toHex(store.revokedBytes),
     };
   }
 
@@ -385,7 +345,7 @@ export class MeshTrust {
     const refused = REFUSALS.map((reason, i) => [reason, this.#sum(COUNT_REFUSED + i)] as const);
     return {
       level,
-      meshId: Buffer.from(meshId).toString("hex"),
+      meshId: toHex(meshId),
       root: fingerprintOf((readCertificate(root) as Certificate).publicKey),
       kept: this.#kept,
       ...(this.#kept && { nextRotationMs: this.#nextRotationMs, endMs: this.#endMs }),
@@ -435,8 +395,4 @@ export class MeshTrust {
 
 function conductorOf(store: KeyStore): SessionSigner {
   return { meshId: store.identities.meshId, ...store.conductor() };
-}
-
-function hexOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString("hex");
 }

@@ -1,8 +1,7 @@
-import { type Certificate, readCertificate } from "../crypto/certificate.ts";
-import { type ChainFault, checkChain } from "../crypto/certificate-chain.ts";
+import { readCertificate } from "../crypto/certificate.ts";
+import { checkUnderRoot } from "../crypto/certificate-chain.ts";
 import { ALL_ROWS, issueSession, signerOf } from "../crypto/identity.ts";
 import { nativeSignatures } from "../crypto/native-signatures.ts";
-import { NOTHING_REVOKED } from "../crypto/revocation.ts";
 import type { Verifier } from "../crypto/signatures.ts";
 import type { WordKey } from "../crypto/signed-message.ts";
 import { randomSecret } from "../keys/sealed-file.ts";
@@ -88,15 +87,10 @@ export class NodeTrust {
     const { kind, thread, notBeforeMs, notAfterMs } = last;
     // A worker's session comes from the same conductor, but is valid only on lanes.
     if (lasting ? kind !== "conductor" : kind !== "session" || thread !== 0) return "certificate";
-    const chain = checkChain([this.#plan.root, ...certificates], {
-      signatures: nativeSignatures,
-      meshId: this.meshId,
-      rootKey: (readCertificate(this.#plan.root) as Certificate).publicKey,
-      nowMs: Math.max(nowMs, Math.min(notBeforeMs, nowMs + CLOCKS_APART_MS)),
-      revoked: NOTHING_REVOKED,
-    });
+    const atMs = Math.max(nowMs, Math.min(notBeforeMs, nowMs + CLOCKS_APART_MS));
+    const chain = checkUnderRoot(this.#plan, certificates, atMs);
     if (typeof chain !== "string") return { verifier: chain.verifier, notAfterMs };
-    return TIMES.has(chain) ? "expired" : "certificate";
+    return chain === "expired" || chain === "not-yet" ? "expired" : "certificate";
   }
 
   /** Counts a node message as signed, verified or rejected. The counters are shared with main's lanes. */
@@ -110,5 +104,3 @@ export class NodeTrust {
     this.#memory.counts[place]++;
   }
 }
-
-const TIMES: ReadonlySet<ChainFault> = new Set<ChainFault>(["expired", "not-yet"]);

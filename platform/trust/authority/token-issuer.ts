@@ -17,10 +17,10 @@ import {
   lastLinkOf,
   renewToken,
   type TokenGrant,
-  type TrustedToken,
 } from "../crypto/token-chain.ts";
 import { certificateOf } from "../keys/identity-file.ts";
 import type { KeyStore } from "../keys/key-store.ts";
+import type { TokenChecks } from "../lanes/token-checks.ts";
 
 const DEFAULT_TTL_MS = 5 * 60_000;
 
@@ -33,20 +33,17 @@ export interface PassOnRequest {
   readonly tokenRequest: TokenRequest;
 }
 
-/** Returns what a token grants at a given time, or why it is invalid. */
-type VerifyToken = (token: Uint8Array, nowMs: number) => TrustedToken | string;
-
 /** Issues tokens on the main thread with the key store's keys, and signs delegations on behalf of agents. */
 export class TokenIssuer {
   readonly #topology: Topology;
   readonly #store: () => KeyStore;
-  readonly #verify: VerifyToken;
+  readonly #checks: TokenChecks;
   #lastSerial = 0;
 
-  constructor(topology: Topology, store: () => KeyStore, verify: VerifyToken) {
+  constructor(topology: Topology, store: () => KeyStore, checks: TokenChecks) {
     this.#topology = topology;
     this.#store = store;
-    this.#verify = verify;
+    this.#checks = checks;
   }
 
   /** Issues a token, signed by the audience's sector, or by the root if the audience spans several sectors. */
@@ -72,13 +69,9 @@ export class TokenIssuer {
   ): Uint8Array {
     const { holder, token, tokenRequest } = request;
     const held = lastLinkOf(token);
-    if (held === undefined)
-      throw new MeshError("MESH_TOKEN", "token: expected a token, got other bytes");
+    if (held === undefined) throw tokenError("expected a token, got other bytes");
     if (!isOnThread(holder) || held.holderRow !== holder)
-      throw new MeshError(
-        "MESH_TOKEN",
-        "token: expected one that this agent holds, got another agent's",
-      );
+      throw tokenError("expected one that this agent holds, got another agent's");
     const store = this.#store();
     const { publicKey } = certificateOf(store.identities.agents[holder]);
     const isOurs = Buffer.compare(publicKey, held.holderKey) === 0;
@@ -90,22 +83,17 @@ export class TokenIssuer {
     const ttlMs = ttlOf(tokenRequest);
     const notAfterMs =
       ttlMs === undefined ? held.notAfterMs : Math.min(held.notAfterMs, notBeforeMs + ttlMs);
-    if (notAfterMs <= notBeforeMs) throw new MeshError("MESH_TOKEN", "token: expired");
+    if (notAfterMs <= notBeforeMs) throw tokenError("expired");
     const { from, to } = rows;
-    const grant = {
-      ...this.#grantOf(store, tokenRequest, nowMs),
-      from,
-      to,
-      notBeforeMs,
-      notAfterMs,
-    };
+    const limits = { from, to, notBeforeMs, notAfterMs };
+    const grant = { ...this.#grantOf(store, tokenRequest, nowMs), ...limits };
     const next = attenuateToken(signable, grant, signerOf(holder));
     if (typeof next !== "string") return next;
     const why =
       next === "depth"
         ? `already delegated ${MAX_TOKEN_LINKS - 1} times, which is the limit`
         : next;
-    throw new MeshError("MESH_TOKEN", `token: ${why}`);
+    throw tokenError(why);
   }
 
   /** Re-signs a token whose keys predate a rotation, or come from a node that rotates its own copy of the store. */
@@ -115,15 +103,22 @@ export class TokenIssuer {
     signerOf: (row: number) => Signer,
     nowMs: number,
   ): Uint8Array {
-    const found = this.#verify(token, nowMs);
-    if (typeof found === "string") throw new MeshError("MESH_TOKEN", `token: ${found}`);
+    const found = this.#checks.verify(token, nowMs);
+    if (typeof found === "string") throw tokenError(found);
     const renewed = renewToken(token, store.granter(found.issuer), signerOf);
     if (typeof renewed !== "string") return renewed;
-    throw new MeshError("MESH_TOKEN", `token: ${renewed}`);
+    throw tokenError(renewed);
   }
 
-  /** Describes a token, given the result of verifying it. */
-  read(token: Uint8Array, found: TrustedToken | string): ReadToken {
+  /** Delegates part of a token on behalf of its holder. Main has the keys of all agents. */
+  narrow(token: Uint8Array, tokenRequest: TokenRequest, nowMs: number): Uint8Array {
+    const holder = lastLinkOf(token)?.holderRow ?? -1;
+    return this.delegateToken({ kind: "pass-on", holder, token, tokenRequest }, () => true, nowMs);
+  }
+
+  /** See `Trust.read`. */
+  read(token: Uint8Array, nowMs: number): ReadToken {
+    const found = this.#checks.verify(token, nowMs);
     const claims = typeof found === "string" ? lastLinkOf(token) : found;
     if (claims === undefined)
       return {
@@ -168,10 +163,7 @@ export class TokenIssuer {
       throw new InvalidOptionError("capabilities", capabilities, "1 to 64 names");
     // Otherwise the token would become valid with the agent's next keys.
     if (store.stateOf(row, nowMs).state === "revoked")
-      throw new MeshError(
-        "MESH_TOKEN",
-        `token: the keys of ${addressOf(this.#topology, row)} are revoked`,
-      );
+      throw tokenError(`the keys of ${addressOf(this.#topology, row)} are revoked`);
     const { publicKey } = certificateOf(store.identities.agents[row]);
     this.#lastSerial = Math.max(this.#lastSerial + 1, Math.floor(nowMs));
     const { meshId } = store.identities;
@@ -183,6 +175,10 @@ export class TokenIssuer {
     if (rows !== undefined) return rows;
     throw new InvalidOptionError("audience", audience, "`all`, or a sector, a cluster or an agent");
   }
+}
+
+function tokenError(why: string): MeshError {
+  return new MeshError("MESH_TOKEN", `token: ${why}`);
 }
 
 function ttlOf({ ttlMs }: TokenRequest): number | undefined {

@@ -49,9 +49,9 @@ export class TrustService {
     this.trust = {
       status: () => trust.status(),
       refresh: () => trust.refresh(clock.nowMs(), hand),
-      grant: (tokenRequest) => trust.grant(tokenRequest, clock.nowMs()),
-      narrow: (token, tokenRequest) => trust.narrow(token, tokenRequest, clock.nowMs()),
-      read: (token) => trust.read(token, clock.nowMs()),
+      grant: (tokenRequest) => trust.tokens.grant(tokenRequest, clock.nowMs()),
+      narrow: (token, tokenRequest) => trust.tokens.narrow(token, tokenRequest, clock.nowMs()),
+      read: (token) => trust.tokens.read(token, clock.nowMs()),
       evidence: (address, { withinMs = 10_000 } = {}) =>
         trust.evidence(ports.ref(address), withinMs, () => clock.nowMs()),
     };
@@ -94,6 +94,6 @@ export class TrustService {
   /** Delegates a token at the request of an agent on `thread`. */
   delegateToken(thread: number, request: PassOnRequest): Uint8Array {
     const isOnThread = (row: number): boolean => this.#ports.threadOf(row) === thread;
-    return this.#trust.delegateToken(request, isOnThread, this.#ports.clock.nowMs());
+    return this.#trust.tokens.delegateToken(request, isOnThread, this.#ports.clock.nowMs());
   }
 }

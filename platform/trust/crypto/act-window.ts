@@ -1,3 +1,5 @@
+import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
+
 /** Most entries in a window. Beyond this, the oldest is dropped early. */
 const MAX_ENTRIES = 1024;
 
@@ -12,9 +14,7 @@ export class ActWindow {
 
   /** Sets the weight of key `what`. Entries stay in time order, so that pruning finds the oldest first. */
   put(what: string, weight: number, atMs: number): void {
-    this.#entries.delete(what);
-    this.#entries.set(what, { atMs, weight });
-    if (this.#entries.size > MAX_ENTRIES) this.drop(this.#entries.keys().next().value as string);
+    setNewest(this.#entries, what, { atMs, weight }, MAX_ENTRIES);
   }
 
   drop(what: string): void {

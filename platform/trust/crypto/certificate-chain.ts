@@ -5,7 +5,8 @@ import {
   keyIdOf,
   readCertificate,
 } from "./certificate.ts";
-import { isRevoked, type RevocationList } from "./revocation.ts";
+import { nativeSignatures } from "./native-signatures.ts";
+import { isRevoked, NOTHING_REVOKED, type RevocationList } from "./revocation.ts";
 import type { Signatures, Verifier } from "./signatures.ts";
 
 const HOUR_MS = 3_600_000;
@@ -95,6 +96,17 @@ export function checkChain(
   return verifyChain(certificates, policy.signatures);
 }
 
+/** {@link checkChain} for certificates under this mesh's own root, whose revocations are tracked by row instead. */
+export function checkUnderRoot(
+  { meshId, root }: { readonly meshId: Uint8Array; readonly root: Uint8Array },
+  certificates: readonly Uint8Array[],
+  nowMs: number,
+): TrustedChain | ChainFault {
+  const rootKey = (readCertificate(root) as Certificate).publicKey;
+  const policy = { signatures: nativeSignatures, meshId, rootKey, nowMs, revoked: NOTHING_REVOKED };
+  return checkChain([root, ...certificates], policy);
+}
+
 function verifyChain(
   certificates: readonly Certificate[],
   { verifier }: Signatures,
@@ -106,11 +118,7 @@ function verifyChain(
     issuer = verifier(certificate.publicKey);
   }
   if (issuer === undefined) return "weak-key";
-  return {
-    certificates,
-    last: certificates[certificates.length - 1],
-    verifier: issuer,
-  };
+  return { certificates, last: certificates[certificates.length - 1], verifier: issuer };
 }
 
 function relationFault(

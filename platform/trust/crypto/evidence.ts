@@ -23,6 +23,8 @@ import {
 } from "../../../mailbox/batch.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
+import type { EntryMemory } from "../../../mailbox/journal-entry.ts";
+import { entryMemory } from "../../../mailbox/journal-entry.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { type ChainFault, checkChain, type TrustedChain } from "./certificate-chain.ts";
 import { leafHash, rootOfProof } from "./hash-tree.ts";
@@ -200,7 +202,7 @@ function speaksFor(delegation: Certificate, session: Certificate, sender: number
 
 function contentOf(
   frame: Uint8Array,
-  { words, doubles }: Words,
+  { words, doubles }: EntryMemory,
 ): Pick<Proven, "payload" | "number" | "payloadSha256"> {
   const flags = Frame.flags(words, 0);
   const sha = (bytes: Uint8Array): string => createHash("sha256").update(bytes).digest("hex");
@@ -211,15 +213,10 @@ function contentOf(
   return { payload: Buffer.from(payload).toString("hex"), payloadSha256: sha(payload) };
 }
 
-interface Words {
-  readonly words: Int32Array;
-  readonly doubles: Float64Array;
-}
-
-function wordsOf(bytes: Uint8Array): Words {
+function wordsOf(bytes: Uint8Array): EntryMemory {
   const padded = new Uint8Array(Math.max(FRAME_BYTES, (bytes.length + 7) & ~7));
   padded.set(bytes);
-  return { words: new Int32Array(padded.buffer), doubles: new Float64Array(padded.buffer) };
+  return entryMemory(padded.buffer);
 }
 
 /** Returns `given` if it has the form of evidence, otherwise undefined. */

@@ -5,6 +5,7 @@ import {
   sign as signWith,
   verify as verifyWith,
 } from "node:crypto";
+import { attempt } from "../../../coordination/primitives/values.ts";
 import {
   checkSeed,
   isWeakKey,
@@ -27,16 +28,7 @@ const keyOfHalf = (seed: Uint8Array): KeyObject => {
 };
 
 /** Node 20 imports a JWK ten times faster than PKCS #8. Newer versions reject a partial JWK but read PKCS #8 fast. */
-const privateKeyOf = takesHalf() ? keyOfHalf : keyOfDocument;
-
-function takesHalf(): boolean {
-  try {
-    keyOfHalf(new Uint8Array(32));
-    return true;
-  } catch {
-    return false;
-  }
-}
+const privateKeyOf = attempt(() => keyOfHalf(new Uint8Array(32))) ? keyOfHalf : keyOfDocument;
 
 /** Node's own Ed25519, for the hot path: about ten times as fast as the portable one. */
 export const nativeSignatures: Signatures = Object.freeze({
@@ -44,41 +36,20 @@ export const nativeSignatures: Signatures = Object.freeze({
   signer(seed: Uint8Array): Signer {
     const key = privateKeyOf(checkSeed(seed));
     const { x } = createPublicKey(key).export({ format: "jwk" });
-    return new NativeSigner(key, new Uint8Array(Buffer.from(x as string, "base64url")));
+    return {
+      publicKey: new Uint8Array(Buffer.from(x as string, "base64url")),
+      sign: (message) => new Uint8Array(signWith(null, message, key)),
+    };
   },
   verifier(publicKey: Uint8Array): Verifier | undefined {
     if (isWeakKey(publicKey)) return undefined;
     // Importing a JWK takes a tenth of the time of a DER document.
     const x = Buffer.from(publicKey).toString("base64url");
     const key = createPublicKey({ key: { kty: "OKP", crv: "Ed25519", x }, format: "jwk" });
-    return new NativeVerifier(key, new Uint8Array(publicKey));
+    return {
+      publicKey: new Uint8Array(publicKey),
+      verify: (message, signature) =>
+        signature.length === SIGNATURE_BYTES && verifyWith(null, message, key, signature),
+    };
   },
 });
-
-class NativeSigner implements Signer {
-  readonly publicKey: Uint8Array;
-  readonly #key: KeyObject;
-
-  constructor(key: KeyObject, publicKey: Uint8Array) {
-    this.#key = key;
-    this.publicKey = publicKey;
-  }
-
-  sign(message: Uint8Array): Uint8Array {
-    return new Uint8Array(signWith(null, message, this.#key));
-  }
-}
-
-class NativeVerifier implements Verifier {
-  readonly publicKey: Uint8Array;
-  readonly #key: KeyObject;
-
-  constructor(key: KeyObject, publicKey: Uint8Array) {
-    this.#key = key;
-    this.publicKey = publicKey;
-  }
-
-  verify(message: Uint8Array, signature: Uint8Array): boolean {
-    return signature.length === SIGNATURE_BYTES && verifyWith(null, message, this.#key, signature);
-  }
-}

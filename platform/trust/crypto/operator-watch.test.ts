@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import type { ActKind, Operator, OperatorAct } from "../../../api/services/trust-types.ts";
-import { OPERATOR_LIMITS, OperatorWatch } from "./operator-watch.ts";
+import { OperatorWatch, SESSION_MS } from "./operator-watch.ts";
 
 const ADA: Operator = { name: "ada", origin: "http 10.0.0.7", local: false };
 const OWNER: Operator = { name: "owner", origin: "local", local: true };
@@ -184,7 +184,7 @@ describe("login signals", () => {
     expect(watch.sign({ who: ADA, sign: "login" }, 0)).toBeUndefined();
     expect(watch.sign({ who: ADA, sign: "login" }, 1000)).toBeUndefined();
     const elsewhere = { ...ADA, origin: "http 10.0.0.8" };
-    const laterMs = OPERATOR_LIMITS.sessionMs + 2000;
+    const laterMs = SESSION_MS + 2000;
     expect(watch.sign({ who: elsewhere, sign: "login" }, laterMs)).toBeUndefined();
     expect(watch.sign({ who: ADA, sign: "login" }, laterMs + 1)?.rule).toBe("sessions");
   });
@@ -195,7 +195,7 @@ describe("login signals", () => {
       return watch.sign({ who, sign: "login" }, atMs)?.rule;
     };
     watch.sign({ who: ADA, sign: "login" }, 0);
-    const laterMs = OPERATOR_LIMITS.sessionMs + 2000;
+    const laterMs = SESSION_MS + 2000;
     expect(again(ADA, laterMs)).toBeUndefined();
     expect(again({ ...ADA, origin: "http 10.0.0.8" }, 2 * laterMs)).toBe("sessions");
   });

@@ -31,37 +31,13 @@ export interface OperatorAlarm {
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 
-type LimitName =
-  | "badSignatures"
-  | "badSignaturesMs"
-  | "sessionMs"
-  | "wideShare"
-  | "grantMs"
-  | "rateFactor"
-  | "rateFloor"
-  | "rateMost"
-  | "orderedActs"
-  | "removedShare"
-  | "removedPlaces"
-  | "removedBesides"
-  | "removedMs"
-  | "kills"
-  | "killsMs"
-  | "revocations"
-  | "revocationsMs"
-  | "unguarded"
-  | "unguardedMs"
-  | "decisions"
-  | "decisionsMs"
-  | "reads"
-  | "readsMs";
+/** A session that is idle for longer has ended, even without a logout. */
+export const SESSION_MS: number = 15 * MINUTE_MS;
 
 /** The rules' thresholds and windows, as counts, shares and ms. Exceeding one within its window breaks the rule. */
-export const OPERATOR_LIMITS: Readonly<Record<LimitName, number>> = Object.freeze({
+const LIMITS = {
   badSignatures: 3,
   badSignaturesMs: 15 * MINUTE_MS,
-  /** A session that is idle for longer has ended, even without a logout. */
-  sessionMs: 15 * MINUTE_MS,
   /** A grant and an action on more than this share of the mesh, within `grantMs` of each other, raise an alarm. */
   wideShare: 0.5,
   grantMs: MINUTE_MS,
@@ -90,9 +66,7 @@ export const OPERATOR_LIMITS: Readonly<Record<LimitName, number>> = Object.freez
   decisionsMs: 10 * MINUTE_MS,
   reads: 300,
   readsMs: 10 * MINUTE_MS,
-});
-
-const LIMITS = OPERATOR_LIMITS;
+} as const;
 /**
  * Rules that only report when the operator is local, since a local operator has all rights and may script commands in
  * loops. Freezing the whole mesh would do more harm than any of these actions.
@@ -128,7 +102,7 @@ const FIRST_UNGUARDED = 0.25;
 class Known {
   enrolment: Enrolment = {};
   readonly baseline: ActBaseline;
-  readonly sessions = new ActWindow(LIMITS.sessionMs);
+  readonly sessions = new ActWindow(SESSION_MS);
   readonly badSignatures = new ActWindow(LIMITS.badSignaturesMs);
   readonly acts = new ActWindow(MINUTE_MS);
   readonly orders = new ActWindow(MINUTE_MS);
@@ -146,21 +120,7 @@ class Known {
   }
 
   clearActivity(): void {
-    for (const window of [
-      this.sessions,
-      this.badSignatures,
-      this.acts,
-      this.orders,
-      this.grants,
-      this.wide,
-      this.removed,
-      this.kills,
-      this.revocations,
-      this.unguarded,
-      this.decisions,
-      this.reads,
-    ])
-      window.clear();
+    for (const field of Object.values(this)) if (field instanceof ActWindow) field.clear();
   }
 }
 
@@ -212,13 +172,10 @@ export class OperatorWatch {
       known.sessions.drop(who.origin);
       return undefined;
     }
-    if (sign === "replaced") {
+    if (sign === "replaced" || sign === "login") {
+      known.sessions.put(who.origin, 1, nowMs);
       // Keep counting the replaced session: it may be the owner's, and the later login an attacker's.
-      known.sessions.put(who.origin, 1, nowMs);
-      return undefined;
-    }
-    if (sign === "login") {
-      known.sessions.put(who.origin, 1, nowMs);
+      if (sign === "replaced") return undefined;
       const broken = this.#origin(known, who) ?? this.#sessions(known, nowMs);
       return broken && alarmOf(broken.rule, broken.why, who);
     }
@@ -297,10 +254,8 @@ export class OperatorWatch {
     known.acts.put(`${this.#serial++}`, 1, nowMs);
     const acts = known.acts.count(nowMs);
     // An excessive rate must not raise the baseline.
-    if (acts <= most) known.baseline.note(nowMs);
-    else
-      return { rule: "rate", why: `${acts} actions within a minute, usually ${usual.toFixed(1)}` };
-    return undefined;
+    if (acts <= most) return void known.baseline.note(nowMs);
+    return { rule: "rate", why: `${acts} actions within a minute, usually ${usual.toFixed(1)}` };
   }
 
   /** Whether this action is already counted through another action of the same command. */

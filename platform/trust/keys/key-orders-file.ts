@@ -1,14 +1,13 @@
 /** A node's on-disk record of key revocations and renewals, so that it enforces them even as the last node left. */
+
 import { existsSync } from "node:fs";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { KeyOrder } from "../../../api/services/trust-types.ts";
 import { replaceFile } from "../../files/atomic-write.ts";
 import { lockFolder } from "../../files/directory-lock.ts";
-import { type Certificate, readCertificate } from "../crypto/certificate.ts";
-import { checkChain } from "../crypto/certificate-chain.ts";
+import { readCertificate } from "../crypto/certificate.ts";
+import { checkUnderRoot } from "../crypto/certificate-chain.ts";
 import { joinKeyOrders } from "../crypto/key-orders.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
-import { NOTHING_REVOKED } from "../crypto/revocation.ts";
 import { isSignedBy, readWord, signWord, type WordKey } from "../crypto/signed-message.ts";
 import type { Identities } from "./identity-file.ts";
 import { type KeyPaths, readKeys } from "./key-files.ts";
@@ -46,14 +45,8 @@ function signedBytes(signed: Uint8Array, { meshId, root }: OfMesh): Uint8Array |
   const word = readWord(signed, ABOUT);
   const last = readCertificate(word?.certificates.at(-1) ?? new Uint8Array(0));
   if (word === undefined || typeof last === "string" || last.kind !== "conductor") return undefined;
-  const chain = checkChain([root, ...word.certificates], {
-    signatures: nativeSignatures,
-    meshId,
-    rootKey: (readCertificate(root) as Certificate).publicKey,
-    // The signing conductor's certificate may have expired since.
-    nowMs: last.notBeforeMs,
-    revoked: NOTHING_REVOKED,
-  });
+  // The signing conductor's certificate may have expired since.
+  const chain = checkUnderRoot({ meshId, root }, word.certificates, last.notBeforeMs);
   if (typeof chain === "string" || !isSignedBy(chain.verifier, meshId, word)) return undefined;
   return word.bytes;
 }

@@ -1,3 +1,4 @@
+import { attempt } from "../../../coordination/primitives/values.ts";
 import { signerOf } from "../crypto/identity.ts";
 import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { certificateOf, readIdentities } from "./identity-file.ts";
@@ -20,12 +21,8 @@ function opensRoot(dataDir: string, shown: Uint8Array): boolean {
           .replace(/\r?\n$/, ""),
       }
     : { key: shown };
-  let seed: Uint8Array;
-  try {
-    seed = unseal(sealed, secret, ROOT);
-  } catch {
-    return false;
-  }
+  const seed = attempt(() => unseal(sealed, secret, ROOT));
+  if (seed === undefined) return false;
   // An attacker with write access to the directory could have substituted a different sealed root.
   const { root } = readIdentities(readKeys(paths.identities), paths.identities);
   const { publicKey } = signerOf(nativeSignatures, seed);
@@ -34,13 +31,9 @@ function opensRoot(dataDir: string, shown: Uint8Array): boolean {
 
 /** Why a file does not prove possession of the root key; undefined if it does. */
 export function rootSecretFault(dataDir: string, path: string): string | undefined {
-  let shown: Uint8Array;
-  try {
-    shown = readOwnFile(path);
-  } catch {
-    // Omit the path: the user may have passed the passphrase itself, and this message is logged.
-    return "expected the path of a file that only you can read (mode 0600)";
-  }
+  const shown = attempt(() => readOwnFile(path));
+  // Omit the path: the user may have passed the passphrase itself, and this message is logged.
+  if (shown === undefined) return "expected the path of a file that only you can read (mode 0600)";
   if (opensRoot(dataDir, shown)) return undefined;
   return "expected the passphrase or the key file that opens keys/root.sealed, got one that does not";
 }

@@ -62,20 +62,14 @@ export function unseal(
 ): Uint8Array {
   const bytes = Buffer.from(sealed);
   if (bytes.length < HEAD_BYTES + TAG_BYTES || bytes.readUInt32BE(0) !== MAGIC)
-    throw new MeshError(
-      "MESH_KEYS_SEALED",
-      `${purpose}: expected a sealed file, got a different format`,
-    );
+    throw sealedError(`${purpose}: expected a sealed file, got a different format`);
   if (bytes[4] !== VERSION)
-    throw new MeshError(
-      "MESH_KEYS_SEALED",
-      `${purpose}: expected version ${VERSION}, got ${bytes[4]}`,
-    );
+    throw sealedError(`${purpose}: expected version ${VERSION}, got ${bytes[4]}`);
   const by = "passphrase" in secret ? 1 : 2;
   if (bytes[5] !== by) {
     const [expected, got] =
       by === 1 ? ["its key file", "a passphrase"] : ["its passphrase", "a key file"];
-    throw new MeshError("MESH_KEYS_SEALED", `${purpose}: expected ${expected}, got ${got}`);
+    throw sealedError(`${purpose}: expected ${expected}, got ${got}`);
   }
   const head = bytes.subarray(0, HEAD_BYTES);
   const decipher = createDecipheriv("aes-256-gcm", keyOf(secret, head), head.subarray(24), {
@@ -87,8 +81,7 @@ export function unseal(
     const plain = decipher.update(bytes.subarray(HEAD_BYTES, bytes.length - TAG_BYTES));
     return new Uint8Array(Buffer.concat([plain, decipher.final()]));
   } catch {
-    throw new MeshError(
-      "MESH_KEYS_SEALED",
+    throw sealedError(
       `${purpose}: cannot be opened: another passphrase or key file sealed it, or its bytes were changed`,
     );
   }
@@ -100,8 +93,7 @@ export const sealKeyOf: MakeSealKey = (secret, head) => {
   if ("passphrase" in secret) {
     const { passphrase } = secret;
     if (passphrase.length < MIN_PASSPHRASE)
-      throw new MeshError(
-        "MESH_KEYS_SEALED",
+      throw sealedError(
         `passphrase: expected at least ${MIN_PASSPHRASE} characters, got ${passphrase.length}`,
       );
     return scryptSync(passphrase.normalize("NFC"), salt, KEY_BYTES, SCRYPT);
@@ -123,7 +115,7 @@ export function randomSecret(): Uint8Array {
 export function readKeyFile(path: string): Uint8Array {
   const key = readOwnFile(path);
   if (key.length === KEY_BYTES) return key;
-  throw new MeshError("MESH_KEYS_SEALED", `${path}: expected 32 bytes, got ${key.length}`);
+  throw sealedError(`${path}: expected 32 bytes, got ${key.length}`);
 }
 
 /** Reads a secret file. Throws MESH_KEYS_SEALED if it is missing, open to other users, or of another user than root. */
@@ -133,26 +125,26 @@ export function readOwnFile(path: string): Uint8Array {
     file = openSync(path, "r");
   } catch (error) {
     const why = (error as NodeJS.ErrnoException).code === "ENOENT" ? "none" : String(error);
-    throw new MeshError("MESH_KEYS_SEALED", `${path}: expected a key file, got ${why}`);
+    throw sealedError(`${path}: expected a key file, got ${why}`);
   }
   try {
     const mode = exposedMode(file, path);
     if (mode !== undefined) {
       const written = mode.toString(8).padStart(4, "0");
-      throw new MeshError(
-        "MESH_KEYS_SEALED",
+      throw sealedError(
         `${path}: expected mode 0600 or less, got ${written}: others can read it (${privateFileFix(path)})`,
       );
     }
     const { uid } = fstatSync(file);
     const own = process.getuid?.();
     if (own !== undefined && own !== 0 && uid !== own && uid !== 0)
-      throw new MeshError(
-        "MESH_KEYS_SEALED",
-        `${path}: expected a file of user ${own}, got ${uid}'s`,
-      );
+      throw sealedError(`${path}: expected a file of user ${own}, got ${uid}'s`);
     return new Uint8Array(readFileSync(file));
   } finally {
     closeSync(file);
   }
+}
+
+function sealedError(message: string): MeshError {
+  return new MeshError("MESH_KEYS_SEALED", message);
 }

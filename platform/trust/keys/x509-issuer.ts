@@ -1,4 +1,4 @@
-import { randomBytes, webcrypto } from "node:crypto";
+import { KeyObject, randomBytes, webcrypto } from "node:crypto";
 import { createRequire } from "node:module";
 import { isIP } from "node:net";
 import { MeshError } from "../../../api/actor/errors.ts";
@@ -100,7 +100,7 @@ export async function makeAuthority(name: string, lifetime: Lifetime): Promise<K
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
-  return { certificate: made.toString("pem"), key: await pemOf(keys.privateKey) };
+  return { certificate: made.toString("pem"), key: pemOf(keys.privateKey) };
 }
 
 /** Generates a key and a certificate for it, signed by the CA. */
@@ -132,17 +132,15 @@ export async function issueCertificate(authority: KeyPair, subject: TierSubject)
       await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey),
     ],
   });
-  return { certificate: made.toString("pem"), key: await pemOf(keys.privateKey) };
+  return { certificate: made.toString("pem"), key: pemOf(keys.privateKey) };
 }
 
 function newKeys(): Promise<webcrypto.CryptoKeyPair> {
   return webcrypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
 }
 
-async function pemOf(key: webcrypto.CryptoKey): Promise<string> {
-  const bytes = Buffer.from(await webcrypto.subtle.exportKey("pkcs8", key)).toString("base64");
-  const lines = bytes.match(/.{1,64}/g) ?? [];
-  return ["-----BEGIN PRIVATE KEY-----", ...lines, "-----END PRIVATE KEY-----", ""].join("\n");
+function pemOf(key: webcrypto.CryptoKey): string {
+  return KeyObject.from(key).export({ type: "pkcs8", format: "pem" }) as string;
 }
 
 function signingKey(pem: string): Promise<webcrypto.CryptoKey> {

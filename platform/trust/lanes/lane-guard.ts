@@ -12,7 +12,7 @@ import {
 } from "../../../mailbox/batch.ts";
 import { FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
-import { entryRoom } from "../../../mailbox/journal-entry.ts";
+import { entryMemory, entryRoom } from "../../../mailbox/journal-entry.ts";
 import type { InLane } from "../../../mailbox/lanes.ts";
 import {
   CELL_BYTES,
@@ -90,8 +90,8 @@ export class LaneGuard {
   readonly #signed: SignedBatch;
   readonly #budget = new VerificationBudget();
   readonly #header = new Uint8Array(BATCH_BYTES);
-  readonly #head = { words: new Int32Array(0), doubles: new Float64Array(0) };
-  #copy = frameMemory(64 * 1024);
+  readonly #head = entryMemory(this.#header.buffer);
+  #copy = entryMemory(new ArrayBuffer(64 * 1024));
   /** For each copied frame: its word offset, its length, and its end position in the ring. */
   #words = new Int32Array(256);
   #lengths = new Int32Array(256);
@@ -123,8 +123,6 @@ export class LaneGuard {
     this.#tap = new EvidenceTap(plan.tap);
     this.#keys = new SessionKeys(plan, memory, this.#source);
     this.#signed = new SignedBatch(plan.meshId);
-    this.#head.words = new Int32Array(this.#header.buffer);
-    this.#head.doubles = new Float64Array(this.#header.buffer);
     this.#epoch = lane.ring.doubles[RING_SEEN_EPOCH_F64];
     this.#sequence = lane.ring.doubles[RING_SEEN_SEQUENCE_F64];
   }
@@ -316,8 +314,10 @@ export class LaneGuard {
   /** Copies `count` cells starting at `cell`, wrapping around the end of the ring. */
   #copyCells(ring: Ring, cell: number, count: number): void {
     const bytes = count * CELL_BYTES;
-    if (BEFORE_BYTES + bytes > this.#copy.bytes.length)
-      this.#copy = frameMemory(Math.max(BEFORE_BYTES + bytes, this.#copy.bytes.length * 2));
+    if (BEFORE_BYTES + bytes > this.#copy.bytes.length) {
+      const length = Math.max(BEFORE_BYTES + bytes, this.#copy.bytes.length * 2);
+      this.#copy = entryMemory(new ArrayBuffer(entryRoom(length)));
+    }
     const from = RING_CELLS * 4 + cell * CELL_BYTES;
     const straight = Math.min(bytes, ring.capacityBytes - cell * CELL_BYTES);
     this.#copy.bytes.set(ring.bytes.subarray(from, from + straight), BEFORE_BYTES);
@@ -416,13 +416,4 @@ export class LaneGuard {
     this.#memory.counts[this.#self * TRUST_COUNT_WORDS + place]++;
     reader.onRefused(refusal, frames);
   }
-}
-
-function frameMemory(byteLength: number): FrameMemory {
-  const buffer = new ArrayBuffer(entryRoom(byteLength));
-  return {
-    words: new Int32Array(buffer),
-    doubles: new Float64Array(buffer),
-    bytes: new Uint8Array(buffer),
-  };
 }

@@ -1,7 +1,4 @@
-import { type Certificate, readCertificate } from "../crypto/certificate.ts";
-import { checkChain } from "../crypto/certificate-chain.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
-import { NOTHING_REVOKED } from "../crypto/revocation.ts";
+import { checkUnderRoot } from "../crypto/certificate-chain.ts";
 import type { Verifier } from "../crypto/signatures.ts";
 import type { Refusal, TrustMemory, TrustPlan } from "./trust-plan.ts";
 
@@ -45,13 +42,7 @@ export class SessionKeys {
   #verify(number: number, epoch: number, nowMs: number): KnownSession | Refusal {
     const posted = this.#memory.find(this.#thread, number);
     if (posted === undefined) return "unknown-key";
-    const chain = checkChain([this.#plan.root, ...posted], {
-      signatures: nativeSignatures,
-      meshId: this.#plan.meshId,
-      rootKey: (readCertificate(this.#plan.root) as Certificate).publicKey,
-      nowMs,
-      revoked: NOTHING_REVOKED,
-    });
+    const chain = checkUnderRoot(this.#plan, posted, nowMs);
     if (chain === "expired" || chain === "not-yet") return "expired";
     if (typeof chain === "string") return "certificate";
     const { thread, epoch: certified, kind, notBeforeMs, notAfterMs } = chain.last;

@@ -41,22 +41,28 @@ afterAll(() => rmSync(dataDir, { recursive: true, force: true }));
 test("a sender of forged tokens gets no more verifications, and other senders are unaffected", () => {
   const atMs = nowMs + 10;
   for (let i = 0; i < 32; i++) {
-    const forged = trust.grant(TOKEN_REQUEST, nowMs);
+    const forged = trust.tokens.grant(TOKEN_REQUEST, nowMs);
     forged[forged.length - 1] ^= 1;
     expect(checks.check(forged, 1, atMs)).toBe("signature");
   }
-  expect(checks.check(trust.grant(TOKEN_REQUEST, nowMs), 1, atMs)).toBe("too many forged tokens");
-  expect(checks.check(trust.grant(TOKEN_REQUEST, nowMs), 0, atMs)).toMatchObject({ holderRow: 0 });
+  expect(checks.check(trust.tokens.grant(TOKEN_REQUEST, nowMs), 1, atMs)).toBe(
+    "too many forged tokens",
+  );
+  expect(checks.check(trust.tokens.grant(TOKEN_REQUEST, nowMs), 0, atMs)).toMatchObject({
+    holderRow: 0,
+  });
 });
 
 test("repeatedly presenting expired or malformed tokens does not count as forgery", () => {
-  const ended = trust.grant({ ...TOKEN_REQUEST, ttlMs: 1 }, nowMs);
+  const ended = trust.tokens.grant({ ...TOKEN_REQUEST, ttlMs: 1 }, nowMs);
   const atMs = nowMs + 10;
   for (let i = 0; i < 200; i++) {
     expect(checks.check(ended, 0, atMs)).toBe("expired");
     expect(checks.check(Uint8Array.of(i), 0, atMs)).toBe("length");
   }
-  expect(checks.check(trust.grant(TOKEN_REQUEST, nowMs), 0, atMs)).toMatchObject({ holderRow: 0 });
+  expect(checks.check(trust.tokens.grant(TOKEN_REQUEST, nowMs), 0, atMs)).toMatchObject({
+    holderRow: 0,
+  });
 });
 
 test("a token is delegated only for an agent of the requesting thread", () => {
@@ -64,13 +70,13 @@ test("a token is delegated only for an agent of the requesting thread", () => {
   const request = {
     kind: "pass-on",
     holder: 0,
-    token: trust.grant(TOKEN_REQUEST, nowMs),
+    token: trust.tokens.grant(TOKEN_REQUEST, nowMs),
     tokenRequest,
   } as const;
-  expect(() => trust.delegateToken(request, () => false, nowMs)).toThrow(
+  expect(() => trust.tokens.delegateToken(request, () => false, nowMs)).toThrow(
     /one that this agent holds/,
   );
-  expect(trust.delegateToken(request, (row) => row === 0, nowMs)).toBeInstanceOf(Uint8Array);
+  expect(trust.tokens.delegateToken(request, (row) => row === 0, nowMs)).toBeInstanceOf(Uint8Array);
 });
 
 test("a node that has renewed its own copy of the keys delegates valid tokens, but no forged ones", async () => {
@@ -89,9 +95,9 @@ test("a node that has renewed its own copy of the keys delegates valid tokens, b
     const first = { ...TOKEN_REQUEST, capabilities: ["pay", "look"] };
     const next = { to: "sector-2/cluster-1/agent-1", capabilities: ["pay"] };
     const given = [first, { ...first, audience: "all" }].map((tokenRequest) =>
-      trust.grant(tokenRequest, nowMs),
+      trust.tokens.grant(tokenRequest, nowMs),
     );
-    const before = trust.narrow(given[0], { ...next, to: HOLDER }, nowMs);
+    const before = trust.tokens.narrow(given[0], { ...next, to: HOLDER }, nowMs);
     await KeyStore.open(copy, {}).renew({ from: 0, to: 4 }, () => {}, nowMs + 1);
     const laterMs = nowMs + 2;
     other.refresh(laterMs, () => {});
@@ -100,17 +106,17 @@ test("a node that has renewed its own copy of the keys delegates valid tokens, b
       [given[1], ["root", HOLDER]],
       [before, ["sector-2/cluster-1", HOLDER, HOLDER]],
     ] as const) {
-      const part = other.narrow(token, next, laterMs);
-      expect(trust.read(part, laterMs)).toMatchObject({
+      const part = other.tokens.narrow(token, next, laterMs);
+      expect(trust.tokens.read(part, laterMs)).toMatchObject({
         from,
         capabilities: ["pay"],
         holder: next.to,
       });
-      const wider = other.narrow(token, { ...next, capabilities: ["mint"] }, laterMs);
-      expect(trust.read(wider, laterMs).fault).toBe("widened");
+      const wider = other.tokens.narrow(token, { ...next, capabilities: ["mint"] }, laterMs);
+      expect(trust.tokens.read(wider, laterMs).fault).toBe("widened");
       const forged = token.slice();
       forged[forged.length - 1] ^= 1;
-      expect(() => other.narrow(forged, next, laterMs)).toThrow("token: signature");
+      expect(() => other.tokens.narrow(forged, next, laterMs)).toThrow("token: signature");
     }
   } finally {
     rmSync(copy, { recursive: true });
@@ -118,7 +124,7 @@ test("a node that has renewed its own copy of the keys delegates valid tokens, b
 });
 
 test("tokens held by a revoked agent or granted by a revoked sector stay invalid after they get new keys", async () => {
-  const token = trust.grant(TOKEN_REQUEST, nowMs);
+  const token = trust.tokens.grant(TOKEN_REQUEST, nowMs);
   expect(checks.check(token, 0, nowMs)).toMatchObject({ issuer: { kind: "sector" } });
   for (const [rows, fault] of [
     [{ from: 2, to: 4 }, "issuer: revoked"],
@@ -128,16 +134,16 @@ test("tokens held by a revoked agent or granted by a revoked sector stay invalid
     trust.refresh(nowMs, () => {});
     expect(checks.check(token, 0, nowMs)).toBe(fault);
     if (fault === "revoked")
-      expect(() => trust.grant(TOKEN_REQUEST, nowMs)).toThrow(/agent-1 are revoked/);
+      expect(() => trust.tokens.grant(TOKEN_REQUEST, nowMs)).toThrow(/agent-1 are revoked/);
     await store.rotate(rows);
     const laterMs = Math.ceil(systemClock.nowMs());
     trust.refresh(laterMs, () => {});
     expect(checks.check(token, 0, laterMs)).toBe(fault);
-    expect(checks.check(trust.grant(TOKEN_REQUEST, laterMs), 0, laterMs)).toMatchObject({
+    expect(checks.check(trust.tokens.grant(TOKEN_REQUEST, laterMs), 0, laterMs)).toMatchObject({
       holderRow: 0,
     });
     // Nor does the next rotation invalidate tokens granted since.
-    const later = trust.grant(TOKEN_REQUEST, laterMs);
+    const later = trust.tokens.grant(TOKEN_REQUEST, laterMs);
     await store.rotate({ from: 0, to: 4 });
     trust.refresh(Math.ceil(systemClock.nowMs()), () => {});
     expect(checks.check(later, 0, laterMs)).toMatchObject({ holderRow: 0 });
@@ -151,8 +157,10 @@ test("tokens held by a revoked agent or granted by a revoked sector stay invalid
       openKeys: KeyStore.open,
       env: {},
     } as const;
-    expect(new MeshTrust({ ...options, nowMs: laterMs }).read(token, laterMs)).toMatchObject({
-      fault,
-    });
+    expect(new MeshTrust({ ...options, nowMs: laterMs }).tokens.read(token, laterMs)).toMatchObject(
+      {
+        fault,
+      },
+    );
   }
 });
