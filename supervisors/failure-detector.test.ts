@@ -13,13 +13,10 @@ test("the third consecutive missed probe escalates, once", () => {
   ]);
 });
 
-test("a handled message and a probe reply both count as signs of life", () => {
+test("a handled message counts as a sign of life", () => {
   const silences = new FailureDetector();
   silences.note(7, 10);
   silences.note(7, 10);
-  expect(silences.note(7, 11)).toBe("retry");
-  silences.note(7, 11);
-  silences.forget(7);
   expect(silences.note(7, 11)).toBe("retry");
 });
 

@@ -28,11 +28,6 @@ export class FailureDetector {
     if (count < this.#escalateAt) return "retry";
     return count === this.#escalateAt ? "escalated" : "known";
   }
-
-  /** Resets the count of an agent that has answered. */
-  forget(agent: number): void {
-    this.#silent.delete(agent);
-  }
 }
 
 /**

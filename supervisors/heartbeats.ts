@@ -42,11 +42,7 @@ export interface HeartbeatsParts {
  */
 export class Heartbeats implements Probes, TimerTarget {
   readonly #thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "freezeGate" | "named">;
-  readonly #cells: CellTable;
-  readonly #contextIntegrity: ContextIntegrity;
-  readonly #arrivalPlanner: ArrivalPlanner;
-  readonly #supervisionTree: SupervisionTree;
+  readonly #parts: HeartbeatsParts;
   #firstCluster = 0;
   #clusters = 0;
   #next = 0;
@@ -57,24 +53,12 @@ export class Heartbeats implements Probes, TimerTarget {
   readonly #unanswered: ProbeRetries;
   readonly #initialProbes: InitialProbes;
 
-  constructor({
-    thread,
-    hooks,
-    cells,
-    contextIntegrity,
-    arrivalPlanner,
-    supervisionTree,
-  }: HeartbeatsParts) {
+  constructor(parts: HeartbeatsParts) {
+    const { thread, arrivalPlanner } = parts;
+    this.#parts = parts;
     this.#thread = thread;
-    this.#hooks = hooks;
-    this.#cells = cells;
-    this.#contextIntegrity = contextIntegrity;
-    this.#arrivalPlanner = arrivalPlanner;
-    this.#supervisionTree = supervisionTree;
-    this.#unanswered = new ProbeRetries(thread, cells, supervisionTree, (agent) =>
-      this.#probeAgain(agent),
-    );
-    this.#initialProbes = new InitialProbes(thread, arrivalPlanner, this.#unanswered, this);
+    this.#unanswered = new ProbeRetries(parts, (agent) => this.#probeAgain(agent));
+    this.#initialProbes = new InitialProbes(parts, this.#unanswered, this);
     // An operation does not measure the agents that it skips. An estimate that is too high by chance would stay so,
     // while the others keep changing, and the earliest T would rise with every operation.
     const prober: TimerTarget = { onTimer: (agent) => this.probe(agent) };
@@ -108,7 +92,7 @@ export class Heartbeats implements Probes, TimerTarget {
       this.#next = (this.#next + 1) % this.#clusters;
       this.#heartbeatCount++;
     }
-    this.#hooks.named?.checkClock();
+    this.#parts.hooks.named?.checkClock();
     this.#schedule();
   }
 
@@ -116,11 +100,7 @@ export class Heartbeats implements Probes, TimerTarget {
   refresh(cluster: number): void {
     this.#probe(cluster);
     this.#beginInitialProbes();
-    const { view, nowMs } = this.#thread;
-    const { topology } = view;
-    foldCluster(view.registry, topology, view.clusters, cluster, nowMs);
-    const sector = Math.floor(cluster / topology.clustersPerSector);
-    foldSector(view.clusters, topology, view.sectors, sector, nowMs);
+    this.#fold(cluster, true);
   }
 
   #beginInitialProbes(): void {
@@ -147,14 +127,14 @@ export class Heartbeats implements Probes, TimerTarget {
     this.#thread.touch();
   }
 
-  #fold(cluster: number): void {
+  /** Also folds its sector, after the sector's last cluster or if `isUrgent`. */
+  #fold(cluster: number, isUrgent = false): void {
     const { view, nowMs } = this.#thread;
     const { topology } = view;
     foldCluster(view.registry, topology, view.clusters, cluster, nowMs);
-    if ((cluster + 1) % topology.clustersPerSector === 0) {
-      const sector = Math.floor(cluster / topology.clustersPerSector);
-      foldSector(view.clusters, topology, view.sectors, sector, nowMs);
-    }
+    if (!isUrgent && (cluster + 1) % topology.clustersPerSector !== 0) return;
+    const sector = Math.floor(cluster / topology.clustersPerSector);
+    foldSector(view.clusters, topology, view.sectors, sector, nowMs);
   }
 
   /** Probes a cluster's remote agents and checks its agents' contexts. */
@@ -166,10 +146,10 @@ export class Heartbeats implements Probes, TimerTarget {
     // Probing is background work, but missed heartbeats are still checked in every round.
     const isDue = MODES[view.routes.mode].limits.background || round % SPARSE_ROUNDS === 0;
     for (let agent = from; agent < from + agentsPerCluster; agent++) {
-      const cell = this.#cells.cellOf(agent);
+      const cell = this.#parts.cells.cellOf(agent);
       if (cell === undefined || !cell.alive) continue;
       if (cell.behavior.context !== undefined && view.registry.state[agent] === ACTIVE)
-        this.#contextIntegrity.isWhole(cell);
+        this.#parts.contextIntegrity.isWhole(cell);
       if (cell.behavior.probe !== undefined && !this.#unanswered.isMissed(agent) && isDue)
         this.#ask(cell);
     }
@@ -181,7 +161,7 @@ export class Heartbeats implements Probes, TimerTarget {
   }
 
   #probeAgain(agent: number): void {
-    const cell = this.#cells.cellOf(agent);
+    const cell = this.#parts.cells.cellOf(agent);
     if (cell?.alive === true) this.#ask(cell);
   }
 
@@ -196,7 +176,7 @@ export class Heartbeats implements Probes, TimerTarget {
       if (probe instanceof Promise) this.#await(cell, probe, sentMs);
       else this.#observe(cell.self, probe, sentMs);
     } catch (error) {
-      this.#supervisionTree.fail(cell, error);
+      this.#parts.supervisionTree.fail(cell, error);
     }
   }
 
@@ -209,7 +189,7 @@ export class Heartbeats implements Probes, TimerTarget {
         this.#observe(cell.self, value, sentMs);
       },
       (error) =>
-        this.#hooks.freezeGate.whenRunning(() => {
+        this.#parts.hooks.freezeGate.whenRunning(() => {
           if (!cell.alive) return;
           this.#thread.readClock();
           this.#unanswered.failed(cell.self, error);
@@ -219,12 +199,10 @@ export class Heartbeats implements Probes, TimerTarget {
 
   #observe(agent: number, probe: Probe | undefined, sentMs: number): void {
     if (probe === undefined) return;
-    if (probe.clockMs !== undefined) this.#observeClock(agent, probe, probe.clockMs, sentMs);
-    this.#arrivalPlanner.selfReported.probed(agent, probe);
-  }
-
-  /** Only the round trip and the remote time are known, so assume that the probe arrived halfway. */
-  #observeClock(agent: number, { rttMs = 0 }: Probe, clockMs: number, sentMs: number): void {
-    this.#thread.remotes.exchanged(agent, sentMs, clockMs, clockMs, sentMs + rttMs);
+    const { clockMs, rttMs = 0 } = probe;
+    // Only the round trip and the remote time are known, so assume that the probe arrived halfway.
+    if (clockMs !== undefined)
+      this.#thread.remotes.clocks.observe(agent, sentMs, clockMs, clockMs, sentMs + rttMs);
+    this.#parts.arrivalPlanner.selfReported.probed(agent, probe);
   }
 }

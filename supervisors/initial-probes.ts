@@ -1,8 +1,7 @@
 import type { Probes } from "../actors/hooks.ts";
-import type { ArrivalPlanner } from "../actors/operations/sector/arrival-planner.ts";
-import type { ThreadContext } from "../actors/thread/context.ts";
 import type { TimerTarget } from "../actors/thread/timer-wheel.ts";
 import { MODES } from "../coordination/safeguards/operating-mode.ts";
+import type { HeartbeatsParts } from "./heartbeats.ts";
 import type { ProbeRetries } from "./probe-retries.ts";
 
 /** Samples after which an agent's lead time is about as good as it gets. */
@@ -20,8 +19,7 @@ const AGENTS_PER_STEP = 1_000;
  * heartbeat, lead times would be guesses for more than a minute after a start.
  */
 export class InitialProbes implements TimerTarget {
-  readonly #thread: ThreadContext;
-  readonly #arrivalPlanner: ArrivalPlanner;
+  readonly #parts: HeartbeatsParts;
   readonly #unanswered: ProbeRetries;
   readonly #probes: Probes;
   #from = 0;
@@ -31,14 +29,8 @@ export class InitialProbes implements TimerTarget {
   #dueMs = 0;
   #isScheduled = false;
 
-  constructor(
-    thread: ThreadContext,
-    arrivalPlanner: ArrivalPlanner,
-    unanswered: ProbeRetries,
-    probes: Probes,
-  ) {
-    this.#thread = thread;
-    this.#arrivalPlanner = arrivalPlanner;
+  constructor(parts: HeartbeatsParts, unanswered: ProbeRetries, probes: Probes) {
+    this.#parts = parts;
     this.#unanswered = unanswered;
     this.#probes = probes;
   }
@@ -50,22 +42,21 @@ export class InitialProbes implements TimerTarget {
     this.#next = from;
     this.#roundsLeft = ROUNDS;
     if (this.#isScheduled) return;
-    this.#dueMs = this.#thread.nowMs;
+    this.#dueMs = this.#parts.thread.nowMs;
     this.#schedule();
   }
 
   onTimer(): void {
-    const { registry, routes } = this.#thread.view;
+    const { view, releases } = this.#parts.thread;
+    const { registry, routes } = view;
     const roundMs = this.#roundMs;
     const end = Math.min(this.#to, this.#next + AGENTS_PER_STEP);
     // An operation that is being sent needs the thread, and measures its agents anyway.
     const isAllowed =
-      MODES[routes.mode].limits.background &&
-      !routes.areWeightsLocked &&
-      this.#thread.releases.size === 0;
+      MODES[routes.mode].limits.background && !routes.areWeightsLocked && releases.size === 0;
     for (let agent = this.#next; isAllowed && agent < end; agent++) {
       // Without a first sample, its probes measure nothing.
-      const samples = this.#arrivalPlanner.samples(agent);
+      const samples = this.#parts.arrivalPlanner.samples(agent);
       if (samples === 0 || samples >= WANTED_SAMPLES) continue;
       // A probe that answers from a record of its own has nothing new to say sooner than a real exchange takes.
       const exchangeMs = 2 * registry.latencyMs[agent] + registry.processingMs[agent];
@@ -80,11 +71,11 @@ export class InitialProbes implements TimerTarget {
   }
 
   get #roundMs(): number {
-    return this.#thread.plan.heartbeatMs / ROUNDS_PER_HEARTBEAT;
+    return this.#parts.thread.plan.heartbeatMs / ROUNDS_PER_HEARTBEAT;
   }
 
   #schedule(): void {
-    const { wheel, nowMs } = this.#thread;
+    const { wheel, nowMs } = this.#parts.thread;
     const steps = Math.ceil((this.#to - this.#from) / AGENTS_PER_STEP);
     this.#isScheduled = true;
     // Keep the pace when a step is late, but make up for one round at most.

@@ -29,6 +29,7 @@ export class MeshRoles implements Roles {
     const { topology, roleTable } = this.#thread.view;
     const cluster = this.#clusterOf(address);
     const { holder, term } = roleTable.lead(cluster);
+    const lead = cluster * topology.agentsPerCluster + holder;
     const adopter = roleTable.adopterOf(cluster);
     const first = cluster - (cluster % topology.clustersPerSector);
     const caresFor: string[] = [];
@@ -36,10 +37,7 @@ export class MeshRoles implements Roles {
       if (roleTable.adopterOf(other) === cluster) caresFor.push(clusterAddress(topology, other));
     return {
       cluster: clusterAddress(topology, cluster),
-      heldBy:
-        holder === VACANT
-          ? undefined
-          : addressOf(topology, cluster * topology.agentsPerCluster + holder),
+      heldBy: holder === VACANT ? undefined : addressOf(topology, lead),
       term,
       adoptedBy: adopter < 0 ? undefined : clusterAddress(topology, adopter),
       caresFor,

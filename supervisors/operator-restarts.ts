@@ -34,39 +34,19 @@ export interface OperatorRestartsParts {
 
 /** Carries out operators' restarts, and keeps the state copies for undoing them. */
 export class OperatorRestarts {
-  readonly #thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "journal">;
-  readonly #checkpoints: Checkpoints;
-  readonly #contextIntegrity: ContextIntegrity;
-  readonly #lifecycle: ActorLifecycle;
-  readonly #supervisionTree: SupervisionTree;
-  readonly #roles: Roles;
+  readonly #parts: OperatorRestartsParts;
   /** Encoded snapshots by reset id and agent, the oldest reset first. */
   readonly #resets = new Map<string, Map<number, Uint8Array>>();
   #bytes = 0;
 
-  constructor({
-    thread,
-    hooks,
-    checkpoints,
-    contextIntegrity,
-    lifecycle,
-    supervisionTree,
-    roles,
-  }: OperatorRestartsParts) {
-    this.#thread = thread;
-    this.#hooks = hooks;
-    this.#checkpoints = checkpoints;
-    this.#contextIntegrity = contextIntegrity;
-    this.#lifecycle = lifecycle;
-    this.#supervisionTree = supervisionTree;
-    this.#roles = roles;
+  constructor(parts: OperatorRestartsParts) {
+    this.#parts = parts;
   }
 
   /** Returns a promise if some agents start asynchronously. A failed start is left to the supervisor. */
   execute(request: RestartRequest): RestartReply | Promise<RestartReply> {
-    const { view } = this.#thread;
-    const { journal } = this.#hooks;
+    const { view } = this.#parts.thread;
+    const { journal } = this.#parts.hooks;
     const { from, to, verb, resetId } = request;
     const earlier = verb === "undo-restart" ? this.#resets.get(request.restore) : undefined;
     if (verb === "undo-restart" && earlier === undefined) return { restarted: 0, isUnknown: true };
@@ -80,10 +60,12 @@ export class OperatorRestarts {
       const isNamed = isNamedRow(view.topology, agent);
       if (copies !== undefined && !isNamed && this.#copy(agent, copies)) statesReset++;
       const bytes = earlier?.get(agent);
-      if (bytes !== undefined) this.#checkpoints.putBack(agent, bytes);
-      this.#supervisionTree.clearFailures(agent);
-      this.#contextIntegrity.forget(agent);
-      waits.push(this.#lifecycle.restart(agent, verb === "restart" && !isNamed ? "reset" : "keep"));
+      if (bytes !== undefined) this.#parts.checkpoints.putBack(agent, bytes);
+      this.#parts.supervisionTree.clearFailures(agent);
+      this.#parts.contextIntegrity.forget(agent);
+      waits.push(
+        this.#parts.lifecycle.restart(agent, verb === "restart" && !isNamed ? "reset" : "keep"),
+      );
     }
     const reply = { restarted: waits.length, ...(journal !== undefined && { statesReset }) };
     this.#evict();
@@ -101,11 +83,15 @@ export class OperatorRestarts {
 
   /** False if the agent has no stored state. A child's state is never stored. */
   #copy(agent: number, copies: Map<number, Uint8Array>): boolean {
-    const { view } = this.#thread;
-    const { journal } = this.#hooks;
-    if (journal === undefined || agent >= view.topology.agents || !this.#checkpoints.has(agent))
+    const { view } = this.#parts.thread;
+    const { journal } = this.#parts.hooks;
+    if (
+      journal === undefined ||
+      agent >= view.topology.agents ||
+      !this.#parts.checkpoints.has(agent)
+    )
       return false;
-    const bytes = this.#checkpoints.bytesOf(agent).slice();
+    const bytes = this.#parts.checkpoints.bytesOf(agent).slice();
     copies.set(agent, bytes);
     this.#bytes += bytes.length;
     return true;
@@ -113,7 +99,7 @@ export class OperatorRestarts {
 
   /** The newest reset always stays: it came out of custody, so it is no larger. */
   #evict(): void {
-    const maxBytes = this.#thread.view.custody.bytes.length;
+    const maxBytes = this.#parts.thread.view.custody.bytes.length;
     for (const [resetId, copies] of this.#resets) {
       if (this.#resets.size <= MAX_RESETS && this.#bytes <= maxBytes) return;
       for (const { length } of copies.values()) this.#bytes -= length;
@@ -123,10 +109,10 @@ export class OperatorRestarts {
 
   /** Ends the adoption of clusters that restart as a whole. */
   #endAdoptions(from: number, to: number): void {
-    const { view } = this.#thread;
+    const { view } = this.#parts.thread;
     const { agentsPerCluster, agents } = view.topology;
     const first = Math.ceil(from / agentsPerCluster);
     for (let cluster = first; (cluster + 1) * agentsPerCluster <= Math.min(to, agents); cluster++)
-      this.#roles.restoreOwnLead(cluster);
+      this.#parts.roles.restoreOwnLead(cluster);
   }
 }

@@ -1,12 +1,10 @@
-import type { CellTable } from "../actors/cell-table.ts";
 import { CRASHED_AFTER_MS } from "../actors/messaging/silent-agents.ts";
-import type { ThreadContext } from "../actors/thread/context.ts";
 import { longestStallMs } from "../actors/thread/stalls.ts";
 import type { TimerTarget } from "../actors/thread/timer-wheel.ts";
 import { MODES } from "../coordination/safeguards/operating-mode.ts";
 import { failureClass } from "./failure-classes.ts";
 import { retryWaitMs } from "./failure-detector.ts";
-import type { SupervisionTree } from "./supervision-tree.ts";
+import type { HeartbeatsParts } from "./heartbeats.ts";
 
 interface Silence {
   readonly sinceMs: number;
@@ -26,21 +24,12 @@ const ESCALATE_AT = failureClass("TRANSIENT_NETWORK").escalateAt;
  * crashed.
  */
 export class ProbeRetries implements TimerTarget {
-  readonly #thread: ThreadContext;
-  readonly #cells: CellTable;
-  readonly #supervisionTree: SupervisionTree;
+  readonly #parts: HeartbeatsParts;
   readonly #probe: (agent: number) => void;
   readonly #silent = new Map<number, Silence>();
 
-  constructor(
-    thread: ThreadContext,
-    cells: CellTable,
-    supervisionTree: SupervisionTree,
-    probe: (agent: number) => void,
-  ) {
-    this.#thread = thread;
-    this.#cells = cells;
-    this.#supervisionTree = supervisionTree;
+  constructor(parts: HeartbeatsParts, probe: (agent: number) => void) {
+    this.#parts = parts;
     this.#probe = probe;
   }
 
@@ -71,8 +60,8 @@ export class ProbeRetries implements TimerTarget {
   isMissed(agent: number): boolean {
     const silence = this.#silent.get(agent);
     if (silence === undefined) return false;
-    const { nowMs, view, plan } = this.#thread;
-    const cell = this.#cells.cellOf(agent);
+    const { nowMs, view, plan } = this.#parts.thread;
+    const cell = this.#parts.cells.cellOf(agent);
     if (cell?.alive !== true) {
       this.clear(agent);
       return false;
@@ -85,10 +74,8 @@ export class ProbeRetries implements TimerTarget {
     const isOverdue = stallMs === 0 || silentMs >= plan.heartbeatMs / 2;
     if (silentMs >= CRASHED_AFTER_MS) {
       this.clear(agent);
-      this.#supervisionTree.fail(
-        cell,
-        new Error(`no heartbeat for ${Math.round(silentMs / 1000)} s`),
-      );
+      const error = new Error(`no heartbeat for ${Math.round(silentMs / 1000)} s`);
+      this.#parts.supervisionTree.fail(cell, error);
     } else if (isOverdue && !silence.hasFailed) this.#miss(agent, silence);
     return true;
   }
@@ -103,29 +90,20 @@ export class ProbeRetries implements TimerTarget {
   }
 
   #miss(agent: number, silence: Silence, why?: string): void {
-    const { nowMs, wheel, ports, view } = this.#thread;
+    const { nowMs, wheel, ports, view } = this.#parts.thread;
     silence.missed++;
     const reason = why === undefined ? "" : `: ${why.slice(0, MAX_REASON)}`;
     const text = `${silence.missed} ${silence.missed === 1 ? "heartbeat" : "heartbeats"} missed${reason}`;
-    if (silence.missed === 1)
-      this.#supervisionTree.reportIncident({
-        agent,
-        text,
-        decision: "retry",
-        failure: "TRANSIENT_NETWORK",
-      });
-    else if (silence.missed === ESCALATE_AT)
-      this.#supervisionTree.reportIncident({
-        agent,
-        text,
-        decision: "escalate",
-        failure: "TRANSIENT_NETWORK",
-        escalated: true,
-      });
+    const escalated = silence.missed === ESCALATE_AT;
+    if (silence.missed === 1 || escalated) {
+      const decision = escalated ? "escalate" : "retry";
+      const failure = "TRANSIENT_NETWORK";
+      this.#parts.supervisionTree.reportIncident({ agent, text, decision, failure, escalated });
+    }
     const { patience } = MODES[view.routes.mode].limits;
     const waitMs = retryWaitMs(silence.missed, ports.random.next()) * patience;
     wheel.schedule(nowMs + waitMs, this, agent);
-    this.#thread.nudge();
+    this.#parts.thread.nudge();
   }
 
   onTimer(agent: number): void {

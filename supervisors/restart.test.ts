@@ -72,22 +72,18 @@ describe("the restart history", () => {
     );
   });
 
-  test("remembers only restarted children, until the window has passed", () => {
+  test("counts each child separately, until it is forgotten", () => {
     const history = new RestartHistory({ maxRestarts: 3, withinMs: 1_000 });
-    expect(history.recent(29_999, 0)).toBe(0);
     history.note(1, 0);
     history.note(2, 900);
-    expect(history.size).toBe(2);
-    history.prune(1_000);
-    expect(history.size).toBe(1);
+    expect([1, 2, 29_999].map((child) => history.recent(child, 1_000))).toEqual([0, 1, 0]);
     history.forget(2);
-    expect(history.size).toBe(0);
+    expect(history.recent(2, 1_000)).toBe(0);
   });
 
   test("keeps nothing when no restart is allowed", () => {
     const history = new RestartHistory({ maxRestarts: 0, withinMs: 1_000 });
     history.note(1, 0);
-    expect(history.size).toBe(0);
     expect(history.recent(1, 0)).toBe(0);
   });
 });

@@ -40,23 +40,15 @@ export function completeSupervision(options: SupervisionOptions = {}): Supervisi
   const { maxRestarts, withinMs } = intensity;
   const { firstMs, factor, maxMs, jitter } = backoff;
   expect("strategy", strategy, STRATEGIES.includes(strategy), `one of ${STRATEGIES.join(", ")}`);
-  expect(
-    "whenExceeded",
-    whenExceeded,
-    EXCEEDED_ACTIONS.includes(whenExceeded),
-    `one of ${EXCEEDED_ACTIONS.join(", ")}`,
-  );
+  const isAction = EXCEEDED_ACTIONS.includes(whenExceeded);
+  expect("whenExceeded", whenExceeded, isAction, `one of ${EXCEEDED_ACTIONS.join(", ")}`);
   const isCount = Number.isInteger(maxRestarts) && maxRestarts >= 0 && maxRestarts <= 1_000;
   expect("intensity.maxRestarts", maxRestarts, isCount, "a whole number from 0 to 1000");
   expect("intensity.withinMs", withinMs, withinMs > 0 && withinMs < Infinity, "ms above 0");
   expect("backoff.firstMs", firstMs, firstMs >= 0 && firstMs < Infinity, "ms from 0 up");
   expect("backoff.factor", factor, factor >= 1 && factor < Infinity, "a number from 1 up");
-  expect(
-    "backoff.maxMs",
-    maxMs,
-    maxMs >= firstMs && maxMs < Infinity,
-    `ms from ${firstMs} (firstMs) up`,
-  );
+  const isLonger = maxMs >= firstMs && maxMs < Infinity;
+  expect("backoff.maxMs", maxMs, isLonger, `ms from ${firstMs} (firstMs) up`);
   expect("backoff.jitter", jitter, jitter >= 0 && jitter <= 1, "a number from 0 to 1");
   return Object.freeze({
     strategy,
@@ -68,14 +60,7 @@ export function completeSupervision(options: SupervisionOptions = {}): Supervisi
 
 /** Whether a child of this type is restarted after ending for this reason. */
 export function wantsRestart(type: RestartType, reason: ExitReason): boolean {
-  switch (type) {
-    case "permanent":
-      return true;
-    case "transient":
-      return reason === "failed";
-    case "temporary":
-      return false;
-  }
+  return type === "permanent" || (type === "transient" && reason === "failed");
 }
 
 /**
@@ -89,14 +74,9 @@ export function backoffMs(backoff: Backoff, earlier: number, random: Random): nu
 
 /** The children, out of `count`, that a strategy restarts when `child` fails, in start order. */
 export function restartGroup(strategy: RestartStrategy, child: number, count: number): number[] {
-  switch (strategy) {
-    case "one-for-one":
-      return [child];
-    case "one-for-all":
-      return Array.from({ length: count }, (_, index) => index);
-    case "rest-for-one":
-      return Array.from({ length: count - child }, (_, index) => child + index);
-  }
+  if (strategy === "one-for-one") return [child];
+  const first = strategy === "one-for-all" ? 0 : child;
+  return Array.from({ length: count - first }, (_, index) => first + index);
 }
 
 function expect(field: string, value: unknown, isValid: boolean, expected: string): void {

@@ -1,5 +1,5 @@
 import { takesCalls } from "../actors/sending/call-targets.ts";
-import { addressIn } from "../actors/thread/addresses.ts";
+import { addressIn, waitChainOf } from "../actors/thread/addresses.ts";
 import type { ThreadView } from "../actors/thread/memory.ts";
 import type { BacklogStatus, StalledAgent } from "../api/services/backlog-api.ts";
 import type { Incident } from "../api/services/incident-api.ts";
@@ -14,8 +14,6 @@ const STALL_MS = 10_000;
 const USUAL_TURNS = 3;
 /** Agents that the status names, and that get an incident in one tick. */
 const NAMED_AGENTS = 10;
-/** Longest chain of waiting agents that is followed. */
-const MAX_CHAIN = 20;
 /** A full overflow is reported again only after it has drained to this share. */
 const RECOVERED_FILL = 0.5;
 
@@ -106,27 +104,13 @@ export class StallMonitor {
   #describe(row: number, nowMs: number): StalledAgent {
     const { view } = this.#ports;
     const watch = this.#watches.get(row) as Watch;
+    const chain = new Set(waitChainOf(view, row));
     return {
       address: addressIn(view, row),
       messages: view.registry.queueDepth[row],
       sinceMs: nowMs - watch.sinceMs,
-      waitsFor: this.#chainOf(row) ?? watch.waitsFor ?? this.#obstacleOf(row),
+      waitsFor: chain.size > 0 ? [...chain].join(" → ") : (watch.waitsFor ?? this.#obstacleOf(row)),
     };
-  }
-
-  #chainOf(row: number): string | undefined {
-    const { view } = this.#ports;
-    const { waitsOn } = view.registry;
-    const chain = new Set<number>();
-    for (
-      let next = waitsOn[row];
-      next >= 0 && chain.size < MAX_CHAIN && !chain.has(next);
-      next = waitsOn[next]
-    )
-      chain.add(next);
-    return chain.size === 0
-      ? undefined
-      : [...chain].map((each) => addressIn(view, each)).join(" → ");
   }
 
   #obstacleOf(row: number): string {

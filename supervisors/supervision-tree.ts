@@ -6,14 +6,14 @@ import type { DetectedFault, Hooks, SupervisorHooks } from "../actors/hooks.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { describeError, type ErrorDetails, summaryOf } from "../api/actor/error-details.ts";
-import type { Supervision } from "../api/mesh/supervision.ts";
 import type { FailureClass } from "../api/services/failure-api.ts";
 import { BY_OPERATOR, type Incident } from "../api/services/incident-api.ts";
+import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
 import { isOver, OFFLINE, STARTING } from "../coordination/registry/agent-state.ts";
 import { clusterOf, leadOf } from "../coordination/topology/topology.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import { type ExitReason, wantsRestart } from "./restart.ts";
-import { type ChildSpec, type RestartDecision, Supervisor } from "./supervisor.ts";
+import { type RestartDecision, Supervisor } from "./supervisor.ts";
 
 /** An incident as a shard reports it. Main formats the subject's address, to keep that off the restart path. */
 export interface ShardIncident extends Omit<Incident, "subject"> {
@@ -54,10 +54,7 @@ export interface SupervisionTreeParts {
  */
 export class SupervisionTree implements SupervisorHooks {
   readonly #thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "roles">;
-  readonly #cells: CellTable;
-  readonly #checkpoints: Checkpoints;
-  readonly #outbox: Outbox;
+  readonly #parts: SupervisionTreeParts;
   readonly #lifecycle: ActorLifecycle;
   readonly #leads = new Map<number, Supervisor>();
   readonly #coordinators = new Map<number, Supervisor>();
@@ -65,23 +62,12 @@ export class SupervisionTree implements SupervisorHooks {
   readonly #silences = new FailureDetector();
   /** Incidents to report once no agent waits for a turn, so that answers go out before reports. */
   #unreported: ShardIncident[] = [];
-  readonly #agentSpecs: readonly ChildSpec[];
-  readonly #leadSpecs: readonly ChildSpec[];
   #failedRestores = 0;
 
-  constructor({ thread, hooks, cells, checkpoints, outbox, lifecycle }: SupervisionTreeParts) {
-    this.#thread = thread;
-    this.#hooks = hooks;
-    this.#cells = cells;
-    this.#checkpoints = checkpoints;
-    this.#outbox = outbox;
-    this.#lifecycle = lifecycle;
-    const { topology } = thread.view;
-    const { restart } = thread.plan;
-    const specs = (name: string, count: number): ChildSpec[] =>
-      Array.from({ length: count }, (_, i) => ({ name: `${name}-${i + 1}`, restart }));
-    this.#agentSpecs = specs("agent", topology.agentsPerCluster);
-    this.#leadSpecs = specs("cluster", topology.clustersPerSector);
+  constructor(parts: SupervisionTreeParts) {
+    this.#parts = parts;
+    this.#thread = parts.thread;
+    this.#lifecycle = parts.lifecycle;
   }
 
   /** The agent's behavior threw. */
@@ -136,7 +122,7 @@ export class SupervisionTree implements SupervisorHooks {
 
   /** The operator ends the incarnation; whether another follows is the supervisor's decision. */
   kill(agent: number): void {
-    const cell = this.#cells.cellOf(agent);
+    const cell = this.#parts.cells.cellOf(agent);
     if (cell?.alive === true) this.#end(cell, "killed", BY_OPERATOR, undefined);
   }
 
@@ -165,13 +151,11 @@ export class SupervisionTree implements SupervisorHooks {
 
   /** Queues an incident for main about a fault detected in an agent. */
   reportIncident({ agent, text, decision, failure, escalated = false }: DetectedFault): void {
-    const atMs = this.#thread.nowMs;
-    const error = text.slice(0, MAX_ERROR_TEXT);
     this.#unreported.push({
-      atMs,
+      atMs: this.#thread.nowMs,
       subject: agent,
       handled: this.#thread.view.registry.handled[agent],
-      error,
+      error: text.slice(0, MAX_ERROR_TEXT),
       decision,
       delayMs: 0,
       ...(failure !== undefined && { class: failure }),
@@ -222,8 +206,8 @@ export class SupervisionTree implements SupervisorHooks {
     if (reason === "failed") this.#lifecycle.willEnd(cell, { reason, error });
     else this.#lifecycle.willEnd(cell, { reason: reason === "killed" ? reason : "stopped" });
     // Now, not at the restart: a back-off, a quarantine or the death of the worker may come between.
-    if (reason !== "stopped" && !this.#checkpoints.survivesFailure(cell.behavior))
-      this.#checkpoints.forget(agent);
+    if (reason !== "stopped" && !this.#parts.checkpoints.survivesFailure(cell.behavior))
+      this.#parts.checkpoints.forget(agent);
     const cluster = clusterOf(view.topology, agent);
     if (cluster < 0) {
       this.#endChild(cell, reason, text, error, thrown);
@@ -232,7 +216,7 @@ export class SupervisionTree implements SupervisorHooks {
     const first = cluster * view.topology.agentsPerCluster;
     const lead = this.#lead(cluster);
     const decision = lead.decide(agent - first, exitOf(reason), nowMs);
-    if (reason !== "stopped") this.#reportDecision(agent, text, decision, thrown);
+    if (reason !== "stopped") this.#report(agent, text, decision.action, decision.delayMs, thrown);
     if (decision.action === "escalate") this.#escalate(cluster, text, agent, reason);
     else
       this.#applyDecision(decision, first, agent, reason, () => this.#leads.get(cluster) === lead);
@@ -246,7 +230,7 @@ export class SupervisionTree implements SupervisorHooks {
     error: unknown,
     thrown?: Thrown,
   ): void {
-    const { nowMs, plan, ports } = this.#thread;
+    const { nowMs, plan } = this.#thread;
     const child = cell.self;
     // The usual end of a child needs no supervisor.
     if (reason === "stopped" && !wantsRestart(plan.restart, "normal")) {
@@ -254,38 +238,28 @@ export class SupervisionTree implements SupervisorHooks {
       this.#lifecycle.stop(cell, reason);
       return;
     }
-    let supervisor = this.#parents.get(child);
-    if (supervisor === undefined) {
-      supervisor = new Supervisor(
-        [{ name: `spawned-${child}`, restart: plan.restart }],
-        plan.supervision,
-        ports.random,
-      );
-      supervisor.start();
-      this.#parents.set(child, supervisor);
-    }
+    const supervisor = getOrCreate(this.#parents, child, () => this.#newSupervisor(1));
     const decision = supervisor.decide(0, exitOf(reason), nowMs);
     const { parent } = cell;
     if (reason !== "stopped") {
-      this.#reportDecision(child, text, decision, thrown);
+      this.#report(child, text, decision.action, decision.delayMs, thrown);
       if (parent >= 0) {
-        const { action } = decision;
-        this.#outbox.signal(child, parent, {
+        this.#parts.outbox.signal(child, parent, {
           type: "child-failed",
           actor: cell.context.self,
           error: text,
-          decision: action,
+          decision: decision.action,
         });
       }
     }
     if (decision.action !== "restart") this.#parents.delete(child);
-    const parentCell = this.#cells.cellOf(parent);
+    const parentCell = this.#parts.cells.cellOf(parent);
     if (decision.action === "escalate" && parentCell !== undefined) {
       this.#lifecycle.stopIndex(child, reason);
       this.fail(parentCell, error ?? new Error(`child ${cell.address} failed too often`));
       return;
     }
-    this.#applyDecision(decision, child, child, reason, always);
+    this.#applyDecision(decision, child, child, reason, () => true);
   }
 
   /** `isInForce` says whether the deciding supervisor still holds its role when a delayed restart is due. */
@@ -296,7 +270,7 @@ export class SupervisionTree implements SupervisorHooks {
     reason: EndReason,
     isInForce: () => boolean,
   ): void {
-    const { wheel, nowMs } = this.#thread;
+    const { wheel, nowMs, view } = this.#thread;
     for (const child of decision.stopFirst) this.#lifecycle.suspend(first + child);
     switch (decision.action) {
       case "restart": {
@@ -306,11 +280,13 @@ export class SupervisionTree implements SupervisorHooks {
           return;
         }
         for (const agent of children) this.#lifecycle.suspend(agent);
-        wheel.schedule(
-          nowMs + decision.delayMs,
-          { onTimer: () => isInForce() && this.#restartLater(children) },
-          0,
-        );
+        const onTimer = (): void => {
+          if (!isInForce()) return;
+          // Skip agents that were restarted, stopped or quarantined meanwhile.
+          for (const agent of children)
+            if (view.registry.state[agent] === OFFLINE) this.#lifecycle.restart(agent);
+        };
+        wheel.schedule(nowMs + decision.delayMs, { onTimer }, 0);
         return;
       }
       case "quarantine":
@@ -319,17 +295,6 @@ export class SupervisionTree implements SupervisorHooks {
         return;
       case "stop":
         this.#lifecycle.stopIndex(failed, reason);
-        return;
-      default:
-        return;
-    }
-  }
-
-  #restartLater(agents: readonly number[]): void {
-    const { state } = this.#thread.view.registry;
-    for (const agent of agents) {
-      // Skip agents that were restarted, stopped or quarantined meanwhile.
-      if (state[agent] === OFFLINE) this.#lifecycle.restart(agent);
     }
   }
 
@@ -339,25 +304,24 @@ export class SupervisionTree implements SupervisorHooks {
     const { topology } = view;
     const sector = Math.floor(cluster / topology.clustersPerSector);
     const firstCluster = sector * topology.clustersPerSector;
-    const coordinator = this.#coordinator(sector);
+    const coordinator = getOrCreate(this.#coordinators, sector, () =>
+      this.#newSupervisor(topology.clustersPerSector),
+    );
     const decision = coordinator.decide(cluster - firstCluster, "failed", nowMs);
-    this.#reportDecision(leadOf(topology, cluster), text, decision);
-    const clusters =
-      decision.action === "restart"
-        ? decision.children.map((child) => firstCluster + child)
-        : [cluster];
+    this.#report(leadOf(topology, cluster), text, decision.action, decision.delayMs);
+    if (decision.action !== "restart") {
+      this.#failOverCluster(cluster, ended, reason);
+      return;
+    }
+    const clusters = decision.children.map((child) => firstCluster + child);
     const restart = (): void => {
+      if (this.#coordinators.get(sector) !== coordinator) return;
       for (const each of clusters) this.#restartCluster(each);
     };
-    if (decision.action === "restart" && decision.delayMs === 0) restart();
-    else if (decision.action === "restart") {
-      const onTimer = (): void => {
-        if (this.#coordinators.get(sector) === coordinator) restart();
-      };
-      this.#thread.wheel.schedule(nowMs + decision.delayMs, { onTimer }, 0);
+    if (decision.delayMs === 0) restart();
+    else {
+      this.#thread.wheel.schedule(nowMs + decision.delayMs, { onTimer: restart }, 0);
       for (const each of clusters) this.#eachOf(each, (agent) => this.#lifecycle.suspend(agent));
-    } else {
-      this.#failOverCluster(cluster, ended, reason);
     }
   }
 
@@ -366,14 +330,14 @@ export class SupervisionTree implements SupervisorHooks {
    * adopts the others. Without such a lead the whole cluster is quarantined, and left to an operator.
    */
   #failOverCluster(cluster: number, ended: number, reason: EndReason): void {
-    const { roles } = this.#hooks;
+    const { roles } = this.#parts.hooks;
     this.#lifecycle.quarantine(ended, reason);
     if (roles.adopt(cluster, "failed too often")) return;
     this.#eachOf(cluster, (agent) => this.#lifecycle.quarantine(agent, "failed"));
   }
 
   #restartCluster(cluster: number): void {
-    const { roles } = this.#hooks;
+    const { roles } = this.#parts.hooks;
     this.#leads.delete(cluster);
     this.#eachOf(cluster, (agent) => this.#lifecycle.restart(agent));
     // Its lead has failed with it.
@@ -388,47 +352,22 @@ export class SupervisionTree implements SupervisorHooks {
   #lead(cluster: number): Supervisor {
     const known = this.#leads.get(cluster);
     if (known !== undefined) return known;
-    const isAdopted = this.#thread.view.roleTable.adopterOf(cluster) >= 0;
-    const lead = this.#getOrCreate(this.#leads, cluster, this.#agentSpecs, isAdopted);
+    const { registry, topology, roleTable } = this.#thread.view;
+    const lead = this.#newSupervisor(topology.agentsPerCluster, roleTable.adopterOf(cluster) >= 0);
+    this.#leads.set(cluster, lead);
     // On a replacement worker: a sibling's restart must not revive agents that the previous lead had ended.
-    const { registry, topology } = this.#thread.view;
-    for (let child = 0; child < topology.agentsPerCluster; child++) {
-      if (isOver(registry.state[cluster * topology.agentsPerCluster + child]))
-        lead.quarantine(child);
-    }
+    this.#eachOf(cluster, (agent) => {
+      if (isOver(registry.state[agent])) lead.quarantine(agent % topology.agentsPerCluster);
+    });
     return lead;
   }
 
-  #coordinator(sector: number): Supervisor {
-    return this.#getOrCreate(this.#coordinators, sector, this.#leadSpecs);
-  }
-
-  #getOrCreate(
-    map: Map<number, Supervisor>,
-    key: number,
-    specs: readonly ChildSpec[],
-    ofAdopted = false,
-  ): Supervisor {
-    const known = map.get(key);
-    if (known !== undefined) return known;
+  #newSupervisor(children: number, areAdopted = false): Supervisor {
     const { plan, ports } = this.#thread;
     // An adopted agent never escalates to its adopter.
-    const supervision: Supervision = ofAdopted
-      ? { ...plan.supervision, whenExceeded: "quarantine" }
-      : plan.supervision;
-    const supervisor = new Supervisor(specs, supervision, ports.random);
-    supervisor.takeOver();
-    map.set(key, supervisor);
-    return supervisor;
-  }
-
-  #reportDecision(
-    subject: number,
-    error: string,
-    decision: RestartDecision,
-    thrown?: Thrown,
-  ): void {
-    this.#report(subject, error, decision.action, decision.delayMs, thrown);
+    const whenExceeded = areAdopted ? "quarantine" : plan.supervision.whenExceeded;
+    const supervision = { ...plan.supervision, whenExceeded };
+    return new Supervisor(children, plan.restart, supervision, ports.random);
   }
 
   #report(
@@ -466,19 +405,17 @@ export class SupervisionTree implements SupervisorHooks {
       const size =
         INCIDENT_BYTES + Buffer.byteLength(JSON.stringify([incident.error, incident.exception]));
       if (batch.length === 64 || (batch.length > 0 && bytes + size > plan.maxPayloadBytes)) {
-        this.#outbox.posts.incidents(batch);
+        this.#parts.outbox.posts.incidents(batch);
         batch = [];
         bytes = 0;
       }
       batch.push(incident);
       bytes += size;
     }
-    if (batch.length > 0) this.#outbox.posts.incidents(batch);
+    if (batch.length > 0) this.#parts.outbox.posts.incidents(batch);
     this.#unreported = [];
   }
 }
-
-const always = (): boolean => true;
 
 function exitOf(reason: EndReason): ExitReason {
   return reason === "stopped" ? "normal" : "failed";

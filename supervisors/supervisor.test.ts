@@ -2,69 +2,53 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { RestartStrategy, RestartType, SupervisionOptions } from "../api/mesh/supervision.ts";
 import { completeSupervision, type ExitReason } from "./restart.ts";
-import { type ChildSpec, Supervisor } from "./supervisor.ts";
+import { Supervisor } from "./supervisor.ts";
 
 const noJitter = { next: () => 0 };
 
-function supervisorOf(types: readonly RestartType[], options: SupervisionOptions = {}): Supervisor {
-  const children: ChildSpec[] = types.map((restart, index) => ({
-    name: `child-${index}`,
-    restart,
-  }));
-  const supervisor = new Supervisor(children, completeSupervision(options), noJitter);
-  supervisor.start();
-  return supervisor;
+function supervisorOf(type: RestartType, options: SupervisionOptions = {}, count = 4): Supervisor {
+  return new Supervisor(count, type, completeSupervision(options), noJitter);
 }
 
-const four: readonly RestartType[] = ["permanent", "permanent", "permanent", "permanent"];
-
 describe("a supervisor", () => {
-  test("starts left to right and stops in reverse", () => {
-    const supervisor = supervisorOf(four);
-    expect(supervisor.stop()).toEqual([3, 2, 1, 0]);
-    expect(supervisor.stop()).toEqual([]);
-    expect(supervisor.start()).toEqual([0, 1, 2, 3]);
-    expect(supervisor.start()).toEqual([]);
-  });
-
   test("restarts one for one at once the first time, then after a growing wait", () => {
-    const supervisor = supervisorOf(four);
+    const supervisor = supervisorOf("permanent");
     const decisions = [0, 1, 2].map((nowMs) => supervisor.decide(1, "failed", nowMs));
     expect(decisions.map((decision) => decision.delayMs)).toEqual([0, 100, 200]);
     expect(decisions[0]).toEqual({ action: "restart", children: [1], stopFirst: [], delayMs: 0 });
   });
 
   test("restarts one for all: stops the others in reverse, starts all in order", () => {
-    const decision = supervisorOf(four, { strategy: "one-for-all" }).decide(1, "failed", 0);
+    const decision = supervisorOf("permanent", { strategy: "one-for-all" }).decide(1, "failed", 0);
     expect(decision.stopFirst).toEqual([3, 2, 0]);
     expect(decision.children).toEqual([0, 1, 2, 3]);
   });
 
   test("restarts rest for one: the failed child and those started after it", () => {
-    const decision = supervisorOf(four, { strategy: "rest-for-one" }).decide(1, "failed", 0);
+    const decision = supervisorOf("permanent", { strategy: "rest-for-one" }).decide(1, "failed", 0);
     expect(decision.stopFirst).toEqual([3, 2]);
     expect(decision.children).toEqual([1, 2, 3]);
   });
 
-  test("does not restart finished, temporary or quarantined children along with a sibling", () => {
-    const types: RestartType[] = ["permanent", "transient", "temporary", "permanent", "permanent"];
-    const supervisor = supervisorOf(types, { strategy: "one-for-all" });
+  test("does not restart finished or quarantined children along with a sibling", () => {
+    const supervisor = supervisorOf("transient", { strategy: "one-for-all" }, 5);
     supervisor.decide(1, "normal", 0);
     supervisor.quarantine(4);
     const decision = supervisor.decide(0, "failed", 1);
     expect(decision.stopFirst).toEqual([3, 2]);
-    expect(decision.children).toEqual([0, 3]);
+    expect(decision.children).toEqual([0, 2, 3]);
   });
 
   test("does not restart a transient child that has finished, or any temporary child", () => {
-    const supervisor = supervisorOf(["transient", "temporary", "permanent"]);
-    expect(supervisor.decide(0, "normal", 0).action).toBe("stop");
-    expect(supervisor.decide(1, "failed", 0).action).toBe("stop");
-    expect(supervisor.decide(2, "normal", 0).action).toBe("restart");
+    expect(supervisorOf("transient").decide(0, "normal", 0).action).toBe("stop");
+    expect(supervisorOf("temporary").decide(1, "failed", 0).action).toBe("stop");
+    expect(supervisorOf("permanent").decide(2, "normal", 0).action).toBe("restart");
   });
 
   test("quarantines a child that fails too often, and none of its siblings", () => {
-    const supervisor = supervisorOf(four, { intensity: { maxRestarts: 2, withinMs: 1_000 } });
+    const supervisor = supervisorOf("permanent", {
+      intensity: { maxRestarts: 2, withinMs: 1_000 },
+    });
     for (const child of [0, 2, 3]) supervisor.decide(child, "failed", 0);
     supervisor.decide(1, "failed", 0);
     supervisor.decide(1, "failed", 1);
@@ -78,7 +62,9 @@ describe("a supervisor", () => {
   });
 
   test("never gives up on a child whose failures are far enough apart", () => {
-    const supervisor = supervisorOf(four, { intensity: { maxRestarts: 1, withinMs: 1_000 } });
+    const supervisor = supervisorOf("permanent", {
+      intensity: { maxRestarts: 1, withinMs: 1_000 },
+    });
     for (let failure = 0; failure < 100; failure++) {
       const decision = supervisor.decide(1, "failed", failure * 1_000);
       expect([decision.action, decision.delayMs]).toEqual(["restart", 0]);
@@ -86,41 +72,35 @@ describe("a supervisor", () => {
   });
 
   test("escalates instead of quarantining when configured to", () => {
-    const supervisor = supervisorOf(four, {
+    const supervisor = supervisorOf("permanent", {
       whenExceeded: "escalate",
       intensity: { maxRestarts: 0 },
     });
     expect(supervisor.decide(2, "failed", 0).action).toBe("escalate");
-    expect(supervisor.stop()).toEqual([3, 1, 0]);
   });
 
   test("stops the children that depend on a quarantined child", () => {
-    const supervisor = supervisorOf(four, {
+    const supervisor = supervisorOf("permanent", {
       strategy: "rest-for-one",
       intensity: { maxRestarts: 0 },
     });
     const decision = supervisor.decide(1, "failed", 0);
     expect([decision.action, decision.stopFirst]).toEqual(["quarantine", [3, 2]]);
-    expect(supervisor.release(1)).toBe(true);
-    expect(supervisor.start()).toEqual([2, 3]);
+    expect(supervisor.decide(2, "failed", 0).children).toEqual([]);
   });
 
   test("releases a child from quarantine with an empty restart history", () => {
-    const supervisor = supervisorOf(four, { intensity: { maxRestarts: 1 } });
+    const supervisor = supervisorOf("permanent", { intensity: { maxRestarts: 1 } });
     supervisor.decide(0, "failed", 0);
     expect(supervisor.decide(0, "failed", 0).action).toBe("quarantine");
-    expect(supervisor.release(0)).toBe(true);
-    expect(supervisor.release(0)).toBe(false);
+    supervisor.release(0);
     expect(supervisor.decide(0, "failed", 0).action).toBe("restart");
   });
 
-  test("ignores the exit of a child that it stopped itself", () => {
-    const supervisor = supervisorOf(four);
-    supervisor.stop();
+  test("ignores the exit of a child that is not running", () => {
+    const supervisor = supervisorOf("permanent");
+    supervisor.quarantine(1);
     expect(supervisor.decide(1, "shutdown", 0).children).toEqual([]);
-    expect(() => supervisor.decide(4, "failed", 0)).toThrow(
-      "child: expected a position from 0 to 3",
-    );
   });
 
   test("keeps decisions in order and each child in exactly one state, for any sequence of events", () => {
@@ -131,10 +111,9 @@ describe("a supervisor", () => {
     });
     const strategy = fc.constantFrom<RestartStrategy>("one-for-one", "one-for-all", "rest-for-one");
     const type = fc.constantFrom<RestartType>("permanent", "transient", "temporary");
-    const types = fc.array(type, { minLength: 6, maxLength: 6 });
     fc.assert(
-      fc.property(types, strategy, fc.array(event), (kinds, chosen, events) => {
-        const supervisor = supervisorOf(kinds, { strategy: chosen });
+      fc.property(type, strategy, fc.array(event), (kind, chosen, events) => {
+        const supervisor = supervisorOf(kind, { strategy: chosen }, 6);
         const running = new Set([0, 1, 2, 3, 4, 5]);
         let nowMs = 0;
         for (const { child, reason, afterMs } of events) {
@@ -144,6 +123,7 @@ describe("a supervisor", () => {
             expect(decision.children).toEqual([]);
             continue;
           }
+          expect(decision.children).toContain(child);
           running.delete(child);
           for (const sibling of decision.stopFirst) expect(running.delete(sibling)).toBe(true);
           expect(decision.stopFirst).toEqual([...decision.stopFirst].sort((a, b) => b - a));
@@ -151,7 +131,6 @@ describe("a supervisor", () => {
           if (decision.action !== "restart") continue;
           for (const started of decision.children) running.add(started);
         }
-        expect(supervisor.stop()).toEqual([...running].sort((a, b) => b - a));
       }),
     );
   });

@@ -157,16 +157,8 @@ export class Watchdog {
       seen.booted !== booted ||
       seen.epoch !== epoch
     ) {
-      const intervalMs = this.#intervalMs;
-      this.#seen[thread] = {
-        turns,
-        cycles,
-        booted,
-        epoch,
-        movedMs: nowMs,
-        intervalMs,
-        pausedMs: 0,
-      };
+      const moved = { movedMs: nowMs, intervalMs: this.#intervalMs, pausedMs: 0 };
+      this.#seen[thread] = { turns, cycles, booted, epoch, ...moved };
       return;
     }
     const sinceMs = controlDoublesOf(this.#plan.memory.control, thread)[CONTROL_SINCE_F64];

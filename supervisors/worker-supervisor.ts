@@ -4,13 +4,7 @@ import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
-import {
-  ACTIVE,
-  DEGRADED,
-  OFFLINE,
-  QUARANTINED,
-  STARTING,
-} from "../coordination/registry/agent-state.ts";
+import { isUp, OFFLINE, QUARANTINED } from "../coordination/registry/agent-state.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../mailbox/layout.ts";
 import { CoordinatorFailover } from "./coordinator-failover.ts";
@@ -59,17 +53,11 @@ export class WorkerSupervisor implements PoolListener {
     const { thread, incidents, listeners, redelivered } = this.#ports;
     this.#vacate(threadId);
     this.#redeliveredBefore[threadId] = redelivered(threadId);
-    if (!this.#reported.delete(threadId)) {
-      incidents.add({
-        atMs: thread.ports.clock.nowMs(),
-        subject: `worker-${threadId}`,
-        error: reason,
-        decision: "replace-worker",
-        delayMs: 0,
-      });
-    }
+    const worker = `worker-${threadId}`;
+    if (!this.#reported.delete(threadId))
+      incidents.raise(thread.ports.clock.nowMs(), worker, "replace-worker", reason);
     this.#blame(threadId);
-    listeners.emit("workerLost", { worker: `worker-${threadId}`, reason });
+    listeners.emit("workerLost", { worker, reason });
   }
 
   /**
@@ -116,12 +104,8 @@ export class WorkerSupervisor implements PoolListener {
 
   #vacate(thread: number): void {
     const { registry, placement, topology } = this.#ports.thread.view;
-    for (let row = 0; row < topology.agents; row++) {
-      if (placement[row] !== thread) continue;
-      const state = registry.state[row];
-      if (state === ACTIVE || state === DEGRADED || state === STARTING)
-        registry.state[row] = OFFLINE;
-    }
+    for (let row = 0; row < topology.agents; row++)
+      if (placement[row] === thread && isUp(registry.state[row])) registry.state[row] = OFFLINE;
     this.#takeovers.onLost(thread);
   }
 
@@ -154,13 +138,9 @@ export class WorkerSupervisor implements PoolListener {
     const what = `${name} has not yielded for ${Math.round(nowMs - hang.sinceMs)} ms${where}${guess}`;
     const advice = `(watchdogMs is ${hang.watchdogMs}: raise it, or await during long work)`;
     this.#reported.add(hang.thread);
-    incidents.add({
-      atMs: nowMs,
-      subject: hungAgent < 0 ? `worker-${hang.thread}` : name,
-      error: `${what}; worker-${hang.thread} is replaced ${advice}`,
-      decision: "replace-worker",
-      delayMs: 0,
-    });
+    const worker = `worker-${hang.thread}`;
+    const error = `${what}; ${worker} is replaced ${advice}`;
+    incidents.raise(nowMs, hungAgent < 0 ? worker : name, "replace-worker", error);
     replace(hang.thread, `${what} ${advice}`);
   }
 

@@ -29,6 +29,11 @@ export class Incidents {
     this.#notify(incident);
   }
 
+  /** Adds an incident that has no failure class, and whose decision applies at once. */
+  raise(atMs: number, subject: string, decision: Incident["decision"], error: string): void {
+    this.add({ atMs, subject, error, decision, delayMs: 0 });
+  }
+
   /** Newest first. */
   list(): readonly Incident[] {
     return this.#incidents.slice(-KEPT).reverse();

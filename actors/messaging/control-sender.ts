@@ -49,6 +49,17 @@ export class ControlSender {
     }
   }
 
+  /** Those of the agents that fail a {@link probe}. They are probed `atOnce` at a time. */
+  async silentAmong(agents: readonly number[], limitMs: number, atOnce: number): Promise<number[]> {
+    const silent: number[] = [];
+    for (let first = 0; first < agents.length; first += atOnce) {
+      const batch = agents.slice(first, first + atOnce);
+      const answers = await Promise.all(batch.map((agent) => this.probe(agent, limitMs)));
+      silent.push(...batch.filter((_, i) => !answers[i]));
+    }
+    return silent;
+  }
+
   #send(timeoutMs: number, send: (id: number) => void): Promise<Answer> {
     if (this.#isHalted()) return Promise.reject(new MeshStoppedError());
     this.#thread.refreshClock();

@@ -4,6 +4,7 @@ import { UnknownActorError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import { isNamedRow, type Topology } from "../../coordination/topology/topology.ts";
+import type { ThreadView } from "./memory.ts";
 import type { NameTable } from "./name-table.ts";
 import { sectorOfName } from "./names.ts";
 
@@ -57,4 +58,13 @@ export function recipientOf(view: AddressView, target: number, message: unknown)
   const takesCalls = isCoordinator || isNamedRow(topology, target);
   const name: unknown = takesCalls && Array.isArray(message) ? message[0] : undefined;
   return isName(view, name) ? name : addressIn(view, target);
+}
+
+/** The agent that a row waits for, then the agent that one waits for, and so on; at most 20, also in a cycle. */
+export function waitChainOf(view: ThreadView, row: number): string[] {
+  const { waitsOn } = view.registry;
+  const chain: string[] = [];
+  for (let next = waitsOn[row]; next >= 0 && chain.length < 20; next = waitsOn[next])
+    chain.push(addressIn(view, next));
+  return chain;
 }

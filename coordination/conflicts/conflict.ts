@@ -129,7 +129,8 @@ export interface ResolutionStrategy {
   readonly steps: readonly string[];
 }
 
-const STRATEGIES: Readonly<Record<ResolutionMethod, ResolutionStrategy>> = Object.freeze({
+/** The resolution strategies, with the names of their steps. */
+export const STRATEGIES: Readonly<Record<ResolutionMethod, ResolutionStrategy>> = Object.freeze({
   BRANCH_AND_RECONCILE: strategy("BRANCH_AND_RECONCILE", [
     "Create parallel context branches",
     "Let both branches operate independently",
@@ -161,25 +162,20 @@ const STRATEGIES: Readonly<Record<ResolutionMethod, ResolutionStrategy>> = Objec
   HUMAN_REVIEW: strategy("HUMAN_REVIEW", ["Escalate to a person"]),
 });
 
+const METHODS = new Map<string, ResolutionMethod>([
+  ["CONTEXT_DIVERGENCE", "BRANCH_AND_RECONCILE"],
+  ["DATA_CONTRADICTION", "PROVENANCE_TRACE"],
+  ["TEMPORAL_PARADOX", "CLOCK_RECONCILIATION"],
+  ["CAPABILITY_MISMATCH", "REROUTE"],
+  ["HASH_MISMATCH", "HOLD_AND_REREQUEST"],
+]);
+
 /** The strategy for conflicts that no automatic strategy can examine. */
 export const REVIEW_ONLY: ResolutionStrategy = STRATEGIES.HUMAN_REVIEW;
 
 /** The resolution strategy for this conflict's type. */
-export function suggestStrategy(detail: ConflictDetail): ResolutionStrategy {
-  switch (detail.type) {
-    case "CONTEXT_DIVERGENCE":
-      return STRATEGIES.BRANCH_AND_RECONCILE;
-    case "DATA_CONTRADICTION":
-      return STRATEGIES.PROVENANCE_TRACE;
-    case "TEMPORAL_PARADOX":
-      return STRATEGIES.CLOCK_RECONCILIATION;
-    case "CAPABILITY_MISMATCH":
-      return STRATEGIES.REROUTE;
-    case "HASH_MISMATCH":
-      return STRATEGIES.HOLD_AND_REREQUEST;
-    default:
-      return STRATEGIES.HUMAN_REVIEW;
-  }
+export function suggestStrategy({ type }: ConflictDetail): ResolutionStrategy {
+  return STRATEGIES[METHODS.get(type) ?? "HUMAN_REVIEW"];
 }
 
 function strategy(method: ResolutionMethod, steps: readonly string[]): ResolutionStrategy {

@@ -85,3 +85,8 @@ export function operationalState(code: number): OperationalState {
   if (code === DEGRADED) return "degraded";
   return code === QUARANTINED ? "quarantined" : "offline";
 }
+
+/** Whether an agent in this state is running or starting. */
+export function isUp(code: number): boolean {
+  return code === ACTIVE || code === DEGRADED || code === STARTING;
+}

@@ -2,7 +2,6 @@ import { randomBytes } from "node:crypto";
 import type { Incidents } from "../../actors/inspection/incidents.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
-import type { Conflicts, HumanInbox, Quarantine } from "../../api/services/conflict-api.ts";
 import {
   type ConflictLog,
   LOG_VERBS,
@@ -11,6 +10,7 @@ import {
 } from "../../api/services/conflict-log.ts";
 import type { AuditStore, StoreStatus } from "../../api/services/store-api.ts";
 import type { OperationEntry } from "../../coordination/conflicts/conflict-entry.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
 import type { ConflictReport } from "./conflict-reporter.ts";
@@ -21,7 +21,7 @@ import { QuarantineStore } from "./quarantine-store.ts";
 import { openLog } from "./store/log-client.ts";
 import { MemoryLog } from "./store/memory-log.ts";
 import type { StorePlan } from "./store/store-plan.ts";
-import { ConflictResolver, type StrategyPorts } from "./strategies/conflict-resolver.ts";
+import { runStrategy, type StrategyPorts } from "./strategies/conflict-resolver.ts";
 
 /** Time allowed for the final writes when the mesh stops, ms. */
 const CLOSE_MS = 5000;
@@ -46,13 +46,10 @@ export interface ConflictPorts extends Omit<StrategyPorts, "log"> {
  * open: until then writes are queued, and reads reject with MESH_STARTING.
  */
 export class ConflictFacade {
-  readonly conflicts: Conflicts;
-  readonly quarantine: Quarantine;
-  readonly inbox: HumanInbox;
+  readonly conflicts: ConflictService;
+  readonly quarantine: QuarantineStore;
+  readonly inbox: QuestionInbox;
   readonly #ports: ConflictPorts;
-  readonly #service: ConflictService;
-  readonly #questions: QuestionInbox;
-  readonly #store: QuarantineStore;
   readonly #recorder: ConflictRecorder;
   #log: ConflictLog | undefined;
   #opening: Promise<void> | undefined;
@@ -68,33 +65,32 @@ export class ConflictFacade {
     const log = this.#deferredLog();
     const newId = (): string => this.#newId();
     this.#recorder = new ConflictRecorder(log, nowMs, ports.later, {
-      onTrouble: (error) => this.#markBroken(`cannot be written: ${error.message}`),
+      onTrouble: ({ message }) => {
+        this.#broken = { sinceMs: nowMs(), error: `cannot be written: ${message}` };
+        this.#reportError(this.#broken.error);
+      },
       onRecovery: (lost) => {
         this.#broken = undefined;
         ports.lines.warn({ lost }, "the conflict log can be written again");
         // If the log is not readable yet, it is recounted when the quarantine is nearly full.
-        this.#store.resetCounts().catch(() => {});
+        this.quarantine.resetCounts().catch(() => {});
       },
       onRefusal: (error) => this.#reportError(error.message),
     });
     const recorder = this.#recorder;
-    this.#questions = new QuestionInbox({ log, recorder, nowMs, newId });
-    this.#store = new QuarantineStore({ log, recorder, nowMs, tell: ports.tell });
-    const resolver = new ConflictResolver({ ...ports, log });
-    this.#service = new ConflictService({
+    this.inbox = new QuestionInbox({ log, recorder, nowMs, newId });
+    this.quarantine = new QuarantineStore({ log, recorder, nowMs, tell: ports.tell });
+    this.conflicts = new ConflictService({
       ...ports,
       topology: ports.view.topology,
       newId,
       log,
       recorder,
-      quarantine: this.#store,
-      resolver,
-      reviews: new ConflictReviews(this.#questions, log),
+      quarantine: this.quarantine,
+      runStrategy: (...request) => runStrategy({ ...ports, log }, ...request),
+      reviews: new ConflictReviews(this.inbox, log),
     });
-    this.#questions.on("decided", (item) => this.#service.onReviewed(item));
-    this.conflicts = this.#service;
-    this.quarantine = this.#store;
-    this.inbox = this.#questions;
+    this.inbox.on("decided", (item) => this.conflicts.onReviewed(item));
   }
 
   /** Opens the log. Rejects if another mesh has it open, it was truncated, or SQLite is unavailable. */
@@ -110,14 +106,11 @@ export class ConflictFacade {
     this.#log = log;
     const { count } = await log.head();
     const logId = randomBytes(16).toString("hex");
-    const head =
-      count > 0
-        ? { count }
-        : await log.append([{ entry: { kind: "genesis", logId, atMs: nowMs() } }]);
-    this.#recorder.begin(head.count);
-    await this.#store.resetCounts();
-    await this.#questions.begin();
-    await this.#service.adopt();
+    const entry = { kind: "genesis", logId, atMs: nowMs() } as const;
+    this.#recorder.begin(count > 0 ? count : (await log.append([{ entry }])).count);
+    await this.quarantine.resetCounts();
+    await this.inbox.begin();
+    await this.conflicts.adopt();
   }
 
   async #openOwn(): Promise<ConflictLog> {
@@ -169,8 +162,7 @@ export class ConflictFacade {
     const at = store?.shown ?? dataDir;
     return {
       kind: store !== undefined ? "postgres" : dataDir !== undefined ? "sqlite" : "memory",
-      ...(at !== undefined && { at }),
-      ...(this.#node !== undefined && { node: this.#node }),
+      ...defined({ at, node: this.#node }),
       reachable: trouble === undefined,
       ...(trouble && { trouble }),
       waiting,
@@ -180,17 +172,17 @@ export class ConflictFacade {
 
   /** Processes the queued conflicts. Called when the mesh starts or resumes. */
   resumePending(): void {
-    this.#service.resumePending();
+    this.conflicts.resumePending();
   }
 
   receive(agent: number, report: unknown): void {
-    this.#service.receive(agent, report as ConflictReport);
+    this.conflicts.receive(agent, report as ConflictReport);
   }
 
   /** Called by main's timer. */
   tick(): void {
-    this.#service.tick();
-    this.#questions.tick();
+    this.conflicts.tick();
+    this.inbox.tick();
   }
 
   /** Never rejects: resolves to an error (MESH_CONFLICT_LOG) when entries could not be written to the disk. */
@@ -207,20 +199,8 @@ export class ConflictFacade {
     );
   }
 
-  #markBroken(message: string): void {
-    this.#broken = { sinceMs: this.#ports.nowMs(), error: message };
-    this.#reportError(message);
-  }
-
   #reportError(message: string): void {
-    const { incidents, nowMs } = this.#ports;
-    incidents.add({
-      atMs: nowMs(),
-      subject: "conflict-log",
-      error: message,
-      decision: "escalate",
-      delayMs: 0,
-    });
+    this.#ports.incidents.raise(this.#ports.nowMs(), "conflict-log", "escalate", message);
   }
 
   /** A proxy of the log for components that are created before it is open. */

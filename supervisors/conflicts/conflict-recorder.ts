@@ -2,6 +2,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Append, ConflictLog, HeldSums } from "../../api/services/conflict-log.ts";
 import { whyUnwritable } from "../../coordination/conflicts/written-value.ts";
 import { backOffMs } from "../../platform/back-off.ts";
+import { pauseOn } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { recordableEntry } from "./recordable.ts";
 
@@ -110,20 +111,15 @@ export class ConflictRecorder {
     }
     if (this.#waiting.length >= MAX_WAITING) {
       this.#lost += append.entry.kind === "conflict" ? 1 : 0;
-      done(
-        new MeshError(
-          "MESH_CONFLICTS_FULL",
-          `the log cannot be written, and ${MAX_WAITING} entries are already queued`,
-        ),
-      );
+      const message = `the log cannot be written, and ${MAX_WAITING} entries are already queued`;
+      done(new MeshError("MESH_CONFLICTS_FULL", message));
       return;
     }
-    if (this.#bytes + bytes > MAX_WAITING_BYTES) {
-      this.#waiting.push({ append: withoutData(append), bytes: 0, done });
-    } else {
-      this.#bytes += bytes;
-      this.#waiting.push({ append, bytes, done });
-    }
+    const fits = this.#bytes + bytes <= MAX_WAITING_BYTES;
+    if (fits) this.#bytes += bytes;
+    this.#waiting.push(
+      fits ? { append, bytes, done } : { append: withoutData(append), bytes: 0, done },
+    );
     this.#resumePending();
   }
 
@@ -161,7 +157,7 @@ export class ConflictRecorder {
 
   #begin(): void {
     // Defer the flush, so that entries added in the same tick join this group.
-    this.#flushing = new Promise<void>((resolve) => void this.#later(0, resolve))
+    this.#flushing = pauseOn(this.#later, 0)
       .then(() => this.#flush())
       .finally(() => {
         this.#flushing = undefined;

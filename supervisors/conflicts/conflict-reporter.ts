@@ -59,25 +59,11 @@ export interface ConflictReporterParts {
  * the next report.
  */
 export class ConflictReporter implements ConflictSink {
-  readonly #thread: ThreadContext;
-  readonly #payloads: SharedPayloads;
-  readonly #payloadReader: PayloadReader;
-  readonly #outbox: Outbox;
-  readonly #sectorCoordinator: SectorCoordinator;
+  readonly #parts: ConflictReporterParts;
   #unnamed = 0;
 
-  constructor({
-    thread,
-    payloads,
-    payloadReader,
-    outbox,
-    sectorCoordinator,
-  }: ConflictReporterParts) {
-    this.#thread = thread;
-    this.#payloads = payloads;
-    this.#payloadReader = payloadReader;
-    this.#outbox = outbox;
-    this.#sectorCoordinator = sectorCoordinator;
+  constructor(parts: ConflictReporterParts) {
+    this.#parts = parts;
   }
 
   /** Reports that the agent's turn for the message in `slot` ended in this conflict. */
@@ -93,16 +79,16 @@ export class ConflictReporter implements ConflictSink {
     message: unknown,
     detail: ConflictDetail,
   ): void {
-    const { nowMs } = this.#thread;
-    const lamport = ++this.#thread.lamport;
-    const sequence = this.#outbox.nextSequence();
+    const { nowMs } = this.#parts.thread;
+    const lamport = ++this.#parts.thread.lamport;
+    const sequence = this.#parts.outbox.nextSequence();
     const whose = { source, sequence, priority: 1, createdMs: nowMs, lamport };
     this.#record(agent, { atMs: nowMs, detail, via, ...whose }, { message });
   }
 
   /** Reports a conflict that the runtime found in an agent, outside any turn. */
   found(agent: number, detail: ConflictDetail): void {
-    const { orchestrator } = this.#thread.view.topology;
+    const { orchestrator } = this.#parts.thread.view.topology;
     this.unsent(agent, orchestrator, "tell", undefined, detail);
   }
 
@@ -113,29 +99,24 @@ export class ConflictReporter implements ConflictSink {
   ): void {
     const { type } = facts.detail;
     // Try the full report first, then drop the parts that are too long or cannot be encoded.
+    const tooLarge = "the message is too large to attach to its conflict";
+    const unencodable = "its details could not be encoded";
     const reported =
       this.#tell(agent, { ...facts, ...message }) ??
-      this.#tell(agent, {
-        ...facts,
-        missing: "the message is too large to attach to its conflict",
-      }) ??
-      this.#tell(agent, {
-        ...facts,
-        detail: { type },
-        missing: "its details could not be encoded",
-      });
+      this.#tell(agent, { ...facts, missing: tooLarge }) ??
+      this.#tell(agent, { ...facts, detail: { type }, missing: unencodable });
     if (reported === true) this.#unnamed = 0;
     else this.#unnamed++;
   }
 
   /** Whether the report was sent; undefined if it is too long or cannot be encoded. */
   #tell(agent: number, item: ConflictReport): boolean | undefined {
-    const { ports, view } = this.#thread;
+    const { ports, view } = this.#parts.thread;
     try {
       if (view.thread === 0) ports.sink?.onConflict(agent, item);
       else if (view.placement[agent] === view.thread)
-        return this.#outbox.posts.conflict(agent, item);
-      else return this.#outbox.posts.conflict(item.source, { ...item, agent });
+        return this.#parts.outbox.posts.conflict(agent, item);
+      else return this.#parts.outbox.posts.conflict(item.source, { ...item, agent });
       return true;
     } catch {
       return undefined;
@@ -143,7 +124,7 @@ export class ConflictReporter implements ConflictSink {
   }
 
   #factsOf(agent: number, slot: number, detail: ConflictDetail): ConflictReport {
-    const { view, nowMs } = this.#thread;
+    const { view, nowMs } = this.#parts.thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
     const kind = Frame.kind(words, at);
@@ -162,7 +143,7 @@ export class ConflictReporter implements ConflictSink {
       sequence,
       priority: Frame.priority(words, at),
       createdMs: Frame.createdMs(doubles, at),
-      lamport: ++this.#thread.lamport,
+      lamport: ++this.#parts.thread.lamport,
       ...(causationId !== undefined && { causationId }),
       ...(operation && { operationId: operation.messageId, requires: operation.requires }),
       ...(this.#unnamed > 0 && { unnamed: this.#unnamed }),
@@ -173,22 +154,22 @@ export class ConflictReporter implements ConflictSink {
     slot: number,
     agent: number,
   ): { messageId: string; causationId: string; requires: readonly string[] } | undefined {
-    const { view } = this.#thread;
-    if (!this.#sectorCoordinator.has(slot)) return undefined;
+    const { view } = this.#parts.thread;
+    if (!this.#parts.sectorCoordinator.has(slot)) return undefined;
     try {
-      const facts = this.#payloads.factsAt(view.custody.words, slot + SLOT_FRAME);
+      const facts = this.#parts.payloads.factsAt(view.custody.words, slot + SLOT_FRAME);
       const { messageId, causationId, requiresCapabilities } = facts;
       return { messageId, causationId, requires: requiresCapabilities };
     } catch {
       // The payload is corrupted, and the ids are part of it.
-      const { operation } = this.#sectorCoordinator.partIn(slot) ?? { operation: agent };
+      const { operation } = this.#parts.sectorCoordinator.partIn(slot) ?? { operation: agent };
       return { messageId: `operation ${operation}`, causationId: "", requires: [] };
     }
   }
 
   #messageOf(slot: number): { readonly message: unknown } | { readonly missing: string } {
     try {
-      return { message: this.#payloadReader.decodeSlot(slot) };
+      return { message: this.#parts.payloadReader.decodeSlot(slot) };
     } catch (error) {
       return { missing: `the message cannot be read: ${String(error).slice(0, MAX_TEXT)}` };
     }

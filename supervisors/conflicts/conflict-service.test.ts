@@ -14,7 +14,7 @@ import { ConflictService } from "./conflict-service.ts";
 import { QuestionInbox } from "./human-inbox.ts";
 import { QuarantineStore } from "./quarantine-store.ts";
 import { MemoryLog } from "./store/memory-log.ts";
-import type { ConflictResolver, Finding } from "./strategies/conflict-resolver.ts";
+import type { Finding } from "./strategies/conflict-resolver.ts";
 
 const DONE: Finding = { state: "resolved", outcome: "done by an agent", steps: [] };
 const FOR_PEOPLE: Finding = { state: "review", outcome: "a person decides", steps: [] };
@@ -49,7 +49,7 @@ async function serviceOver(memory: MemoryLog, strategy: () => Promise<Finding> =
     recorder,
     topology: createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 5 }),
     quarantine: new QuarantineStore({ ...ports, recorder, tell: () => ACCEPTED }),
-    resolver: { run } as unknown as ConflictResolver,
+    runStrategy: run,
     incidents,
     lines,
     reviews: new ConflictReviews(inbox, log),

@@ -1,5 +1,6 @@
 import type { Incidents } from "../../actors/inspection/incidents.ts";
 import { isOutside, messageIdOf } from "../../actors/thread/message-id.ts";
+import type { Priority } from "../../api/actor/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import { Listeners } from "../../api/mesh/listeners.ts";
@@ -23,6 +24,7 @@ import {
   dueMs,
   MESH_PRIORITY,
   REVIEW_ONLY,
+  type ResolutionMethod,
   SECTOR_PRIORITY,
   suggestStrategy,
 } from "../../coordination/conflicts/conflict.ts";
@@ -38,7 +40,6 @@ import type { InboxPorts } from "./human-inbox.ts";
 import type { QuarantineStore } from "./quarantine-store.ts";
 import { recordableDetail } from "./recordable.ts";
 import {
-  type ConflictResolver,
   type Finding,
   ORDERED_PRIORITY,
   type SourceHolds,
@@ -51,7 +52,11 @@ const AT_ONCE = 4;
 export interface ConflictServicePorts extends InboxPorts {
   readonly topology: Topology;
   readonly quarantine: QuarantineStore;
-  readonly resolver: ConflictResolver;
+  readonly runStrategy: (
+    record: ConflictRecord,
+    method: ResolutionMethod,
+    priority?: Priority,
+  ) => Promise<Finding>;
   readonly incidents: Incidents;
   readonly lines: Log;
   readonly reviews: ConflictReviews;
@@ -112,7 +117,10 @@ export class ConflictService implements Conflicts {
 
   #recordOf(agent: number, item: ConflictReport): ConflictRecord {
     const { topology, newId } = this.#ports;
-    const { detail, atMs, source, sequence, operationId } = item;
+    const { detail, atMs, source, sequence, operationId, requires = [] } = item;
+    const { type, expected, received, contextHash, divergenceDepth, affectsAgentCount } = detail;
+    const { about, expectedFrom, receivedFrom, events } = detail;
+    const isUnmet = type === "CAPABILITY_MISMATCH" && requires.length > 0;
     const messageId = operationId ?? messageIdOf(topology, source, sequence);
     const priority = conflictPriority(detail);
     const due = dueMs(priority, atMs);
@@ -126,7 +134,11 @@ export class ConflictService implements Conflicts {
       causationId: detail.causationId ?? item.causationId ?? messageId,
       lamport: detail.lamport ?? item.lamport,
       strategy: suggestStrategy(detail),
-      ...valuesOf(item),
+      type,
+      // The sector reports only that a capability is missing. The operation's requirements are known here.
+      ...defined({ about, expected: isUnmet && expected !== undefined ? requires : expected }),
+      ...defined({ received, contextHash, divergenceDepth, affectsAgentCount }),
+      ...defined({ expectedFrom, receivedFrom, events }),
       ...(Number.isFinite(due) && { dueMs: due }),
       ...(!isOutside(topology, source) && { source: addressOf(topology, source) }),
       ...defined({ operationId, alsoUnnamed: item.unnamed }),
@@ -142,9 +154,7 @@ export class ConflictService implements Conflicts {
   }
 
   #putBefore(to: string, record: ConflictRecord): void {
-    const { incidents } = this.#ports;
-    const error = summaryOf(record);
-    incidents.add({ atMs: record.atMs, subject: to, error, decision: "escalate", delayMs: 0 });
+    this.#ports.incidents.raise(record.atMs, to, "escalate", summaryOf(record));
     this.#listeners.emit("escalated", { record, to });
   }
 
@@ -232,7 +242,7 @@ export class ConflictService implements Conflicts {
   }
 
   async #resolveAutomatically(record: ConflictRecord): Promise<void> {
-    const { resolver, lines, mayBegin } = this.#ports;
+    const { runStrategy, lines, mayBegin } = this.#ports;
     const { conflictId, strategy, priority } = record;
     try {
       if (await this.#hasResolution(record)) return;
@@ -242,7 +252,7 @@ export class ConflictService implements Conflicts {
       this.#queue.push(record);
       return;
     }
-    const found = await resolver.run(record, strategy.method);
+    const found = await runStrategy(record, strategy.method);
     if (found.state !== "resolved" && !mayBegin(priority)) {
       // The agents were unreachable, so this result is not valid. Retry when they can be reached.
       this.#queue.push(record);
@@ -276,11 +286,8 @@ export class ConflictService implements Conflicts {
     if (isWord(options)) {
       const { method = "HUMAN_REVIEW" } = options;
       const value = "value" in options && { value: options.value };
-      return this.#conclude(
-        record,
-        { method, by },
-        { state: "resolved", outcome, steps: [], ...value },
-      );
+      const finding: Finding = { state: "resolved", outcome, steps: [], ...value };
+      return this.#conclude(record, { method, by }, finding);
     }
     const last = (await this.get(conflictId))?.resolution;
     // Running a strategy now would make its agent act twice.
@@ -290,7 +297,7 @@ export class ConflictService implements Conflicts {
         `${conflictId} was resolved meanwhile by ${last.by}: ${last.outcome}`,
       );
     const { method = strategy.method } = options;
-    const found = await this.#ports.resolver.run(record, method, ORDERED_PRIORITY);
+    const found = await this.#ports.runStrategy(record, method, ORDERED_PRIORITY);
     return this.#conclude(record, { method, by }, found);
   }
 
@@ -374,11 +381,11 @@ export class ConflictService implements Conflicts {
   }
 
   counts(): ConflictCounts {
-    const queued = this.#queue.size;
+    const { counts } = this.#ports.recorder;
     return {
       told: this.#reported,
-      ...this.#ports.recorder.counts,
-      queued,
+      ...counts,
+      queued: this.#queue.size,
       escalated: this.#escalated,
     };
   }
@@ -407,13 +414,7 @@ export class ConflictService implements Conflicts {
     if (overdue.length === 0) return;
     const more = overdue.length > 1 ? `, and so are ${overdue.length - 1} more` : "";
     const error = `${summaryOf(overdue[0])} is overdue${more}: see \`conflicts list\``;
-    this.#ports.incidents.add({
-      atMs,
-      subject: "orchestrator",
-      error,
-      decision: "escalate",
-      delayMs: 0,
-    });
+    this.#ports.incidents.raise(atMs, "orchestrator", "escalate", error);
     for (const record of overdue) this.#listeners.emit("overdue", record);
   }
 }
@@ -431,41 +432,4 @@ function isDamaged(record: ConflictRecord): record is ConflictRecord & { readonl
 /** Whether the operator supplied the outcome or value. Otherwise a strategy determines it. */
 function isWord(options: ResolveOptions): boolean {
   return options.outcome !== undefined || "value" in options;
-}
-
-/** The fields that a conflict record takes from the reported detail. */
-function valuesOf({
-  detail,
-  requires,
-}: ConflictReport): Pick<
-  ConflictRecord,
-  | "type"
-  | "about"
-  | "expected"
-  | "received"
-  | "contextHash"
-  | "divergenceDepth"
-  | "affectsAgentCount"
-  | "expectedFrom"
-  | "receivedFrom"
-  | "events"
-> {
-  const { type, expected, received, contextHash, divergenceDepth, affectsAgentCount } = detail;
-  const { about, expectedFrom, receivedFrom, events } = detail;
-  // The sector reports only that a capability is missing. The operation's requirements are known here.
-  const needed = type === "CAPABILITY_MISMATCH" && requires?.length ? requires : undefined;
-  return {
-    type,
-    ...(about !== undefined && { about }),
-    ...(expected !== undefined && { expected: needed ?? expected }),
-    ...defined({
-      received,
-      contextHash,
-      divergenceDepth,
-      affectsAgentCount,
-      expectedFrom,
-      receivedFrom,
-      events,
-    }),
-  };
 }

@@ -49,7 +49,7 @@ export class QuestionInbox implements HumanInbox {
 
   /** Loads the open items from the log. */
   async begin(): Promise<void> {
-    for (const item of fold(await this.#ports.log.inbox(true), this.#ports.nowMs()).values())
+    for (const item of (await this.#load(true)).values())
       if (item.state === "open")
         this.#open.set(item.itemId, { item, waiters: [], reminded: item.overdue, deciding: false });
   }
@@ -60,16 +60,18 @@ export class QuestionInbox implements HumanInbox {
 
   async list(options: { readonly all?: boolean } = {}): Promise<readonly InboxItem[]> {
     const items = options.all
-      ? [...fold(await this.#ports.log.inbox(false), this.#ports.nowMs()).values()]
+      ? [...(await this.#load(false)).values()]
       : [...this.#open.values()].map(({ item }) => item);
     const deadline = ({ deadlineMs }: InboxItem): number => deadlineMs ?? Number.MAX_VALUE;
     return items.sort((a, b) => deadline(a) - deadline(b) || a.openedMs - b.openedMs);
   }
 
   async show(itemId: string): Promise<InboxItem | undefined> {
-    const open = this.#open.get(itemId);
-    if (open !== undefined) return open.item;
-    return fold(await this.#ports.log.inbox(false), this.#ports.nowMs()).get(itemId);
+    return this.#open.get(itemId)?.item ?? (await this.#load(false)).get(itemId);
+  }
+
+  async #load(openOnly: boolean): Promise<Map<string, InboxItem>> {
+    return fold(await this.#ports.log.inbox(openOnly), this.#ports.nowMs());
   }
 
   async open(question: Question): Promise<InboxItem> {
@@ -79,10 +81,9 @@ export class QuestionInbox implements HumanInbox {
     if (withinMs !== undefined && !(withinMs > 0))
       throw new InvalidOptionError("withinMs", withinMs, "a time above 0 ms");
     const itemId = question.itemId ?? `ask-${this.#ports.newId()}`;
-    const known = await this.show(itemId);
+    // It may have been opened while the log was read.
+    const known = (await this.show(itemId)) ?? this.#open.get(itemId)?.item;
     if (known !== undefined) return known;
-    const meanwhile = this.#open.get(itemId);
-    if (meanwhile !== undefined) return meanwhile.item;
     if (this.#open.size >= MAX_OPEN)
       throw new MeshError("MESH_INBOX_FULL", `${MAX_OPEN} questions are open: decide some of them`);
     const atMs = this.#ports.nowMs();
@@ -135,19 +136,16 @@ export class QuestionInbox implements HumanInbox {
     const open = await this.#requireOpen(itemId);
     const { by = "operator" } = options;
     const atMs = this.#ports.nowMs();
-    const cut = text.slice(0, MAX_TEXT);
-    await this.#write({ itemId, atMs, act: "commented", by, text: cut });
-    const comments = [...open.item.comments, { atMs, by, text: cut }].slice(-MAX_COMMENTS);
-    open.item = { ...open.item, comments };
+    const note: InboxNote = { itemId, atMs, act: "commented", by, text: text.slice(0, MAX_TEXT) };
+    await this.#write(note);
+    open.item = commented(open.item, note);
     return open.item;
   }
 
   async decision(itemId: string): Promise<InboxItem> {
     const open = this.#open.get(itemId);
-    if (open !== undefined) return new Promise((resolve) => open.waiters.push(resolve));
-    const item = await this.show(itemId);
-    if (item === undefined) throw noItem(itemId);
-    return item;
+    if (open === undefined) return this.#require(itemId);
+    return new Promise((resolve) => open.waiters.push(resolve));
   }
 
   /** Emits the reminders and overdue events that are due. Called by main's timer. */
@@ -192,12 +190,14 @@ export class QuestionInbox implements HumanInbox {
   async #requireOpen(itemId: string): Promise<Open> {
     const open = this.#open.get(itemId);
     if (open !== undefined) return open;
+    const { state, decidedBy = "somebody" } = await this.#require(itemId);
+    throw new MeshError("MESH_DECIDED", `${itemId} was ${state} by ${decidedBy}`);
+  }
+
+  async #require(itemId: string): Promise<InboxItem> {
     const item = await this.show(itemId);
-    if (item === undefined) throw noItem(itemId);
-    throw new MeshError(
-      "MESH_DECIDED",
-      `${itemId} was ${item.state} by ${item.decidedBy ?? "somebody"}`,
-    );
+    if (item === undefined) throw new MeshError("MESH_NO_ITEM", `the inbox has no ${itemId}`);
+    return item;
   }
 
   #write(note: InboxNote): Promise<void> {
@@ -205,26 +205,17 @@ export class QuestionInbox implements HumanInbox {
   }
 }
 
-function noItem(itemId: string): MeshError {
-  return new MeshError("MESH_NO_ITEM", `the inbox has no ${itemId}`);
-}
-
 /** Replays inbox notes into the current state of each item. */
 export function fold(notes: readonly InboxNote[], nowMs: number): Map<string, InboxItem> {
   const items = new Map<string, InboxItem>();
   for (const note of notes) {
-    const { itemId, act, atMs, by, text } = note;
-    if (act === "opened") {
-      items.set(itemId, opened(note, nowMs));
-      continue;
-    }
+    const { itemId, act } = note;
     const item = items.get(itemId);
-    if (item === undefined) continue;
-    if (isEnd(act)) items.set(itemId, decided(item, act, note));
-    else if (act === "commented") {
-      const comments = [...item.comments, { atMs, by, text }].slice(-MAX_COMMENTS);
-      items.set(itemId, { ...item, comments });
-    }
+    if (act === "opened") items.set(itemId, opened(note, nowMs));
+    else if (item === undefined) continue;
+    else if (act === "commented") items.set(itemId, commented(item, note));
+    else if (act === "approved" || act === "denied" || act === "closed")
+      items.set(itemId, decided(item, act, note));
   }
   return items;
 }
@@ -244,8 +235,8 @@ function opened(note: InboxNote, nowMs: number): InboxItem {
   };
 }
 
-function isEnd(act: InboxNote["act"]): act is End {
-  return act === "approved" || act === "denied" || act === "closed";
+function commented(item: InboxItem, { atMs, by, text }: InboxNote): InboxItem {
+  return { ...item, comments: [...item.comments, { atMs, by, text }].slice(-MAX_COMMENTS) };
 }
 
 function decided(

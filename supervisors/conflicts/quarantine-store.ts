@@ -42,14 +42,7 @@ interface Content {
   readonly isMessage: boolean;
 }
 
-interface Found {
-  readonly conflictId: string;
-  readonly atMs: number;
-  readonly bytes: number;
-  readonly agent: string;
-  readonly messageId: string;
-  readonly content: Content;
-}
+type Found = Omit<QuarantinedData, "value"> & { readonly content: Content };
 
 /** Holds conflicting data back from the mesh. Bounded; the data of resolved conflicts is evicted to make room. */
 export class QuarantineStore implements Quarantine {
@@ -118,18 +111,15 @@ export class QuarantineStore implements Quarantine {
   async show(conflictId: string): Promise<QuarantinedData | undefined> {
     const found = await this.#find(conflictId);
     if (found === undefined) return undefined;
-    const { atMs, bytes, agent, messageId, content } = found;
-    return { conflictId, atMs, bytes, agent, messageId, value: content.value };
+    const { content, ...facts } = found;
+    return { ...facts, value: content.value };
   }
 
   async release(
     conflictId: string,
     options: { readonly to?: "agent" | "caller"; readonly by?: string } = {},
   ): Promise<Release> {
-    const found = await this.#claim(conflictId);
-    if (found === undefined)
-      throw new MeshError("MESH_NOT_QUARANTINED", `no data is quarantined for ${conflictId}`);
-    try {
+    const release = await this.#withClaim(conflictId, async (found): Promise<Release> => {
       const { value, isMessage } = found.content;
       const { to = isMessage ? "agent" : "caller", by = "operator" } = options;
       if (to === "agent") {
@@ -139,36 +129,33 @@ export class QuarantineStore implements Quarantine {
       const outcome = to === "agent" ? `redelivered to ${found.agent}` : "handed out";
       await this.#end(found, "released", by, outcome);
       return { conflictId, delivery: to === "agent" ? "accepted" : "handed-out", value };
-    } finally {
-      this.#claimed.delete(conflictId);
-    }
+    });
+    if (release !== undefined) return release;
+    throw new MeshError("MESH_NOT_QUARANTINED", `no data is quarantined for ${conflictId}`);
   }
 
   async discard(
     conflictId: string,
     options: { readonly by?: string; readonly reason?: string } = {},
   ): Promise<boolean> {
-    const found = await this.#claim(conflictId);
-    if (found === undefined) return false;
+    const { by = "operator", reason = "discarded" } = options;
+    const discard = (found: Found) => this.#end(found, "discarded", by, reason).then(() => true);
+    return (await this.#withClaim(conflictId, discard)) ?? false;
+  }
+
+  /** Runs `act` with a claim on a conflict's data. The second of two concurrent callers finds nothing. */
+  async #withClaim<T>(
+    conflictId: string,
+    act: (found: Found) => Promise<T>,
+  ): Promise<T | undefined> {
+    if (this.#claimed.has(conflictId)) return undefined;
+    this.#claimed.add(conflictId);
     try {
-      const { by = "operator", reason = "discarded" } = options;
-      await this.#end(found, "discarded", by, reason);
-      return true;
+      const found = await this.#find(conflictId);
+      return found && (await act(found));
     } finally {
       this.#claimed.delete(conflictId);
     }
-  }
-
-  /** Claims a conflict's data for release or discard. The second of two concurrent callers finds nothing. */
-  async #claim(conflictId: string): Promise<Found | undefined> {
-    if (this.#claimed.has(conflictId)) return undefined;
-    this.#claimed.add(conflictId);
-    const found = await this.#find(conflictId).catch((error) => {
-      this.#claimed.delete(conflictId);
-      throw error;
-    });
-    if (found === undefined) this.#claimed.delete(conflictId);
-    return found;
   }
 
   async #find(conflictId: string): Promise<Found | undefined> {
@@ -182,7 +169,7 @@ export class QuarantineStore implements Quarantine {
 
   /** Writes the note before deleting the data, so that a crash never leaves data missing without a note. */
   async #end(
-    { conflictId, bytes }: { readonly conflictId: string; readonly bytes: number },
+    { conflictId, bytes }: Found,
     state: QuarantineNote["state"],
     by: string,
     outcome: string,
@@ -210,16 +197,10 @@ export class QuarantineStore implements Quarantine {
     const share = 1 - 2 * ROOM_AT_ONCE;
     const surplus = await log.surplus(this.#maxCount * share, this.#maxBytes * share);
     if (surplus.length === 0) return;
+    const outcome = "evicted: its conflict was resolved";
     await Promise.all(
       surplus.map((conflictId) => {
-        const outcome = "evicted: its conflict was resolved";
-        const note: QuarantineNote = {
-          conflictId,
-          atMs: nowMs(),
-          state: "evicted",
-          by: "mesh",
-          outcome,
-        };
+        const note = { conflictId, atMs: nowMs(), state: "evicted", by: "mesh", outcome } as const;
         return recorder.record({ entry: { kind: "quarantine", note } });
       }),
     );

@@ -11,6 +11,7 @@ import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";
 import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
 import type { RestartOptions, RestartResult } from "../../api/services/restart-api.ts";
 import type { CoordinatorReport, LeadReport, Roles } from "../../api/services/roles-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import type { CapabilityTable } from "../../coordination/registry/capability.ts";
 import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
@@ -69,22 +70,14 @@ export class AdminActions {
     const { kind } = rows;
     const index = indexOfAddress(thread.view.topology, address);
     const base = { ...rows, ...this.#rolesOf(index) };
+    const without = (unavailable: string): Inspection => ({ ...base, state: { unavailable } });
     if (kind !== "agent" && kind !== "spawned")
-      return {
-        ...base,
-        state: { unavailable: `${kind}s are run by the mesh and keep no user state` },
-      };
-    if (isHalted()) return { ...base, state: { unavailable: "the mesh has stopped" } };
+      return without(`${kind}s are run by the mesh and keep no user state`);
+    if (isHalted()) return without("the mesh has stopped");
     const reply = await this.requestReport(index);
-    const worker = status.workerOf(index);
-    return {
-      ...base,
-      state:
-        reply === undefined
-          ? { unavailable: `${worker} does not answer: it is blocked or restarting` }
-          : { value: reply.state },
-      ...(reply?.clock !== undefined && { clock: reply.clock }),
-    };
+    if (reply === undefined)
+      return without(`${status.workerOf(index)} does not answer: it is blocked or restarting`);
+    return { ...base, state: { value: reply.state }, ...defined({ clock: reply.clock }) };
   }
 
   /** The shard's report on an agent; undefined when it does not answer within `INSPECT_MS`. */

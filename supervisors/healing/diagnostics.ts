@@ -5,10 +5,8 @@ import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { DeadLetters, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import type { HealFinding } from "../../api/services/heal-api.ts";
 import {
-  ACTIVE,
-  DEGRADED,
+  isUp,
   QUARANTINED,
-  STARTING,
   STOPPED,
   VACANT_SLOT,
 } from "../../coordination/registry/agent-state.ts";
@@ -54,9 +52,6 @@ export interface HealScope {
   readonly places: readonly string[];
 }
 
-/** A range within one cluster where an agent, or the cluster itself, is unhealthy. */
-export type SickRange = AgentRange;
-
 /** The problems found in a scope. */
 export interface Diagnosis {
   readonly findings: readonly HealFinding[];
@@ -64,7 +59,7 @@ export interface Diagnosis {
   readonly replace: readonly number[];
   readonly awaited: readonly number[];
   /** Clusters with work to do. */
-  readonly sick: readonly SickRange[];
+  readonly sick: readonly AgentRange[];
   readonly circuits: readonly string[];
   readonly left: readonly LeftCircuit[];
 }
@@ -140,10 +135,10 @@ export class Diagnostics {
     range: AgentRange,
     away: ReadonlySet<number>,
     findings: HealFinding[],
-  ): readonly SickRange[] {
+  ): readonly AgentRange[] {
     const { topology, registry, placement, roleTable } = this.#ports.thread.view;
     const { agentsPerCluster } = topology;
-    const sick: SickRange[] = [];
+    const sick: AgentRange[] = [];
     // Agents of a worker that is down come back with it.
     const isAway = away.has(placement[range.from]);
     for (let from = range.from; from < range.to; ) {
@@ -156,8 +151,7 @@ export class Diagnostics {
       }
       for (let agent = from; agent < to; agent++) {
         const state = registry.state[agent];
-        if (state === ACTIVE || state === DEGRADED || state === STARTING) continue;
-        if (state === VACANT_SLOT) continue;
+        if (isUp(state) || state === VACANT_SLOT) continue;
         if (isAway && state !== QUARANTINED && state !== STOPPED) continue;
         findings.push(findingOf(addressIn(this.#ports.thread.view, agent), state));
       }
@@ -170,7 +164,6 @@ export class Diagnostics {
   #findPoison({ ranges }: HealScope, findings: HealFinding[]): void {
     const { topology } = this.#ports.thread.view;
     const held = this.#ports.deadLetters.list({ reason: "poison", limit: 1000 });
-    if (held.length === 0) return;
     const targets = new Set(held.map(({ target }) => target));
     for (const subject of targets) {
       if (!subject.startsWith("sector-")) continue;
@@ -187,15 +180,8 @@ function findingOf(subject: string, state: number): HealFinding {
 }
 
 function problemOf(status: WorkerStatus): "blocked" | "restarting" | "given-up" | undefined {
-  switch (status.state) {
-    case "restarting":
-    case "starting":
-      return "restarting";
-    case "stopped":
-      return "given-up";
-    case "blocked":
-      return (status.current?.sinceMs ?? 0) > BLOCKED_MS ? "blocked" : undefined;
-    default:
-      return undefined;
-  }
+  const { state, current } = status;
+  if (state === "restarting" || state === "starting") return "restarting";
+  if (state === "stopped") return "given-up";
+  return state === "blocked" && (current?.sinceMs ?? 0) > BLOCKED_MS ? "blocked" : undefined;
 }

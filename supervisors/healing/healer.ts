@@ -8,7 +8,7 @@ import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
 import { SerialTasks } from "../../platform/promises.ts";
 import type { WorkerHost } from "../worker-host.ts";
-import { ContextDonors } from "./context-donors.ts";
+import { ContextDonors, type Loan } from "./context-donors.ts";
 import {
   type Diagnosis,
   Diagnostics,
@@ -36,19 +36,22 @@ export interface HealPorts extends ExaminationPorts {
 }
 
 /** The progress of one heal. */
-interface Course {
+class Course {
   readonly scope: HealScope;
-  readonly startMs: number;
-  restarted: number;
-  replaced: number;
-  readonly workers: string[];
+  restarted = 0;
+  replaced = 0;
+  readonly workers: string[] = [];
   /** The number of agents given a context, by its source. */
-  readonly contexts: Map<string, number>;
-  readonly broughtHome: string[];
-  readonly circuits: string[];
-  readonly failed: Map<string, string>;
+  readonly contexts = new Map<string, number>();
+  readonly broughtHome: string[] = [];
+  readonly circuits: string[] = [];
+  readonly failed = new Map<string, string>();
   /** Agents that must answer a probe afterwards. */
-  readonly treated: number[];
+  readonly treated: number[] = [];
+
+  constructor(scope: HealScope) {
+    this.scope = scope;
+  }
 }
 
 /**
@@ -72,14 +75,15 @@ export class Healer {
   async #heal(target: string, options: HealOptions): Promise<HealResult> {
     const { clock } = this.#ports.thread.ports;
     const scope = this.#examination.scopeOf(target);
-    const course = beginCourse(scope, clock.nowMs());
+    const course = new Course(scope);
+    const startMs = clock.nowMs();
     const diagnosis = this.#examination.diagnose(scope);
     options.onPlan?.(diagnosis.findings.slice(0, MAX_LISTED));
     if (options.dryRun !== true && diagnosis.findings.length > 0) {
       await this.#act(course, diagnosis);
       await this.#verify(course);
     }
-    const elapsedMs = clock.nowMs() - course.startMs;
+    const elapsedMs = clock.nowMs() - startMs;
     const needsRepair = diagnosis.findings.some(({ remedy }) => remedy !== "none");
     const healthy = options.dryRun === true ? !needsRepair : course.failed.size === 0;
     if (needsRepair && healthy)
@@ -176,34 +180,25 @@ export class Healer {
 
   /** Heals the agents of one cluster, module by module. */
   async #healRange(course: Course, { from, to }: AgentRange, donors: ContextDonors): Promise<void> {
+    const { moduleOf = [] } = this.#ports.thread.plan;
     for (let first = from; first < to; first += AT_ONCE) {
-      const end = Math.min(to, first + AT_ONCE);
-      for (const [module, agent] of this.#modulesOf(first, end))
-        await this.#applyRepair(course, { from: first, to: end }, module, agent, donors);
+      const range = { from: first, to: Math.min(to, first + AT_ONCE) };
+      const modules = Array.from({ length: range.to - first }, (_, i) => moduleOf[first + i] ?? 0);
+      for (const module of new Set(modules)) {
+        const loan = await donors.loanFor(first + modules.indexOf(module));
+        await this.#applyRepair(course, range, module, loan);
+      }
     }
-  }
-
-  /** Modules of the agents of a range, each with one of its agents. */
-  #modulesOf(from: number, to: number): ReadonlyMap<number, number> {
-    const { moduleOf } = this.#ports.thread.plan;
-    const modules = new Map<number, number>();
-    for (let agent = from; agent < to; agent++) {
-      const module = moduleOf?.[agent] ?? 0;
-      if (!modules.has(module)) modules.set(module, agent);
-    }
-    return modules;
   }
 
   async #applyRepair(
     course: Course,
     { from, to }: AgentRange,
     module: number,
-    agent: number,
-    donors: ContextDonors,
+    loan: Loan | undefined,
   ): Promise<void> {
     const { requests, thread } = this.#ports;
     const { topology } = thread.view;
-    const loan = await donors.loanFor(agent);
     const shared = loan && { shared: { context: loan.context, hash: loan.hash } };
     const request = { verb: "heal" as const, from, to, module, ...shared };
     const subject = clusterAddress(topology, clusterOf(topology, from));
@@ -238,12 +233,8 @@ export class Healer {
   /** Checks that every repaired agent takes a turn and that the problems are gone, and only then restores traffic. */
   async #verify(course: Course): Promise<void> {
     const { requests, thread } = this.#ports;
-    for (let first = 0; first < course.treated.length; first += AT_ONCE) {
-      const batch = course.treated.slice(first, first + AT_ONCE);
-      const answers = await Promise.all(batch.map((agent) => requests.probe(agent, PROBE_MS)));
-      for (const [i, isWell] of answers.entries())
-        if (!isWell) course.failed.set(addressIn(thread.view, batch[i]), "does not answer");
-    }
+    for (const agent of await requests.silentAmong(course.treated, PROBE_MS, AT_ONCE))
+      course.failed.set(addressIn(thread.view, agent), "does not answer");
     const { findings, circuits, left } = this.#examination.diagnose(course.scope);
     for (const { subject, problem, remedy } of findings) {
       // Findings without a remedy and open breakers do not count as failures here.
@@ -275,21 +266,6 @@ export class Healer {
     const { topology, placement } = this.#ports.thread.view;
     return subject === `worker-${placement[selectRange(topology, circuit)[0].from]}`;
   }
-}
-
-function beginCourse(scope: HealScope, startMs: number): Course {
-  return {
-    scope,
-    startMs,
-    restarted: 0,
-    replaced: 0,
-    workers: [],
-    contexts: new Map(),
-    broughtHome: [],
-    circuits: [],
-    failed: new Map(),
-    treated: [],
-  };
 }
 
 function scopeKind(target: string): "agent" | "cluster" | "sector" {

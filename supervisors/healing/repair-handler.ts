@@ -9,13 +9,7 @@ import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import { digestOf } from "../../actors/sending/shared-payloads.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { HealRequest, SharedContext } from "../../actors/thread/control-requests.ts";
-import {
-  ACTIVE,
-  DEGRADED,
-  QUARANTINED,
-  STARTING,
-  VACANT_SLOT,
-} from "../../coordination/registry/agent-state.ts";
+import { ACTIVE, isUp, QUARANTINED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import { clusterOf } from "../../coordination/topology/topology.ts";
 import type { Roles } from "../roles.ts";
 import type { SupervisionTree } from "../supervision-tree.ts";
@@ -51,33 +45,10 @@ export interface RepairHandlerParts {
 
 /** Repairs the agents of this thread that main names, and shares their contexts. */
 export class RepairHandler {
-  readonly #thread: ThreadContext;
-  readonly #cells: CellTable;
-  readonly #checkpoints: Checkpoints;
-  readonly #replyRouter: ReplyRouter;
-  readonly #contextIntegrity: ContextIntegrity;
-  readonly #lifecycle: ActorLifecycle;
-  readonly #supervisionTree: SupervisionTree;
-  readonly #roles: Roles;
+  readonly #parts: RepairHandlerParts;
 
-  constructor({
-    thread,
-    cells,
-    checkpoints,
-    replyRouter,
-    contextIntegrity,
-    lifecycle,
-    supervisionTree,
-    roles,
-  }: RepairHandlerParts) {
-    this.#thread = thread;
-    this.#cells = cells;
-    this.#checkpoints = checkpoints;
-    this.#replyRouter = replyRouter;
-    this.#contextIntegrity = contextIntegrity;
-    this.#lifecycle = lifecycle;
-    this.#supervisionTree = supervisionTree;
-    this.#roles = roles;
+  constructor(parts: RepairHandlerParts) {
+    this.#parts = parts;
   }
 
   /**
@@ -85,7 +56,7 @@ export class RepairHandler {
    * Resolves when each `init` has settled; the caller must check whether it succeeded.
    */
   async heal(request: HealRequest): Promise<Treated> {
-    const { view, plan } = this.#thread;
+    const { view, plan } = this.#parts.thread;
     const { from, to, module, shared } = request;
     const { state } = view.registry;
     const treated: Places = { restarted: [], replaced: [], informed: [], misinformed: [] };
@@ -94,32 +65,32 @@ export class RepairHandler {
       if ((plan.moduleOf?.[agent] ?? 0) !== module || isUp(state[agent])) continue;
       if (state[agent] === VACANT_SLOT) continue;
       (state[agent] === QUARANTINED ? treated.replaced : treated.restarted).push(agent - from);
-      this.#supervisionTree.clearFailures(agent);
+      this.#parts.supervisionTree.clearFailures(agent);
       const expectedHash = view.registry.contextHash[agent];
       // The context that it loads or adopts now becomes the reference.
-      this.#contextIntegrity.forget(agent);
-      const ready = this.#lifecycle.restart(agent);
+      this.#parts.contextIntegrity.forget(agent);
+      const ready = this.#parts.lifecycle.restart(agent);
       // This runs before its first turn: requests are handled between turns, and it follows `init` directly.
       const inform = (): void => this.#inform(agent, shared, expectedHash, agent - from, treated);
       if (ready === undefined) inform();
       else starting.push(ready.then(inform));
     }
-    const broughtHome = this.#roles.restoreOwnLead(clusterOf(view.topology, from));
+    const broughtHome = this.#parts.roles.restoreOwnLead(clusterOf(view.topology, from));
     await Promise.all(starting);
     return { ...treated, broughtHome };
   }
 
   /** Returns a copy of an agent's context, or why there is none. */
   share(agent: number): SharedContext | NoContext {
-    const { view } = this.#thread;
-    const cell = this.#cells.cellOf(agent);
+    const { view } = this.#parts.thread;
+    const cell = this.#parts.cells.cellOf(agent);
     const { context: contextOf, adoptContext } = cell?.behavior ?? {};
     if (cell !== undefined && (contextOf === undefined || adoptContext === undefined))
       return { none: "ever" };
     // In the middle of a turn, the state may be half changed.
     if (cell?.alive !== true || cell.busy || view.registry.state[agent] !== ACTIVE)
       return { none: "now" };
-    const context = this.#replyRouter.copyOf(cell.behavior.context?.(cell.state));
+    const context = this.#parts.replyRouter.copyOf(cell.behavior.context?.(cell.state));
     if (context === undefined) return { none: "now" };
     return { context, hash: hashOf(context) };
   }
@@ -131,8 +102,8 @@ export class RepairHandler {
     place: number,
     treated: Places,
   ): void {
-    const { view } = this.#thread;
-    const cell = this.#cells.cellOf(agent);
+    const { view } = this.#parts.thread;
+    const cell = this.#parts.cells.cellOf(agent);
     if (shared === undefined || cell?.behavior.adoptContext === undefined || !cell.alive) return;
     try {
       const outcome = this.#adopt(cell, shared);
@@ -141,7 +112,7 @@ export class RepairHandler {
       else if (expectedHash !== 0 && view.registry.contextHash[agent] !== expectedHash)
         treated.misinformed.push(place);
     } catch (error) {
-      this.#supervisionTree.fail(cell, error);
+      this.#parts.supervisionTree.fail(cell, error);
       treated.misinformed.push(place);
     }
   }
@@ -151,29 +122,22 @@ export class RepairHandler {
    * overwritten stored state, and was undone.
    */
   #adopt(cell: AgentCell, { context, hash }: SharedContext): "informed" | "misinformed" | "kept" {
+    const { checkpoints, replyRouter } = this.#parts;
     const { behavior } = cell;
-    const isRestored = this.#checkpoints.has(cell.self);
-    const snapshot = (): unknown => this.#replyRouter.copyOf(behavior.snapshot?.(cell.state));
+    const isRestored = checkpoints.has(cell.self);
+    const snapshot = (): unknown => replyRouter.copyOf(behavior.snapshot?.(cell.state));
     const stored = isRestored ? snapshot() : undefined;
     // Each agent gets its own copy.
-    cell.state = behavior.adoptContext?.(
-      cell.state,
-      this.#replyRouter.copyOf(context),
-      cell.context,
-    );
+    cell.state = behavior.adoptContext?.(cell.state, replyRouter.copyOf(context), cell.context);
     if (isRestored && !isDeepStrictEqual(snapshot(), stored)) {
-      this.#lifecycle.reloadState(cell);
+      this.#parts.lifecycle.reloadState(cell);
       return "kept";
     }
-    const held = hashOf(this.#replyRouter.copyOf(behavior.context?.(cell.state)));
-    this.#contextIntegrity.forget(cell.self);
-    if (behavior.snapshot !== undefined) this.#checkpoints.take(cell, false);
+    const held = hashOf(replyRouter.copyOf(behavior.context?.(cell.state)));
+    this.#parts.contextIntegrity.forget(cell.self);
+    if (behavior.snapshot !== undefined) checkpoints.take(cell, false);
     return held === hash ? "informed" : "misinformed";
   }
-}
-
-function isUp(state: number): boolean {
-  return state === ACTIVE || state === DEGRADED || state === STARTING;
 }
 
 /** Low word of the SHA-256 of a value that has been encoded and decoded. */

@@ -1,8 +1,9 @@
 import type { StatusReader } from "../../actors/inspection/status.ts";
-import { addressIn } from "../../actors/thread/addresses.ts";
+import { waitChainOf } from "../../actors/thread/addresses.ts";
 import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
 import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Why } from "../../api/services/why-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { operationalState } from "../../coordination/registry/agent-state.ts";
 import { PRESENT, reportedState } from "../../coordination/registry/presence.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
@@ -12,9 +13,6 @@ import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_THREAD_ID } from "../../mailbox/layout.ts";
 import { stackOfThread } from "../../platform/worker-stack.ts";
 import type { AdminActions } from "./admin-actions.ts";
-
-/** Maximum length of a reported chain of waiting agents. */
-const MAX_CHAIN = 20;
 
 /**
  * Reports what an agent is processing and what is blocking it.
@@ -46,7 +44,6 @@ export class WhyReader {
     const current = this.#status.running(index);
     const thread = placement[index];
     const worker = this.#status.worker(thread);
-    const holder = worker.current?.address;
     const answers = reply !== undefined;
     const stack = answers ? undefined : await this.#stackOf(thread);
     return {
@@ -61,20 +58,13 @@ export class WhyReader {
         current: {
           sinceMs: current.sinceMs,
           suspended: current.suspended,
-          ...(reply?.message !== undefined && { message: reply.message }),
-          ...(reply?.waitsFor !== undefined && { waitsFor: reply.waitsFor }),
-          waitsOn: this.#chain(index),
+          ...defined({ message: reply?.message, waitsFor: reply?.waitsFor }),
+          waitsOn: waitChainOf(this.#view, index),
         },
       }),
       ...(reply?.waitedFor !== undefined && { waitedFor: reply.waitedFor }),
-      queue: {
-        depth: registry.queueDepth[index],
-        ...(reply?.head !== undefined && { head: reply.head }),
-      },
-      ...(!answers &&
-        holder !== undefined && {
-          blockedBy: { address: holder, sinceMs: worker.current?.sinceMs ?? 0 },
-        }),
+      queue: { depth: registry.queueDepth[index], ...defined({ head: reply?.head }) },
+      ...(!answers && worker.current !== undefined && { blockedBy: worker.current }),
       ...(stack !== undefined && { stack }),
     };
   }
@@ -82,19 +72,5 @@ export class WhyReader {
   #stackOf(thread: number): Promise<readonly string[] | undefined> {
     const id = Atomics.load(controlOf(this.#plan.memory.control, thread), CONTROL_THREAD_ID);
     return id === 0 ? Promise.resolve(undefined) : stackOfThread(id);
-  }
-
-  /** The agent that this one waits for, then the agent that one waits for, and so on. */
-  #chain(index: number): readonly string[] {
-    const { registry } = this.#view;
-    const chain: number[] = [];
-    for (
-      let next = registry.waitsOn[index];
-      next >= 0 && chain.length < MAX_CHAIN;
-      next = registry.waitsOn[next]
-    ) {
-      chain.push(next);
-    }
-    return chain.map((agent) => addressIn(this.#view, agent));
   }
 }

@@ -1,3 +1,4 @@
+import { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
 import { isSilent } from "../../actors/messaging/silent-agents.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
@@ -43,6 +44,7 @@ const ACTIONS: Readonly<Record<CircuitState, CircuitBreakerMessage["action"]>> =
 /** The parts of the mesh that the circuit breakers use. */
 export interface CircuitPorts {
   readonly thread: ThreadContext;
+  readonly nowMs: () => number;
   readonly outbox: Outbox;
   readonly asks: PendingAsks;
   readonly routes: RouteTable;
@@ -58,6 +60,7 @@ export interface CircuitPorts {
  */
 export class MeshCircuits implements Circuits {
   readonly #ports: CircuitPorts;
+  readonly #requests: ControlSender;
   readonly #tree: BreakerTree;
   readonly #agents: FailingAgents;
   /** While HALF_OPEN, one agent in this many is let through. */
@@ -72,6 +75,7 @@ export class MeshCircuits implements Circuits {
 
   constructor(ports: CircuitPorts) {
     this.#ports = ports;
+    this.#requests = new ControlSender(ports.thread, ports.outbox, ports.asks, () => false);
     this.#stride = Math.max(1, Math.round(1 / (ports.settings.share ?? BREAKER_SETTINGS.share)));
     const { topology, registry } = ports.thread.view;
     const agents = new FailingAgents(registry, topology.agents);
@@ -80,7 +84,7 @@ export class MeshCircuits implements Circuits {
     const probe = (place: CircuitPlace, id: number): void => {
       const isHeld = this.#held.has(this.#addressOf(place));
       const probed = isHeld ? Promise.resolve(false) : this.#probe(place);
-      probed.then((ok) => this.#tree.probed(place, id, ok, this.#nowMs()));
+      probed.then((ok) => this.#tree.probed(place, id, ok, this.#ports.nowMs()));
     };
     const isLeader = (): boolean => ports.peers.isLeader();
     this.#tree = new BreakerTree(topology, { onChange, probe, agents, isLeader }, ports.settings);
@@ -100,7 +104,7 @@ export class MeshCircuits implements Circuits {
   take(failure: CircuitFailure): boolean {
     if (!this.#isHere(failure)) return false;
     const { of, index, reason, handled, unanswered } = failure;
-    const nowMs = this.#nowMs();
+    const nowMs = this.#ports.nowMs();
     if (unanswered !== undefined && !this.#blame(unanswered, nowMs)) return false;
     if (of === "agent") {
       this.#agents.failed(index, nowMs, handled);
@@ -140,11 +144,11 @@ export class MeshCircuits implements Circuits {
    */
   hold(address: string, reason: string): void {
     this.#held.set(address, reason);
-    const place = this.#placeOf(address, false);
+    const place = this.#placeOf(address);
     const { routes } = this.#ports;
     routes.seal(place, true);
     // If it was already open, the marks may still be those of the node that ran the sector before.
-    if (!this.#tree.trip(place, this.#nowMs(), reason))
+    if (!this.#tree.trip(place, this.#ports.nowMs(), reason))
       routes.setCircuit(place, "OPEN", 0, this.#stride);
   }
 
@@ -154,22 +158,22 @@ export class MeshCircuits implements Circuits {
    */
   pass(address: string): void {
     if (!this.#held.delete(address)) return;
-    const place = this.#placeOf(address, false);
-    this.#tree.reset(place, this.#nowMs(), "its sector runs on another node");
+    const place = this.#placeOf(address);
+    this.#tree.reset(place, this.#ports.nowMs(), "its sector runs on another node");
     this.#ports.routes.setCircuit(place, "OPEN", 0, this.#stride);
   }
 
   /** Releases and closes a held breaker. */
   release(address: string): void {
     if (!this.#held.delete(address)) return;
-    const place = this.#placeOf(address, false);
+    const place = this.#placeOf(address);
     this.#ports.routes.seal(place, false);
-    this.#tree.reset(place, this.#nowMs(), "THREAT: lifted by a person");
+    this.#tree.reset(place, this.#ports.nowMs(), "THREAT: lifted by a person");
   }
 
   /** The breakers that are not closed, for a cut. */
   snapshot(): readonly CutCircuit[] {
-    const nowMs = this.#nowMs();
+    const nowMs = this.#ports.nowMs();
     return this.list().map(({ target, state, reason = "", dueMs = nowMs }) => ({
       target,
       reason,
@@ -180,12 +184,12 @@ export class MeshCircuits implements Circuits {
   /** Opens the breakers that were not closed in a cut. */
   adopt(circuits: readonly CutCircuit[]): void {
     for (const { target, reason, probeInMs } of circuits)
-      this.#tree.trip(this.#placeOf(target, false), this.#nowMs(), reason, probeInMs);
+      this.#tree.trip(this.#placeOf(target), this.#ports.nowMs(), reason, probeInMs);
   }
 
   /** Sets the number of sectors that are OPEN on other nodes. */
   setElsewhere(count: number): void {
-    this.#tree.setElsewhere(count, this.#nowMs());
+    this.#tree.setElsewhere(count, this.#ports.nowMs());
   }
 
   /** Mirrors the mesh-wide breaker from the node that owns it; undefined means closed. */
@@ -193,19 +197,14 @@ export class MeshCircuits implements Circuits {
     const { state, openings } = circuit ?? { state: "CLOSED", openings: 0 };
     if (state === this.#followed) return;
     this.#followed = state;
-    const { routes } = this.#ports;
-    routes.setCircuit(
-      { level: "global", index: 0 },
-      state,
-      Math.max(0, openings - 1),
-      this.#stride,
-    );
+    const attempt = Math.max(0, openings - 1);
+    this.#ports.routes.setCircuit({ level: "global", index: 0 }, state, attempt, this.#stride);
   }
 
   /** Probes and closes the breakers that are due; called about once a second. */
   tick(): void {
-    this.#agents.sample(this.#nowMs());
-    this.#tree.tick(this.#nowMs());
+    this.#agents.sample(this.#ports.nowMs());
+    this.#tree.tick(this.#ports.nowMs());
   }
 
   /** The reason why a breaker is held open; undefined when it is not held. */
@@ -222,28 +221,24 @@ export class MeshCircuits implements Circuits {
   }
 
   async trip(address: string, reason = "tripped by the operator"): Promise<CircuitStatus> {
-    const place = this.#placeOf(address, false);
-    if (this.#tree.trip(place, this.#nowMs(), reason))
+    const place = this.#placeOf(address);
+    if (this.#tree.trip(place, this.#ports.nowMs(), reason))
       this.#manuallyOpened.add(this.#addressOf(place));
     return this.#statusOf(place);
   }
 
   async reset(address: string): Promise<CircuitStatus> {
-    const place = this.#placeOf(address, false);
+    const place = this.#placeOf(address);
     if (this.#held.has(address))
       throw new MeshError(
         "MESH_HELD",
         `${address}: its circuit is held open for a threat: lift the threat first`,
       );
-    this.#tree.reset(place, this.#nowMs(), "reset by the operator");
+    this.#tree.reset(place, this.#ports.nowMs(), "reset by the operator");
     return this.#statusOf(place);
   }
 
-  #nowMs(): number {
-    return this.#ports.thread.ports.clock.nowMs();
-  }
-
-  #placeOf(address: string, ofAgents: boolean): CircuitPlace {
+  #placeOf(address: string, ofAgents = false): CircuitPlace {
     const { topology } = this.#ports.thread.view;
     const index = indexOfAddress(topology, address);
     const kind = index < 0 ? undefined : kindOf(topology, index);
@@ -259,14 +254,8 @@ export class MeshCircuits implements Circuits {
 
   #addressOf({ level, index }: CircuitPlace): string {
     const { topology } = this.#ports.thread.view;
-    switch (level) {
-      case "cluster":
-        return clusterAddress(topology, index);
-      case "sector":
-        return sectorAddress(index);
-      case "global":
-        return addressOf(topology, topology.orchestrator);
-    }
+    if (level === "global") return addressOf(topology, topology.orchestrator);
+    return level === "cluster" ? clusterAddress(topology, index) : sectorAddress(index);
   }
 
   #statusOf(place: CircuitPlace): CircuitStatus {
@@ -278,7 +267,7 @@ export class MeshCircuits implements Circuits {
       target,
       state: circuit.state,
       sinceMs: circuit.sinceMs,
-      failures: circuit.failures(this.#nowMs()),
+      failures: circuit.failures(this.#ports.nowMs()),
       openings: circuit.openings,
       ...(reason !== undefined && { reason }),
       ...(this.#manuallyOpened.has(target) && { byHand: true }),
@@ -302,7 +291,7 @@ export class MeshCircuits implements Circuits {
   /** Probes some of the breaker's agents; true when at least half of them answer. */
   async #probe(place: CircuitPlace): Promise<boolean> {
     const agents = this.#probed(place);
-    const signs = await Promise.all(agents.map((agent) => this.#isAlive(agent)));
+    const signs = await Promise.all(agents.map((agent) => this.#requests.probe(agent, PROBE_MS)));
     const alive = signs.filter(Boolean).length;
     return alive > 0 && 2 * alive >= agents.length;
   }
@@ -310,20 +299,14 @@ export class MeshCircuits implements Circuits {
   #probed({ level, index }: CircuitPlace): readonly number[] {
     const { agentsPerCluster, agentsPerSector, clustersPerSector, sectors } =
       this.#ports.thread.view.topology;
-    switch (level) {
-      case "cluster":
-        return this.#active(index * agentsPerCluster, agentsPerCluster, CLUSTER_PROBES);
-      case "sector": {
-        const from = index * agentsPerSector;
-        return Array.from({ length: Math.min(clustersPerSector, WIDE_PROBES) }, (_, i) =>
-          this.#active(from + i * agentsPerCluster, agentsPerCluster, 1),
-        ).flat();
-      }
-      case "global":
-        return Array.from({ length: Math.min(sectors, WIDE_PROBES) }, (_, i) =>
-          this.#active(i * agentsPerSector, agentsPerSector, 1),
-        ).flat();
-    }
+    if (level === "cluster")
+      return this.#active(index * agentsPerCluster, agentsPerCluster, CLUSTER_PROBES);
+    const [from, parts, size] =
+      level === "sector"
+        ? [index * agentsPerSector, clustersPerSector, agentsPerCluster]
+        : [0, sectors, agentsPerSector];
+    const length = Math.min(parts, WIDE_PROBES);
+    return Array.from({ length }, (_, i) => this.#active(from + i * size, size, 1)).flat();
   }
 
   /** Up to `count` active agents of a range, starting at a different agent each time. */
@@ -336,18 +319,5 @@ export class MeshCircuits implements Circuits {
       if (state[agent] === ACTIVE) found.push(agent);
     }
     return found;
-  }
-
-  /** Sends a probe through the agent's mailbox, so that it is answered in a turn. */
-  #isAlive(agent: number): Promise<boolean> {
-    const { thread, outbox, asks } = this.#ports;
-    thread.refreshClock();
-    const { nowMs } = thread;
-    return new Promise((resolve) => {
-      const settle = (answer: { readonly state: number }): void => resolve(answer.state === 1);
-      const id = asks.open(-1, -1, nowMs, nowMs + PROBE_MS, settle, () => resolve(false));
-      outbox.probe(agent, id, nowMs + PROBE_MS);
-      thread.nudge();
-    });
   }
 }

@@ -8,6 +8,7 @@ import type { FailureClass, FailureCount, FailureReport } from "../../api/servic
 import type { Incident } from "../../api/services/incident-api.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
 import { FLAG_SPIKING, type Registry } from "../../coordination/registry/registry.ts";
 import { isPerson } from "../../coordination/registry/timing-class.ts";
@@ -34,6 +35,7 @@ const EVIDENCE = 200;
 /** The parts of the mesh that failure classification uses. */
 export interface FailureWatchPorts {
   readonly thread: ThreadContext;
+  readonly nowMs: () => number;
   readonly outbox: Outbox;
   readonly circuits: MeshCircuits;
   readonly routes: RouteTable;
@@ -61,11 +63,8 @@ export class FailureClassifier implements FailureReport {
   constructor(ports: FailureWatchPorts) {
     this.#ports = ports;
     const { agents, agentsPerCluster } = ports.thread.view.topology;
-    this.#spikes = new SpikeWatch(
-      agents,
-      agentsPerCluster,
-      failureClass("IMPEDANCE_SPIKE").escalateAt,
-    );
+    const { escalateAt } = failureClass("IMPEDANCE_SPIKE");
+    this.#spikes = new SpikeWatch(agents, agentsPerCluster, escalateAt);
   }
 
   classes(): readonly FailureCount[] {
@@ -81,7 +80,7 @@ export class FailureClassifier implements FailureReport {
     const { topology } = this.#ports.thread.view;
     const { subject, atMs, error, decision } = incident;
     if (decision === "continue") return { ...incident, subject: `worker-${subject}` };
-    const whole = { ...incident, subject: addressIn(this.#ports.thread.view, subject) };
+    const whole = { ...incident, subject: this.#addressOf(subject) };
     if (error === BY_OPERATOR || decision === "watch") return whole;
     // A hung action, or a snapshot that cannot be saved or restored, says nothing about the agent's neighbours.
     if (decision === "abort" || decision === "rollback" || decision === "keep-state") return whole;
@@ -106,25 +105,20 @@ export class FailureClassifier implements FailureReport {
       this.#ports.circuits.report({ of: "agent", index: agent, reason, unanswered });
       return;
     }
-    const nowMs = this.#nowMs();
+    const nowMs = this.#ports.nowMs();
     const verdict = this.#silences.note(agent, registry.handled[agent]);
     if (verdict === "known") return;
     this.#count("TRANSIENT_NETWORK", verdict === "escalated", nowMs);
     this.#failed(agent, reason, nowMs);
-    if (verdict !== "escalated") return;
-    this.#reportIncident(
-      "TRANSIENT_NETWORK",
-      addressIn(this.#ports.thread.view, agent),
-      "escalate",
-      SILENT,
-    );
+    if (verdict === "escalated")
+      this.#reportIncident("TRANSIENT_NETWORK", this.#addressOf(agent), "escalate", SILENT);
   }
 
   /** Checks a finished operation: a cluster in which most agents did not answer has failed. */
   gathered({ shares, plan }: Gather): void {
     if (this.#ports.isPaused()) return;
     const { topology, registry, routes } = this.#ports.thread.view;
-    const waitedMs = this.#nowMs() - plan.createdMs;
+    const waitedMs = this.#ports.nowMs() - plan.createdMs;
     for (const share of shares.values()) {
       const heard = share.count(ProgressMap.DONE) + share.count(ProgressMap.SKIPPED);
       if (heard === share.selected) continue;
@@ -147,7 +141,7 @@ export class FailureClassifier implements FailureReport {
         const reason = `TRANSIENT_NETWORK: ${agents.length} of ${all} agents did not answer an operation`;
         const unanswered = { agents, least, waitedMs };
         if (this.#ports.circuits.report({ of: "cluster", index, reason, unanswered }))
-          this.#count("TRANSIENT_NETWORK", false, this.#nowMs());
+          this.#count("TRANSIENT_NETWORK", false, this.#ports.nowMs());
       }
     }
   }
@@ -156,7 +150,7 @@ export class FailureClassifier implements FailureReport {
   workerLost(threadId: number, reason: string): void {
     if (reason === BY_OPERATOR) return;
     const { thread, circuits } = this.#ports;
-    this.#count("AGENT_CRASH", false, this.#nowMs());
+    this.#count("AGENT_CRASH", false, this.#ports.nowMs());
     const control = controlOf(thread.plan.memory.control, threadId);
     const index = Atomics.load(control, CONTROL_CURRENT) - 1;
     if (index >= 0)
@@ -186,40 +180,29 @@ export class FailureClassifier implements FailureReport {
       // No other agent can stand in for a named one or a device, so routing around it would only lose its calls.
       if (!isNamedRow(topology, agent)) spiking.push(agent);
     }
-    const { around, back, clusters } = this.#spikes.check(spiking, this.#nowMs());
+    const { around, back, clusters } = this.#spikes.check(spiking, this.#ports.nowMs());
     for (const agent of around) {
       routes.setMark(agent, 1, RouteMark.SPIKE, true);
       // Every node routes around the agent, but only its own node reports it.
       if (placement[agent] === 0) continue;
-      this.#count("IMPEDANCE_SPIKE", false, this.#nowMs());
-      this.#reportIncident(
-        "IMPEDANCE_SPIKE",
-        addressIn(this.#ports.thread.view, agent),
-        "route-around",
-        spikeOf(registry, agent),
-      );
+      this.#count("IMPEDANCE_SPIKE", false, this.#ports.nowMs());
+      const spike = spikeOf(registry, agent);
+      this.#reportIncident("IMPEDANCE_SPIKE", this.#addressOf(agent), "route-around", spike);
     }
     for (const agent of back) {
       routes.setMark(agent, 1, RouteMark.SPIKE, false);
-      log.info(
-        { agent: addressIn(this.#ports.thread.view, agent) },
-        "readmitted after an impedance spike",
-      );
+      log.info({ agent: this.#addressOf(agent) }, "readmitted after an impedance spike");
     }
     for (const cluster of clusters) {
       if (placement[cluster * topology.agentsPerCluster] === 0) continue;
-      this.#count("IMPEDANCE_SPIKE", true, this.#nowMs());
-      this.#reportIncident(
-        "IMPEDANCE_SPIKE",
-        clusterAddress(topology, cluster),
-        "escalate",
-        "several of its agents spike",
-      );
+      this.#count("IMPEDANCE_SPIKE", true, this.#ports.nowMs());
+      const address = clusterAddress(topology, cluster);
+      this.#reportIncident("IMPEDANCE_SPIKE", address, "escalate", "several of its agents spike");
     }
   }
 
-  #nowMs(): number {
-    return this.#ports.thread.ports.clock.nowMs();
+  #addressOf(row: number): string {
+    return addressIn(this.#ports.thread.view, row);
   }
 
   #count(failure: FailureClass, escalated: boolean, atMs: number): void {
@@ -242,12 +225,7 @@ export class FailureClassifier implements FailureReport {
   #failed(agent: number, reason: string, nowMs: number, handled?: number): void {
     const { circuits, thread } = this.#ports;
     const sector = sectorOf(thread.view.topology, agent);
-    circuits.report({
-      of: "agent",
-      index: agent,
-      reason,
-      ...(handled !== undefined && { handled }),
-    });
+    circuits.report({ of: "agent", index: agent, reason, ...defined({ handled }) });
     if (sector < 0) return;
     this.#recent.push(sector);
     if (this.#recent.length > RECENT) this.#recent.shift();
@@ -273,7 +251,14 @@ export class FailureClassifier implements FailureReport {
   ): void {
     const { onIncident } = this.#ports;
     const escalated = decision !== "route-around";
-    const reported = { atMs: this.#nowMs(), subject, error, decision, delayMs: 0, class: failure };
+    const reported = {
+      atMs: this.#ports.nowMs(),
+      subject,
+      error,
+      decision,
+      delayMs: 0,
+      class: failure,
+    };
     onIncident({ ...reported, ...(escalated && { escalated }) });
   }
 }

@@ -33,6 +33,7 @@ const SEVERE = rankOf("DEGRADED_SEVERE");
 /** The parts of the mesh that the operating modes use. */
 export interface ModePorts {
   readonly thread: ThreadContext;
+  readonly nowMs: () => number;
   readonly routes: RouteTable;
   readonly log: Log;
   readonly peers: Peers;
@@ -78,7 +79,7 @@ export class MeshModes implements Modes {
 
   constructor(ports: ModePorts) {
     this.#ports = ports;
-    this.#sinceMs = ports.thread.ports.clock.nowMs();
+    this.#sinceMs = ports.nowMs();
     const { agents, growth } = ports.thread.view.topology;
     this.#agents = agents - growth;
   }
@@ -102,7 +103,7 @@ export class MeshModes implements Modes {
     const isDue =
       !this.#forced &&
       this.#ports.peers.isLeader() &&
-      this.#watch.update(well, total, this.#nowMs(), this.#isolatedRate > WIDE_SHARE);
+      this.#watch.update(well, total, this.#ports.nowMs(), this.#isolatedRate > WIDE_SHARE);
     if (isDue) this.#changed(from);
     if (this.limits.healthyOnly) this.#markSectors();
   }
@@ -213,10 +214,6 @@ export class MeshModes implements Modes {
     this.#term.abort();
   }
 
-  #nowMs(): number {
-    return this.#ports.thread.ports.clock.nowMs();
-  }
-
   #refusal(message: string): MeshError {
     return new MeshError("MESH_MODE", `${message} in mode ${this.mode}`);
   }
@@ -274,7 +271,7 @@ export class MeshModes implements Modes {
     const { routes, log, onEvent } = this.#ports;
     const to = this.mode;
     const rank = rankOf(to);
-    const atMs = this.#nowMs();
+    const atMs = this.#ports.nowMs();
     this.#sinceMs = atMs;
     routes.setMode(rank);
     this.#markSectors();

@@ -142,12 +142,8 @@ export class OperatorGuard {
       decision: freezes ? "freeze" : "escalate",
     });
     if (!freezes) {
-      if (isNew)
-        threatLog.respond(
-          threat.id,
-          "reported only: this is the owner, who has no credential",
-          true,
-        );
+      const response = "reported only: this is the owner, who has no credential";
+      if (isNew) threatLog.respond(threat.id, response, true);
       return;
     }
     if (this.#suspended.get(who.name) === threat.id) return;
@@ -172,22 +168,17 @@ export class OperatorGuard {
     if (this.#freezing) return;
     this.#freezing = true;
     const attempt = (): void => {
+      if (isPaused()) done();
+      else if (this.holds) freeze().then(done, failed);
+      else this.#freezing = false;
+    };
+    const failed = (error: Error): void => {
       if (isPaused()) {
+        // Frozen but not saved. Report that, and keep the mesh frozen.
+        threatLog.respond(id, String(error.message), false);
         done();
-        return;
-      }
-      if (!this.#holds.has(id) && !this.holds) {
-        this.#freezing = false;
-        return;
-      }
-      freeze().then(done, (error: unknown) => {
-        if (isPaused()) {
-          // Frozen but not saved. Report that, and keep the mesh frozen.
-          threatLog.respond(id, String((error as Error).message), false);
-          done();
-        } else if (isRunning()) later(AGAIN_MS, attempt);
-        else this.#freezing = false;
-      });
+      } else if (isRunning()) later(AGAIN_MS, attempt);
+      else this.#freezing = false;
     };
     attempt();
   }

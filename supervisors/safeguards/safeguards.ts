@@ -11,8 +11,8 @@ import { ThreatResponder, type ThreatResponderPorts, type Traffic } from "./thre
 
 /** The parts of the mesh that the safeguards use. */
 export interface SafeguardPorts
-  extends Omit<ThreatResponderPorts, "circuits" | "onThreat">,
-    Omit<ModePorts, "onEvent"> {
+  extends Omit<ThreatResponderPorts, "circuits" | "onThreat" | "nowMs">,
+    Omit<ModePorts, "onEvent" | "nowMs"> {
   readonly asks: PendingAsks;
   readonly listeners: MeshListeners;
   readonly breakers: Partial<BreakerSettings>;
@@ -27,17 +27,14 @@ export class Safeguards {
   readonly failures: FailureClassifier;
   readonly threats: ThreatResponder;
 
-  constructor({ listeners, breakers, operators, ...ports }: SafeguardPorts) {
+  constructor({ listeners, breakers, ...given }: SafeguardPorts) {
+    const ports = { ...given, nowMs: () => given.thread.ports.clock.nowMs() };
     this.circuits = new MeshCircuits({
       ...ports,
       settings: breakers,
       onEvent: (event) => listeners.emit("circuit", event),
     });
-    this.modes = new MeshModes({
-      ...ports,
-      operators,
-      onEvent: (event) => listeners.emit("mode", event),
-    });
+    this.modes = new MeshModes({ ...ports, onEvent: (event) => listeners.emit("mode", event) });
     this.failures = new FailureClassifier({ ...ports, circuits: this.circuits });
     this.threats = new ThreatResponder({
       ...ports,

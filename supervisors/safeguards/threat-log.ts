@@ -25,20 +25,18 @@ export interface Found {
   readonly decision?: Incident["decision"];
 }
 
-const NONE: Readonly<Record<ThreatKind, number>> = Object.freeze({
-  rogue_agent: 0,
-  cluster_compromise: 0,
-  sector_compromise: 0,
-  orchestrator_compromise: 0,
-  denial_of_service: 0,
-  timing_attack: 0,
-});
-
 /** The threat log of a mesh, with one entry per ongoing threat. Every change of state is logged and emitted. */
 export class ThreatLog {
   readonly #ports: ThreatLogPorts;
   readonly #threats = new Map<string, Threat>();
-  readonly #found: Record<ThreatKind, number> = { ...NONE };
+  readonly #found: Record<ThreatKind, number> = {
+    rogue_agent: 0,
+    cluster_compromise: 0,
+    sector_compromise: 0,
+    orchestrator_compromise: 0,
+    denial_of_service: 0,
+    timing_attack: 0,
+  };
   #serial = 0;
 
   constructor(ports: ThreatLogPorts) {
@@ -73,11 +71,10 @@ export class ThreatLog {
   /** Records a threat, or adds evidence to the matching open one. */
   enter({ kind, subject, rule, evidence, decision }: Found): { threat: Threat; isNew: boolean } {
     const known = this.open(kind, subject);
-    if (known !== undefined)
-      return {
-        threat: this.#change(known, { evidence: added(known.evidence, evidence) }),
-        isNew: false,
-      };
+    if (known !== undefined) {
+      const threat = this.#change(known, { evidence: added(known.evidence, evidence) });
+      return { threat, isNew: false };
+    }
     const detectedMs = this.#ports.nowMs();
     const id = `threat-${++this.#serial}`;
     const threat: Threat = {
@@ -96,16 +93,10 @@ export class ThreatLog {
     const facts = { event: "THREAT", id, kind, subject, rule, evidence };
     this.#ports.log.error(facts, `${kind} of ${subject}: ${evidence}`);
     this.#ports.onThreat(threat);
-    if (decision === undefined) return { threat, isNew: true };
-    const error = `${kind}: ${evidence}`;
-    this.#ports.onIncident({
-      atMs: detectedMs,
-      subject,
-      error,
-      decision,
-      delayMs: 0,
-      escalated: true,
-    });
+    if (decision !== undefined) {
+      const incident = { atMs: detectedMs, subject, error: `${kind}: ${evidence}`, decision };
+      this.#ports.onIncident({ ...incident, delayMs: 0, escalated: true });
+    }
     return { threat, isNew: true };
   }
 

@@ -7,12 +7,7 @@ import { QUARANTINED, VACANT_SLOT } from "../../coordination/registry/agent-stat
 import { AnomalyTree, type Escalation } from "../../coordination/safeguards/anomaly-tree.ts";
 import { ImpedanceWatch } from "../../coordination/safeguards/impedance-watch.ts";
 import { RateWatch } from "../../coordination/safeguards/rate-watch.ts";
-import {
-  addressOf,
-  clusterAddress,
-  indexOfAddress,
-  sectorAddress,
-} from "../../coordination/topology/address.ts";
+import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import {
   clusterOf,
   coordinatorOf,
@@ -23,7 +18,7 @@ import type { Accused } from "../../platform/trust/authority/forgery-detector.ts
 import type { ShardIncident } from "../supervision-tree.ts";
 import type { FailureWatchPorts } from "./failure-classifier.ts";
 import { OperatorGuard, type OperatorGuardPorts } from "./operator-guard.ts";
-import { type Found, ThreatLog } from "./threat-log.ts";
+import { ThreatLog } from "./threat-log.ts";
 
 /** The threat kind for each level of the supervision tree. */
 const KIND_OF = {
@@ -39,7 +34,7 @@ const MAX_REASON = 500;
 /** The parts of the mesh that threat response uses. */
 export interface ThreatResponderPorts
   extends FailureWatchPorts,
-    Omit<OperatorGuardPorts, "threatLog" | "nowMs"> {
+    Omit<OperatorGuardPorts, "threatLog"> {
   readonly onThreat: (threat: Threat) => void;
   /** Terminates a worker; a successor takes over. */
   readonly replace: (thread: number, reason: string) => void;
@@ -73,20 +68,8 @@ export class ThreatResponder implements Threats {
   constructor(ports: ThreatResponderPorts) {
     this.#ports = ports;
     const { topology } = ports.thread.view;
-    const nowMs = (): number => this.#nowMs();
-    const { log, onIncident, onThreat } = ports;
-    const threatLog = new ThreatLog({ log, nowMs, onIncident, onThreat });
-    this.#threatLog = threatLog;
-    const { later, freeze, isPaused, isRunning, usual } = ports;
-    this.#operators = new OperatorGuard({
-      threatLog,
-      later,
-      nowMs,
-      freeze,
-      isPaused,
-      isRunning,
-      usual,
-    });
+    this.#threatLog = new ThreatLog(ports);
+    this.#operators = new OperatorGuard({ ...ports, threatLog: this.#threatLog });
     this.#anomalies = new AnomalyTree(topology);
     this.#impedance = new ImpedanceWatch(topology.clusters);
   }
@@ -140,15 +123,12 @@ export class ThreatResponder implements Threats {
     for (const part of parts) {
       const place = this.#placeOf(part);
       if (place === undefined) continue;
-      const { threat } = this.#enter(part);
+      const { threat } = this.#threatLog.enter(part);
       if (place.level !== "agent") this.#isolate(threat, place);
       else if (state[place.index] !== VACANT_SLOT) state[place.index] = QUARANTINED;
       this.#places.set(threat.id, place);
-      this.#threatLog.respond(
-        threat.id,
-        "its sector came from another node, and it stays isolated",
-        true,
-      );
+      const response = "its sector came from another node, and it stays isolated";
+      this.#threatLog.respond(threat.id, response, true);
     }
   }
 
@@ -162,7 +142,7 @@ export class ThreatResponder implements Threats {
       this.#places.delete(threat.id);
       this.#ports.circuits.pass(subject);
       const reason = "its sector runs on another node, which isolates it";
-      this.#threatLog.close(threat, { state: "over", liftedMs: this.#nowMs(), reason });
+      this.#threatLog.close(threat, { state: "over", liftedMs: this.#ports.nowMs(), reason });
     }
   }
 
@@ -220,13 +200,13 @@ export class ThreatResponder implements Threats {
     this.#operators.assertNotSuspended(by);
     const closed = this.#threatLog.close(threat, {
       state: "lifted",
-      liftedMs: this.#nowMs(),
+      liftedMs: this.#ports.nowMs(),
       liftedBy: by,
       ...(reason !== undefined && { reason: reason.slice(0, MAX_REASON) }),
     });
     this.#operators.lift(id);
     if (threat.kind === "timing_attack") this.#ports.routes.lockWeights(false);
-    this.#release(id);
+    this.#release(threat);
     return closed;
   }
 
@@ -235,7 +215,7 @@ export class ThreatResponder implements Threats {
     const isStrong = decision === "quarantine";
     if (failure !== "BYZANTINE_BEHAVIOR" || !(isStrong || decision === "watch")) return;
     const evidence = `BYZANTINE_BEHAVIOR: ${error}`;
-    for (const escalation of this.#anomalies.note(subject, isStrong, this.#nowMs())) {
+    for (const escalation of this.#anomalies.note(subject, isStrong, this.#ports.nowMs())) {
       if (!isStrong && escalation.level === "agent") this.#quarantine(subject, error);
       this.#escalate(escalation, evidence);
     }
@@ -254,22 +234,19 @@ export class ThreatResponder implements Threats {
    * with it the signing key. Its agents are not harmed, so an attacker gains little by framing a worker.
    */
   forged({ thread, count }: Accused): void {
-    const { threat } = this.#enter({
+    const { threat } = this.#threatLog.enter({
       kind: "rogue_agent",
       subject: thread === 0 ? "orchestrator" : `worker-${thread}`,
       evidence: `${count} batches or messages of its thread within 60 s were forged, damaged or not its own`,
       decision: thread === 0 ? "escalate" : "replace-worker",
     });
-    if (thread === 0) {
-      this.#threatLog.respond(
-        threat.id,
-        "reported only: the process itself cannot be replaced",
-        true,
-      );
-      return;
-    }
-    this.#ports.replace(thread, `${threat.id}: its signatures failed verification`);
-    this.#threatLog.respond(threat.id, "replaced by another thread with another session key", true);
+    if (thread !== 0)
+      this.#ports.replace(thread, `${threat.id}: its signatures failed verification`);
+    const response =
+      thread === 0
+        ? "reported only: the process itself cannot be replaced"
+        : "replaced by another thread with another session key";
+    this.#threatLog.respond(threat.id, response, true);
   }
 
   /** Checks for timing attacks and floods; called about once a second while the mesh runs. */
@@ -283,47 +260,29 @@ export class ThreatResponder implements Threats {
     this.#operators.saveBaseline(true);
   }
 
-  #nowMs(): number {
-    return this.#ports.thread.ports.clock.nowMs();
-  }
-
   #escalate(escalation: Escalation, evidence: string): void {
     const { topology } = this.#ports.thread.view;
     const { level, index } = escalation;
     const kind = KIND_OF[level];
-    switch (level) {
-      case "agent": {
-        const subject = addressOf(topology, index);
-        // The quarantine already has its own incident.
-        const { threat } = this.#enter({ kind, subject, evidence });
-        this.#places.set(threat.id, escalation);
-        // The shard reported the quarantine, so it has already happened.
-        this.#threatLog.respond(threat.id, `quarantined; heal ${subject} replaces it`, true);
-        return;
-      }
-      case "cluster": {
-        const subject = clusterAddress(topology, index);
-        const { threat, isNew } = this.#enter({ kind, subject, evidence, decision: "isolate" });
-        if (!isNew) return;
-        this.#isolate(threat, escalation);
-        this.#retire(leadOf(topology, index));
-        this.#threatLog.respond(threat.id, "another of its agents leads it, in a new term", true);
-        return;
-      }
-      case "sector": {
-        const subject = sectorAddress(index);
-        const { threat, isNew } = this.#enter({ kind, subject, evidence, decision: "isolate" });
-        if (!isNew) return;
-        this.#isolate(threat, escalation);
-        this.#retire(coordinatorOf(topology, index));
-        this.#threatLog.respond(threat.id, "its coordinator is retired: a new term begins", true);
-        return;
-      }
+    if (level === "agent") {
+      const subject = addressOf(topology, index);
+      // The quarantine already has its own incident.
+      const { threat } = this.#threatLog.enter({ kind, subject, evidence });
+      this.#places.set(threat.id, escalation);
+      // The shard reported the quarantine, so it has already happened.
+      this.#threatLog.respond(threat.id, `quarantined; heal ${subject} replaces it`, true);
+      return;
     }
-  }
-
-  #enter(found: Found): { threat: Threat; isNew: boolean } {
-    return this.#threatLog.enter(found);
+    const [role, response] =
+      level === "cluster"
+        ? [leadOf(topology, index), "another of its agents leads it, in a new term"]
+        : [coordinatorOf(topology, index), "its coordinator is retired: a new term begins"];
+    const found = { kind, subject: addressOf(topology, role), evidence };
+    const { threat, isNew } = this.#threatLog.enter({ ...found, decision: "isolate" });
+    if (!isNew) return;
+    this.#isolate(threat, escalation);
+    this.#retire(role);
+    this.#threatLog.respond(threat.id, response, true);
   }
 
   /** Blocks all messages into and out of the part until a person lifts the threat. */
@@ -341,27 +300,24 @@ export class ThreatResponder implements Threats {
     thread.nudge();
   }
 
-  #release(id: string): void {
+  #release({ id, subject }: Threat): void {
     const place = this.#places.get(id);
     this.#places.delete(id);
     if (place === undefined) return;
     this.#anomalies.clearFindings(place);
-    const { topology } = this.#ports.thread.view;
-    if (place.level === "cluster")
-      this.#ports.circuits.release(clusterAddress(topology, place.index));
-    if (place.level === "sector") this.#ports.circuits.release(sectorAddress(place.index));
+    if (place.level !== "agent") this.#ports.circuits.release(subject);
   }
 
   #checkImpedance(): void {
     const { thread, routes } = this.#ports;
-    const move = this.#impedance.check(thread.view.reports, this.#nowMs());
+    const move = this.#impedance.check(thread.view.reports, this.#ports.nowMs());
     if (move === undefined || thread.view.routes.areWeightsLocked) return;
     const { way, moved, reports, clusters } = move;
     const evidence =
       `${moved} of ${reports} reports of ${clusters} clusters within 10 s are far ${way} than usual, ` +
       "which the mesh's own measurements do not confirm";
     const what = { kind: "timing_attack", subject: "mesh", evidence } as const;
-    const { threat } = this.#enter({ ...what, decision: "lock-weights" });
+    const { threat } = this.#threatLog.enter({ ...what, decision: "lock-weights" });
     routes.lockWeights(true);
     const response = "impedance weights are locked: self-reported timings are ignored";
     this.#threatLog.respond(threat.id, response, true);
@@ -374,12 +330,12 @@ export class ThreatResponder implements Threats {
     this.#sheddingTicks = shed > 0 ? this.#sheddingTicks + 1 : 0;
     const refused = dropped + (this.#sheddingTicks >= SHEDDING_TICKS ? shed : 0);
     this.#refused += refused;
-    const alert = this.#rate.check(traffic.sent + traffic.shed, this.#refused, this.#nowMs());
+    const alert = this.#rate.check(traffic.sent + traffic.shed, this.#refused, this.#ports.nowMs());
     if (alert === undefined) return;
     const threat = this.#threatLog.open("denial_of_service", "mesh");
     if (alert.state === "ends") {
       if (threat !== undefined)
-        this.#threatLog.close(threat, { state: "over", liftedMs: this.#nowMs() });
+        this.#threatLog.close(threat, { state: "over", liftedMs: this.#ports.nowMs() });
       return;
     }
     const { rate, usual } = alert;
@@ -388,7 +344,7 @@ export class ThreatResponder implements Threats {
         `${Math.round(rate)} messages a second, usually ${Math.round(usual)} at most, ` +
         `and no capacity for ${refused} of them`;
       const what = { kind: "denial_of_service", subject: "mesh", evidence } as const;
-      const entered = this.#enter({ ...what, decision: "shed" });
+      const entered = this.#threatLog.enter({ ...what, decision: "shed" });
       const response =
         "when mailboxes are full, low priorities and the heaviest senders are refused first";
       this.#threatLog.respond(entered.threat.id, response, true);

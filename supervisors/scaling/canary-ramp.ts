@@ -18,32 +18,20 @@ export interface EntryPorts {
 
 /** A canary ramp into the routing pool: admits a few agents first, and halts if they report conflicts. */
 export class CanaryRamp {
+  readonly admitted: Set<number> = new Set();
+  /** The refused agents, with the reason. */
+  readonly refused: Map<number, string> = new Map();
+  /** The reason why admission has halted; undefined while it continues. */
+  halted: string | undefined;
   readonly #ports: EntryPorts;
   readonly #waiting: number[] = [];
-  /** The agents considered so far, and those of them that are admitted. */
+  /** The agents considered so far. */
   readonly #tried: number[] = [];
-  readonly #admitted = new Set<number>();
-  readonly #refused = new Map<number, string>();
   #step = 0;
   #nextMs = 0;
-  #halted: string | undefined;
 
   constructor(ports: EntryPorts) {
     this.#ports = ports;
-  }
-
-  get admitted(): ReadonlySet<number> {
-    return this.#admitted;
-  }
-
-  /** The refused agents, with the reason. */
-  get refused(): ReadonlyMap<number, string> {
-    return this.#refused;
-  }
-
-  /** The reason why admission has halted; undefined while it continues. */
-  get halted(): string | undefined {
-    return this.#halted;
   }
 
   /** Queues agents for admission. */
@@ -53,14 +41,14 @@ export class CanaryRamp {
 
   /** True when admission has halted, or the queue is empty and the last group has been watched for a heartbeat. */
   isQuiet(nowMs: number): boolean {
-    return this.#halted !== undefined || (this.#waiting.length === 0 && nowMs >= this.#nextMs);
+    return this.halted !== undefined || (this.#waiting.length === 0 && nowMs >= this.#nextMs);
   }
 
   /** Admits the next group if it is due, and returns whether it did. `nowMs` may have any origin. */
   step(nowMs: number): boolean {
-    if (this.#halted !== undefined || nowMs < this.#nextMs) return false;
+    if (this.halted !== undefined || nowMs < this.#nextMs) return false;
     this.#withdrawConflicted();
-    if (this.#halted !== undefined || this.#waiting.length === 0) return false;
+    if (this.halted !== undefined || this.#waiting.length === 0) return false;
     const { population, agentsPerCluster, periodMs, expected, hasConflicted } = this.#ports;
     const most = Math.ceil(STEPS[this.#step] * expected);
     // Take one agent from every cluster before a second from any, so that a step is small everywhere.
@@ -70,7 +58,7 @@ export class CanaryRamp {
     // An agent that reported a conflict before it had any traffic gets none.
     const good = next.filter((agent) => !hasConflicted(agent));
     population.keepOutside(good, false);
-    for (const agent of good) this.#admitted.add(agent);
+    for (const agent of good) this.admitted.add(agent);
     if (this.#tried.length === most) this.#step = Math.min(this.#step + 1, STEPS.length - 1);
     this.#nextMs = nowMs + periodMs;
     return true;
@@ -80,12 +68,12 @@ export class CanaryRamp {
     const bad = this.#tried.filter(this.#ports.hasConflicted);
     this.#ports.population.keepOutside(bad, true);
     for (const agent of bad) {
-      this.#admitted.delete(agent);
-      this.#refused.set(agent, "has reported a conflict");
+      this.admitted.delete(agent);
+      this.refused.set(agent, "has reported a conflict");
     }
     if (bad.length <= MAX_CONFLICTED * this.#tried.length) return;
     for (const agent of this.#waiting)
-      this.#refused.set(agent, "was not admitted because the ramp halted");
-    this.#halted = `${bad.length} of the ${this.#tried.length} canary agents have reported conflicts`;
+      this.refused.set(agent, "was not admitted because the ramp halted");
+    this.halted = `${bad.length} of the ${this.#tried.length} canary agents have reported conflicts`;
   }
 }

@@ -17,44 +17,37 @@ export interface DrainingPorts {
   readonly tell: (progress: ScaleProgress) => void;
 }
 
-/** Routes traffic around agents and waits until they have finished their messages. */
-export class Draining {
-  readonly #ports: DrainingPorts;
-
-  constructor(ports: DrainingPorts) {
-    this.#ports = ports;
+/**
+ * Routes traffic around agents and waits until they have finished their messages. Returns the agents that drained, and
+ * those still busy after `drainMs`. All of them stay routed around.
+ */
+export async function drain(
+  { thread, population, oldestOperationMs, wait, tell }: DrainingPorts,
+  agents: readonly number[],
+  drainMs: number,
+): Promise<{ readonly quiet: readonly number[]; readonly busy: readonly number[] }> {
+  population.keepOutside(agents, true);
+  const markedMs = thread.ports.clock.nowMs();
+  const total = agents.length;
+  const idlePolls = new Map(agents.map((agent) => [agent, 0]));
+  let quiet: readonly number[] = [];
+  for (let waitedMs = 0; ; waitedMs += POLL_MS) {
+    // An operation that started earlier may still be in transit to any of them.
+    const isClear = oldestOperationMs() > markedMs;
+    for (const [agent, idle] of idlePolls)
+      idlePolls.set(agent, isClear && isIdle(thread, agent) ? idle + 1 : 0);
+    quiet = agents.filter((agent) => (idlePolls.get(agent) ?? 0) >= IDLE_POLLS);
+    tell({ action: "remove", phase: "draining", done: quiet.length, total, conflicts: 0 });
+    if (quiet.length === total || waitedMs >= drainMs) break;
+    await wait(POLL_MS);
   }
+  const done = new Set(quiet);
+  return { quiet, busy: agents.filter((agent) => !done.has(agent)) };
+}
 
-  /** Returns the agents that drained, and those still busy after `drainMs`. All of them stay routed around. */
-  async drain(
-    agents: readonly number[],
-    drainMs: number,
-  ): Promise<{ readonly quiet: readonly number[]; readonly busy: readonly number[] }> {
-    const { thread, population, oldestOperationMs, wait, tell } = this.#ports;
-    population.keepOutside(agents, true);
-    const markedMs = thread.ports.clock.nowMs();
-    const total = agents.length;
-    const idlePolls = new Map(agents.map((agent) => [agent, 0]));
-    let quiet: readonly number[] = [];
-    for (let waitedMs = 0; ; waitedMs += POLL_MS) {
-      // An operation that started earlier may still be in transit to any of them.
-      const isClear = oldestOperationMs() > markedMs;
-      for (const [agent, idle] of idlePolls)
-        idlePolls.set(agent, isClear && this.#isIdle(agent) ? idle + 1 : 0);
-      quiet = agents.filter((agent) => (idlePolls.get(agent) ?? 0) >= IDLE_POLLS);
-      tell({ action: "remove", phase: "draining", done: quiet.length, total, conflicts: 0 });
-      if (quiet.length === total || waitedMs >= drainMs) break;
-      await wait(POLL_MS);
-    }
-    const done = new Set(quiet);
-    return { quiet, busy: agents.filter((agent) => !done.has(agent)) };
-  }
-
-  #isIdle(agent: number): boolean {
-    const { view, plan } = this.#ports.thread;
-    const { queueDepth, currentSinceMs } = view.registry;
-    if (queueDepth[agent] > 0 || currentSinceMs[agent] > 0) return false;
-    const control = controlOf(plan.memory.control, view.placement[agent]);
-    return Atomics.load(control, CONTROL_CURRENT) !== agent + 1;
-  }
+function isIdle({ view, plan }: ThreadContext, agent: number): boolean {
+  const { queueDepth, currentSinceMs } = view.registry;
+  if (queueDepth[agent] > 0 || currentSinceMs[agent] > 0) return false;
+  const control = controlOf(plan.memory.control, view.placement[agent]);
+  return Atomics.load(control, CONTROL_CURRENT) !== agent + 1;
 }

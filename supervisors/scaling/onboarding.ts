@@ -101,18 +101,9 @@ export class Onboarding {
 
   /** The agents that answer a probe. A heartbeat shows only that their thread is alive. */
   async #answering(agents: readonly number[]): Promise<readonly number[]> {
-    const well: number[] = [];
-    for (let first = 0; first < agents.length; first += AT_ONCE) {
-      const batch = agents.slice(first, first + AT_ONCE);
-      const answers = await Promise.all(
-        batch.map((agent) => this.#ports.requests.probe(agent, PROBE_MS)),
-      );
-      for (const [i, isWell] of answers.entries()) {
-        if (isWell) well.push(batch[i]);
-        else this.#heldBack.set(batch[i], "does not answer");
-      }
-    }
-    return well;
+    const silent = new Set(await this.#ports.requests.silentAmong(agents, PROBE_MS, AT_ONCE));
+    for (const agent of silent) this.#heldBack.set(agent, "does not answer");
+    return agents.filter((agent) => !silent.has(agent));
   }
 
   #reportProgress(phase: ScaleProgress["phase"], done: number, total: number): void {

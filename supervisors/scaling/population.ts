@@ -66,11 +66,12 @@ export class Population {
   }
 
   get agents(): number {
-    return this.#count((agent) => !this.isVacant(agent));
+    return this.#occupied().length;
   }
 
   get vacant(): number {
-    return this.#count((agent) => this.isVacant(agent)) - this.#ports.view.topology.named;
+    const { agents, named } = this.#ports.view.topology;
+    return agents - named - this.agents;
   }
 
   /** The agents added since the start, newest first. */
@@ -102,10 +103,8 @@ export class Population {
    */
   open(agents: readonly number[]): void {
     const { registry } = this.#ports.view;
-    for (const agent of agents) {
-      this.#mark(agent, true);
-      registry.state[agent] = NOT_STARTED;
-    }
+    this.keepOutside(agents, true);
+    for (const agent of agents) registry.state[agent] = NOT_STARTED;
     this.remember(agents);
     this.#keep();
     this.#ports.changed();
@@ -164,7 +163,7 @@ export class Population {
 
   /** Routes traffic around these agents (`on`), or to them again. */
   keepOutside(agents: readonly number[], on: boolean): void {
-    for (const agent of agents) this.#mark(agent, on);
+    for (const agent of agents) this.#ports.routes.setMark(agent, 1, RouteMark.OUTSIDE, on);
   }
 
   #placesOf(sector: number): readonly number[] {
@@ -172,24 +171,16 @@ export class Population {
     return Array.from({ length: agentsPerSector }, (_, i) => sector * agentsPerSector + i);
   }
 
-  #mark(agent: number, on: boolean): void {
-    this.#ports.routes.setMark(agent, 1, RouteMark.OUTSIDE, on);
-  }
-
-  #count(predicate: (agent: number) => boolean): number {
-    let count = 0;
-    for (let agent = 0; agent < this.#ports.view.topology.agents; agent++)
-      if (predicate(agent)) count++;
-    return count;
-  }
-
   /** Saves the population, so that a restarted node does not bring back removed agents. */
   #keep(): void {
     const { view, file } = this.#ports;
-    if (file === undefined) return;
-    const there: number[] = [];
-    for (let agent = 0; agent < view.topology.agents; agent++)
-      if (!this.isVacant(agent)) there.push(agent);
-    file.write(topologySize(view.topology), runsOf(there));
+    file?.write(topologySize(view.topology), runsOf(this.#occupied()));
+  }
+
+  #occupied(): number[] {
+    const occupied: number[] = [];
+    for (let agent = 0; agent < this.#ports.view.topology.agents; agent++)
+      if (!this.isVacant(agent)) occupied.push(agent);
+    return occupied;
   }
 }

@@ -1,5 +1,5 @@
 import { type ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
-import { selectRange } from "../../actors/operations/orchestrator/selection.ts";
+import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import {
   checkWholeNumber,
@@ -26,8 +26,9 @@ import {
   planShrink,
   runsOf,
 } from "../../coordination/topology/growth-plan.ts";
+import { pauseOn } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import { Draining } from "./draining.ts";
+import { drain } from "./draining.ts";
 import { Onboarding } from "./onboarding.ts";
 import type { Population } from "./population.ts";
 
@@ -42,6 +43,11 @@ const ORDERS_AT_ONCE = 32;
 /** Polling interval and timeout for agents whose workers did not answer, ms. */
 const POLL_MS = 20;
 const START_MS = 60_000;
+
+const PHASES = {
+  join: { action: "add", phase: "starting" },
+  leave: { action: "remove", phase: "stopping" },
+} as const;
 
 /** The parts of the mesh that scaling uses. */
 export interface ScalingPorts {
@@ -103,8 +109,16 @@ export class Scaling implements Scale {
     checkCount(count);
     const plan = planGrowth(this.#places, count, this.#rangeOf(within));
     const free = plan.reduce((sum, { agents }) => sum + agents.length, 0);
-    if (free < count) throw this.#noRoomError(count, free, within);
-    return plan;
+    if (free >= count) return plan;
+    const { growth } = this.#ports.thread.view.topology;
+    const fix =
+      growth === 0
+        ? "it was started without a reserve: start it with --growth N (topology.growth), and with --fresh if it has stored states"
+        : `its reserve of ${growth} (topology.growth) has no more free slots`;
+    throw new MeshError(
+      "MESH_NO_ROOM",
+      `scale: count: expected at most ${free}, the number of free slots in ${within ?? "the mesh"}, got ${count}; ${fix}`,
+    );
   }
 
   /** The agents that {@link remove} would remove. Throws MESH_NO_ROOM when there are too few, or none would be left. */
@@ -113,8 +127,13 @@ export class Scaling implements Scale {
     checkCount(count);
     const plan = planShrink(this.#places, count, this.#rangeOf(within), population.latest);
     const found = plan.reduce((sum, { agents }) => sum + agents.length, 0);
-    if (found < count || found === population.agents) throw this.#tooFewError(count, found, within);
-    return plan;
+    if (found >= count && found !== population.agents) return plan;
+    const most = within === undefined ? Math.max(0, found - 1) : found;
+    throw new MeshError(
+      "MESH_NO_ROOM",
+      `scale: count: expected at most ${most}, because ${within ?? "the mesh"} has ${found} agents and one must ` +
+        `be left in the mesh, got ${count}`,
+    );
   }
 
   /** Records agents that any node added. They are removed first when the mesh shrinks. */
@@ -134,12 +153,12 @@ export class Scaling implements Scale {
     const { chosen, within } = options;
     const plan = chosen === undefined ? this.joiners(count, within) : this.#byCluster(chosen);
     const agents = plan.flatMap((cluster) => cluster.agents);
-    const begun = this.#beginning(count, plan, options);
-    if (options.dryRun === true) return { ...begun.grown("add"), complete: true };
+    const planned = this.#begin(count, plan, options);
+    if (options.dryRun === true) return grown(planned(), "add");
     return this.#exclusively("add", options, async (tell) => {
       population.open(agents);
-      await this.#start(agents, tell);
-      return this.#admit("add", agents, growth, tell, begun);
+      await this.#sendCommand("join", agents, tell);
+      return this.#admit("add", agents, growth, tell, planned);
     });
   }
 
@@ -156,10 +175,10 @@ export class Scaling implements Scale {
   async admit(options: GrowOptions & Chosen = {}): Promise<GrowResult> {
     const growth = readGrowth(options);
     const agents = options.chosen ?? this.outsidePool(options.within);
-    const begun = this.#beginning(agents.length, this.#byCluster(agents), options);
-    if (options.dryRun === true) return { ...begun.grown("admit"), complete: true };
+    const planned = this.#begin(agents.length, this.#byCluster(agents), options);
+    if (options.dryRun === true) return grown(planned(), "admit");
     return this.#exclusively("admit", options, (tell) =>
-      this.#admit("admit", agents, growth, tell, begun),
+      this.#admit("admit", agents, growth, tell, planned),
     );
   }
 
@@ -170,19 +189,19 @@ export class Scaling implements Scale {
     const plan =
       chosen === undefined ? this.selectForRemoval(count, within) : this.#byCluster(chosen);
     const agents = plan.flatMap((cluster) => cluster.agents);
-    const begun = this.#beginning(count, plan, options);
-    const shrunk = { ...begun.planned(), action: "remove" as const };
-    if (options.dryRun === true) return { ...shrunk, removed: 0, busy: [], complete: true };
+    const planned = this.#begin(count, plan, options);
+    if (options.dryRun === true)
+      return { ...planned(), action: "remove", removed: 0, busy: [], complete: true };
     return this.#exclusively("remove", options, async (tell) => {
-      const draining = new Draining({ ...this.#ports, wait: (ms) => this.#wait(ms), tell });
-      const { quiet, busy } = await draining.drain(agents, drainMs);
-      const gone = await this.#stop(quiet, tell);
+      const wait = (ms: number): Promise<void> => this.#wait(ms);
+      const { quiet, busy } = await drain({ ...this.#ports, wait, tell }, agents, drainMs);
+      const gone = await this.#sendCommand("leave", quiet, tell);
       population.closed(gone);
       const left = [...busy, ...quiet.filter((agent) => !population.isVacant(agent))];
       population.keepOutside(left, false);
       const { queueDepth } = thread.view.registry;
       return {
-        ...begun.planned(),
+        ...planned(),
         action: "remove" as const,
         removed: gone.length,
         busy: left
@@ -225,7 +244,7 @@ export class Scaling implements Scale {
     agents: readonly number[],
     { beats, timeoutMs }: Growth,
     tell: (progress: ScaleProgress) => void,
-    begun: Beginning,
+    planned: () => Planned,
   ): Promise<GrowResult> {
     const { population } = this.#ports;
     this.#watched = new Set(agents);
@@ -236,7 +255,7 @@ export class Scaling implements Scale {
     const { admitted, heldBack, halted } = await admission.admit(agents, beats, timeoutMs);
     const { state } = this.#ports.thread.view.registry;
     return {
-      ...begun.grown(action),
+      ...grown(planned(), action),
       started: agents.filter((agent) => state[agent] !== NOT_STARTED).length,
       admitted: admitted.length,
       heldBack: [...heldBack]
@@ -249,61 +268,42 @@ export class Scaling implements Scale {
     };
   }
 
-  /** Has the workers start these agents. If a worker dies meanwhile, its successor starts them automatically. */
-  async #start(agents: readonly number[], tell: (progress: ScaleProgress) => void): Promise<void> {
-    const { state } = this.#ports.thread.view.registry;
-    const isDone = (agent: number): boolean => state[agent] !== NOT_STARTED;
-    const total = agents.length;
-    await this.#sendCommand("join", agents, isDone, (done) =>
-      tell({ action: "add", phase: "starting", done, total, conflicts: 0 }),
-    );
-  }
-
-  /** Has the workers stop these agents permanently. Returns those that were removed. */
-  async #stop(
-    agents: readonly number[],
-    tell: (progress: ScaleProgress) => void,
-  ): Promise<readonly number[]> {
-    const { state } = this.#ports.thread.view.registry;
-    const isDone = (agent: number): boolean => state[agent] === VACANT_SLOT;
-    const total = agents.length;
-    await this.#sendCommand("leave", agents, isDone, (done) =>
-      tell({ action: "remove", phase: "stopping", done, total, conflicts: 0 }),
-    );
-    return agents.filter(isDone);
-  }
-
-  /** Sends the command and repeats it until it is done, because a worker may die before carrying it out. */
+  /**
+   * Has the workers start these agents, or stop them permanently, and returns those for which that is done. The command
+   * is repeated, because a worker may die before carrying it out.
+   */
   async #sendCommand(
     verb: "join" | "leave",
     agents: readonly number[],
-    isDone: (agent: number) => boolean,
-    reportDone: (done: number) => void,
-  ): Promise<void> {
-    const { requests } = this.#ports;
-    const { agentsPerCluster } = this.#ports.thread.view.topology;
+    tell: (progress: ScaleProgress) => void,
+  ): Promise<readonly number[]> {
+    const { requests, thread } = this.#ports;
+    const { agentsPerCluster } = thread.view.topology;
+    const { state } = thread.view.registry;
+    const isDone = (agent: number): boolean =>
+      verb === "join" ? state[agent] !== NOT_STARTED : state[agent] === VACANT_SLOT;
     let left = agents;
-    for (let waitedMs = 0; left.length > 0 && waitedMs < START_MS; ) {
+    for (let waitedMs = 0; left.length > 0 && waitedMs < START_MS; waitedMs += POLL_MS) {
       const runs = runsOf(left).flatMap((run) => cut(run, agentsPerCluster));
       for (let first = 0; first < runs.length; first += ORDERS_AT_ONCE) {
         const batch = runs.slice(first, first + ORDERS_AT_ONCE);
         await Promise.all(
           batch.map((run) => requests.ask(run.from, { verb, ...run }, REQUEST_MS).catch(() => {})),
         );
-        reportDone(agents.filter(isDone).length);
+        const done = agents.filter(isDone).length;
+        tell({ ...PHASES[verb], done, total: agents.length, conflicts: 0 });
       }
       left = left.filter((agent) => !isDone(agent));
-      if (left.length === 0) return;
-      await this.#wait(POLL_MS);
-      waitedMs += POLL_MS;
+      if (left.length > 0) await this.#wait(POLL_MS);
     }
+    return agents.filter(isDone);
   }
 
   /** Waits. Frozen time does not count, because agents then send no heartbeats and finish no work. */
   async #wait(ms: number): Promise<void> {
     const { later, isFrozen } = this.#ports;
     do {
-      await new Promise<void>((resolve) => later(isFrozen() ? POLL_MS : ms, resolve));
+      await pauseOn(later, isFrozen() ? POLL_MS : ms);
       if (!this.#ports.isRunning()) throw new MeshStoppedError();
     } while (isFrozen());
   }
@@ -318,7 +318,7 @@ export class Scaling implements Scale {
     };
   }
 
-  #rangeOf(within: string | undefined): { readonly from: number; readonly to: number } {
+  #rangeOf(within: string | undefined): AgentRange {
     const { topology } = this.#ports.thread.view;
     if (within === undefined || within === "orchestrator") return { from: 0, to: topology.agents };
     const [range] = selectRange(topology, within);
@@ -326,14 +326,15 @@ export class Scaling implements Scale {
     throw new InvalidOptionError("within", within, "the address of a sector or a cluster");
   }
 
-  #beginning(asked: number, plan: readonly ClusterPlaces[], options: ScaleOptions): Beginning {
+  /** A planned resize. Vacant slots and elapsed time are read when the result is called. */
+  #begin(asked: number, plan: readonly ClusterPlaces[], options: ScaleOptions): () => Planned {
     const { population, thread, inFlight } = this.#ports;
     const { clock } = thread.ports;
     const { topology } = thread.view;
     const beganMs = clock.nowMs();
     const agents = plan.flatMap((cluster) => cluster.agents);
     const before = inFlight();
-    const planned = (): Planned => ({
+    return () => ({
       dryRun: options.dryRun === true,
       asked,
       clusters: plan.map(({ cluster, agents: added, whole: isWhole }) => ({
@@ -346,40 +347,6 @@ export class Scaling implements Scale {
       vacant: population.vacant,
       elapsedMs: clock.nowMs() - beganMs,
     });
-    return {
-      planned,
-      grown: (action) => ({
-        ...planned(),
-        action,
-        started: 0,
-        admitted: 0,
-        heldBack: [],
-        conflicts: 0,
-        complete: false,
-      }),
-    };
-  }
-
-  #noRoomError(count: number, free: number, within: string | undefined): MeshError {
-    const { topology } = this.#ports.thread.view;
-    const where = within ?? "the mesh";
-    const fix =
-      topology.growth === 0
-        ? "it was started without a reserve: start it with --growth N (topology.growth), and with --fresh if it has stored states"
-        : `its reserve of ${topology.growth} (topology.growth) has no more free slots`;
-    return new MeshError(
-      "MESH_NO_ROOM",
-      `scale: count: expected at most ${free}, the number of free slots in ${where}, got ${count}; ${fix}`,
-    );
-  }
-
-  #tooFewError(count: number, found: number, within: string | undefined): MeshError {
-    const most = within === undefined ? Math.max(0, found - 1) : found;
-    return new MeshError(
-      "MESH_NO_ROOM",
-      `scale: count: expected at most ${most}, because ${within ?? "the mesh"} has ${found} agents and one must ` +
-        `be left in the mesh, got ${count}`,
-    );
   }
 }
 
@@ -388,10 +355,10 @@ type Planned = Pick<
   "dryRun" | "asked" | "clusters" | "examples" | "inFlight" | "vacant" | "elapsedMs"
 >;
 
-/** A planned resize. Vacant slots and elapsed time are read when the functions are called. */
-interface Beginning {
-  readonly planned: () => Planned;
-  readonly grown: (action: "add" | "admit") => GrowResult;
+/** The result of growth in which no agent has started. */
+function grown(planned: Planned, action: "add" | "admit"): GrowResult {
+  const counts = { started: 0, admitted: 0, heldBack: [], conflicts: 0 };
+  return { ...planned, action, ...counts, complete: true };
 }
 
 interface Growth {
@@ -411,11 +378,8 @@ function checkCount(count: number): void {
 }
 
 /** Splits a range at cluster boundaries, because a command covers the agents of one lead. */
-function cut(
-  { from, to }: { readonly from: number; readonly to: number },
-  agentsPerCluster: number,
-): readonly { readonly from: number; readonly to: number }[] {
-  const runs: { from: number; to: number }[] = [];
+function cut({ from, to }: AgentRange, agentsPerCluster: number): readonly AgentRange[] {
+  const runs: AgentRange[] = [];
   for (let first = from; first < to; ) {
     const end = Math.min(to, (Math.floor(first / agentsPerCluster) + 1) * agentsPerCluster);
     runs.push({ from: first, to: end });

@@ -24,35 +24,23 @@ interface Seen {
  * An agent that goes down in between starts over.
  */
 export class StabilityCheck {
+  /** The stable agents, in the order in which they became stable. */
+  readonly steady: number[] = [];
+  /** The agents that will not become stable, with the reason. */
+  readonly over: Map<number, string> = new Map();
   readonly #registry: Registry;
   readonly #peers: ClassPeers;
   readonly #beats: number;
   readonly #seen = new Map<number, Seen>();
-  readonly #steady: number[] = [];
-  readonly #unstable = new Map<number, string>();
 
   /** `agents` are registry rows; `beats` is at least 1. */
   constructor(registry: Registry, peers: ClassPeers, agents: readonly number[], beats: number) {
     this.#registry = registry;
     this.#peers = peers;
     this.#beats = beats;
+    const { lastHeartbeatMs } = registry;
     for (const agent of agents)
-      this.#seen.set(agent, {
-        all: 0,
-        beats: 0,
-        lastMs: registry.lastHeartbeatMs[agent],
-        score: 0,
-      });
-  }
-
-  /** The stable agents, in the order in which they became stable. */
-  get steady(): readonly number[] {
-    return this.#steady;
-  }
-
-  /** The agents that will not become stable, with the reason. */
-  get over(): ReadonlyMap<number, string> {
-    return this.#unstable;
+      this.#seen.set(agent, { all: 0, beats: 0, lastMs: lastHeartbeatMs[agent], score: 0 });
   }
 
   /** The undecided agents, with what each still lacks. */
@@ -73,7 +61,7 @@ export class StabilityCheck {
     for (const [agent, seen] of this.#seen) {
       if (isOver(state[agent])) {
         this.#seen.delete(agent);
-        this.#unstable.set(agent, "has failed or stopped");
+        this.over.set(agent, "has failed or stopped");
       } else if (!isBeating(state[agent])) {
         seen.all = 0;
         seen.beats = 0;
@@ -97,7 +85,7 @@ export class StabilityCheck {
     seen.score = score;
     if (seen.beats < this.#beats && seen.all < MAX_BEATS * this.#beats) return;
     this.#seen.delete(agent);
-    if (fault === undefined) this.#steady.push(agent);
-    else this.#unstable.set(agent, fault);
+    if (fault === undefined) this.steady.push(agent);
+    else this.over.set(agent, fault);
   }
 }

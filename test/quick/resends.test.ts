@@ -58,7 +58,7 @@ async function resolve({ threads, resends }: Sent, place: number): Promise<Findi
     },
     agent,
     source: -1,
-    steps: [],
+    step() {},
   } as unknown as Case;
   const finding = strategyHold(at);
   await null;

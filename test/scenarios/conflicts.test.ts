@@ -317,9 +317,12 @@ describe("a strategy", () => {
     const { conflictId } = record;
     const again = await mesh.conflicts.resolve(conflictId, { method: "REROUTE", by: "anna" });
     assert.equal(again.state, "review");
+    const clocks = await mesh.conflicts.resolve(conflictId, { method: "CLOCK_RECONCILIATION" });
+    // The steps are those of the chosen strategy, not of the suggested one.
+    assert.equal(clocks.steps[0].step, "Check Lamport timestamps");
     const word = await mesh.conflicts.resolve(conflictId, { outcome: "cable changed", value: 5 });
     assert.deepInclude(word, { state: "resolved", outcome: "cable changed", value: 5 });
-    assert.lengthOf((await mesh.conflicts.get(conflictId))?.resolutions ?? [], 3);
+    assert.lengthOf((await mesh.conflicts.get(conflictId))?.resolutions ?? [], 4);
     const unknown = await mesh.conflicts.resolve("conflict-0").catch((error) => error.code);
     assert.equal(unknown, "MESH_NO_CONFLICT");
   });

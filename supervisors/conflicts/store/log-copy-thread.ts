@@ -31,12 +31,8 @@ function copy(): CopyAnswer {
   }
 }
 
-function spoken(): CopyAnswer {
-  try {
-    return copy();
-  } catch (error) {
-    return { fault: (error as Error).message };
-  }
+try {
+  parentPort?.postMessage(copy());
+} catch (error) {
+  parentPort?.postMessage({ fault: (error as Error).message });
 }
-
-parentPort?.postMessage(spoken());

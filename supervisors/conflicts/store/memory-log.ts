@@ -81,24 +81,14 @@ export class MemoryLog implements ConflictFile {
   }
 
   #note(entry: Append["entry"]): void {
-    switch (entry.kind) {
-      case "conflict": {
-        const { record } = entry;
-        this.#conflicts.set(record.conflictId, { record, resolutions: [], quarantine: [] });
-        return;
-      }
-      case "resolution":
-        this.#conflicts.get(entry.resolution.conflictId)?.resolutions.push(entry.resolution);
-        return;
-      case "quarantine":
-        this.#conflicts.get(entry.note.conflictId)?.quarantine.push(entry.note);
-        return;
-      case "inbox":
-        this.#notes.push(entry.note);
-        return;
-      default:
-        return;
-    }
+    if (entry.kind === "conflict") {
+      const { record } = entry;
+      this.#conflicts.set(record.conflictId, { record, resolutions: [], quarantine: [] });
+    } else if (entry.kind === "resolution")
+      this.#conflicts.get(entry.resolution.conflictId)?.resolutions.push(entry.resolution);
+    else if (entry.kind === "quarantine")
+      this.#conflicts.get(entry.note.conflictId)?.quarantine.push(entry.note);
+    else if (entry.kind === "inbox") this.#notes.push(entry.note);
   }
 
   /** Trims in large steps, so that a flood does not copy the whole list for each entry. */
@@ -161,7 +151,7 @@ export class MemoryLog implements ConflictFile {
 
   held(limit: number): readonly Omit<Held, "data">[] {
     return [...this.#held.values()]
-      .sort((a, b) => newerFirst(a, b))
+      .sort(newerFirst)
       .slice(0, limit)
       .map(({ conflictId, atMs, bytes }) => ({ conflictId, atMs, bytes }));
   }
@@ -184,12 +174,8 @@ export class MemoryLog implements ConflictFile {
     const mayGo = [...this.#held.values()].filter(
       ({ conflictId }) => this.#conflicts.get(conflictId)?.resolutions.at(-1)?.state === "resolved",
     );
-    return surplusOf(
-      this.heldSums(),
-      mayGo.sort((a, b) => newerFirst(b, a)),
-      maxCount,
-      maxBytes,
-    );
+    mayGo.sort((a, b) => newerFirst(b, a));
+    return surplusOf(this.heldSums(), mayGo, maxCount, maxBytes);
   }
 
   operations(limit: number): readonly RecordedOperation[] {

@@ -53,12 +53,7 @@ export class PostgresConnections {
     this.#plan = plan;
     this.#node = node;
     this.#listener = listener;
-    this.#pool = new PgPool(this.#config(READ_MS), plan.connections);
-  }
-
-  /** The current error while the store is unreachable. */
-  get trouble(): MeshError | undefined {
-    return this.#currentError;
+    this.#pool = new PgPool(connectionConfig(plan, node, READ_MS), plan.connections);
   }
 
   /** Runs a query on the pool. */
@@ -66,7 +61,7 @@ export class PostgresConnections {
     try {
       return (await this.#pool.use((client) => client.query(numbered(text), values))).rows;
     } catch (error) {
-      throw this.#toStoreError(error);
+      throw storeError(this.#plan, error);
     }
   }
 
@@ -77,7 +72,7 @@ export class PostgresConnections {
 
   /** Opens the write connection, migrates the tables and locks the node's name. */
   async connect(): Promise<PgClient> {
-    const config = { ...this.#config(WRITE_MS), isDurable: true };
+    const config = { ...connectionConfig(this.#plan, this.#node, WRITE_MS), isDurable: true };
     let client: PgClient | undefined;
     let lock: NodeLock;
     try {
@@ -87,7 +82,7 @@ export class PostgresConnections {
       lock = await this.#lockName(client, config);
     } catch (error) {
       client?.destroy();
-      const spoken = this.#toStoreError(error);
+      const spoken = storeError(this.#plan, error);
       this.#notify(spoken);
       throw spoken;
     }
@@ -103,7 +98,7 @@ export class PostgresConnections {
 
   /** Discards a write connection that is no longer usable. */
   drop(error: unknown): MeshError {
-    const spoken = this.#toStoreError(error);
+    const spoken = storeError(this.#plan, error);
     this.#writer?.destroy();
     this.#lock?.abandon();
     this.#writer = undefined;
@@ -119,7 +114,7 @@ export class PostgresConnections {
   failed(error: unknown): MeshError {
     const { code = "", message } = error as PgFailure;
     if (OF_DATA.test(code)) return new MeshError("MESH_UNRECORDABLE", message, { cause: error });
-    return isOfServer(error) ? this.#toStoreError(error) : this.drop(error);
+    return isOfServer(error) ? storeError(this.#plan, error) : this.drop(error);
   }
 
   async close(): Promise<void> {
@@ -170,16 +165,8 @@ export class PostgresConnections {
     this.#listener(trouble);
   }
 
-  #config(queryMs: number): PgConfig {
-    return connectionConfig(this.#plan, this.#node, queryMs);
-  }
-
   #error(errorText: string, cause?: unknown): MeshError {
     return new MeshError("MESH_STORE", `store ${this.#plan.shown}: ${errorText}`, { cause });
-  }
-
-  #toStoreError(error: unknown): MeshError {
-    return storeError(this.#plan, error);
   }
 }
 
@@ -205,45 +192,41 @@ const OF_DATA = /^(22|54)[0-9A-Z]{3}$/;
 /** Node's codes for a certificate that no trusted authority has signed. */
 const UNTRUSTED = /SELF_SIGNED|^UNABLE_TO_(GET_ISSUER|VERIFY)/;
 
+const TOO_LATE = "the server did not answer in time";
+const ERROR_TEXTS: Readonly<Record<string, string>> = {
+  ECONNREFUSED: "the connection was refused: check that PostgreSQL is listening there",
+  ENOTFOUND: "the host name could not be resolved",
+  EAI_AGAIN: "the host name could not be resolved",
+  "3D000": "the database does not exist",
+  "53300": "the server has too many connections (max_connections)",
+  "57014": TOO_LATE,
+  "55P03": TOO_LATE,
+  "57P03": "the server is starting or shutting down",
+};
+
 /** Translates connection and server errors into actionable messages. */
 function errorTextFor({ code = "", message }: PgFailure, hasPassword: boolean): string {
+  const noPassword = `expected a password (${STORE_PASSWORD}), got none`;
+  if (Object.hasOwn(ERROR_TEXTS, code)) return ERROR_TEXTS[code];
   switch (code) {
-    case "ECONNREFUSED":
-      return "the connection was refused: check that PostgreSQL is listening there";
-    case "ENOTFOUND":
-    case "EAI_AGAIN":
-      return "the host name could not be resolved";
     case "28000":
       return /client certificate/.test(message)
         ? "the server requires a client certificate: set sslcert and sslkey in the URL"
         : `the server's pg_hba.conf rejected the connection: ${message}`;
     case "28P01":
-      return hasPassword
-        ? "authentication failed: check the user and the password"
-        : `expected a password (${STORE_PASSWORD}), got none`;
-    case "3D000":
-      return "the database does not exist";
+      return hasPassword ? "authentication failed: check the user and the password" : noPassword;
     case "42501":
       return (
         `expected a role that may read and append in ${SCHEMA_NAME} and the mesh's other schemas (docs/deployment.md has its grants), ` +
         `or one that may create its tables: ${message}`
       );
-    case "53300":
-      return "the server has too many connections (max_connections)";
-    case "57014":
-    case "55P03":
-      return "the server did not answer in time";
-    case "57P03":
-      return "the server is starting or shutting down";
     case "ERR_TLS_CERT_ALTNAME_INVALID":
       return `${message}: connect by one of those names, or set sslmode=verify-ca with sslrootcert`;
     case "":
       if (NO_TLS.test(message))
         return "the server has no TLS, which sslmode requires: enable ssl there, or set sslmode=prefer";
-      if (/password must be a (non-empty )?string/.test(message))
-        return `expected a password (${STORE_PASSWORD}), got none`;
-      if (/timeout/i.test(message)) return "the server did not answer in time";
-      return `the connection broke: ${message}`;
+      if (/password must be a (non-empty )?string/.test(message)) return noPassword;
+      return /timeout/i.test(message) ? TOO_LATE : `the connection broke: ${message}`;
     default:
       if (UNTRUSTED.test(code))
         return `${message}: set sslrootcert to the certificate of the server's authority`;

@@ -132,14 +132,8 @@ export class PostgresLog extends SqlLog<true> implements ConflictLog {
     const node = task.store.node ?? keptName(task.dataDir);
     if (task.dataDir !== undefined) mkdirSync(task.dataDir, { recursive: true, mode: 0o700 });
     const log = new PostgresLog(task, node, false, listener);
-    try {
-      await log.#begin();
-    } catch (error) {
-      await log.close();
-      throw error;
-    }
-    log.#beat = setInterval(() => log.#checkHealth(), BEAT_MS);
-    log.#beat.unref();
+    await log.#closeOnFailure(log.#begin());
+    log.#beat = setInterval(() => log.#checkHealth(), BEAT_MS).unref();
     return log;
   }
 
@@ -147,13 +141,15 @@ export class PostgresLog extends SqlLog<true> implements ConflictLog {
   static async openToRead(task: PostgresTask): Promise<PostgresLog> {
     const name = task.store.node ?? (task.dataDir && readName(task.dataDir)) ?? "";
     const log = new PostgresLog(task, name, true);
-    try {
-      await assertReadable(log.#link, task.store.shown);
-    } catch (error) {
-      await log.close();
-      throw error;
-    }
+    await log.#closeOnFailure(assertReadable(log.#link, task.store.shown));
     return log;
+  }
+
+  #closeOnFailure(opening: Promise<void>): Promise<void> {
+    return opening.catch(async (error) => {
+      await this.close();
+      throw error;
+    });
   }
 
   append(entries: readonly Append[], after?: number): Promise<ChainHead> {

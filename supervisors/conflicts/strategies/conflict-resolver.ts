@@ -8,13 +8,14 @@ import type { Signal } from "../../../api/actor/signal.ts";
 import type { DelegateOptions, DelegationResult } from "../../../api/mesh/operation-api.ts";
 import type { ConflictLog } from "../../../api/services/conflict-log.ts";
 import type { Trace } from "../../../api/services/trace-api.ts";
-import type { ResolutionMethod } from "../../../coordination/conflicts/conflict.ts";
+import { type ResolutionMethod, STRATEGIES } from "../../../coordination/conflicts/conflict.ts";
 import type {
   ConflictRecord,
   Resolution,
   ResolutionStep,
 } from "../../../coordination/conflicts/conflict-entry.ts";
 import { readValue } from "../../../coordination/conflicts/written-value.ts";
+import { isRecord } from "../../../coordination/primitives/values.ts";
 import type { CapabilityTable } from "../../../coordination/registry/capability.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { strategyBranch } from "./strategy-branch.ts";
@@ -68,6 +69,9 @@ export interface Case {
   readonly agent: number;
   /** Index of the message's sender; negative if it came from outside. */
   readonly source: number;
+  /** Records what the step at this position of the strategy has found. */
+  step(position: number, found: string): void;
+  /** The steps so far. */
   readonly steps: ResolutionStep[];
   /** Priority of the messages that the strategy sends. */
   readonly priority: Priority;
@@ -77,66 +81,55 @@ export interface Case {
   look(agent: number, look: Look): Promise<{ readonly found: unknown } | undefined>;
 }
 
-const STRATEGIES: Readonly<Record<ResolutionMethod, (at: Case) => Promise<Finding>>> = {
+/** How a strategy ends. Its steps are added to make a {@link Finding}. */
+export type Verdict = Omit<Finding, "steps">;
+
+/** The verdict of a strategy that leaves the conflict to a person. */
+export function review(outcome: string): Verdict {
+  return { state: "review", outcome };
+}
+
+const RUNS: Readonly<Record<ResolutionMethod, (at: Case) => Promise<Verdict>>> = {
   BRANCH_AND_RECONCILE: strategyBranch,
   PROVENANCE_TRACE: strategyProvenance,
   CLOCK_RECONCILIATION: strategyClock,
   REROUTE: strategyReroute,
   HOLD_AND_REREQUEST: strategyHold,
-  HUMAN_REVIEW: async ({ steps }) => ({ state: "review", outcome: "a person decides", steps }),
+  HUMAN_REVIEW: async () => review("a person decides"),
 };
 
-/** Runs resolution strategies. What they cannot settle goes to human review. */
-export class ConflictResolver {
-  readonly #ports: StrategyPorts;
-
-  constructor(ports: StrategyPorts) {
-    this.#ports = ports;
-  }
-
-  async run(
-    record: ConflictRecord,
-    method: ResolutionMethod,
-    priority: Priority = 1,
-  ): Promise<Finding> {
-    const at = this.#caseOf(record, priority);
-    try {
-      return await STRATEGIES[method](at);
-    } catch (error) {
-      const outcome = `the strategy failed: ${(error as Error).message}`;
-      return { state: "review", outcome, steps: at.steps };
-    }
-  }
-
-  #caseOf(record: ConflictRecord, priority: Priority): Case {
-    const { view, log } = this.#ports;
-    const indexOf = (address: string | undefined): number =>
-      address === undefined ? -1 : indexOfAddress(view.topology, address);
-    return {
-      record,
-      ports: this.#ports,
-      agent: indexOf(record.agent),
-      source: indexOf(record.source),
-      steps: [],
-      priority,
-      held: async () => {
-        const held = await log.heldOf(record.conflictId);
-        return held && (readValue(held.data) as { readonly value: unknown });
-      },
-      look: (agent, look) => this.#queryAgent(agent, look),
-    };
-  }
-
-  async #queryAgent(agent: number, look: Look): Promise<{ readonly found: unknown } | undefined> {
-    if (agent < 0) return undefined;
-    try {
-      const answer = await this.#ports.request(agent, { verb: "look", look }, LOOK_MS);
-      return answer !== undefined && "found" in (answer as object)
-        ? (answer as { readonly found: unknown })
-        : undefined;
-    } catch {
+/** Runs a resolution strategy. What it cannot settle goes to human review. */
+export async function runStrategy(
+  ports: StrategyPorts,
+  record: ConflictRecord,
+  method: ResolutionMethod,
+  priority: Priority = 1,
+): Promise<Finding> {
+  const indexOf = (address: string | undefined): number =>
+    address === undefined ? -1 : indexOfAddress(ports.view.topology, address);
+  const steps: ResolutionStep[] = [];
+  const at: Case = {
+    record,
+    ports,
+    agent: indexOf(record.agent),
+    source: indexOf(record.source),
+    step: (position, found) => steps.push({ step: STRATEGIES[method].steps[position], found }),
+    steps,
+    priority,
+    held: async () => {
+      const held = await ports.log.heldOf(record.conflictId);
+      return held && (readValue(held.data) as { readonly value: unknown });
+    },
+    look: async (agent, look) => {
+      if (agent < 0) return undefined;
       // Treat a hook that throws as absent. The agent keeps running.
-      return undefined;
-    }
+      const answer = await ports.request(agent, { verb: "look", look }, LOOK_MS).catch(() => {});
+      return isRecord(answer) && "found" in answer ? { found: answer.found } : undefined;
+    },
+  };
+  try {
+    return { ...(await RUNS[method](at)), steps };
+  } catch (error) {
+    return { ...review(`the strategy failed: ${(error as Error).message}`), steps };
   }
 }

@@ -4,7 +4,7 @@ import {
 } from "../../../coordination/conflicts/branch-comparison.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
 import { clusterOf } from "../../../coordination/topology/topology.ts";
-import type { Case, Finding } from "./conflict-resolver.ts";
+import { type Case, review, type Verdict } from "./conflict-resolver.ts";
 
 /** Number of agents in which both branches are run, including the reporting one. */
 const SAMPLE = 3;
@@ -22,48 +22,34 @@ interface Run {
  * and its neighbours. Equal outcomes mean that the branches converge. If one only lacks what the other has, they are
  * merged. Contradictions go to human review. Without the hook, the contexts themselves are compared.
  */
-export async function strategyBranch(at: Case): Promise<Finding> {
-  const { record, steps } = at;
-  const { expected, received, strategy } = record;
-  const [create, operate, meet] = strategy.steps;
-  if (!("expected" in record) || !("received" in record)) {
-    const outcome = "a branch is missing: the conflict names only one context, or none";
-    return { state: "review", outcome, steps };
-  }
+export async function strategyBranch(at: Case): Promise<Verdict> {
+  const { record, step } = at;
+  const { expected, received } = record;
+  if (!("expected" in record) || !("received" in record))
+    return review("a branch is missing: the conflict names only one context, or none");
   const runs = await runBranches(at);
   const names = runs.map(({ agent }) => agent).join(", ");
-  steps.push({
-    step: create ?? "Create parallel context branches",
-    found: runs.length === 0 ? "the two contexts themselves" : `two branches in each of ${names}`,
-  });
+  step(0, runs.length === 0 ? "the two contexts themselves" : `two branches in each of ${names}`);
   const compared =
     runs.length === 0
       ? [{ agent: "the contexts", comparison: compareBranches(expected, received) }]
       : runs;
-  steps.push({
-    step: operate ?? "Let both branches operate independently",
-    found: compared.map(({ agent, comparison }) => `${agent}: ${format(comparison)}`).join("; "),
-  });
+  step(1, compared.map(({ agent, comparison }) => `${agent}: ${format(comparison)}`).join("; "));
   const torn = compared.filter(({ comparison }) => comparison.contradictions.length > 0);
   const places = placesOf(torn);
   const met = compared.length - torn.length;
-  steps.push({
-    step: meet ?? "Identify convergence points",
-    found:
-      places.length === 0
-        ? `the branches agree in all ${compared.length}`
-        : `they agree in ${met} of ${compared.length}; not at ${places.join(", ")}`,
-  });
+  if (places.length === 0) step(2, `the branches agree in all ${compared.length}`);
+  else step(2, `they agree in ${met} of ${compared.length}; not at ${places.join(", ")}`);
   if (torn.length > 0) {
     const outcome = `irreconcilable at ${places.join(", ")}`;
-    return { state: "review", outcome, value: torn[0].comparison.contradictions, steps };
+    return { state: "review", outcome, value: torn[0].comparison.contradictions };
   }
   const value = compareBranches(expected, received);
   const whole = value.contradictions.length === 0;
   const outcome = whole
     ? "one context is behind the other: merged"
     : "the contexts differ but give the same results: either is valid";
-  return { state: "resolved", outcome, steps, value: whole ? value.merged : received };
+  return { state: "resolved", outcome, value: whole ? value.merged : received };
 }
 
 async function runBranches(at: Case): Promise<readonly Run[]> {

@@ -4,7 +4,7 @@ import type { ClockReading } from "../../../coordination/clocks/clock-offset.ts"
 import type { StampedEvent } from "../../../coordination/conflicts/conflict.ts";
 import { type KnownOffset, orderEvents } from "../../../coordination/conflicts/event-order.ts";
 import { addressOf, indexOfAddress } from "../../../coordination/topology/address.ts";
-import type { Case, Finding } from "./conflict-resolver.ts";
+import type { Case, Verdict } from "./conflict-resolver.ts";
 
 /** Timeout for a shard to report an agent's clock offset, ms. */
 const CLOCK_MS = 2000;
@@ -16,43 +16,30 @@ const MAX_AGENTS = 64;
  * where wall-clock times contradict that order. Identifies the drifting clock and its offset, using the agent's probes
  * if there are any. It corrects the events' times only, and sets no clock.
  */
-export async function strategyClock(at: Case): Promise<Finding> {
-  const { record, steps, ports } = at;
-  const [check, verify, identify, rebuild] = record.strategy.steps;
+export async function strategyClock(at: Case): Promise<Verdict> {
+  const { record, step, ports } = at;
   const chain = chainOf(at);
   // Never mix the two lists: Lamport stamps from other systems and from the mesh have different origins.
   const events = record.events?.length ? record.events : chain;
-  steps.push({
-    step: check ?? "Check Lamport timestamps",
-    found: `${record.events?.length ?? 0} events named, ${chain.length} messages traced`,
-  });
+  step(0, `${record.events?.length ?? 0} events named, ${chain.length} messages traced`);
   const offsets = await offsetsOf(at, events);
-  const order = orderEvents(events, offsets);
-  const { drift, inversions, remaining, ordered } = order;
-  steps.push({
-    step: verify ?? "Verify causal ordering",
-    found:
-      inversions.length === 0
-        ? "no clock contradicts the timestamps"
-        : inversions
-            .map(({ cause, effect, byMs }) => `${effect.agent} ${byMs} ms before ${cause.agent}`)
-            .join("; "),
-  });
+  const { drift, inversions, remaining, ordered } = orderEvents(events, offsets);
+  const contradictions = inversions.map(
+    ({ cause, effect, byMs }) => `${effect.agent} ${byMs} ms before ${cause.agent}`,
+  );
+  step(1, contradictions.join("; ") || "no clock contradicts the timestamps");
   const blame = drift && `${drift.agent} is off by ${drift.driftMs} ms (${drift.known})`;
-  steps.push({ step: identify ?? "Identify clock drift source", found: blame ?? "none found" });
-  steps.push({
-    step: rebuild ?? "Rebuild causal chain",
-    found: `${chainText(ordered)}; caused by ${chainText([...chain].reverse())}`,
-  });
+  step(2, blame ?? "none found");
+  step(3, `${chainText(ordered)}; caused by ${chainText([...chain].reverse())}`);
   if (drift === undefined || remaining.length > 0) {
     const outcome =
       inversions.length === 0
         ? "no event's clock contradicts its timestamp: clock drift is not the cause"
         : (blame ?? "these events do not show which clock is off");
-    return { state: "review", outcome, steps, value: ordered };
+    return { state: "review", outcome, value: ordered };
   }
   ports.lines.warn({ conflict: record.conflictId, ...drift }, "a clock is off");
-  return { state: "resolved", outcome: `the clock of ${blame}`, steps, value: ordered };
+  return { state: "resolved", outcome: `the clock of ${blame}`, value: ordered };
 }
 
 function chainText(events: readonly StampedEvent[]): string {

@@ -1,9 +1,16 @@
 import { createHash } from "node:crypto";
 import { writeValue } from "../../../coordination/conflicts/written-value.ts";
-import type { Case, Finding } from "./conflict-resolver.ts";
+import { type Case, review, type Verdict } from "./conflict-resolver.ts";
 
 /** The id that the runtime gives an operation whose payload is unreadable. */
 const OPERATION = /^operation (\d+)$/;
+
+/** Why an operation's payload was not resent: what the step found, and the end of the outcome. */
+const UNSENT = {
+  over: ["the operation's deadline has passed", ", too late to be resent"],
+  forgotten: ["the orchestrator no longer has it", " and cannot be resent"],
+  "damaged-again": ["it was already resent once", " twice: the mesh's memory may be faulty"],
+} as const;
 
 /**
  * HOLD_AND_REREQUEST: routes traffic around the source at once, and requests the payload again through its `resend`
@@ -14,110 +21,56 @@ const OPERATION = /^operation (\d+)$/;
  * Each conflict holds its source separately, also across a restart. `route allow` does not release such a hold, and
  * resolving a conflict does not release an operator's `route avoid`. A payload from outside the mesh goes to a person.
  */
-export async function strategyHold(at: Case): Promise<Finding> {
-  const { record, steps, ports, source } = at;
+export async function strategyHold(at: Case): Promise<Verdict> {
+  const { record, step, ports, source } = at;
   const number = OPERATION.exec(record.operationId ?? "")?.[1];
   if (number !== undefined) return holdOperation(at, Number(number));
-  const [hold, rerequest, compare, letGo] = record.strategy.steps;
   if (record.source === undefined || source < 0) {
     const from = record.via === "operation" ? "the mesh's own memory" : "outside the mesh";
-    steps.push({ step: hold ?? "Route traffic around the source", found: `it came from ${from}` });
-    const outcome = `the payload came from ${from}: it cannot be requested again`;
-    return { state: "review", outcome, steps };
+    step(0, `it came from ${from}`);
+    return review(`the payload came from ${from}: it cannot be requested again`);
   }
   ports.holds.hold(record.source, record.conflictId);
-  steps.push({
-    step: hold ?? "Route traffic around the source",
-    found: `${record.source} is avoided`,
-  });
+  step(0, `${record.source} is avoided`);
   const again = await at.look(source, { hook: "resend", messageId: record.messageId });
-  const step = rerequest ?? "Request the payload again";
-  if (again?.found === undefined) {
-    steps.push({ step, found: `${record.source} did not resend it` });
-    const outcome = `${record.source} stays routed around: it cannot resend the payload`;
-    return { state: "review", outcome, steps };
-  }
-  steps.push({ step, found: "received" });
+  const stays = `${record.source} stays routed around`;
+  step(1, again?.found === undefined ? `${record.source} did not resend it` : "received");
+  if (again?.found === undefined) return review(`${stays}: it cannot resend the payload`);
   const hash = hashOf(again.found);
   const matches = hash === String(record.expected).toLowerCase();
-  steps.push({
-    step: compare ?? "Compare its hash with the expected hash",
-    found: `${hash} ${matches ? "matches" : "does not match"} the expected hash`,
-  });
-  if (!matches) {
-    const outcome = `${record.source} stays routed around: the resent payload does not match the expected hash either`;
-    return { state: "review", outcome, steps };
-  }
+  step(2, `${hash} ${matches ? "matches" : "does not match"} the expected hash`);
+  if (!matches)
+    return review(`${stays}: the resent payload does not match the expected hash either`);
   const status = await ports.tell(record.agent, again.found, at.priority);
-  const last = letGo ?? "Release the source if the hashes match";
   if (status !== "accepted") {
-    steps.push({ step: last, found: `${record.agent} did not get it: ${status}` });
-    const outcome = `the payload was resent, but could not be delivered to ${record.agent}: ${status}`;
-    return { state: "review", outcome, steps };
+    step(3, `${record.agent} did not get it: ${status}`);
+    return review(
+      `the payload was resent, but could not be delivered to ${record.agent}: ${status}`,
+    );
   }
-  steps.push({ step: last, found: `${record.agent} has it; ${record.source} is released` });
-  return { state: "resolved", outcome: "the payload was resent with the expected hash", steps };
+  step(3, `${record.agent} has it; ${record.source} is released`);
+  return { state: "resolved", outcome: "the payload was resent with the expected hash" };
 }
 
-async function holdOperation(at: Case, operation: number): Promise<Finding> {
-  const { record, steps, ports, agent } = at;
-  const [hold, rerequest, compare, letGo] = record.strategy.steps;
-  steps.push({
-    step: hold ?? "Route traffic around the source",
-    found: "the copy in the mesh's memory is withheld from other agents",
-  });
-  const review = (found: string, outcome: string): Finding => {
-    steps.push({ step: rerequest ?? "Request the payload again", found });
-    return { state: "review", outcome, steps };
-  };
+async function holdOperation(at: Case, operation: number): Promise<Verdict> {
+  const { record, step, ports, agent } = at;
+  step(0, "the copy in the mesh's memory is withheld from other agents");
   const resend = await ports.resend(operation, agent, String(record.expected));
-  switch (resend.kind) {
-    case "over":
-      return review(
-        "the operation's deadline has passed",
-        "the payload arrived corrupted, too late to be resent",
-      );
-    case "forgotten":
-      return review(
-        "the orchestrator no longer has it",
-        "the payload arrived corrupted and cannot be resent",
-      );
-    case "damaged-again":
-      return review(
-        "it was already resent once",
-        "the payload arrived corrupted twice: the mesh's memory may be faulty",
-      );
-    case "changed":
-      return review(
-        `its hash is now ${resend.hash}`,
-        "the caller modified the payload after starting the operation",
-      );
-    case "sent":
-      break;
-    default:
-      return resend satisfies never;
+  if (resend.kind === "changed") {
+    step(1, `its hash is now ${resend.hash}`);
+    return review("the caller modified the payload after starting the operation");
   }
-  const { state, agents } = resend;
-  const became = ["CONFLICT", "TRANSIT", "READY"][state + 1];
-  steps.push({
-    step: rerequest ?? "Request the payload again",
-    found: `resent to ${agents} agents`,
-  });
-  steps.push({
-    step: compare ?? "Compare its hash with the expected hash",
-    found: "the hashes match",
-  });
-  steps.push({
-    step: letGo ?? "Release the source if the hashes match",
-    found: `${record.agent}: ${became}`,
-  });
-  if (state === 0)
-    return { state: "review", outcome: `${record.agent} did not answer by the deadline`, steps };
-  return {
-    state: "resolved",
-    outcome: `the payload was resent with the expected hash: ${became}`,
-    steps,
-  };
+  if (resend.kind !== "sent") {
+    const [found, outcome] = UNSENT[resend.kind];
+    step(1, found);
+    return review(`the payload arrived corrupted${outcome}`);
+  }
+  const became = ["CONFLICT", "TRANSIT", "READY"][resend.state + 1];
+  step(1, `resent to ${resend.agents} agents`);
+  step(2, "the hashes match");
+  step(3, `${record.agent}: ${became}`);
+  if (resend.state === 0) return review(`${record.agent} did not answer by the deadline`);
+  return { state: "resolved", outcome: `the payload was resent with the expected hash: ${became}` };
 }
 
 /** SHA-256 of a string or bytes directly, or of any other value's serialized form. */

@@ -1,12 +1,8 @@
 import { walkCauses } from "../../../actors/inspection/causal-walk.ts";
-import {
-  type Preference,
-  type Provenance,
-  preferStronger,
-} from "../../../coordination/conflicts/provenance.ts";
+import { type Provenance, preferStronger } from "../../../coordination/conflicts/provenance.ts";
 import { writeValue } from "../../../coordination/conflicts/written-value.ts";
 import { addressOf, indexOfAddress } from "../../../coordination/topology/address.ts";
-import type { Case, Finding } from "./conflict-resolver.ts";
+import { type Case, review, type Verdict } from "./conflict-resolver.ts";
 
 /** Time window (ms) and count limit of the conflicts searched for other agents that hold one of the values. */
 const WITNESSES_MS = 3_600_000;
@@ -30,71 +26,32 @@ interface Way {
  * the rule in `coordination/conflicts/provenance.ts`. Sends the `value-superseded` signal to the other value's origin and to its
  * holder in this conflict. Agents may safely ignore the signal.
  */
-export async function strategyProvenance(at: Case): Promise<Finding> {
-  const { record, steps, agent } = at;
-  const [trace, divergence, prefer, update] = record.strategy.steps;
-  if (!("expected" in record) || !("received" in record)) {
-    const outcome = "a value is missing: the conflict names only one, or none";
-    return { state: "review", outcome, steps };
-  }
+export async function strategyProvenance(at: Case): Promise<Verdict> {
+  const { record, step, agent, ports } = at;
+  if (!("expected" in record) || !("received" in record))
+    return review("a value is missing: the conflict names only one, or none");
+  const { conflictId, expectedFrom, receivedFrom = [record.messageId] } = record;
   const others = await corroborators(at);
-  const expected = await traceOf(at, record.expected, record.expectedFrom, others.expected);
-  const received = await traceOf(
-    at,
-    record.received,
-    record.receivedFrom ?? [record.messageId],
-    others.received,
-  );
-  steps.push({
-    step: trace ?? "Trace both values to origin",
-    found: `expected: ${expected.description}; received: ${received.description}`,
-  });
-  steps.push({
-    step: divergence ?? "Identify where divergence occurred",
-    found: divergenceOf(expected, received),
-  });
+  const expected = await traceOf(at, record.expected, expectedFrom, others.expected);
+  const received = await traceOf(at, record.received, receivedFrom, others.received);
+  step(0, `expected: ${expected.description}; received: ${received.description}`);
+  step(1, divergenceOf(expected, received));
   const preference = preferStronger(expected, received);
-  steps.push({
-    step: prefer ?? "Prefer value with stronger provenance",
-    found:
-      preference === undefined
-        ? "neither is known to be stronger"
-        : `${preference.preferred}, ${preference.because}`,
-  });
   if (preference === undefined) {
-    const outcome = "neither value's provenance is stronger";
-    return { state: "review", outcome, steps };
+    step(2, "neither is known to be stronger");
+    return review("neither value's provenance is stronger");
   }
-  const weaker = preference.preferred === "expected" ? received : expected;
-  const holders = new Set(weaker.origins);
-  if (preference.preferred === "received" && agent >= 0) holders.add(agent);
-  const description = notifyWeaker(at, preference, holders);
-  steps.push({
-    step: update ?? "Update weaker source",
-    found:
-      description.length === 0
-        ? "its source is outside of the mesh"
-        : `told ${description.join(", ")}`,
-  });
-  const outcome = `the ${preference.preferred} value is preferred: ${preference.because}`;
-  return { state: "resolved", outcome, steps, value: record[preference.preferred] };
-}
-
-function notifyWeaker(
-  { record, ports }: Case,
-  { preferred }: Preference,
-  holders: ReadonlySet<number>,
-): readonly string[] {
-  const { topology } = ports.view;
+  const { preferred, because } = preference;
+  step(2, `${preferred}, ${because}`);
+  const holders = new Set((preferred === "expected" ? received : expected).origins);
+  if (preferred === "received" && agent >= 0) holders.add(agent);
   const value = record[preferred];
   const instead = preferred === "expected" ? record.received : record.expected;
-  const description: string[] = [];
-  for (const holder of holders) {
-    const { conflictId } = record;
+  for (const holder of holders)
     ports.signal(holder, { type: "value-superseded", conflictId, value, instead });
-    description.push(addressOf(topology, holder));
-  }
-  return description;
+  const told = [...holders].map((holder) => addressOf(ports.view.topology, holder));
+  step(3, told.length === 0 ? "its source is outside of the mesh" : `told ${told.join(", ")}`);
+  return { state: "resolved", outcome: `the ${preferred} value is preferred: ${because}`, value };
 }
 
 /** Agents that reported, within the last hour, holding one of the two values for the same fact. */
