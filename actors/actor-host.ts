@@ -38,51 +38,24 @@ export interface ActorHostParts {
 /** Carries out what behaviors ask of their context, by calling the thread's parts. */
 export class ActorHost implements CellHost {
   readonly thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "journal" | "operations">;
-  readonly #cells: CellTable;
+  readonly #parts: ActorHostParts;
   readonly #outbox: Outbox;
-  readonly #replyRouter: ReplyRouter;
-  readonly #capabilityGuard: CapabilityGuard;
   readonly #askSender: AskSender;
-  readonly #stashes: Stashes;
-  readonly #deathWatch: DeathWatch;
-  readonly #lifecycle: ActorLifecycle;
 
-  constructor({
-    thread,
-    hooks,
-    cells,
-    outbox,
-    replyRouter,
-    capabilityGuard,
-    askSender,
-    stashes,
-    deathWatch,
-    lifecycle,
-  }: ActorHostParts) {
-    this.thread = thread;
-    this.#hooks = hooks;
-    this.#cells = cells;
-    this.#outbox = outbox;
-    this.#replyRouter = replyRouter;
-    this.#capabilityGuard = capabilityGuard;
-    this.#askSender = askSender;
-    this.#stashes = stashes;
-    this.#deathWatch = deathWatch;
-    this.#lifecycle = lifecycle;
-  }
-
-  cellOf(agent: number): AgentCell | undefined {
-    return this.#cells.cellOf(agent);
+  constructor(parts: ActorHostParts) {
+    this.#parts = parts;
+    this.thread = parts.thread;
+    this.#outbox = parts.outbox;
+    this.#askSender = parts.askSender;
   }
 
   isActing({ slot, self }: AgentCell): boolean {
-    const { operations } = this.#hooks;
+    const { operations } = this.#parts.hooks;
     return operations.has(slot) && operations.isActing(slot, self);
   }
 
   envelopeOf(cell: AgentCell): Envelope {
-    return new SlotEnvelope(this.thread, this.#hooks, this.#capabilityGuard, cell);
+    return new SlotEnvelope(this.thread, this.#parts.hooks, this.#parts.capabilityGuard, cell);
   }
 
   tell(
@@ -95,7 +68,7 @@ export class ActorHost implements CellHost {
     const index = resolve(this.thread, target);
     const tag = tagOf(this.thread.view.topology, target);
     const receipt = isEnclosing(options)
-      ? this.#capabilityGuard.tell(cell.self, index, message, options, cell, tag)
+      ? this.#parts.capabilityGuard.tell(cell.self, index, message, options, cell, tag)
       : this.#outbox.tell(cell.self, index, message, options, cell, tag);
     this.thread.nudge();
     return receipt;
@@ -118,32 +91,32 @@ export class ActorHost implements CellHost {
   }
 
   copyOf(message: unknown): unknown {
-    return this.#replyRouter.copyOf(message, "message");
+    return this.#parts.replyRouter.copyOf(message, "message");
   }
 
   spawn(parent: AgentCell, behavior: Behavior): number {
-    return this.#lifecycle.spawn(parent, behavior);
+    return this.#parts.lifecycle.spawn(parent, behavior);
   }
 
   stop(cell: AgentCell, child: number | undefined): void {
-    if (child === undefined || child === cell.context.self) this.#lifecycle.stopSoon(cell);
-    else this.#lifecycle.stopChild(cell, child);
+    if (child === undefined || child === cell.context.self) this.#parts.lifecycle.stopSoon(cell);
+    else this.#parts.lifecycle.stopChild(cell, child);
   }
 
   watch(cell: AgentCell, actor: number): void {
-    this.#deathWatch.watch(cell.context.self, resolveRef(this.thread, actor));
+    this.#parts.deathWatch.watch(cell.context.self, resolveRef(this.thread, actor));
   }
 
   unwatch(cell: AgentCell, actor: number): void {
-    this.#deathWatch.unwatch(cell.context.self, resolveRef(this.thread, actor));
+    this.#parts.deathWatch.unwatch(cell.context.self, resolveRef(this.thread, actor));
   }
 
   stash(cell: AgentCell): void {
-    this.#stashes.add(cell);
+    this.#parts.stashes.add(cell);
   }
 
   unstashAll(cell: AgentCell): void {
-    this.#stashes.empty(cell);
+    this.#parts.stashes.empty(cell);
   }
 
   passOn(

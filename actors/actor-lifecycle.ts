@@ -10,11 +10,10 @@ import {
   staysDown,
   VACANT_SLOT,
 } from "../coordination/registry/agent-state.ts";
-import { type CapabilityTable, setCapabilities } from "../coordination/registry/capability.ts";
+import { setCapabilities } from "../coordination/registry/capability.ts";
 import { refOf, rowOfRef } from "../coordination/registry/child-ref.ts";
 import { seedProfile } from "../coordination/registry/profile.ts";
 import { FLAG_LOST, FLAG_UNRESTORED } from "../coordination/registry/registry.ts";
-import type { ChildResource } from "../mailbox/actor-resource.ts";
 import { FrameFlag, frameFlags, framePriority } from "../mailbox/frame.ts";
 import {
   CONTROL_BOOTED,
@@ -26,10 +25,9 @@ import {
 import { EMPTY } from "../mailbox/mailboxes.ts";
 import type { MessageEntry } from "../mailbox/overflow-store.ts";
 import { noteActs } from "./act-flag.ts";
-import type { BehaviorSwap } from "./behavior-swap.ts";
+import type { BehaviorSwap, BehaviorSwapParts } from "./behavior-swap.ts";
 import { AgentCell } from "./cell.ts";
 import type { CellTable, Range } from "./cell-table.ts";
-import type { Checkpoints } from "./checkpoints.ts";
 import { ChildSlots } from "./child-slots.ts";
 import type { ContextIntegrity } from "./context-integrity.ts";
 import type { DeathWatch } from "./death-watch.ts";
@@ -39,7 +37,6 @@ import type { ResourceSnapshots } from "./resource-snapshots.ts";
 import { DeadLetterCode } from "./sending/dead-letter-code.ts";
 import type { Outbox } from "./sending/outbox.ts";
 import type { Stashes } from "./stashes.ts";
-import type { StopHooks } from "./stop-hooks.ts";
 import type { ThreadContext } from "./thread/context.ts";
 
 /** Why an incarnation ends. */
@@ -65,16 +62,11 @@ type ActorLifecycleHooks = Pick<
 >;
 
 /** The collaborators of {@link ActorLifecycle}. */
-export interface ActorLifecycleParts {
-  readonly thread: ThreadContext;
+export interface ActorLifecycleParts extends BehaviorSwapParts {
   readonly hooks: ActorLifecycleHooks;
-  readonly cells: CellTable;
-  readonly capabilities: CapabilityTable;
-  readonly checkpoints: Checkpoints;
   readonly outbox: Outbox;
   readonly inbox: Inbox;
   readonly stashes: Stashes;
-  readonly stopHooks: StopHooks;
   readonly deathWatch: DeathWatch;
   readonly contextIntegrity: ContextIntegrity;
   readonly behaviorSwap: BehaviorSwap;
@@ -86,15 +78,7 @@ export class ActorLifecycle implements LifecycleHooks {
   readonly #thread: ThreadContext;
   readonly #hooks: ActorLifecycleHooks;
   readonly #cells: CellTable;
-  readonly #capabilities: CapabilityTable;
-  readonly #checkpoints: Checkpoints;
-  readonly #inbox: Inbox;
-  readonly #stashes: Stashes;
-  readonly #stopHooks: StopHooks;
-  readonly #deathWatch: DeathWatch;
-  readonly #contextIntegrity: ContextIntegrity;
-  readonly #behaviorSwap: BehaviorSwap;
-  readonly #resourceSnapshots: ResourceSnapshots;
+  readonly #parts: ActorLifecycleParts;
   #behaviors: Behavior[] = [];
   readonly #childSlots: ChildSlots;
   /** Incarnations whose `init` or `restore` has not returned a state: there is nothing to clean up. */
@@ -103,37 +87,15 @@ export class ActorLifecycle implements LifecycleHooks {
   readonly #endings = new WeakMap<AgentCell, CleanupReason>();
   #stopping = false;
 
-  constructor({
-    thread,
-    hooks,
-    cells,
-    capabilities,
-    checkpoints,
-    outbox,
-    inbox,
-    stashes,
-    stopHooks,
-    deathWatch,
-    contextIntegrity,
-    behaviorSwap,
-    resourceSnapshots,
-  }: ActorLifecycleParts) {
+  constructor(parts: ActorLifecycleParts) {
+    const { thread, outbox } = parts;
+    this.#parts = parts;
     this.#thread = thread;
-    this.#hooks = hooks;
-    this.#cells = cells;
-    this.#capabilities = capabilities;
-    this.#checkpoints = checkpoints;
-    this.#inbox = inbox;
-    this.#stashes = stashes;
-    this.#stopHooks = stopHooks;
-    this.#deathWatch = deathWatch;
-    this.#contextIntegrity = contextIntegrity;
-    this.#behaviorSwap = behaviorSwap;
-    this.#resourceSnapshots = resourceSnapshots;
+    this.#hooks = parts.hooks;
+    this.#cells = parts.cells;
     this.#childSlots = new ChildSlots(thread, outbox);
   }
 
-  /** The dead-letter code for a message to a stopped agent. */
   get stoppedCode(): number {
     return this.#stopping ? DeadLetterCode.MESH_STOPPING : DeadLetterCode.STOPPED;
   }
@@ -163,38 +125,27 @@ export class ActorLifecycle implements LifecycleHooks {
 
   /** Restarts the children that were saved with their parents, unless the parent has already spawned new ones. */
   async #restoreChildren(): Promise<void> {
-    const { ports } = this.#thread;
+    const { resourceSnapshots, checkpoints } = this.#parts;
+    const { view, ports } = this.#thread;
     const bereft = new Map<number, boolean>();
     const pending: (Promise<void> | undefined)[] = [];
-    for (const resource of this.#resourceSnapshots.children) {
-      const { child, parent } = resource;
-      if (!bereft.has(parent)) bereft.set(parent, this.#cells.childrenOf(parent).length === 0);
-      const behavior = this.#resourceSnapshots.behaviorOf(resource);
-      if (
-        behavior !== undefined &&
-        bereft.get(parent) &&
-        this.#cells.cellOf(parent)?.alive === true
-      ) {
+    for (const resource of resourceSnapshots.children) {
+      const { child, parent, name } = resource;
+      if (!bereft.has(parent)) bereft.set(parent, !this.#cells.hasChildren(parent));
+      const behavior = resourceSnapshots.behaviorOf(resource);
+      if (behavior !== undefined && bereft.get(parent) && this.#cells.isAlive(parent)) {
         this.#cells.addChild(parent, child);
         pending.push(this.#start(child, behavior, parent));
         continue;
       }
-      ports.log.debug(
-        { actor: child, parent, name: resource.name },
-        "a child could not be restored",
-      );
-      this.#giveUpChild(resource);
+      ports.log.debug({ actor: child, parent, name }, "a child could not be restored");
+      view.registry.state[child] = STOPPED;
+      view.registry.flags[child] |= FLAG_LOST;
+      checkpoints.forget(child);
+      this.#childSlots.release(child);
     }
-    this.#resourceSnapshots.settle();
+    resourceSnapshots.settle();
     await Promise.all(pending);
-  }
-
-  #giveUpChild({ child }: ChildResource): void {
-    const { registry } = this.#thread.view;
-    registry.state[child] = STOPPED;
-    registry.flags[child] |= FLAG_LOST;
-    this.#checkpoints.forget(child);
-    this.#childSlots.release(child);
   }
 
   /**
@@ -203,9 +154,9 @@ export class ActorLifecycle implements LifecycleHooks {
    */
   join(agent: number): Promise<void> | undefined {
     const { view } = this.#thread;
-    if (this.#cells.cellOf(agent)?.alive === true) return undefined;
+    if (this.#cells.isAlive(agent)) return undefined;
     this.#hooks.supervisor.clearFailures(agent);
-    this.#contextIntegrity.forget(agent);
+    this.#parts.contextIntegrity.forget(agent);
     this.#thread.remotes.reset(agent);
     seedProfile(view.registry, agent, view.topology.classOf[agent]);
     return this.#start(agent, this.#behaviorOf(agent));
@@ -213,7 +164,7 @@ export class ActorLifecycle implements LifecycleHooks {
 
   /** Starts an agent from a cut, keeping its measurements. Undefined if it is ready immediately or already running. */
   begin(agent: number): Promise<void> | undefined {
-    if (this.#cells.cellOf(agent)?.alive === true) return undefined;
+    if (this.#cells.isAlive(agent)) return undefined;
     return this.#start(agent, this.#behaviorOf(agent));
   }
 
@@ -227,7 +178,7 @@ export class ActorLifecycle implements LifecycleHooks {
     if (state === OFFLINE) this.halt(agent);
     this.stopIndex(agent, "stopped");
     this.#cells.set(agent, undefined);
-    this.#checkpoints.forget(agent);
+    this.#parts.checkpoints.forget(agent);
     registry.capabilitiesLow[agent] = 0;
     registry.capabilitiesHigh[agent] = 0;
     this.#thread.remotes.reset(agent);
@@ -268,7 +219,7 @@ export class ActorLifecycle implements LifecycleHooks {
     bornIn = Number.NaN,
   ): Promise<void> | undefined {
     const { registry, routes } = this.#thread.view;
-    const cleaning = this.#stopHooks.pendingOf(this.#cells.cellOf(agent));
+    const cleaning = this.#parts.stopHooks.pendingOf(this.#cells.cellOf(agent));
     const cell = new AgentCell(this.#hooks.cellHost, agent, behavior);
     cell.parent = parent;
     if (parent >= 0) routes.setParent(agent, parent);
@@ -281,27 +232,25 @@ export class ActorLifecycle implements LifecycleHooks {
     if (parent < 0) registry.flags[agent] &= ~FLAG_UNRESTORED;
     noteActs(registry, agent, behavior);
     if (behavior.capabilities !== undefined)
-      setCapabilities(registry, agent, this.#capabilities, behavior.capabilities);
+      setCapabilities(registry, agent, this.#parts.capabilities, behavior.capabilities);
     return cleaning === undefined ? this.#initialise(cell) : this.#initialiseAfter(cell, cleaning);
   }
 
   #initialise(cell: AgentCell): Promise<void> | undefined {
+    const { behaviorSwap } = this.#parts;
     let state: unknown;
     const named = this.#name(cell.self);
     try {
-      state = this.#behaviorSwap.isOwed(cell.self)
-        ? this.#behaviorSwap.owed(cell)
-        : this.#load(cell);
+      state = behaviorSwap.isOwed(cell.self) ? behaviorSwap.owed(cell) : this.#load(cell);
     } catch (error) {
       if (named) this.#thread.view.control[CONTROL_CURRENT] = 0;
       this.#failedToStart(cell, error);
       return undefined;
     }
     if (named) this.#thread.view.control[CONTROL_CURRENT] = 0;
-    if (state instanceof Promise) return this.#startLater(cell, state);
-    cell.state = state;
-    this.#behaviorSwap.late(cell);
-    this.#ready(cell);
+    if (state instanceof Promise)
+      return this.#await(cell, state, (value) => this.#ready(cell, value));
+    this.#ready(cell, state);
     return undefined;
   }
 
@@ -321,12 +270,12 @@ export class ActorLifecycle implements LifecycleHooks {
 
   #load(cell: AgentCell): unknown {
     return this.#hasSnapshot(cell)
-      ? this.#checkpoints.restore(cell)
+      ? this.#parts.checkpoints.restore(cell)
       : cell.behavior.init(cell.context);
   }
 
   #hasSnapshot({ behavior, self }: AgentCell): boolean {
-    return behavior.restore !== undefined && this.#checkpoints.has(self);
+    return behavior.restore !== undefined && this.#parts.checkpoints.has(self);
   }
 
   /**
@@ -345,14 +294,14 @@ export class ActorLifecycle implements LifecycleHooks {
         if (this.#cells.cellOf(child)?.parent === cell.self) this.stopIndex(child, "stopped");
     };
     const named = this.#name(cell.self);
-    this.#stopHooks.cleanUp(cell, cell.behavior, cell.state, { reason: "rolled-back" });
+    this.#parts.stopHooks.cleanUp(cell, cell.behavior, cell.state, { reason: "rolled-back" });
     try {
       const state = this.#load(cell);
       if (!(state instanceof Promise)) finish(state);
       else
         this.#await(cell, state, (value) => {
           finish(value);
-          this.#behaviorSwap.late(cell);
+          this.#parts.behaviorSwap.late(cell);
           this.#hooks.turns.wake(cell.self);
         });
     } catch (error) {
@@ -374,14 +323,6 @@ export class ActorLifecycle implements LifecycleHooks {
     return true;
   }
 
-  #startLater(cell: AgentCell, state: Promise<unknown>): Promise<void> {
-    return this.#await(cell, state, (value) => {
-      cell.state = value;
-      this.#behaviorSwap.late(cell);
-      this.#ready(cell);
-    });
-  }
-
   /** Blocks the agent's turns until its `init` or `restore` has settled. */
   #await(cell: AgentCell, state: Promise<unknown>, then: (value: unknown) => void): Promise<void> {
     cell.busy = true;
@@ -390,7 +331,7 @@ export class ActorLifecycle implements LifecycleHooks {
       (value) => {
         if (!cell.alive) {
           const why = this.#endings.get(cell) ?? { reason: "stopped" };
-          this.#stopHooks.cleanUp(cell, cell.behavior, value, why);
+          this.#parts.stopHooks.cleanUp(cell, cell.behavior, value, why);
           return;
         }
         this.#stateless.delete(cell);
@@ -406,13 +347,15 @@ export class ActorLifecycle implements LifecycleHooks {
     );
   }
 
-  #ready(cell: AgentCell): void {
+  #ready(cell: AgentCell, state: unknown): void {
     const { view, mailboxes, runQueue } = this.#thread;
+    cell.state = state;
+    this.#parts.behaviorSwap.late(cell);
     view.registry.state[cell.self] = ACTIVE;
     cell.endWaits();
     view.control[CONTROL_BOOTED]++;
-    this.#resourceSnapshots.onReady(cell);
-    if (!this.#contextIntegrity.isWhole(cell)) return;
+    this.#parts.resourceSnapshots.onReady(cell);
+    if (!this.#parts.contextIntegrity.isWhole(cell)) return;
     this.#hooks.roles.started(cell.self);
     if (mailboxes.depth[cell.self] > 0) runQueue.push(cell.self);
   }
@@ -442,7 +385,7 @@ export class ActorLifecycle implements LifecycleHooks {
     for (const slot of waiting) {
       if (operations.has(slot)) operations.skip(slot, cell.self);
       else if (!this.holdForRestore(slot))
-        this.#inbox.closed.deadLetter(slot, DeadLetterCode.STOPPED);
+        this.#parts.inbox.closed.deadLetter(slot, DeadLetterCode.STOPPED);
     }
     this.#hooks.supervisor.restoreFailed(cell, error);
     this.#thread.nudge();
@@ -470,28 +413,21 @@ export class ActorLifecycle implements LifecycleHooks {
   #keepsSnapshot(agent: number, behavior: Behavior): boolean {
     const { registry, topology } = this.#thread.view;
     if (agent < topology.agents)
-      return this.#checkpoints.isKept(behavior) || isUnrestored(registry, agent);
+      return this.#parts.checkpoints.isKept(behavior) || isUnrestored(registry, agent);
     // The next child in this place must not find it.
-    return registry.state[agent] !== STOPPED && this.#checkpoints.isKept(behavior);
+    return registry.state[agent] !== STOPPED && this.#parts.checkpoints.isKept(behavior);
   }
 
-  /**
-   * Ends the incarnation, if there is one, and begins the next with the same mailbox. A stored snapshot is restored;
-   * `state` says `keep` to restore any snapshot, or `reset` to delete it. The promise, if any, is that of the start.
-   */
   restart(agent: number, state?: "keep" | "reset"): Promise<void> | undefined {
     const cell = this.#cells.cellOf(agent);
     const isOfTopology = agent >= this.#cells.range.from && agent < this.#cells.range.to;
     if (cell === undefined && !isOfTopology) return undefined;
-    const { counters, view } = this.#thread;
-    if (view.registry.state[agent] === VACANT_SLOT) return undefined;
+    if (this.#thread.view.registry.state[agent] === VACANT_SLOT) return undefined;
     if (cell !== undefined) this.end(cell, "restarted");
     const behavior = isOfTopology ? this.#behaviorOf(agent) : (cell as AgentCell).origin;
     const keeps = state === undefined ? this.#keepsSnapshot(agent, behavior) : state === "keep";
-    if (!keeps) this.#checkpoints.forget(agent);
-    view.registry.restarts[agent]++;
-    counters.counts[Count.RESTARTS]++;
-    this.#thread.touch();
+    if (!keeps) this.#parts.checkpoints.forget(agent);
+    this.#countRestart(agent);
     return this.#start(agent, behavior, cell?.parent, cell?.bornIn);
   }
 
@@ -503,10 +439,14 @@ export class ActorLifecycle implements LifecycleHooks {
     const cell = this.#cells.cellOf(agent);
     if (cell?.alive !== true) return undefined;
     this.end(cell, "relieved of its task");
+    this.#countRestart(agent);
+    return this.#start(agent, cell.behavior, cell.parent);
+  }
+
+  #countRestart(agent: number): void {
     this.#thread.view.registry.restarts[agent]++;
     this.#thread.counters.counts[Count.RESTARTS]++;
     this.#thread.touch();
-    return this.#start(agent, cell.behavior, cell.parent);
   }
 
   /** Takes an agent offline until its delayed restart. Its mailbox keeps filling, within its limits. */
@@ -525,7 +465,7 @@ export class ActorLifecycle implements LifecycleHooks {
     const cell = this.#cells.cellOf(agent);
     if (cell?.alive !== true) return;
     this.willEnd(cell, { reason: "moved" });
-    this.#stopHooks.bid(cell);
+    this.#parts.stopHooks.bid(cell);
     this.#hooks.turns.cutOff(cell, false);
     this.suspend(agent);
   }
@@ -598,14 +538,15 @@ export class ActorLifecycle implements LifecycleHooks {
     }
     if (extras !== undefined) {
       extras.timers?.cancelAll();
-      this.#stashes.empty(cell);
+      this.#parts.stashes.empty(cell);
     }
     if (cell.behavior.cleanup === undefined) return;
     const why = this.#endings.get(cell) ?? {
       reason: this.#stopping ? "shutdown" : CLEANUP_REASONS[reason],
     };
     this.#endings.set(cell, why);
-    if (!this.#stateless.has(cell)) this.#stopHooks.cleanUp(cell, cell.behavior, cell.state, why);
+    if (!this.#stateless.has(cell))
+      this.#parts.stopHooks.cleanUp(cell, cell.behavior, cell.state, why);
   }
 
   /** Stops an agent permanently: `stopped` runs, waiting messages become dead letters, and watchers are notified. */
@@ -619,7 +560,7 @@ export class ActorLifecycle implements LifecycleHooks {
   }
 
   #beginStop(cell: AgentCell): void {
-    if (cell.alive) this.#stopHooks.bid(cell);
+    if (cell.alive) this.#parts.stopHooks.bid(cell);
     if (this.#stopping) this.#hooks.turns.cutOff(cell, true);
   }
 
@@ -653,15 +594,16 @@ export class ActorLifecycle implements LifecycleHooks {
     const isElsewhere = view.placement[cell.self] !== view.thread;
     view.registry.state[cell.self] = state;
     // At shutdown the journal keeps the snapshot, so that the agent continues from it at the next start.
-    if (this.#stopping) this.#checkpoints.leave(cell.self);
-    else if (!this.#keepsSnapshot(cell.self, cell.behavior)) this.#checkpoints.forget(cell.self);
+    if (this.#stopping) this.#parts.checkpoints.leave(cell.self);
+    else if (!this.#keepsSnapshot(cell.self, cell.behavior))
+      this.#parts.checkpoints.forget(cell.self);
     for (let slot = mailboxes.pop(cell.self); slot !== EMPTY; slot = mailboxes.pop(cell.self)) {
       if (operations.has(slot)) operations.skip(slot, cell.self, isElsewhere);
-      else if (isElsewhere) this.#inbox.closed.forward(slot);
-      else this.#inbox.closed.deadLetter(slot, code);
+      else if (isElsewhere) this.#parts.inbox.closed.forward(slot);
+      else this.#parts.inbox.closed.deadLetter(slot, code);
     }
     // An agent that moves to another node has not terminated.
-    if (!isElsewhere) this.#deathWatch.ended(cell.context.self, reason);
+    if (!isElsewhere) this.#parts.deathWatch.ended(cell.context.self, reason);
     this.#thread.touch();
     if (!this.#stopping) this.#hooks.roles.ended(cell.self);
   }
@@ -700,6 +642,6 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#hooks.operations.leaveToJournal();
     for (const cell of this.#cells.reversed()) this.stop(cell, "stopped");
     this.#hooks.cycle.commit();
-    await this.#stopHooks.through();
+    await this.#parts.stopHooks.through();
   }
 }

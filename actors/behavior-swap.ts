@@ -30,12 +30,10 @@ interface Turned extends Before {
   readonly timer: number;
 }
 
-type BehaviorSwapHooks = Pick<Hooks, "freezeGate" | "supervisor">;
-
 /** The collaborators of {@link BehaviorSwap}. */
 export interface BehaviorSwapParts {
   readonly thread: ThreadContext;
-  readonly hooks: BehaviorSwapHooks;
+  readonly hooks: Pick<Hooks, "freezeGate" | "supervisor">;
   readonly cells: CellTable;
   readonly capabilities: CapabilityTable;
   readonly checkpoints: Checkpoints;
@@ -47,12 +45,7 @@ export interface BehaviorSwapParts {
  * `snapshot` and the new version's `restore`, or kept as they are without those hooks.
  */
 export class BehaviorSwap {
-  readonly #thread: ThreadContext;
-  readonly #hooks: BehaviorSwapHooks;
-  readonly #cells: CellTable;
-  readonly #capabilities: CapabilityTable;
-  readonly #checkpoints: Checkpoints;
-  readonly #stopHooks: StopHooks;
+  readonly #parts: BehaviorSwapParts;
   /** Rollback data for the latest switch, by agent. */
   readonly #before = new Map<number, Turned>();
   /** Agents whose rollback is pending until their restart or the end of their turn. */
@@ -60,13 +53,8 @@ export class BehaviorSwap {
   /** The old version can read the new version's snapshots: they contain everything that its own did. */
   #isReadable = true;
 
-  constructor({ thread, hooks, cells, capabilities, checkpoints, stopHooks }: BehaviorSwapParts) {
-    this.#thread = thread;
-    this.#hooks = hooks;
-    this.#cells = cells;
-    this.#capabilities = capabilities;
-    this.#checkpoints = checkpoints;
-    this.#stopHooks = stopHooks;
+  constructor(parts: BehaviorSwapParts) {
+    this.#parts = parts;
   }
 
   /** Switches `agents`; returns how many. If a state cannot be converted, undoes all switches and throws. */
@@ -97,7 +85,9 @@ export class BehaviorSwap {
   get unreadable(): readonly SavedState[] {
     if (this.#isReadable) return [];
     return [...this.#before.values()].flatMap(({ cell: { self }, snapshot }): SavedState[] =>
-      snapshot === undefined ? this.#checkpoints.statesOf(self, self + 1) : [[self, snapshot]],
+      snapshot === undefined
+        ? this.#parts.checkpoints.statesOf(self, self + 1)
+        : [[self, snapshot]],
     );
   }
 
@@ -151,9 +141,9 @@ export class BehaviorSwap {
       cell.extras.timers?.replace(timer);
     } catch (error) {
       // Fail outside the turn, which has just succeeded.
-      this.#hooks.freezeGate.whenRunning(() =>
+      this.#parts.hooks.freezeGate.whenRunning(() =>
         queueMicrotask(() => {
-          if (cell.alive) this.#hooks.supervisor.fail(cell, error);
+          if (cell.alive) this.#parts.hooks.supervisor.fail(cell, error);
         }),
       );
     }
@@ -163,16 +153,16 @@ export class BehaviorSwap {
   /** Calls `cleanup` for an agent's previous state, if `restore` has replaced it. */
   #cleanUp(cell: AgentCell, { behavior, state }: Pick<Before, "behavior" | "state">): void {
     if (Object.is(cell.state, state)) return;
-    this.#stopHooks.cleanUp(cell, behavior, state, { reason: "reloaded" });
+    this.#parts.stopHooks.cleanUp(cell, behavior, state, { reason: "reloaded" });
   }
 
   #swapAgent(agent: number, next: Behavior): void {
-    const cell = this.#cells.cellOf(agent);
+    const cell = this.#parts.cells.cellOf(agent);
     if (cell === undefined || !cell.alive) return;
     const { behavior, state } = cell;
     const snapshot = cell.busy ? undefined : structuredClone(behavior.snapshot?.(state));
     const timer = cell.extras?.timers?.last ?? 0;
-    const isSaved = this.#checkpoints.has(agent);
+    const isSaved = this.#parts.checkpoints.has(agent);
     this.#before.set(agent, { cell, behavior, state, snapshot, timer, isSaved });
     if (cell.busy) {
       cell.more.nextBehavior = next;
@@ -184,7 +174,7 @@ export class BehaviorSwap {
   }
 
   #rollBackAgent(agent: number, old: Behavior, before: Before | undefined): void {
-    const cell = this.#cells.cellOf(agent);
+    const cell = this.#parts.cells.cellOf(agent);
     if (cell?.extras !== undefined) cell.extras.nextBehavior = undefined;
     if (cell === undefined || !cell.alive) {
       if (before !== undefined && !this.#continues(agent, cell, before))
@@ -213,7 +203,9 @@ export class BehaviorSwap {
   /** Whether an agent that has failed since the change has kept its state, in a form that the older version reads. */
   #continues(agent: number, cell: AgentCell | undefined, before: Before): boolean {
     if (!this.#isReadable || cell === undefined || before.cell === undefined) return false;
-    return this.#checkpoints.has(agent) && this.#checkpoints.survivesFailure(cell.behavior);
+    return (
+      this.#parts.checkpoints.has(agent) && this.#parts.checkpoints.survivesFailure(cell.behavior)
+    );
   }
 
   /** Marks the agent to start with its earlier state, and saves that in custody in case the thread dies first. */
@@ -221,7 +213,7 @@ export class BehaviorSwap {
     this.#pendingRollbacks.set(agent, before);
     const { snapshot, isSaved } = before;
     if (isSaved && snapshot !== undefined)
-      this.#checkpoints.adoptStates(agent, agent + 1, [[agent, snapshot]]);
+      this.#parts.checkpoints.adoptStates(agent, agent + 1, [[agent, snapshot]]);
   }
 
   /** Rolls an agent back to `old` with its current state, or with that of `before` if `old` cannot read it. */
@@ -242,15 +234,20 @@ export class BehaviorSwap {
 
   /** Saves a snapshot again: the one in custody is the new version's, or was deleted with a failed incarnation. */
   #save(cell: AgentCell, { isSaved }: Before): void {
-    const isWanted = isSaved || this.#checkpoints.has(cell.self);
-    if (isWanted && cell.behavior.snapshot !== undefined) this.#checkpoints.take(cell, false);
+    const isWanted = isSaved || this.#parts.checkpoints.has(cell.self);
+    if (isWanted && cell.behavior.snapshot !== undefined) this.#parts.checkpoints.take(cell, false);
   }
 
   #set(cell: AgentCell, behavior: Behavior, state: unknown): void {
-    const { view } = this.#thread;
+    const { view } = this.#parts.thread;
     cell.behavior = behavior;
     cell.state = state;
-    setCapabilities(view.registry, cell.self, this.#capabilities, behavior.capabilities ?? []);
+    setCapabilities(
+      view.registry,
+      cell.self,
+      this.#parts.capabilities,
+      behavior.capabilities ?? [],
+    );
     noteActs(view.registry, cell.self, behavior);
   }
 }

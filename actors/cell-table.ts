@@ -39,6 +39,11 @@ export class CellTable {
     return agent < this.#range.to ? this.#cells[agent - this.#range.from] : this.#childCell(agent);
   }
 
+  /** Whether the agent has a live incarnation. */
+  isAlive(agent: number): boolean {
+    return this.cellOf(agent)?.alive === true;
+  }
+
   #childCell(row: number): AgentCell | undefined {
     const slot = row - this.#spawnFrom;
     return slot < 0 ? undefined : this.#spawned[slot >> PAGE_BITS]?.[slot & (PAGE_ROWS - 1)];

@@ -66,13 +66,14 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
     this.cell = cell;
   }
 
+  // A message is copied and validated now: when the timer fires, no caller is left to get the error.
   once(delayMs: number, message: unknown): Timer {
-    return this.#start(checkDuration("delayMs", delayMs, 0), 0, this.#copyOf(message));
+    return this.#start(checkDuration("delayMs", delayMs, 0), 0, this.cell.host.copyOf(message));
   }
 
   every(periodMs: number, message: unknown): Timer {
     const period = checkDuration("periodMs", periodMs, 1);
-    return this.#start(period, period, this.#copyOf(message));
+    return this.#start(period, period, this.cell.host.copyOf(message));
   }
 
   sleep(delayMs: number): Promise<void> {
@@ -113,11 +114,6 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
   /** Restores a saved timer; its message is already known to be encodable. */
   resume(leftMs: number, periodMs: number, message: unknown): void {
     this.#start(Math.max(0, leftMs), periodMs, message);
-  }
-
-  /** Copies and validates the message now: when the timer fires, no caller is left to get the error. */
-  #copyOf(message: unknown): unknown {
-    return this.cell.host.copyOf(message);
   }
 
   /** The number of the latest timer; 0 before the first. */
@@ -174,17 +170,10 @@ export class CellTimers implements Timers<unknown>, TimerTarget {
     const key = ++this.#key;
     const dueMs = ports.clock.nowMs() + delayMs;
     this.#entries ??= new Map();
-    this.#entries.set(key, {
-      id: wheel.schedule(dueMs, this, key),
-      message,
-      periodMs,
-      dueMs,
-      turn: this.cell.turn,
-    });
+    const id = wheel.schedule(dueMs, this, key);
+    this.#entries.set(key, { id, message, periodMs, dueMs, turn: this.cell.turn });
     this.cell.host.thread.nudge();
-    return {
-      cancel: () => this.#cancel(key),
-    };
+    return { cancel: () => this.#cancel(key) };
   }
 
   #cancel(key: number): void {

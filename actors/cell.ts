@@ -4,7 +4,6 @@ import type {
   AskOptions,
   Envelope,
   TellOptions,
-  Timer,
   Timers,
   TokenRequest,
 } from "../api/actor/context.ts";
@@ -74,7 +73,6 @@ export interface TurnEffects {
 /** What a cell asks of its thread. One object serves all cells, so that a cell needs only one field for it. */
 export interface CellHost {
   readonly thread: ThreadContext;
-  cellOf(agent: number): AgentCell | undefined;
   /** Whether the cell's open turn is the `act` of an operation. */
   isActing(cell: AgentCell): boolean;
   /** Creates the envelope of the cell's current message. */
@@ -375,5 +373,3 @@ export function namedLog(log: Log, actor: string): Log {
     error: (fields, text) => log.error({ actor, ...fields }, text),
   };
 }
-
-export type { Timer };

@@ -114,11 +114,8 @@ export class Checkpoints {
     try {
       length = codec.encode(snapshot, "snapshot");
     } catch (cause) {
-      throw this.#error(
-        "MESH_SNAPSHOT_UNENCODABLE",
-        agent,
-        `cannot be encoded: ${errorText(cause)}`,
-      );
+      const problem = `cannot be encoded: ${errorText(cause)}`;
+      throw this.#error("MESH_SNAPSHOT_UNENCODABLE", agent, problem);
     }
     if (length > plan.maxPayloadBytes) {
       const problem = `is ${length} bytes, at most ${plan.maxPayloadBytes} (maxPayloadBytes, --max-payload)`;
@@ -208,14 +205,9 @@ export class Checkpoints {
 
   #snapshotOf(agent: number): unknown {
     const { codec, view } = this.#thread;
-    const { custody } = view;
+    const { words, bytes } = view.custody;
     const slot = this.#slots[agent];
-    return codec.decode(
-      custody.words,
-      custody.bytes,
-      Frame.data(slot + SLOT_FRAME),
-      custody.words[slot + SLOT_AUX],
-    );
+    return codec.decode(words, bytes, Frame.data(slot + SLOT_FRAME), words[slot + SLOT_AUX]);
   }
 
   /** Deletes an agent's snapshot, also from the journal. */

@@ -2,10 +2,10 @@ import { SpawnLimitError } from "../api/actor/errors.ts";
 import { NOT_STARTED, STOPPED } from "../coordination/registry/agent-state.ts";
 import { firstTag, nextTag } from "../coordination/registry/child-ref.ts";
 import { FLAG_LOST, useRows } from "../coordination/registry/registry.ts";
+import { Fifo } from "../mailbox/fifo.ts";
 import { seededRandom } from "../platform/clock.ts";
 import type { Outbox } from "./sending/outbox.ts";
 import type { ThreadContext } from "./thread/context.ts";
-import type { ThreadView } from "./thread/memory.ts";
 
 /** Rows that are free before one is reused, so that an address keeps naming an ended child for a while. */
 const FREE_BEFORE_REUSE = 1_024;
@@ -16,12 +16,11 @@ const FREE_BEFORE_REUSE = 1_024;
  * this thread. They are not contiguous, and a cut's children stay with their parents on any number of threads.
  */
 export class ChildSlots {
-  readonly #view: ThreadView;
   readonly #thread: ThreadContext;
   readonly #outbox: Outbox;
-  readonly #free = new RowQueue();
+  readonly #free = new Fifo<number>();
   /** Rows of children that died with a worker. They are reused last, so that a watcher still learns how they ended. */
-  readonly #lost = new RowQueue();
+  readonly #lost = new Fifo<number>();
   /** Rows from here on have not been looked at by this worker. */
   #unseen: number;
   #firstTag = 0;
@@ -30,14 +29,14 @@ export class ChildSlots {
   constructor(thread: ThreadContext, outbox: Outbox) {
     this.#thread = thread;
     this.#outbox = outbox;
-    this.#view = thread.view;
     this.#unseen = thread.view.topology.spawnBase;
   }
 
   /** Takes a free row and gives it a new tag. Throws SpawnLimitError if there is none. */
   take(): number {
-    const row = this.#free.length >= FREE_BEFORE_REUSE ? this.#free.shift() : this.#findRow();
-    const { bornAfter, childTag } = this.#view.registry;
+    const mayReuse = this.#free.length >= FREE_BEFORE_REUSE;
+    const row = mayReuse ? (this.#free.shift() as number) : this.#findRow();
+    const { bornAfter, childTag } = this.#thread.view.registry;
     bornAfter[row] = this.#outbox.nextSequence();
     childTag[row] = childTag[row] === 0 ? this.#tagOfNewRow() : nextTag(childTag[row]);
     return row;
@@ -46,12 +45,12 @@ export class ChildSlots {
   /** Returns the row of a child that has stopped. */
   release(row: number): void {
     if (row >= this.#unseen) return;
-    const isLost = (this.#view.registry.flags[row] & FLAG_LOST) !== 0;
+    const isLost = (this.#thread.view.registry.flags[row] & FLAG_LOST) !== 0;
     (isLost ? this.#lost : this.#free).push(row);
   }
 
   #findRow(): number {
-    const { registry, placement, thread } = this.#view;
+    const { registry, placement, thread } = this.#thread.view;
     while (this.#unseen < placement.length) {
       const row = this.#unseen++;
       if (placement[row] !== thread) continue;
@@ -64,9 +63,9 @@ export class ChildSlots {
       if ((registry.flags[row] & FLAG_LOST) === 0) return row;
       this.#lost.push(row);
     }
-    if (this.#free.length > 0) return this.#free.shift();
-    if (this.#lost.length > 0) return this.#lost.shift();
-    const owners = placement.subarray(this.#view.topology.spawnBase);
+    const released = this.#free.shift() ?? this.#lost.shift();
+    if (released !== undefined) return released;
+    const owners = placement.subarray(this.#thread.view.topology.spawnBase);
     this.#limit ??= owners.filter((owner) => owner === thread).length;
     throw new SpawnLimitError(this.#limit);
   }
@@ -75,27 +74,5 @@ export class ChildSlots {
     const { plan, ports } = this.#thread;
     this.#firstTag ||= firstTag(ports.clock.nowMs(), seededRandom(plan.seed).next());
     return this.#firstTag;
-  }
-}
-
-/** A first-in, first-out queue of rows. */
-class RowQueue {
-  #arriving: number[] = [];
-  /** The oldest last. */
-  #leaving: number[] = [];
-
-  get length(): number {
-    return this.#arriving.length + this.#leaving.length;
-  }
-
-  push(row: number): void {
-    this.#arriving.push(row);
-  }
-
-  /** The queue must not be empty. */
-  shift(): number {
-    if (this.#leaving.length === 0)
-      [this.#leaving, this.#arriving] = [this.#arriving.reverse(), this.#leaving];
-    return this.#leaving.pop() as number;
   }
 }

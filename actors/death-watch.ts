@@ -32,10 +32,10 @@ export class DeathWatch {
     if (this.#isLocal(watched)) {
       const end = this.#endOf(watched);
       if (end !== undefined) this.#tell(watcher, watched, end);
-      else add(this.#watchers, watched, watcher);
+      else getOrCreate(this.#watchers, watched, () => new Set()).add(watcher);
       return;
     }
-    add(this.#remote, watched, watcher);
+    getOrCreate(this.#remote, watched, () => new Set()).add(watcher);
     this.#ask("watch", watcher, watched);
   }
 
@@ -110,24 +110,15 @@ export class DeathWatch {
   }
 
   #tell(watcher: number, watched: number, reason: EndReason): void {
-    const { view } = this.#thread;
     const signal = { type: "terminated", actor: watched, reason };
-    this.#outbox.signal(
-      this.#rowOf(watched),
-      this.#rowOf(watcher),
-      signal,
-      tagOf(view.topology, watcher),
-    );
+    const tag = tagOf(this.#thread.view.topology, watcher);
+    this.#outbox.signal(this.#rowOf(watched), this.#rowOf(watcher), signal, tag);
     this.#thread.nudge();
   }
 
   #ask(verb: "watch" | "unwatch", watcher: number, watched: number): void {
-    this.#outbox.posts.control(
-      this.#rowOf(watched),
-      0,
-      { verb, watcher, watched },
-      this.#rowOf(watcher),
-    );
+    const request = { verb, watcher, watched };
+    this.#outbox.posts.control(this.#rowOf(watched), 0, request, this.#rowOf(watcher));
     this.#thread.nudge();
   }
 
@@ -144,8 +135,4 @@ export class DeathWatch {
     const { topology, registry } = this.#thread.view;
     return refOf(topology, registry, this.#rowOf(ref)) === ref;
   }
-}
-
-function add(map: Map<number, Set<number>>, key: number, value: number): void {
-  getOrCreate(map, key, () => new Set()).add(value);
 }

@@ -10,7 +10,7 @@ import type { CapabilityGuard } from "./messaging/capability-guard.ts";
 import type { OriginWaits } from "./origin-waits.ts";
 import type { ThreadContext } from "./thread/context.ts";
 import type { ThreadView } from "./thread/memory.ts";
-import { causationIdOf, messageIdOf } from "./thread/message-id.ts";
+import { causationIdOf, isOutside, messageIdOf } from "./thread/message-id.ts";
 
 /** The `originId` of the tell or ask in `slot`. */
 export function originIdAt({ custody, topology }: ThreadView, slot: number): string {
@@ -52,8 +52,8 @@ export class SlotEnvelope implements Envelope {
     const isOperation = frameKind(type) === FrameKind.OPERATION;
     const operation = isOperation ? hooks.operations.envelopeOf(slot, self) : undefined;
     const sequence = Frame.sequence(custody.doubles, word);
-    const isOutside = source < 0 || source === topology.orchestrator;
-    this.sender = isOutside ? undefined : senderRefOf(topology, registry, source, sequence);
+    const isInside = !isOutside(topology, source);
+    this.sender = isInside ? senderRefOf(topology, registry, source, sequence) : undefined;
     this.sequence = sequence;
     this.priority = framePriority(type) as Priority;
     this.createdMs = Frame.createdMs(custody.doubles, word);

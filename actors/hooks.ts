@@ -317,8 +317,6 @@ export interface JournalHooks {
   ): boolean;
   /** Retracts the most recently accepted message, because it could not be sent. */
   unaccept(): void;
-  /** Ends a journaled message or dead letter without handling it. */
-  end(messageName: MessageName): void;
   /**
    * Journals a durable message as a dead letter; `frame` is the message if the journal does not have it yet. It is
    * written with the open cycle if there is space, and otherwise as soon as there is.

@@ -139,20 +139,9 @@ export class ResourceSnapshots {
         continue;
       }
       this.#slots.push(slot);
-      switch (resource.kind) {
-        case "timer": {
-          getOrCreate(this.#timers, resource.agent, () => []).push(resource);
-          break;
-        }
-        case "child":
-          this.#children.set(resource.child, resource);
-          break;
-        case "watch":
-          this.#watches.push(resource);
-          break;
-        default:
-          resource satisfies never;
-      }
+      if (resource.kind === "child") this.#children.set(resource.child, resource);
+      else if (resource.kind === "watch") this.#watches.push(resource);
+      else getOrCreate(this.#timers, resource.agent, () => []).push(resource);
     }
   }
 

@@ -23,10 +23,8 @@ export class StopHooks {
   bid(cell: AgentCell): void {
     const { behavior, state, context } = cell;
     if (behavior.stopped === undefined) return;
-    this.#keep(
-      cell,
-      this.#call(cell, "stopped", () => behavior.stopped?.(state, context)),
-    );
+    const ending = this.#call(cell, "stopped", () => behavior.stopped?.(state, context));
+    this.#keep(cell, ending);
   }
 
   /** Calls `cleanup` for a state that the agent no longer uses, after an earlier hook of the same incarnation. */

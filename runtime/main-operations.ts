@@ -59,9 +59,7 @@ export class MainOperations {
     const { gathers, requests, listeners, random, failures } = parts;
     const { thread, hooks, spans, asks, askSender } = parts.dispatcher;
     const { view } = thread;
-    const selector = new Selector(view.topology, view.registry, capabilities, view.routes, () =>
-      outside.named?.selections(),
-    );
+    const selector = new Selector(view, capabilities, () => outside.named?.selections());
     const forecasts = new Forecasts(plan, view, behaviors, outside.named?.deviceConnections);
     this.selector = selector;
     this.resends = new Resends(thread, gathers);

@@ -54,7 +54,7 @@ export class MeshReader {
   #rowsOf(selection: string | undefined): Iterable<number> {
     const { topology, registry, names } = this.#view;
     if (names === undefined || selection?.includes(":")) return this.#selector.named(selection);
-    const rows = [...selectAgents(topology, registry, this.#capabilities, selection)];
+    const rows = [...selectAgents({ topology, registry }, this.#capabilities, selection)];
     return rows.filter((row) => registry.state[row] !== VACANT_SLOT);
   }
 

@@ -48,10 +48,6 @@ export class Roles implements RoleHooks {
     }
   }
 
-  /**
-   * The term in which this thread coordinates a sector. Reclaims the role from any other holder, because this thread
-   * runs the agents and is evidently alive.
-   */
   termOf(sector: number): number {
     const term = this.#terms[sector - this.#firstSector] ?? 0;
     const role = this.#thread.view.roleTable.coordinator(sector);
@@ -63,7 +59,11 @@ export class Roles implements RoleHooks {
   #take(sector: number): number {
     const { roleTable, thread } = this.#thread.view;
     for (;;) {
-      const taken = roleTable.promoteCoordinator(sector, roleTable.sectorTerm(sector), thread);
+      const taken = roleTable.promoteCoordinator(
+        sector,
+        roleTable.coordinator(sector).term,
+        thread,
+      );
       if (taken === 0) continue;
       this.#terms[sector - this.#firstSector] = taken;
       return taken;
@@ -77,7 +77,6 @@ export class Roles implements RoleHooks {
     return mayLead(registry.state[cluster * topology.agentsPerCluster + holder]);
   }
 
-  /** Elects a cluster's fittest agent as its lead, preferably not the previous one; returns its position, or VACANT. */
   elect(cluster: number): number {
     const { roleTable, registry, topology } = this.#thread.view;
     const { holder, term } = roleTable.lead(cluster);
@@ -87,7 +86,6 @@ export class Roles implements RoleHooks {
     return next;
   }
 
-  /** An agent has ended permanently. If it led its cluster, a new lead is elected and keeps the restart counts. */
   ended(agent: number): void {
     const { roleTable, topology } = this.#thread.view;
     const cluster = clusterOf(topology, agent);
@@ -96,7 +94,6 @@ export class Roles implements RoleHooks {
     this.elect(cluster);
   }
 
-  /** An agent has started: elects a lead if its cluster has none. */
   started(agent: number): void {
     const { roleTable, topology } = this.#thread.view;
     const cluster = clusterOf(topology, agent);
@@ -113,7 +110,7 @@ export class Roles implements RoleHooks {
       position === VACANT
         ? "none of its agents can lead it"
         : `${addressOf(topology, cluster * topology.agentsPerCluster + position)} leads it`;
-    const text = `${why}; ${leads} in term ${roleTable.leadTerm(cluster)}`;
+    const text = `${why}; ${leads} in term ${roleTable.lead(cluster).term}`;
     this.#supervisionTree.note(leadOf(topology, cluster), text, "promote");
     this.#resetSupervision(cluster);
     for (let guest = this.#firstCluster; guest < this.#endCluster; guest++)
@@ -150,11 +147,6 @@ export class Roles implements RoleHooks {
       if (view.registry.state[agent] === OFFLINE) this.#lifecycle.restart(agent);
   }
 
-  /**
-   * Has the fittest other lead of the sector adopt a failed cluster; false if there is none. Only supervision moves:
-   * addresses, mailboxes and operations stay. The restart counts are reset, and adopted agents never make their adopter
-   * fail.
-   */
   adopt(cluster: number, why: string): boolean {
     const { roleTable, registry, topology } = this.#thread.view;
     const by = chooseAdopter(registry, topology, roleTable, cluster);

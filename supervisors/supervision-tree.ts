@@ -70,7 +70,6 @@ export class SupervisionTree implements SupervisorHooks {
     this.#lifecycle = parts.lifecycle;
   }
 
-  /** The agent's behavior threw. */
   fail(cell: AgentCell, error: unknown): void {
     if (!cell.alive) return;
     const exception = this.#describe(error);
@@ -100,7 +99,6 @@ export class SupervisionTree implements SupervisorHooks {
     return describeError(error, Math.min(MAX_EXCEPTION_BYTES, room));
   }
 
-  /** Reports an agent that was stopped because its snapshot could not be restored. */
   restoreFailed(cell: AgentCell, error: unknown): void {
     const exception = this.#describe(error);
     const summary = summaryOf(exception).slice(0, MAX_ERROR_TEXT);
@@ -114,7 +112,6 @@ export class SupervisionTree implements SupervisorHooks {
     this.#report(cell.self, text, "keep-state", 0, { exception });
   }
 
-  /** Reports a turn that was rolled back because its snapshot could not be saved. */
   rolledBack(agent: number, error: Error): void {
     const exception = this.#describe(error);
     this.#report(agent, error.message.slice(0, MAX_ERROR_TEXT), "rollback", 0, { exception });
@@ -126,7 +123,6 @@ export class SupervisionTree implements SupervisorHooks {
     if (cell?.alive === true) this.#end(cell, "killed", BY_OPERATOR, undefined);
   }
 
-  /** Quarantines an agent for a detected fault, until an operator restarts it. */
   quarantine(agent: number, text: string, failure: FailureClass): void {
     const { view } = this.#thread;
     const cluster = clusterOf(view.topology, agent);
@@ -136,7 +132,6 @@ export class SupervisionTree implements SupervisorHooks {
     this.reportIncident({ agent, text, decision: "quarantine", failure, escalated: true });
   }
 
-  /** Records an ask from this thread that the agent could have answered and did not. */
   silent(agent: number): void {
     const { registry } = this.#thread.view;
     if (this.#silences.note(agent, registry.handled[agent]) === "escalated")
@@ -149,7 +144,6 @@ export class SupervisionTree implements SupervisorHooks {
       });
   }
 
-  /** Queues an incident for main about a fault detected in an agent. */
   reportIncident({ agent, text, decision, failure, escalated = false }: DetectedFault): void {
     this.#unreported.push({
       atMs: this.#thread.nowMs,
@@ -164,12 +158,10 @@ export class SupervisionTree implements SupervisorHooks {
     this.#thread.touch();
   }
 
-  /** The agent stopped itself. */
   ended(cell: AgentCell): void {
     this.#end(cell, "stopped", "stopped by itself", undefined);
   }
 
-  /** Clears an agent's failure record at an operator's restart; its supervisor counts it as running. */
   clearFailures(agent: number): void {
     const { topology } = this.#thread.view;
     const cluster = clusterOf(topology, agent);

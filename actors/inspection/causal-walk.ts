@@ -12,9 +12,7 @@ export interface CausalWalk {
   readonly path: readonly TracedMessage[];
   /** True if the last message had no cause; false if the record of its cause is gone. */
   readonly reachedOrigin: boolean;
-  /** Index of the last message's sender; −1 when it came from outside the mesh. */
-  readonly origin: number;
-  /** That sender's address, or `outside`. */
+  /** The address of the last message's sender, or `outside`. */
   readonly originName: string;
 }
 
@@ -31,10 +29,6 @@ export function walkCauses(view: ThreadView, messageId: string): CausalWalk {
   }
   const last = path[path.length - 1];
   const isInside = last !== undefined && !isOutside(view.topology, last.source);
-  return {
-    path,
-    reachedOrigin,
-    origin: isInside ? last.source : -1,
-    originName: isInside ? addressOf(view.topology, last.source) : "outside",
-  };
+  const originName = isInside ? addressOf(view.topology, last.source) : "outside";
+  return { path, reachedOrigin, originName };
 }

@@ -1,6 +1,7 @@
 import type { CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
 import type { DeadLetter, DeadLetterReason, DeadLetters } from "../../api/mesh/mesh-api.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { refWithTag } from "../../coordination/registry/child-ref.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
@@ -13,6 +14,7 @@ import {
   isSelected,
   recipientOf,
 } from "../thread/addresses.ts";
+import { isOutside } from "../thread/message-id.ts";
 import { HEADER_VERB } from "../thread/names.ts";
 import { type ReplayCounts, type ReplayFilter, replayAll } from "./replay-all.ts";
 import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
@@ -88,7 +90,8 @@ export class DeadLetterStore implements DeadLetters {
       sequence: Frame.sequence(doubles, word),
       priority: Frame.priority(words, word),
     };
-    this.#count(facts.reason, 1 + unlisted);
+    this.#total[facts.reason] += 1 + unlisted;
+    this.#window[facts.reason] += 1 + unlisted;
     const isStored = Frame.hash(words, word) === STORED_LETTER;
     const letter = this.#letterOf(facts, message, isStored);
     const { topology } = this.#host;
@@ -112,12 +115,8 @@ export class DeadLetterStore implements DeadLetters {
   restore(records: readonly CutDeadLetter[], isNew: boolean): void {
     for (const record of records) {
       if (isNew) this.#host.store(record);
-      let message: unknown;
-      try {
-        message = this.#host.decode(record);
-      } catch {
-        // It may be a dead letter because it cannot be decoded. Its bytes are kept.
-      }
+      // It may be a dead letter because it cannot be decoded. Its bytes are kept.
+      const message = attempt(() => this.#host.decode(record));
       const isOrphan = record.target >= this.#host.topology.spawnBase;
       this.#stored.add({ letter: this.#letterOf(record, message, true), record, isOrphan });
     }
@@ -158,8 +157,7 @@ export class DeadLetterStore implements DeadLetters {
       atMs,
       reason,
       target: recipient,
-      sender:
-        sender < 0 || sender === host.topology.orchestrator ? undefined : addressIn(host, sender),
+      sender: isOutside(host.topology, sender) ? undefined : addressIn(host, sender),
       sequence,
       priority,
       message: hasHeader ? message.toSpliced(1, 2) : message,
@@ -240,13 +238,8 @@ export class DeadLetterStore implements DeadLetters {
       const message = stored
         ? this.#host.decode(stored.record)
         : (this.#wholeCalls.get(letter) ?? letter.message);
-      if (
-        !(await this.#host.resend(
-          { ...letter, message },
-          stored?.record,
-          this.#childRefs.get(letter),
-        ))
-      )
+      const childRef = this.#childRefs.get(letter);
+      if (!(await this.#host.resend({ ...letter, message }, stored?.record, childRef)))
         return false;
     } finally {
       this.#replaying.delete(id);
@@ -264,10 +257,5 @@ export class DeadLetterStore implements DeadLetters {
   /** An undecodable message would be resent as `undefined`, which would lose its bytes. */
   #canResend({ letter, record, isOrphan }: StoredLetter): boolean {
     return !isOrphan && (letter.message !== undefined || record.payload === undefined);
-  }
-
-  #count(reason: DeadLetterReason, count: number): void {
-    this.#total[reason] += count;
-    this.#window[reason] += count;
   }
 }

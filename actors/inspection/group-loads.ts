@@ -4,7 +4,6 @@ import { CountRates } from "../../coordination/primitives/count-rates.ts";
 import { totalDelayOf } from "../../coordination/registry/agent-impedance.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
 import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import { countAgents } from "./agent-counts.ts";
 
@@ -24,7 +23,7 @@ export class GroupLoads {
   read(level: GroupLevel): readonly GroupLoad[] {
     const { topology, placement, clusters, sectors } = this.#view;
     const { meanImpedance } = level === "cluster" ? clusters : sectors;
-    const size = sizeOf(topology, level);
+    const size = level === "cluster" ? topology.agentsPerCluster : topology.agentsPerSector;
     const handled = new Uint32Array(topology.agents / size);
     const sums = Array.from(handled, (_, group) => this.#add(group, size, handled));
     const perS = this.#rates[level].sample(handled, this.#clock.nowMs());
@@ -67,8 +66,4 @@ export class GroupLoads {
     const meanDelayMs = measured === 0 ? null : delayMs / measured;
     return { agents: countAgents(this.#view, from, to), busy, messages, bytes, meanDelayMs };
   }
-}
-
-function sizeOf({ agentsPerCluster, agentsPerSector }: Topology, level: GroupLevel): number {
-  return level === "cluster" ? agentsPerCluster : agentsPerSector;
 }

@@ -50,12 +50,9 @@ function checkFilter(filter: ReplayFilter): void {
   const unknown = Object.keys(filter).find((field) => !FIELDS.includes(field));
   if (unknown !== undefined) throw new InvalidOptionError("replayAll: filter", unknown, expected);
   const { reason, limit } = filter;
+  const reasons = `one of ${DEAD_LETTER_REASONS.join(", ")}`;
   if (reason !== undefined && !DEAD_LETTER_REASONS.includes(reason))
-    throw new InvalidOptionError(
-      "replayAll: reason",
-      reason,
-      `one of ${DEAD_LETTER_REASONS.join(", ")}`,
-    );
+    throw new InvalidOptionError("replayAll: reason", reason, reasons);
   if (limit !== undefined && !(Number.isInteger(limit) && limit >= 1))
     throw new InvalidOptionError("replayAll: limit", limit, "a whole number from 1 up");
 }

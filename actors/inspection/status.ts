@@ -8,7 +8,7 @@ import {
   totalDelayOf,
 } from "../../coordination/registry/agent-impedance.ts";
 import { ACTIVE, DEGRADED, operationalState } from "../../coordination/registry/agent-state.ts";
-import type { CapabilityTable } from "../../coordination/registry/capability.ts";
+import { type CapabilityTable, hasCapability } from "../../coordination/registry/capability.ts";
 import { reportedState } from "../../coordination/registry/presence.ts";
 import { FLAG_DEGRADED, type Registry } from "../../coordination/registry/registry.ts";
 import {
@@ -17,14 +17,10 @@ import {
   readSectorSummary,
 } from "../../coordination/registry/summary.ts";
 import { LastingScores } from "../../coordination/safeguards/lasting-scores.ts";
-import {
-  clusterOf,
-  kindOf,
-  sectorOf,
-  type Topology,
-} from "../../coordination/topology/topology.ts";
+import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
+import { clusterOf, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
 import { readCounts } from "../../mailbox/cycle-counters.ts";
-import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
+import { controlOf } from "../../mailbox/lanes.ts";
 import {
   CONTROL_CURRENT,
   CONTROL_FROZEN,
@@ -138,14 +134,14 @@ export class StatusReader {
 
   /** Messages redelivered on `thread` since the start. */
   redelivered(thread: number): number {
-    readCounts(controlDoublesOf(this.#plan.memory.control, thread), this.#counts);
+    readCounts(this.#view.threadDoubles[thread], this.#counts);
     return this.#counts[Count.REDELIVERED];
   }
 
   #sum(): Float64Array {
     this.#sums.fill(0);
     for (let thread = 0; thread < this.#plan.threads; thread++) {
-      readCounts(controlDoublesOf(this.#plan.memory.control, thread), this.#counts);
+      readCounts(this.#view.threadDoubles[thread], this.#counts);
       for (let i = 0; i < COUNT_COUNT; i++) this.#sums[i] += this.#counts[i];
     }
     return this.#sums;
@@ -178,19 +174,16 @@ export class StatusReader {
   #worker(thread: number, agents: number): WorkerStatus {
     const control = controlOf(this.#plan.memory.control, thread);
     const current = Atomics.load(control, CONTROL_CURRENT);
-    const sinceMs =
-      this.#clock.nowMs() - controlDoublesOf(this.#plan.memory.control, thread)[CONTROL_SINCE_F64];
+    const sinceMs = this.#clock.nowMs() - this.#view.threadDoubles[thread][CONTROL_SINCE_F64];
     return {
       name: `worker-${thread}`,
       state: stateName(control, current !== 0 && sinceMs > BLOCKED_MS),
       agents,
       turns: Atomics.load(control, CONTROL_TURNS) >>> 0,
       restarts: this.#workers.restartsOf(thread),
-      ...(current === 0
-        ? {}
-        : {
-            current: { address: addressIn(this.#view, current - 1), sinceMs: Math.max(0, sinceMs) },
-          }),
+      ...(current !== 0 && {
+        current: { address: addressIn(this.#view, current - 1), sinceMs: Math.max(0, sinceMs) },
+      }),
     };
   }
 
@@ -226,9 +219,7 @@ export class StatusReader {
       ...(running === undefined ? {} : { current: running }),
       queue: { depth: registry.queueDepth[index], bytes: registry.queueBytes[index] },
       incidents,
-      ...(cluster < 0
-        ? {}
-        : { cluster: readClusterSummary(this.#view.clusters, topology, cluster) }),
+      ...(cluster >= 0 && { cluster: readClusterSummary(this.#view.clusters, topology, cluster) }),
       ...(sector < 0 ? {} : { sector: readSectorSummary(this.#view.sectors, topology, sector) }),
     };
   }
@@ -246,7 +237,7 @@ export class StatusReader {
     }
     const control = controlOf(this.#plan.memory.control, thread);
     if (thread === 0 || Atomics.load(control, CONTROL_CURRENT) !== index + 1) return undefined;
-    const sinceMs = nowMs - controlDoublesOf(this.#plan.memory.control, thread)[CONTROL_SINCE_F64];
+    const sinceMs = nowMs - this.#view.threadDoubles[thread][CONTROL_SINCE_F64];
     return { sequence: registry.currentMessage[index], sinceMs, waitsOn: [], suspended: false };
   }
 
@@ -256,10 +247,7 @@ export class StatusReader {
     candidates: Iterable<number>,
     registry: Registry,
   ): readonly AgentImpedance[] {
-    const { topology } = this.#view;
-    const found: number[] = [];
-    for (const index of candidates)
-      if (matches(filter, registry, capabilities, topology, index)) found.push(index);
+    const found = [...candidates].filter((index) => matches(filter, registry, capabilities, index));
     if (filter.slow === true) {
       // Read once: workers write these columns while the sort runs.
       const delays = new Float64Array(registry.state.length);
@@ -278,25 +266,19 @@ export class StatusReader {
 }
 
 function matches(
-  filter: AgentFilter,
+  { state: wanted, class: agentClass, capability }: AgentFilter,
   registry: Registry,
   capabilities: CapabilityTable,
-  topology: Topology,
   index: number,
 ): boolean {
   const state = reportedState(registry, index);
-  if (filter.state === "degraded") {
+  if (wanted === "degraded") {
     const flagged = state === ACTIVE && (registry.flags[index] & FLAG_DEGRADED) !== 0;
     if (state !== DEGRADED && !flagged) return false;
-  } else if (filter.state !== undefined && operationalState(state) !== filter.state) {
+  } else if (wanted !== undefined && operationalState(state) !== wanted) return false;
+  if (agentClass !== undefined && impedanceClassName(registry.class[index]) !== agentClass)
     return false;
-  }
-  const row =
-    filter.class === undefined && filter.capability === undefined
-      ? undefined
-      : readRow(registry, topology, capabilities, index);
-  if (filter.class !== undefined && row?.agentClass !== filter.class) return false;
-  return filter.capability === undefined || row?.capabilities.includes(filter.capability) === true;
+  return capability === undefined || hasCapability(registry, index, capabilities.bitOf(capability));
 }
 
 function stateName(control: Int32Array, blocked: boolean): WorkerStatus["state"] {

@@ -35,10 +35,8 @@ export class TracedNames {
     for (const [sequence, bySource] of this.#calls)
       for (const [source, hash] of bySource) {
         if (hash !== wanted) continue;
-        const message = traces.find(
-          placement[source < 0 ? topology.orchestrator : source],
-          sequence,
-        );
+        const thread = placement[source < 0 ? topology.orchestrator : source];
+        const message = traces.find(thread, sequence);
         if (message === undefined) continue;
         const later = message.createdMs - (last?.createdMs ?? Number.NEGATIVE_INFINITY);
         if (later > 0 || (later === 0 && message.lamport > (last?.lamport ?? 0))) last = message;

@@ -29,11 +29,7 @@ export interface AbortsParts {
 
 /** Delivers the abort of an ask to its agent: a waiting message expires, and a running turn's signal aborts. */
 export class Aborts {
-  readonly #thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "freezeGate" | "named">;
-  readonly #cells: CellTable;
-  readonly #outbox: Outbox;
-  readonly #deadLetterRouter: DeadLetterRouter;
+  readonly #parts: AbortsParts;
   /** Aborted asks that were not found: they are in transit or in the overflow, or were answered meanwhile. */
   #expected = new Set<string>();
   /** The same for the previous period. */
@@ -41,25 +37,21 @@ export class Aborts {
   /** Whether {@link drops} can be true at all. */
   isExpecting = false;
 
-  constructor({ thread, hooks, cells, outbox, deadLetterRouter }: AbortsParts) {
-    this.#thread = thread;
-    this.#hooks = hooks;
-    this.#cells = cells;
-    this.#outbox = outbox;
-    this.#deadLetterRouter = deadLetterRouter;
+  constructor(parts: AbortsParts) {
+    this.#parts = parts;
   }
 
   /** The caller's side: `asker` no longer waits for the ask that it sent to `target`. */
   send(asker: number, target: number, sequence: number, createdMs: number): void {
-    const { view } = this.#thread;
-    const { freezeGate } = this.#hooks;
+    const { view } = this.#parts.thread;
+    const { freezeGate } = this.#parts.hooks;
     freezeGate.whenRunning(() => {
-      if (this.#outbox.unsent.expireAsk(sequence)) return;
+      if (this.#parts.outbox.unsent.expireAsk(sequence)) return;
       const request: AbortRequest = { verb: "abort", sequence, createdMs };
       if (view.thread !== 0 && view.placement[target] === view.thread)
         this.receive(asker, target, request);
-      else this.#outbox.posts.control(target, 0, request, asker);
-      this.#thread.nudge();
+      else this.#parts.outbox.posts.control(target, 0, request, asker);
+      this.#parts.thread.nudge();
     });
   }
 
@@ -69,15 +61,15 @@ export class Aborts {
       const name = isOverflowed(slot) ? undefined : this.#nameOf(slot);
       return name?.[1] === sequence && name[2] === createdMs && name[0] === asker;
     };
-    for (const agent of this.#hooks.named?.rowsBehind(target) ?? [target])
+    for (const agent of this.#parts.hooks.named?.rowsBehind(target) ?? [target])
       if (this.#abortAt(agent, isIt)) return;
     this.#expect(keyOf(asker, sequence, createdMs));
   }
 
   /** False if the agent does not have the ask. */
   #abortAt(agent: number, isIt: (slot: number) => boolean): boolean {
-    const { mailboxes } = this.#thread;
-    const cell = this.#cells.cellOf(agent);
+    const { mailboxes } = this.#parts.thread;
+    const cell = this.#parts.cells.cellOf(agent);
     if (cell !== undefined && cell.slot !== 0 && isIt(cell.slot)) {
       if (cell.extras?.onAbort !== undefined) cell.extras.onAbort();
       // Reading `signal` creates it, for a turn that reads it only later.
@@ -87,7 +79,7 @@ export class Aborts {
     const stash = cell?.extras?.stash ?? [];
     const stashed = stash.findIndex(isIt);
     const slot = stashed >= 0 ? stash.splice(stashed, 1)[0] : mailboxes.remove(agent, isIt);
-    if (slot !== EMPTY) this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
+    if (slot !== EMPTY) this.#parts.deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
     return slot !== EMPTY;
   }
 
@@ -105,10 +97,10 @@ export class Aborts {
   }
 
   #forgetLater(): void {
-    const { wheel, nowMs } = this.#thread;
+    const { wheel, nowMs } = this.#parts.thread;
     const onTimer = (): void => {
       // The ask may be in the overflow, which is not searched.
-      if (!this.#thread.view.overflow.isEmpty) {
+      if (!this.#parts.thread.view.overflow.isEmpty) {
         this.#forgetLater();
         return;
       }
@@ -123,7 +115,7 @@ export class Aborts {
 
   /** Undefined unless the message is an ask. The sender is the frame's: another node knows a child by its parent. */
   #nameOf(slot: number): readonly [number, number, number] | undefined {
-    const { custody } = this.#thread.view;
+    const { custody } = this.#parts.thread.view;
     const at = slot + SLOT_FRAME;
     if (Frame.kind(custody.words, at) !== FrameKind.ASK) return undefined;
     const [, sequence, createdMs] = firstNameAt(custody, at);

@@ -34,12 +34,10 @@ export function isEnclosing(options: SendOptions | undefined): options is SendOp
   );
 }
 
-type CapabilityGuardHooks = Pick<Hooks, "conflicts" | "supervisor">;
-
 /** The collaborators of {@link CapabilityGuard}. */
 export interface CapabilityGuardParts {
   readonly thread: ThreadContext;
-  readonly hooks: CapabilityGuardHooks;
+  readonly hooks: Pick<Hooks, "conflicts" | "supervisor">;
   readonly cells: CellTable;
   readonly capabilities: CapabilityTable;
   readonly payloadReader: PayloadReader;
@@ -57,20 +55,13 @@ export interface CapabilityGuardParts {
  */
 export class CapabilityGuard {
   readonly #thread: ThreadContext;
-  readonly #hooks: CapabilityGuardHooks;
-  readonly #cells: CellTable;
-  readonly #capabilities: CapabilityTable;
-  readonly #payloadReader: PayloadReader;
-  readonly #outbox: Outbox;
+  readonly #parts: CapabilityGuardParts;
   readonly #abuseCounter: AbuseCounter;
 
-  constructor({ thread, hooks, cells, capabilities, payloadReader, outbox }: CapabilityGuardParts) {
+  constructor(parts: CapabilityGuardParts) {
+    const { thread, hooks } = parts;
+    this.#parts = parts;
     this.#thread = thread;
-    this.#hooks = hooks;
-    this.#cells = cells;
-    this.#capabilities = capabilities;
-    this.#payloadReader = payloadReader;
-    this.#outbox = outbox;
     this.#abuseCounter = new AbuseCounter(thread, hooks, "BYZANTINE_BEHAVIOR");
   }
 
@@ -85,7 +76,7 @@ export class CapabilityGuard {
   ): Receipt {
     const enclosed = this.enclose(source, target, message, options, "tell");
     if ("type" in enclosed) return DROPPED;
-    return this.#outbox.tell(source, target, enclosed, options, cell, tag);
+    return this.#parts.outbox.tell(source, target, enclosed, options, cell, tag);
   }
 
   /**
@@ -107,7 +98,7 @@ export class CapabilityGuard {
       (token === undefined ? undefined : this.#tokenConflict(source, target, token, requires));
     if (detail === undefined) return new AuthorizedMessage(requires, token, message);
     const { counters, view } = this.#thread;
-    const { conflicts } = this.#hooks;
+    const { conflicts } = this.#parts.hooks;
     // No shard counts conflicts of main's own sends.
     if (view.thread !== 0) counters.counts[Count.CONFLICTS]++;
     conflicts.unsent(target, source, via, message, detail);
@@ -121,7 +112,7 @@ export class CapabilityGuard {
     const requires = enclosed?.requires ?? NOTHING;
     const lacking = this.#missingCapabilityConflict(self, requires);
     if (lacking !== undefined) return conflict(lacking);
-    const source = this.#sourceOf(slot);
+    const source = this.#thread.view.custody.sourceOf(slot);
     if (this.#isTrustedWithAll(source, self)) return undefined;
     const guarded = guardedOf(behavior.guarded, AuthorizedMessage.contentOf(message));
     const token = enclosed?.token;
@@ -137,10 +128,10 @@ export class CapabilityGuard {
   granted(self: number, slot: number): readonly string[] {
     const { view, nowMs } = this.#thread;
     const { words, bytes } = view.custody;
-    const source = this.#sourceOf(slot);
-    const message = this.#payloadReader.decodeWhole(words, bytes, slot + SLOT_FRAME);
+    const source = this.#thread.view.custody.sourceOf(slot);
+    const message = this.#parts.payloadReader.decodeWhole(words, bytes, slot + SLOT_FRAME);
     if (this.#isTrustedWithAll(source, self)) {
-      const guarded = this.#cells.cellOf(self)?.behavior.guarded;
+      const guarded = this.#parts.cells.cellOf(self)?.behavior.guarded;
       return guardedOf(guarded, AuthorizedMessage.contentOf(message));
     }
     const token = message instanceof AuthorizedMessage ? message.token : undefined;
@@ -151,10 +142,6 @@ export class CapabilityGuard {
     return useFault(found, use) === undefined ? found.capabilities : NOTHING;
   }
 
-  #sourceOf(slot: number): number {
-    return this.#thread.view.custody.sourceOf(slot);
-  }
-
   /** Messages from outside come from the owner of the mesh, and an agent needs no token to send to itself. */
   #isTrustedWithAll(source: number, self: number): boolean {
     return source < 0 || source === self || source === this.#thread.view.topology.orchestrator;
@@ -163,7 +150,7 @@ export class CapabilityGuard {
   #missingCapabilityConflict(row: number, requires: readonly string[]): ConflictDetail | undefined {
     if (requires.length === 0) return undefined;
     const { view } = this.#thread;
-    const table = this.#capabilities;
+    const table = this.#parts.capabilities;
     const { registry } = view;
     const has = (name: string): boolean => hasCapability(registry, row, table.bitOf(name));
     if (requires.every(has)) return undefined;

@@ -1,3 +1,4 @@
+import { attempt } from "../../coordination/primitives/values.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { type Header, writeHeader } from "../../mailbox/header.ts";
@@ -36,12 +37,10 @@ const REFUSALS: Readonly<Record<number, string>> = {
   [DeadLetterCode.UNDECODABLE]: "the message could not be decoded",
 };
 
-type DeadLetterRouterHooks = Pick<Hooks, "cycle" | "journal">;
-
 /** The collaborators of {@link DeadLetterRouter}. */
 export interface DeadLetterRouterParts {
   readonly thread: ThreadContext;
-  readonly hooks: DeadLetterRouterHooks;
+  readonly hooks: Pick<Hooks, "cycle" | "journal">;
   readonly payloadReader: PayloadReader;
   readonly outbox: Outbox;
   readonly replyRouter: ReplyRouter;
@@ -50,10 +49,7 @@ export interface DeadLetterRouterParts {
 /** Counts undeliverable messages, routes them to main's dead letters and rejects their asks. */
 export class DeadLetterRouter implements DeadLetterSink {
   readonly #thread: ThreadContext;
-  readonly #hooks: DeadLetterRouterHooks;
-  readonly #payloadReader: PayloadReader;
-  readonly #outbox: Outbox;
-  readonly #replyRouter: ReplyRouter;
+  readonly #parts: DeadLetterRouterParts;
   /** Counts, by reason, of dead letters that could not be sent to main because the lane was full. */
   readonly #unlisted = new Map<number, number>();
   /** Frames of stored dead letters that wait for space on that lane: main must list every one of them. */
@@ -61,23 +57,20 @@ export class DeadLetterRouter implements DeadLetterSink {
   #waitingBytes = 0;
   #abandoned = 0;
 
-  constructor({ thread, hooks, payloadReader, outbox, replyRouter }: DeadLetterRouterParts) {
-    this.#thread = thread;
-    this.#hooks = hooks;
-    this.#payloadReader = payloadReader;
-    this.#outbox = outbox;
-    this.#replyRouter = replyRouter;
+  constructor(parts: DeadLetterRouterParts) {
+    this.#parts = parts;
+    this.#thread = parts.thread;
   }
 
   /** Dead-letters a message in custody, and rejects it if it is an ask. */
   deadLetter(slot: number, code: number): void {
     const { view, counters, trust } = this.#thread;
-    const { words, doubles, bytes } = view.custody;
+    const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
     if (code === DeadLetterCode.REVOKED) trust?.refusedRevoked();
     if (Frame.kind(words, at) === FrameKind.ASK) {
       if (code !== DeadLetterCode.EXPIRED)
-        this.#replyRouter.refuse(slot, FrameFlag.REFUSED, REFUSALS[code] ?? "it was refused");
+        this.#parts.replyRouter.refuse(slot, FrameFlag.REFUSED, REFUSALS[code] ?? "it was refused");
       // An ask from another node: main tracks it until it ends, and no answer will tell it, so request a receipt.
       else if (Frame.operation(doubles, at) >= GATEWAY_IDS)
         Frame.addFlags(words, at, FrameFlag.RECEIPT);
@@ -85,31 +78,26 @@ export class DeadLetterRouter implements DeadLetterSink {
     counters.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
     // A durable message that a shutdown cuts off stays in the journal for the next start.
     if (code === DeadLetterCode.MESH_STOPPING) Frame.clearFlags(words, at, FrameFlag.DURABLE);
-    const mark = this.#markOf(words, doubles, at, code);
-    this.#sendDeadLetter(words, doubles, bytes, at, code, mark !== undefined);
-    if (mark !== undefined) this.#hooks.journal?.deadIn(slot, mark);
-    this.#hooks.cycle.finish(slot, false);
+    const mark = this.#markOf(view.custody, at, code);
+    this.#sendDeadLetter(view.custody, at, code, mark !== undefined);
+    if (mark !== undefined) this.#parts.hooks.journal?.deadIn(slot, mark);
+    this.#parts.hooks.cycle.finish(slot, false);
   }
 
-  /**
-   * Dead-letters a message that never reached custody; its payload is in the codec's scratch buffer. `isJournaled` says
-   * that the journal has the message, or the turn that will send it again.
-   */
   deadLetterUnsent(header: Header, length: number, code: number, isJournaled = false): void {
     const { counters, codec } = this.#thread;
-    const words = new Int32Array(((FRAME_BYTES + length + 11) >>> 2) & ~1);
-    const doubles = new Float64Array(words.buffer);
-    const bytes = new Uint8Array(words.buffer);
-    writeHeader(words, doubles, 0, FRAME_BYTES + length, header);
-    if (length > 0) codec.copyTo({ words, bytes }, Frame.data(0), length);
+    const frame = entryMemory(new ArrayBuffer((FRAME_BYTES + length + 11) & ~7));
+    writeHeader(frame.words, frame.doubles, 0, FRAME_BYTES + length, header);
+    if (length > 0) codec.copyTo(frame, Frame.data(0), length);
     // No thread accepted it, so count it as sent and accepted here to keep the totals balanced.
     counters.counts[Count.SENT]++;
     counters.counts[Count.ACCEPTED]++;
     counters.counts[code === DeadLetterCode.EXPIRED ? Count.EXPIRED : Count.DEAD_LETTERED]++;
     const isLeftToNextStart = isJournaled && code === DeadLetterCode.MESH_STOPPING;
-    const mark = isLeftToNextStart ? undefined : this.#markOf(words, doubles, 0, code);
-    if (mark !== undefined) this.#hooks.journal?.dead(mark, isJournaled ? undefined : bytes);
-    this.#sendDeadLetter(words, doubles, bytes, 0, code, mark !== undefined);
+    const mark = isLeftToNextStart ? undefined : this.#markOf(frame, 0, code);
+    if (mark !== undefined)
+      this.#parts.hooks.journal?.dead(mark, isJournaled ? undefined : frame.bytes);
+    this.#sendDeadLetter(frame, 0, code, mark !== undefined);
     this.#thread.touch();
   }
 
@@ -122,18 +110,16 @@ export class DeadLetterRouter implements DeadLetterSink {
     const code = DeadLetterCode.MESH_STOPPING;
     const copy = this.#abandoned++ < MAX_LISTED_AT_STOP ? view.overflow.tryRead(ref) : undefined;
     if (copy === undefined) this.#unlisted.set(code, (this.#unlisted.get(code) ?? 0) + 1);
-    else this.#sendDeadLetter(copy.words, copy.doubles, copy.bytes, SLOT_FRAME, code, false);
+    else this.#sendDeadLetter(copy, SLOT_FRAME, code, false);
     counters.counts[Count.DEAD_LETTERED]++;
     view.overflow.end(ref, counters.cycle);
     this.#thread.touch();
   }
 
-  /** Stored dead letters that have not been sent to main yet. */
   get waiting(): number {
     return this.#waiting.length;
   }
 
-  /** Sends those to main while the lane has space. */
   retry(): void {
     const lane = this.#thread.view.lanes.bulkTo[0];
     let sent = 0;
@@ -149,13 +135,8 @@ export class DeadLetterRouter implements DeadLetterSink {
   }
 
   /** The mark that makes the journal keep a durable message as a dead letter; undefined for any other message. */
-  #markOf(
-    words: Int32Array,
-    doubles: Float64Array,
-    at: number,
-    code: number,
-  ): DeadMark | undefined {
-    const { journal } = this.#hooks;
+  #markOf({ words, doubles }: FrameMemory, at: number, code: number): DeadMark | undefined {
+    const { journal } = this.#parts.hooks;
     const { nowMs } = this.#thread;
     if (journal === undefined || !Frame.has(words, at, FrameFlag.DURABLE)) return undefined;
     const origin = Frame.operation(doubles, at);
@@ -168,9 +149,7 @@ export class DeadLetterRouter implements DeadLetterSink {
    * counted.
    */
   #sendDeadLetter(
-    words: Int32Array,
-    doubles: Float64Array,
-    bytes: Uint8Array,
+    { words, doubles, bytes }: FrameMemory,
     at: number,
     code: number,
     isStored: boolean,
@@ -205,12 +184,7 @@ export class DeadLetterRouter implements DeadLetterSink {
     };
     const lane = view.lanes.bulkTo[0];
     if (lane === undefined) {
-      let message: unknown;
-      try {
-        message = this.#payloadReader.decodeAt(words, bytes, at);
-      } catch {
-        message = undefined;
-      }
+      const message = attempt(() => this.#parts.payloadReader.decodeAt(words, bytes, at));
       const frame = copy();
       ports.sink?.onDeadLetter(frame.words, frame.doubles, 0, message);
       return;
@@ -222,7 +196,7 @@ export class DeadLetterRouter implements DeadLetterSink {
     } else if (isStored && this.#waitingBytes < MAX_WAITING_BYTES) {
       this.#waiting.push(copy().bytes.subarray(0, FRAME_BYTES + carried));
       this.#waitingBytes += FRAME_BYTES + carried;
-      this.#outbox.unsent.retrySoon();
+      this.#parts.outbox.unsent.retrySoon();
     } else {
       this.#unlisted.set(code, (this.#unlisted.get(code) ?? 0) + 1);
       return;

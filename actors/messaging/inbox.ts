@@ -20,7 +20,7 @@ import type { ThreadContext } from "../thread/context.ts";
 import type { ThreadView } from "../thread/memory.ts";
 import type { Aborts } from "./aborts.ts";
 import { childStampAt } from "./child-stamp.ts";
-import { ClosedMailboxes } from "./closed-mailboxes.ts";
+import { ClosedMailboxes, type ClosedMailboxesParts } from "./closed-mailboxes.ts";
 import type { DeadLetterRouter } from "./dead-letter-router.ts";
 import type { DepartureQueue } from "./gateway.ts";
 
@@ -33,13 +33,9 @@ const MAX_UNSAMPLED = 12;
 type InboxHooks = Pick<Hooks, "cycle" | "gateway" | "inbox" | "lifecycle" | "named" | "operations">;
 
 /** The collaborators of {@link Inbox}. */
-export interface InboxParts {
-  readonly thread: ThreadContext;
+export interface InboxParts extends ClosedMailboxesParts {
   readonly hooks: InboxHooks;
   readonly cells: CellTable;
-  readonly deduplicator: SendDeduplicator;
-  readonly overflow: MailboxOverflow;
-  readonly deadLetterRouter: DeadLetterRouter;
   readonly aborts: Aborts;
 }
 
@@ -58,23 +54,15 @@ export class Inbox implements LocalDelivery {
   #sampledCycle = 0;
   #unsampled = 0;
 
-  constructor({
-    thread,
-    hooks,
-    cells,
-    deduplicator,
-    overflow,
-    deadLetterRouter,
-    aborts,
-  }: InboxParts) {
-    this.#thread = thread;
-    this.#hooks = hooks;
-    this.#cells = cells;
-    this.#deduplicator = deduplicator;
-    this.overflow = overflow;
-    this.closed = new ClosedMailboxes({ thread, hooks, deduplicator, deadLetterRouter, overflow });
-    this.#deadLetterRouter = deadLetterRouter;
-    this.#aborts = aborts;
+  constructor(parts: InboxParts) {
+    this.#thread = parts.thread;
+    this.#hooks = parts.hooks;
+    this.#cells = parts.cells;
+    this.#deduplicator = parts.deduplicator;
+    this.overflow = parts.overflow;
+    this.closed = new ClosedMailboxes(parts);
+    this.#deadLetterRouter = parts.deadLetterRouter;
+    this.#aborts = parts.aborts;
   }
 
   /** Takes a message over from a lane. False leaves it there: it fits neither custody nor the overflow. */
@@ -164,7 +152,6 @@ export class Inbox implements LocalDelivery {
     return true;
   }
 
-  /** Counts and delivers a message that an agent of this thread has just put into custody. */
   acceptLocal(slot: number): void {
     const { view, counters } = this.#thread;
     view.custody.stamp(slot, SlotState.QUEUED, counters.cycle);
@@ -243,16 +230,11 @@ export class Inbox implements LocalDelivery {
     }
     const state = view.registry.state[agent];
     if (this.#expiresIfCancelled(slot)) return;
-    if (agent >= view.topology.spawnBase && isForEarlierChild(view, slot)) {
-      this.#deadLetterRouter.deadLetter(slot, lifecycle.stoppedCode);
-      return;
-    }
-    if (state === QUARANTINED) {
-      this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.QUARANTINED);
-      return;
-    }
-    if (state === STOPPED) {
-      this.#deadLetterRouter.deadLetter(slot, lifecycle.stoppedCode);
+    const hasEnded = agent >= view.topology.spawnBase && isForEarlierChild(view, slot);
+    if (hasEnded || state === STOPPED || state === QUARANTINED) {
+      const isStopped = hasEnded || state === STOPPED;
+      const code = isStopped ? lifecycle.stoppedCode : DeadLetterCode.QUARANTINED;
+      this.#deadLetterRouter.deadLetter(slot, code);
       return;
     }
     // A vacant place has no cell either. A topology agent that is about to start already has a mailbox.
@@ -270,12 +252,8 @@ export class Inbox implements LocalDelivery {
       !hasRoom(plan.bounds, mailboxes.depth[agent], mailboxes.heldBytes[agent], bytes);
     if (isOverLimit) {
       const policy = plan.bounds.overflow[priority];
-      if (policy === "drop-newest") {
-        this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.MAILBOX_FULL);
-        return;
-      }
-      if (policy === "drop-oldest") {
-        const oldest = this.#oldestDroppable(agent, priority);
+      if (policy === "drop-newest" || policy === "drop-oldest") {
+        const oldest = policy === "drop-oldest" ? this.#oldestDroppable(agent, priority) : EMPTY;
         if (oldest === EMPTY) {
           this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.MAILBOX_FULL);
           return;

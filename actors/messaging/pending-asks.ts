@@ -1,5 +1,6 @@
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
+import { grownTo } from "../../coordination/primitives/columns.ts";
 import type { AskTable } from "../hooks.ts";
 import type { TimerId, TimerTarget, TimerWheel } from "../thread/timer-wheel.ts";
 
@@ -210,16 +211,12 @@ export class PendingAsks implements AskTable, TimerTarget {
   }
 
   #grow(length: number): void {
-    const larger = <T extends Int32Array | Float64Array>(column: T, target: T): T => {
-      target.set(column);
-      return target;
-    };
-    this.#generation = larger(this.#generation, new Int32Array(length));
-    this.#timer = larger(this.#timer, new Float64Array(length));
-    this.#startedMs = larger(this.#startedMs, new Float64Array(length));
-    this.#deadlineMs = larger(this.#deadlineMs, new Float64Array(length));
-    this.#asker = larger(this.#asker, new Int32Array(length));
-    this.#edge = larger(this.#edge, new Int32Array(length));
-    this.#target = larger(this.#target, new Int32Array(length));
+    this.#generation = grownTo(this.#generation, length);
+    this.#timer = grownTo(this.#timer, length);
+    this.#startedMs = grownTo(this.#startedMs, length);
+    this.#deadlineMs = grownTo(this.#deadlineMs, length);
+    this.#asker = grownTo(this.#asker, length);
+    this.#edge = grownTo(this.#edge, length);
+    this.#target = grownTo(this.#target, length);
   }
 }

@@ -231,12 +231,12 @@ export class ReplyRouter implements AskEnd {
     const address = addressIn(this.#thread.view, agent);
     if ((flag & FrameFlag.FAILED) === 0) return new UndeliverableError(address, String(reason));
     if (typeof reason !== "object" || reason === null) return failureError(address, String(reason));
-    const { code, message } = reason as RefusalReason;
+    const refusal = reason as RefusalReason;
     return new RefusalError(
-      String(code),
-      String(message),
+      String(refusal.code),
+      String(refusal.message),
       address,
-      dataOf(reason as RefusalReason),
+      dataOf(refusal),
     );
   }
 

@@ -1,19 +1,14 @@
 import type { AskOptions, SendOptions, TellOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 
+const PRIORITIES: readonly unknown[] = [0, 1, 2, 3];
+
 /** Throws InvalidOptionError, naming the field, for an invalid priority or time. */
 export function checkSendOptions(options: AskOptions | SendOptions | undefined): void {
   if (options === undefined) return;
   const { priority } = options;
-  if (
-    priority !== undefined &&
-    priority !== 0 &&
-    priority !== 1 &&
-    priority !== 2 &&
-    priority !== 3
-  ) {
+  if (priority !== undefined && !PRIORITIES.includes(priority))
     throw new InvalidOptionError("priority", priority, "a whole number from 0 to 3");
-  }
   checkTime("ttlMs", options.ttlMs);
   if ("timeoutMs" in options) checkTime("timeoutMs", options.timeoutMs);
 }

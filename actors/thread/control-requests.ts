@@ -3,6 +3,7 @@
 import type { AccessRequest } from "../../api/named/kind-context.ts";
 import type { FailureClass } from "../../api/services/failure-api.ts";
 import type { RemoteClockReading } from "../../coordination/clocks/remote-clocks.ts";
+import type { IndexRange } from "../../coordination/topology/placement.ts";
 
 /** An ask whose caller has aborted it. Sender, number and time identify a message on every node (`origin-id.ts`). */
 export interface AbortRequest {
@@ -12,15 +13,12 @@ export interface AbortRequest {
 }
 
 /** Restart the agents [from, to). Copies of the stored states that it deletes or replaces are kept under `resetId`. */
-export type RestartRequest = {
-  readonly from: number;
-  readonly to: number;
+export type RestartRequest = IndexRange & {
   readonly resetId: string;
-  // Separate verbs: a node of an older release must reject these, not ignore an option and reset.
-} & (
-  | { readonly verb: "restart" | "restart-keeping-state" }
-  | { readonly verb: "undo-restart"; readonly restore: string }
-);
+} & ( // Separate verbs: a node of an older release must reject these, not ignore an option and reset.
+    | { readonly verb: "restart" | "restart-keeping-state" }
+    | { readonly verb: "undo-restart"; readonly restore: string }
+  );
 
 /** A context copied from a healthy agent for agents that have lost theirs. */
 export interface SharedContext {
@@ -30,9 +28,7 @@ export interface SharedContext {
 }
 
 /** Main's request to heal the agents [from, to) of one cluster that belong to one behavior module. */
-export interface HealRequest {
-  readonly from: number;
-  readonly to: number;
+export interface HealRequest extends IndexRange {
   readonly module: number;
   readonly shared?: SharedContext;
 }
@@ -50,19 +46,15 @@ export type SavedState = readonly [agent: number, snapshot: unknown];
 export type NamedRow = readonly [row: number, name: string];
 
 /** Moves agents to or from this node. */
-export interface MoveRequest {
+export interface MoveRequest extends IndexRange {
   readonly verb: "move-in" | "move-out";
-  readonly from: number;
-  readonly to: number;
   /** The states they start with: this thread's earlier ones, those of a cut, those handed off to it, or none. */
   readonly states: "own" | "cut" | "given" | "none";
 }
 
 /** Reads agents' current states. With `isLast`, another node continues from them, so the agents are halted first. */
-interface StatesRequest {
+interface StatesRequest extends IndexRange {
   readonly verb: "states";
-  readonly from: number;
-  readonly to: number;
   readonly isLast: boolean;
 }
 
@@ -164,13 +156,11 @@ export type Request =
   | { readonly verb: "join" | "leave"; readonly from: number; readonly to: number }
   | MoveRequest
   | StatesRequest
-  | {
+  | (IndexRange & {
       readonly verb: "adopt";
       readonly names?: readonly NamedRow[] | undefined;
-      readonly from: number;
-      readonly to: number;
       readonly states: readonly SavedState[];
-    }
+    })
   | { readonly verb: "withdraw"; readonly asks: readonly number[] }
   | { readonly verb: "kill" | "share-context" }
   | { readonly verb: "pause" | "resume"; readonly from: number; readonly to: number }

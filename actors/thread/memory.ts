@@ -172,6 +172,11 @@ export function createMemory(
     state.fill(VACANT_SLOT, from + startingClusters * agentsPerCluster, from + agentsPerSector);
   const roleTable = new SharedArrayBuffer(roleTableBytes(topology));
   new RoleTable(roleTable, topology).begin((sector) => threadOf[topology.coordinatorBase + sector]);
+  const agentsOf = Array.from({ length: threads }, (_, thread) => {
+    if (thread === 0) return 0;
+    const { from, to } = sectorsOfShard(topology.sectors, threads - 1, thread);
+    return (to - from) * agentsPerSector;
+  });
   return {
     control: new SharedArrayBuffer(threads * CONTROL_WORDS * 4),
     lanes: new SharedArrayBuffer(lanesBytes(threads, lanes)),
@@ -190,21 +195,12 @@ export function createMemory(
     roleTable,
     routes: new SharedArrayBuffer(routesBytes(topology)),
     reports: new SharedArrayBuffer(reportCountsBytes(topology)),
-    arrivals: Array.from({ length: threads }, (_, thread) => {
-      const agents = thread === 0 ? 0 : agentsOfShard(topology, threads, thread);
-      return new SharedArrayBuffer(agents === 0 ? 0 : predictorBytes({ agents, kind: predictor }));
-    }),
-    estimates: Array.from({ length: threads }, (_, thread) => {
-      const agents = thread === 0 ? 0 : agentsOfShard(topology, threads, thread);
-      return createEstimateMemory(agents, topology.named > 0);
-    }),
+    arrivals: agentsOf.map(
+      (agents) => new SharedArrayBuffer(agents && predictorBytes({ agents, kind: predictor })),
+    ),
+    estimates: agentsOf.map((agents) => createEstimateMemory(agents, topology.named > 0)),
     traces: Array.from({ length: threads }, () => new SharedArrayBuffer(TRACE_BYTES)),
   };
-}
-
-function agentsOfShard(topology: Topology, threads: number, thread: number): number {
-  const { from, to } = sectorsOfShard(topology.sectors, threads - 1, thread);
-  return (to - from) * topology.agentsPerSector;
 }
 
 /** Maximum concurrent asks per thread that deadlock detection tracks; further asks are not tracked. */

@@ -19,11 +19,6 @@ export class RemoteSystems {
     this.#registry = registry;
   }
 
-  /** See {@link RemoteClocks.observe}. */
-  exchanged(row: number, t0Ms: number, t1Ms: number, t2Ms: number, t3Ms: number): boolean {
-    return this.clocks.observe(row, t0Ms, t1Ms, t2Ms, t3Ms);
-  }
-
   /** Makes the next reported latency and processing time replace the row's. */
   resetTimes(row: number): void {
     this.#registry.flags[row] &= ~(FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED);

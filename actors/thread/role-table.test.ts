@@ -25,7 +25,7 @@ describe("roles", () => {
     expect(made.coordinator(0)).toEqual({ holder: 2, term: 2 });
     expect(made.promoteCoordinator(0, 2, 255)).toBe(3);
     expect(made.coordinator(0)).toEqual({ holder: 255, term: 3 });
-    expect(made.sectorTerm(1)).toBe(1);
+    expect(made.coordinator(1).term).toBe(1);
   });
 
   test("can be vacant, and are independent of each other", () => {
@@ -33,7 +33,7 @@ describe("roles", () => {
     expect(made.promoteLead(2, 1, VACANT)).toBe(2);
     expect(made.lead(2).holder).toBe(VACANT);
     expect(made.lead(1)).toEqual({ holder: 0, term: 1 });
-    expect(made.leadTerm(2)).toBe(2);
+    expect(made.lead(2).term).toBe(2);
     made.adopt(2, 3);
     expect([0, 1, 2, 3].map((cluster) => made.adopterOf(cluster))).toEqual([-1, -1, 3, -1]);
     made.adopt(2, -1);

@@ -62,16 +62,6 @@ export class RoleTable {
     return this.#read(this.#sectors + cluster);
   }
 
-  /** The term of a sector's coordinator, which distinguishes its reports from a predecessor's. */
-  sectorTerm(sector: number): number {
-    return Atomics.load(this.#words, sector) >>> HOLDER_BITS;
-  }
-
-  /** The term of a cluster's lead. */
-  leadTerm(cluster: number): number {
-    return Atomics.load(this.#words, this.#sectors + cluster) >>> HOLDER_BITS;
-  }
-
   /** Makes `thread` the sector's coordinator if the term is still `term`. Returns the new term, or 0 on a lost race. */
   promoteCoordinator(sector: number, term: number, thread: number): number {
     return this.#promote(sector, term, thread);

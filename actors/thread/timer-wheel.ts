@@ -1,3 +1,5 @@
+import { grownTo } from "../../coordination/primitives/columns.ts";
+
 /** What a timer calls when it is due. `data` is whatever was scheduled with it. */
 export interface TimerTarget {
   onTimer(data: number, nowMs: number): void;
@@ -266,16 +268,12 @@ export class TimerWheel {
 
   #grow(): void {
     const length = this.#next.length * 2;
-    const grown = <T extends Int32Array | Float64Array>(larger: T, column: T): T => {
-      larger.set(column);
-      return larger;
-    };
-    this.#next = grown(new Int32Array(length), this.#next);
-    this.#previous = grown(new Int32Array(length), this.#previous);
-    this.#dueMs = grown(new Float64Array(length), this.#dueMs);
-    this.#data = grown(new Float64Array(length), this.#data);
-    this.#generation = grown(new Int32Array(length), this.#generation);
-    this.#slots = grown(new Int32Array(length), this.#slots);
+    this.#next = grownTo(this.#next, length);
+    this.#previous = grownTo(this.#previous, length);
+    this.#dueMs = grownTo(this.#dueMs, length);
+    this.#data = grownTo(this.#data, length);
+    this.#generation = grownTo(this.#generation, length);
+    this.#slots = grownTo(this.#slots, length);
   }
 }
 

@@ -115,10 +115,7 @@ export class WaveGates {
     // Too late: the outcome was decided without this sector.
     if (state === GateState.FAILED || state === GateState.CANCELLED) return false;
     Atomics.or(this.#words, at + MAP + (sector >>> 5), 1 << (sector & 31));
-    if (this.confirmed(gate) < this.#words[at + THRESHOLD]) return false;
-    if (!this.#settle(at, GateState.OPEN)) return false;
-    this.#doubles[(at >>> 1) + OPENED_F64] = nowMs;
-    return true;
+    return this.confirmed(gate) >= this.#words[at + THRESHOLD] && this.open(gate, nowMs);
   }
 
   /** When the gate opened, ms of the mesh clock; 0 until then, or if it needed no confirmation. */

@@ -25,33 +25,10 @@ export interface RollbackParts {
 
 /** Makes the turn of an agent with `snapshot` all or nothing. */
 export class Rollback {
-  readonly #thread: ThreadContext;
-  readonly #hooks: Pick<Hooks, "operations">;
-  readonly #cells: CellTable;
-  readonly #checkpoints: Checkpoints;
-  readonly #outbox: Outbox;
-  readonly #replyRouter: ReplyRouter;
-  readonly #behaviorSwap: BehaviorSwap;
-  readonly #lifecycle: ActorLifecycle;
+  readonly #parts: RollbackParts;
 
-  constructor({
-    thread,
-    hooks,
-    cells,
-    checkpoints,
-    outbox,
-    replyRouter,
-    behaviorSwap,
-    lifecycle,
-  }: RollbackParts) {
-    this.#thread = thread;
-    this.#hooks = hooks;
-    this.#cells = cells;
-    this.#checkpoints = checkpoints;
-    this.#outbox = outbox;
-    this.#replyRouter = replyRouter;
-    this.#behaviorSwap = behaviorSwap;
-    this.#lifecycle = lifecycle;
+  constructor(parts: RollbackParts) {
+    this.#parts = parts;
   }
 
   /**
@@ -60,23 +37,23 @@ export class Rollback {
    * message.
    */
   rollBack(cell: AgentCell, endTurn: () => void): void {
-    this.#outbox.unsent.dropDurable(cell);
+    this.#parts.outbox.unsent.dropDurable(cell);
     const { more } = cell;
     const { effects, nextBehavior } = more;
     if (effects !== undefined) {
       cell.behavior = effects.behavior;
       more.timers?.endAfter(effects.lastTimer);
-      for (const child of this.#cells.childrenOf(cell.self))
-        if (effects.children.has(child)) this.#lifecycle.stopIndex(child, "stopped");
+      for (const child of this.#parts.cells.childrenOf(cell.self))
+        if (effects.children.has(child)) this.#parts.lifecycle.stopIndex(child, "stopped");
     }
     more.stopping = false;
     // A pending reload must convert the state that is rolled back to, not the one that is dropped.
     more.nextBehavior = undefined;
     endTurn();
-    if (!this.#checkpoints.isCurrent(cell)) this.#lifecycle.reloadState(cell);
+    if (!this.#parts.checkpoints.isCurrent(cell)) this.#parts.lifecycle.reloadState(cell);
     if (nextBehavior === undefined) return;
     more.nextBehavior = nextBehavior;
-    if (!cell.busy) this.#behaviorSwap.late(cell);
+    if (!cell.busy) this.#parts.behaviorSwap.late(cell);
   }
 
   /**
@@ -85,8 +62,8 @@ export class Rollback {
    * if none.
    */
   confirm(cell: AgentCell, returned: unknown): number {
-    const { view } = this.#thread;
-    const { operations } = this.#hooks;
+    const { view } = this.#parts.thread;
+    const { operations } = this.#parts.hooks;
     const { slot, more } = cell;
     let snapshot = 0;
     // A turn that has stashed its message neither answers nor saves.
@@ -99,11 +76,12 @@ export class Rollback {
           ? operations.respondentOf(slot, cell.self, result) >= 0
           : kind === FrameKind.ASK;
         if (isAnswered)
-          this.#replyRouter.copyOf(result.state === 1 ? result.value : result.conflict);
+          this.#parts.replyRouter.copyOf(result.state === 1 ? result.value : result.conflict);
       }
-      if (!isOperation || !operations.isReadOnly(slot)) snapshot = this.#checkpoints.prepare(cell);
+      if (!isOperation || !operations.isReadOnly(slot))
+        snapshot = this.#parts.checkpoints.prepare(cell);
     }
-    if (more.sends !== undefined) this.#outbox.unsent.flush(more.sends);
+    if (more.sends !== undefined) this.#parts.outbox.unsent.flush(more.sends);
     return snapshot;
   }
 }

@@ -478,7 +478,6 @@ export class TurnRunner implements TurnHooks {
     return cell.behavior.signal?.(cell.state, signal, cell.context);
   }
 
-  /** Queues an agent that has messages, if it can take a turn. */
   wake(agent: number): void {
     const { mailboxes, runQueue } = this.#thread;
     if (mailboxes.depth[agent] > 0 && !this.isBusy(agent)) runQueue.push(agent);

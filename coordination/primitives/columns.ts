@@ -73,3 +73,10 @@ function columnOffset(
 function columnBytes(type: ColumnType, rows: number): number {
   return Math.ceil((BYTES[type] * rows) / LINE_BYTES) * LINE_BYTES;
 }
+
+/** A longer copy of a column. */
+export function grownTo<T extends Int32Array | Float64Array>(column: T, length: number): T {
+  const larger = new (column.constructor as new (length: number) => T)(length);
+  larger.set(column);
+  return larger;
+}

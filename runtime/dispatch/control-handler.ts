@@ -40,25 +40,8 @@ export class ControlHandler {
 
   constructor(dispatcher: Dispatcher) {
     this.#dispatcher = dispatcher;
-    this.#repairHandler = new RepairHandler({
-      thread: dispatcher.thread,
-      cells: dispatcher.cells,
-      checkpoints: dispatcher.checkpoints,
-      replyRouter: dispatcher.replyRouter,
-      contextIntegrity: dispatcher.contextIntegrity,
-      lifecycle: dispatcher.lifecycle,
-      supervisionTree: dispatcher.supervisionTree,
-      roles: dispatcher.roles,
-    });
-    this.#restarts = new OperatorRestarts({
-      thread: dispatcher.thread,
-      hooks: dispatcher.hooks,
-      checkpoints: dispatcher.checkpoints,
-      contextIntegrity: dispatcher.contextIntegrity,
-      lifecycle: dispatcher.lifecycle,
-      supervisionTree: dispatcher.supervisionTree,
-      roles: dispatcher.roles,
-    });
+    this.#repairHandler = new RepairHandler(dispatcher);
+    this.#restarts = new OperatorRestarts(dispatcher);
   }
 
   onControl(ring: FrameMemory, word: number): void {

@@ -66,12 +66,10 @@ export class ConflictReporter implements ConflictSink {
     this.#parts = parts;
   }
 
-  /** Reports that the agent's turn for the message in `slot` ended in this conflict. */
   note(agent: number, slot: number, detail: ConflictDetail): void {
     this.#record(agent, this.#factsOf(agent, slot, detail), this.#messageOf(slot));
   }
 
-  /** Reports a message that was refused before it was sent; `agent` is its target. */
   unsent(
     agent: number,
     source: number,

@@ -1,18 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { serialize } from "node:v8";
-import type { ActorLifecycle } from "../../actors/actor-lifecycle.ts";
 import type { AgentCell } from "../../actors/cell.ts";
 import type { CellTable } from "../../actors/cell-table.ts";
-import type { Checkpoints } from "../../actors/checkpoints.ts";
-import type { ContextIntegrity } from "../../actors/context-integrity.ts";
 import type { ReplyRouter } from "../../actors/messaging/reply-router.ts";
 import { digestOf } from "../../actors/sending/shared-payloads.ts";
-import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { HealRequest, SharedContext } from "../../actors/thread/control-requests.ts";
 import { ACTIVE, isUp, QUARANTINED, VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import { clusterOf } from "../../coordination/topology/topology.ts";
-import type { Roles } from "../roles.ts";
-import type { SupervisionTree } from "../supervision-tree.ts";
+import type { OperatorRestartsParts } from "../operator-restarts.ts";
 
 /** Why no context can be shared: the agent has none right now, or its module does not support it. */
 export interface NoContext {
@@ -32,15 +27,9 @@ export interface Treated {
 type Places = Record<"restarted" | "replaced" | "informed" | "misinformed", number[]>;
 
 /** The collaborators of {@link RepairHandler}. */
-export interface RepairHandlerParts {
-  readonly thread: ThreadContext;
+export interface RepairHandlerParts extends OperatorRestartsParts {
   readonly cells: CellTable;
-  readonly checkpoints: Checkpoints;
   readonly replyRouter: ReplyRouter;
-  readonly contextIntegrity: ContextIntegrity;
-  readonly lifecycle: ActorLifecycle;
-  readonly supervisionTree: SupervisionTree;
-  readonly roles: Roles;
 }
 
 /** Repairs the agents of this thread that main names, and shares their contexts. */

@@ -36,7 +36,7 @@ async function halfDone(): Promise<TwoThreads & { gather: Gather; ends: string[]
 /** As main does when the first shard is lost: its sector passes to the second shard. */
 function promote({ main, shards }: TwoThreads): void {
   const { roleTable } = main.view;
-  expect(roleTable.promoteCoordinator(0, roleTable.sectorTerm(0), 2)).toBe(2);
+  expect(roleTable.promoteCoordinator(0, roleTable.coordinator(0).term, 2)).toBe(2);
   shards[1].backupCoordinator.assume(1);
 }
 
@@ -84,10 +84,14 @@ describe("a sector's progress as read by another thread", () => {
     const progress = new SectorProgress(words, new Float64Array(words.buffer), 0, 40);
     progress.note(3, 1, 5);
     progress.note(39, -1, 6);
-    expect(progress.asOf(5).tally(40)).toMatchObject({ ready: 1, conflict: 0, open: 39 });
-    expect(progress.asOf(6).tally(40)).toMatchObject({ ready: 1, conflict: 1, open: 38 });
+    const count = (cycle: number, trinary: number): number => {
+      const copy = progress.asOf(cycle);
+      return Array.from({ length: 40 }).filter((_, bit) => copy.trinary(bit) === trinary).length;
+    };
+    expect([1, -1, 0].map((trinary) => count(5, trinary))).toEqual([1, 0, 39]);
+    expect([1, -1, 0].map((trinary) => count(6, trinary))).toEqual([1, 1, 38]);
     progress.noteActed(3, 7);
-    expect(progress.asOf(6).tally(40)).toMatchObject({ acted: 0, conflict: 1 });
+    expect([progress.asOf(6).isHolding(3), count(6, -1)]).toEqual([true, 1]);
   });
 });
 

@@ -43,6 +43,7 @@ function damage({ main }: TwoThreads, gather: Gather): void {
 async function resolve({ threads, resends }: Sent, place: number): Promise<Finding> {
   const { agent, news } = threads.conflicts[place];
   const { detail, operationId = "" } = news;
+  const steps: { found: string }[] = [];
   const at = {
     record: {
       via: news.via,
@@ -58,12 +59,12 @@ async function resolve({ threads, resends }: Sent, place: number): Promise<Findi
     },
     agent,
     source: -1,
-    step() {},
+    step: (_position: number, found: string) => steps.push({ found }),
   } as unknown as Case;
   const finding = strategyHold(at);
   await null;
   threads.settle();
-  return finding;
+  return { ...(await finding), steps };
 }
 
 test("an unchanged payload is resent once, under the same id, to all agents that got it damaged", async () => {

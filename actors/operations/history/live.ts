@@ -27,10 +27,15 @@ import { FLAG_DEGRADED } from "../../../coordination/registry/registry.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { GroupLoads } from "../../inspection/group-loads.ts";
 import type { ThreadView } from "../../thread/memory.ts";
-import type { Gather, GatherEnd } from "../orchestrator/gather.ts";
+import {
+  bitsOf,
+  type Gather,
+  type GatherEnd,
+  type SectorShare,
+  strategyOf,
+} from "../orchestrator/gather.ts";
 import type { KpiRecorder } from "../orchestrator/kpi-recorder.ts";
 import type { GatherWatcher, ScatterGather } from "../orchestrator/scatter-gather.ts";
-import { strategyOf } from "../orchestrator/strategy.ts";
 import { momentsOf } from "./operation-timings.ts";
 
 /** Running operations that are listed at once. */
@@ -45,24 +50,17 @@ const NOT_UP = 255;
 const NOBODY = 254;
 const MARKS = 8;
 
-/** A bitmap of an operation's agents in one sector. Kept after the operation has ended. */
-interface Addressed {
-  readonly sector: number;
-  readonly map: Int32Array;
-}
-
 /** Implements `mesh.live`: reads the registry for visualizations, and keeps the results of recent operations. */
 export class LiveMesh implements Live, GatherWatcher {
+  endedCount = 0;
   readonly #view: ThreadView;
   readonly #gathers: ScatterGather;
   readonly #scores: KpiRecorder;
   readonly #clock: Clock;
   readonly #loads: GroupLoads;
-  readonly #running = new Map<number, Gather>();
   readonly #ended: EndedOperation[] = [];
-  #newest: readonly Addressed[] = [];
+  #newest: readonly Pick<SectorShare, "sector" | "map">[] = [];
   #newestOperation = 0;
-  #endedCount = 0;
 
   constructor(view: ThreadView, gathers: ScatterGather, scores: KpiRecorder, clock: Clock) {
     this.#view = view;
@@ -74,15 +72,13 @@ export class LiveMesh implements Live, GatherWatcher {
   }
 
   began(gather: Gather): void {
-    this.#running.set(gather.operation, gather);
     this.#newestOperation = gather.operation;
     // Keep only the bitmaps: the gather itself has a row for each agent.
     this.#newest = Array.from(gather.shares.values(), ({ sector, map }) => ({ sector, map }));
   }
 
   ended(gather: Gather, end: GatherEnd): void {
-    this.#running.delete(gather.operation);
-    this.#endedCount++;
+    this.endedCount++;
     if (this.#ended.length === MAX_ENDED) this.#ended.shift();
     this.#ended.push({
       ...this.#describe(gather, countsOf(gather)),
@@ -93,39 +89,24 @@ export class LiveMesh implements Live, GatherWatcher {
     });
   }
 
-  get endedCount(): number {
-    return this.#endedCount;
-  }
-
   cells(column: CellColumn, into: Uint8Array): void {
     const { registry, topology } = this.#view;
     const { agents } = topology;
     if (into.length < agents)
       throw new RangeError(`into: expected at least ${agents} bytes, got ${into.length}`);
-    switch (column) {
-      case "impedance":
-        this.#impedance(into);
-        break;
-      case "state":
-        for (let row = 0; row < agents; row++) {
-          const slow = (registry.flags[row] & FLAG_DEGRADED) !== 0;
-          const state = reportedState(registry, row);
-          into[row] = slow && state === ACTIVE ? DEGRADED : state;
-        }
-        break;
-      case "class":
-        into.set(registry.class.subarray(0, agents));
-        break;
-      case "operation":
-        this.#marks(into);
-        break;
-      default:
-        column satisfies never;
-    }
+    if (column === "impedance") this.#impedance(into);
+    else if (column === "operation") this.#marks(into);
+    else if (column === "class") into.set(registry.class.subarray(0, agents));
+    else if (column === "state")
+      for (let row = 0; row < agents; row++) {
+        const slow = (registry.flags[row] & FLAG_DEGRADED) !== 0;
+        const state = reportedState(registry, row);
+        into[row] = slow && state === ACTIVE ? DEGRADED : state;
+      }
   }
 
   operations(): readonly LiveOperation[] {
-    const newest = [...this.#running.values()].reverse().slice(0, MAX_LIVE);
+    const newest = this.#gathers.all.reverse().slice(0, MAX_LIVE);
     return newest.map((gather) => this.#describe(gather));
   }
 
@@ -136,7 +117,7 @@ export class LiveMesh implements Live, GatherWatcher {
         const addressed = shares.get(sector)?.map;
         return addressed?.some((word, at) => (word & map[at]) !== 0) === true;
       });
-    const found = [...this.#running.values()].reverse().filter(takesPart);
+    const found = this.#gathers.all.reverse().filter(takesPart);
     const newest = found.slice(0, MAX_LIVE).map((gather) => this.#describe(gather));
     return { count: found.length, newest };
   }
@@ -166,12 +147,11 @@ export class LiveMesh implements Live, GatherWatcher {
   #marks(into: Uint8Array): void {
     const { registry, topology } = this.#view;
     into.fill(0, 0, topology.agents);
-    for (const { sector, map } of this.#newest) {
-      const from = sector * topology.agentsPerSector;
-      for (let bit = 0; bit < topology.agentsPerSector; bit++)
-        if ((map[bit >>> 5] & (1 << (bit & 31))) !== 0)
-          into[from + bit] = markIn(registry.mark[from + bit], this.#newestOperation);
-    }
+    for (const { sector, map } of this.#newest)
+      for (const bit of bitsOf(map)) {
+        const agent = sector * topology.agentsPerSector + bit;
+        into[agent] = markIn(registry.mark[agent], this.#newestOperation);
+      }
   }
 
   #describe(gather: Gather, agents: OperationCounts = this.#countMarks(gather)): LiveOperation {
@@ -207,11 +187,7 @@ export class LiveMesh implements Live, GatherWatcher {
   }
 
   /** The sectors and clusters (`reached`) in which an agent has the operation's mark, and the clusters addressed. */
-  #reach(gather: Gather): {
-    readonly sectors: number;
-    readonly expected: number;
-    readonly reached: number;
-  } {
+  #reach(gather: Gather): Record<"sectors" | "expected" | "reached", number> {
     const { registry, topology } = this.#view;
     const { agentsPerCluster, agentsPerSector } = topology;
     let sectors = 0;

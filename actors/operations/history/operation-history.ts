@@ -4,10 +4,9 @@ import type { EndedOperation } from "../../../api/services/live-api.ts";
 import type { OperationTrace, OperationTraceOptions } from "../../../api/services/trace-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import type { ThreadView } from "../../thread/memory.ts";
-import type { Gather, GatherEnd } from "../orchestrator/gather.ts";
+import { type Gather, type GatherEnd, strategyOf } from "../orchestrator/gather.ts";
 import type { GatherWatcher, ScatterGather } from "../orchestrator/scatter-gather.ts";
 import { selectRange } from "../orchestrator/selection.ts";
-import { strategyOf } from "../orchestrator/strategy.ts";
 import { type ShareRecord, slowestPaths, type TierRecord, tiersOf } from "./operation-tiers.ts";
 
 /** Ended operations that are kept. */

@@ -49,17 +49,14 @@ export class OperationSpans implements GatherWatcher {
     if (context === undefined || telemetry === undefined) return;
     this.#running.delete(gather.operation);
     const { operation, plan, shares } = gather;
-    const { createdMs, arrivalMs } = plan;
+    const { createdMs, arrivalMs, call } = plan;
     const record = { operation, createdMs, arrivalMs, shares: [...shares.values()] };
     const describe = (address: string): Attributes | undefined =>
-      plan.call && {
+      call && {
         ...this.#spans.attributesOf(indexOfAddress(this.#topology, address)),
-        "mesh.action": plan.call.action,
+        "mesh.action": call.action,
       };
-    new TierSpans(telemetry, { ...record, marks: undefined }, this.#topology, describe).add(
-      context,
-      end,
-    );
+    new TierSpans(telemetry, record, this.#topology, describe).add(context, end);
   }
 }
 
@@ -103,13 +100,8 @@ class TierSpans {
     const known = this.#sectors.get(hop.address);
     if (known !== undefined) return known;
     const { takenMs = this.#record.createdMs, plannedMs, reportedMs, arrivedMs } = hop;
-    const tier = this.#open(
-      "mesh sector",
-      attributesOf(hop),
-      takenMs,
-      parent,
-      arrivedMs ?? takenMs,
-    );
+    const endMs = arrivedMs ?? takenMs;
+    const tier = this.#open("mesh sector", attributesOf(hop), takenMs, parent, endMs);
     this.#telemetry.event(tier.span, "leads have their parts", plannedMs);
     this.#telemetry.event(tier.span, "reported", reportedMs);
     if (arrivedMs === undefined) this.#telemetry.failed(tier.span, `no final report: ${end}`);

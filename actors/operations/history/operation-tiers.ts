@@ -12,6 +12,8 @@ import type {
   PathOutcome,
   SectorHop,
 } from "../../../api/services/trace-api.ts";
+import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
+import { firstAfter } from "../../../coordination/primitives/quantile.ts";
 import {
   MARK_ACTED,
   MARK_CONFLICT,
@@ -24,8 +26,12 @@ import {
   markIn,
   type OperationMark,
 } from "../../../coordination/registry/operation-mark.ts";
-import { addressOf } from "../../../coordination/topology/address.ts";
-import { coordinatorOf, leadOf, type Topology } from "../../../coordination/topology/topology.ts";
+import {
+  addressOf,
+  clusterAddress,
+  sectorAddress,
+} from "../../../coordination/topology/address.ts";
+import { clusterOf, type Topology } from "../../../coordination/topology/topology.ts";
 import {
   ROW_ACT_ERROR,
   ROW_LEAD,
@@ -34,6 +40,7 @@ import {
   rowFloats,
 } from "../../../mailbox/operation-frame.ts";
 import { bitsOf, type SectorShare } from "../orchestrator/gather.ts";
+import type { AgentRange } from "../orchestrator/selection.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 
 /** The fields of a sector's share that a trace needs. */
@@ -51,19 +58,13 @@ export interface TierRecord {
   readonly arrivalMs: number;
   readonly shares: readonly ShareRecord[];
   /** The registry's current per-agent marks; undefined for an ended operation, where only reports count. */
-  readonly marks: Uint8Array | undefined;
+  readonly marks?: Uint8Array | undefined;
 }
 
 /** A sector's hop with its clusters' hops. */
 export interface SectorTier {
   readonly hop: SectorHop;
   readonly clusters: readonly ClusterHop[];
-}
-
-/** Restricts a trace to the agents [from, to). */
-export interface AgentSpan {
-  readonly from: number;
-  readonly to: number;
 }
 
 /** An agent's raw times, before they are converted to an `AgentPath`. */
@@ -95,28 +96,19 @@ export function tiersOf(record: TierRecord, topology: Topology): SectorTier[] {
 }
 
 function tierOf(record: TierRecord, share: ShareRecord, topology: Topology): SectorTier {
-  const clusters: ClusterHop[] = [];
+  const folds = new Map<number, Fold>();
   const sector = new Fold();
-  let cluster = -1;
-  let fold = new Fold();
-  const close = (): void => {
-    if (cluster < 0) return;
-    clusters.push({ address: addressOf(topology, leadOf(topology, cluster)), ...fold.counts() });
-    sector.join(fold);
-  };
   for (const times of timesOf(record, share, topology)) {
-    const own = Math.floor(times.agent / topology.agentsPerCluster);
-    if (own !== cluster) {
-      close();
-      cluster = own;
-      fold = new Fold();
-    }
-    fold.add(times);
+    sector.add(times);
+    getOrCreate(folds, clusterOf(topology, times.agent), () => new Fold()).add(times);
   }
-  close();
+  const clusters = Array.from(folds, ([cluster, fold]) => ({
+    address: clusterAddress(topology, cluster),
+    ...fold.counts(),
+  }));
   const { takenMs, plannedMs, reportedMs, arrivedMs } = share;
   const hop: SectorHop = {
-    address: addressOf(topology, coordinatorOf(topology, share.sector)),
+    address: sectorAddress(share.sector),
     ...sector.counts(),
     ...(takenMs > 0 && { takenMs }),
     ...(plannedMs > 0 && { plannedMs }),
@@ -142,14 +134,6 @@ class Fold {
     if (actedMs > this.#actedMs) this.#actedMs = actedMs;
   }
 
-  join(other: Fold): void {
-    this.#agents += other.#agents;
-    this.#ready += other.#ready;
-    this.#sentMs = Math.min(this.#sentMs, other.#sentMs);
-    this.#foldedMs = Math.max(this.#foldedMs, other.#foldedMs);
-    this.#actedMs = Math.max(this.#actedMs, other.#actedMs);
-  }
-
   counts(): Omit<ClusterHop, "address"> {
     return {
       agents: this.#agents,
@@ -166,10 +150,11 @@ export function slowestPaths(
   record: TierRecord,
   tiers: readonly SectorTier[],
   topology: Topology,
-  spans: readonly AgentSpan[] | undefined,
+  spans: readonly AgentRange[] | undefined,
   limit: number,
 ): { readonly paths: readonly AgentPath[]; readonly total: number } {
-  const slowest = new Slowest(limit);
+  // In descending order; ties keep the order of the agents.
+  const slowest: AgentTimes[] = [];
   let total = 0;
   for (const share of record.shares) {
     const first = share.sector * topology.agentsPerSector;
@@ -179,11 +164,15 @@ export function slowestPaths(
       const { agent } = times;
       if (spans?.every(({ from, to }) => agent < from || agent >= to)) continue;
       total++;
-      slowest.offer(slownessOf(times), times);
+      const slowness = slownessOf(times);
+      if (slowest.length === limit && slowness <= slownessOf(slowest[limit - 1])) continue;
+      const place = firstAfter(slowest, (other) => slownessOf(other) < slowness);
+      slowest.splice(place, 0, times);
+      if (slowest.length > limit) slowest.pop();
     }
   }
   const tierBySector = new Map(tiers.map((tier, i) => [record.shares[i].sector, tier]));
-  const paths = slowest.all().map((times) => {
+  const paths = slowest.map((times) => {
     const tier = tierBySector.get(times.share.sector) as SectorTier;
     return pathOf(times, tier, topology);
   });
@@ -192,8 +181,7 @@ export function slowestPaths(
 
 function pathOf(times: AgentTimes, tier: SectorTier, topology: Topology): AgentPath {
   const { agent, mark, plannedMs, sentMs, readyMs, actedMs } = times;
-  const cluster = Math.floor(agent / topology.agentsPerCluster);
-  const lead = addressOf(topology, leadOf(topology, cluster));
+  const lead = clusterAddress(topology, clusterOf(topology, agent));
   return {
     address: addressOf(topology, agent),
     outcome: OUTCOMES[mark],
@@ -214,20 +202,9 @@ function known<Name extends string>(name: Name, ms: number): { [name in Name]?: 
 const FAILED_SLOWNESS = 1e300;
 
 function slownessOf({ mark, readyMs }: AgentTimes): number {
-  switch (mark) {
-    case MARK_NONE:
-    case MARK_SENT:
-    case MARK_PLANNED:
-      return Number.POSITIVE_INFINITY;
-    case MARK_FAILED:
-      return FAILED_SLOWNESS;
-    case MARK_SKIPPED:
-      return -1;
-    case MARK_READY:
-    case MARK_ACTED:
-    case MARK_CONFLICT:
-      return Number.isNaN(readyMs) ? 0 : readyMs;
-  }
+  if (mark === MARK_NONE || mark === MARK_SENT || mark === MARK_PLANNED) return Infinity;
+  if (mark === MARK_FAILED) return FAILED_SLOWNESS;
+  return mark === MARK_SKIPPED ? -1 : readyMs || 0;
 }
 
 /** Each agent's times from the share's rows and bitmaps, in index order. */
@@ -277,36 +254,4 @@ function markOf(record: TierRecord, share: ShareRecord, bit: number, agent: numb
   if (has(ProgressMap.DONE)) return MARK_READY;
   if (record.marks === undefined || share.arrivedMs > 0) return MARK_SENT;
   return markIn(record.marks[agent], record.operation) as OperationMark;
-}
-
-/** Keeps the `limit` entries with the largest keys, in descending order; ties keep their insertion order. */
-class Slowest {
-  readonly #limit: number;
-  readonly #keys: number[] = [];
-  readonly #times: AgentTimes[] = [];
-
-  constructor(limit: number) {
-    this.#limit = limit;
-  }
-
-  offer(key: number, times: AgentTimes): void {
-    const keys = this.#keys;
-    if (keys.length === this.#limit && !(key > keys[keys.length - 1])) return;
-    let low = 0;
-    let high = keys.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (keys[middle] >= key) low = middle + 1;
-      else high = middle;
-    }
-    keys.splice(low, 0, key);
-    this.#times.splice(low, 0, times);
-    if (keys.length <= this.#limit) return;
-    keys.pop();
-    this.#times.pop();
-  }
-
-  all(): readonly AgentTimes[] {
-    return this.#times;
-  }
 }

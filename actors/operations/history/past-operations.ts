@@ -59,30 +59,9 @@ export class PastOperations implements GatherWatcher {
   }
 }
 
-function entryOf({
-  id,
-  verb,
-  strategy,
-  createdMs,
-  arrivalMs,
-  endedMs,
-  end,
-  agents,
-}: EndedOperation): OperationEntry {
-  const { selected, ready, acted, conflict, failed, skipped } = agents;
-  return {
-    operationId: id,
-    verb,
-    strategy,
-    createdMs,
-    ...(arrivalMs !== undefined && arrivalMs > 0 && { arrivalMs }),
-    endedMs,
-    end,
-    selected,
-    ready,
-    acted,
-    conflict,
-    failed,
-    skipped,
-  };
+function entryOf(operation: EndedOperation): OperationEntry {
+  const { id, verb, strategy, createdMs, arrivalMs = 0, endedMs, end, agents } = operation;
+  const { planned: _, sent: __, ...counts } = agents;
+  const times = { createdMs, ...(arrivalMs > 0 && { arrivalMs }), endedMs };
+  return { operationId: id, verb, strategy, ...times, end, ...counts };
 }

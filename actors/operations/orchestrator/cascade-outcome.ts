@@ -24,12 +24,11 @@ export function cascadeOutcome(
   strategy: CascadeStrategy,
   ended: readonly Ended[],
   phases: readonly CascadePhase[],
-  people: Promise<GatherResult> | undefined,
-  topology: Topology,
+  people?: Promise<GatherResult>,
   unphased: readonly Skip[] = [],
 ): CascadeResult {
   const whole = phases.length === 0 ? ended[0].outcome : wholeOf(ended, unphased);
-  const tiers = ended.map((one) => tiersOf(one, topology));
+  const tiers = ended.map(tiersOf);
   const { addressed, ready, conflict, elapsedMs } = whole;
   return withOwn(whole, {
     status: ended.some(({ end }) => end === "gate-failed") ? "FAILED_AT_SECTOR" : whole.status,
@@ -130,19 +129,21 @@ async function resumeOpen(
   return wholeOf(conclude(again), unphased, blocked);
 }
 
-interface Tiers {
-  readonly sectors: TierReceipt;
-  readonly clusters: TierReceipt;
-}
-
-function tiersOf({ gather, end, sectors, startedMs, endedMs }: Ended, topology: Topology): Tiers {
+function tiersOf({
+  gather,
+  end,
+  sectors,
+  startedMs,
+  endedMs,
+  facts,
+}: Ended): Pick<CascadeResult, "sectors" | "clusters"> {
   const elapsedMs = (atMs: number): number => (atMs > 0 ? atMs : endedMs) - startedMs;
   let expected = 0;
   let reached = 0;
   let reporting = 0;
   let plannedMs = 0;
   for (const share of gather.shares.values()) {
-    expected += clustersOf(share, topology);
+    expected += clustersOf(share, facts.topology);
     reached += share.clusters;
     if (share.plannedMs === 0) continue;
     reporting++;
@@ -171,13 +172,9 @@ function clustersOf(share: SectorShare, topology: Topology): number {
 
 /** Combines phases: the highest counts of any phase, and the total time. */
 function furthest(receipts: readonly TierReceipt[]): TierReceipt {
-  let expected = 0;
-  let reached = 0;
-  let elapsedMs = 0;
-  for (const receipt of receipts) {
-    expected = Math.max(expected, receipt.expected);
-    reached = Math.max(reached, receipt.reached);
-    elapsedMs += receipt.elapsedMs;
-  }
-  return { expected, reached, elapsedMs };
+  return {
+    expected: Math.max(0, ...receipts.map(({ expected }) => expected)),
+    reached: Math.max(0, ...receipts.map(({ reached }) => reached)),
+    elapsedMs: receipts.reduce((sum, { elapsedMs }) => sum + elapsedMs, 0),
+  };
 }

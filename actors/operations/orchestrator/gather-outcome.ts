@@ -22,8 +22,8 @@ import {
   ROW_RELEASE_ERROR,
   rowFloats,
 } from "../../../mailbox/operation-frame.ts";
-import { hexOf } from "../../sending/shared-payloads.ts";
 import { type AddressView, addressIn } from "../../thread/addresses.ts";
+import { meshMessageOf } from "../sector/operation-envelope.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import { quantiles, summarizeErrors } from "./error-summary.ts";
 import type { Gather, GatherCounts, SectorShare } from "./gather.ts";
@@ -118,13 +118,21 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
         conflicts.map(({ agent, detail }) => ({ address: addressOf(topology, agent), detail })),
       );
     },
-    plan: () =>
-      joined(
-        plansOf(gathers, topology, skips),
-        leftOut.map((skip) => skipPlan(skip, topology)),
-      ),
-    outcomes: () =>
-      joined(outcomesOf(gathers, topology, skips), leftOutOutcomes(leftOut, topology)),
+    *plan() {
+      yield* plansOf(gathers, topology, skips);
+      for (const skip of leftOut) yield skipPlan(skip, topology);
+    },
+    *outcomes() {
+      yield* outcomesOf(gathers, topology, skips);
+      for (const { agent, reason } of leftOut)
+        yield {
+          address: addressOf(topology, agent),
+          state: 0,
+          skipped: true,
+          reason,
+          failed: false,
+        };
+    },
     resume: (options) => facts.resume(options),
   };
 }
@@ -307,49 +315,20 @@ function* outcomesOf(
   }
 }
 
-function* joined<T>(first: Iterable<T>, second: Iterable<T>): Iterable<T> {
-  yield* first;
-  yield* second;
-}
-
-function* leftOutOutcomes(skips: readonly Skip[], topology: Topology): Iterable<AgentOutcome> {
-  for (const { agent, reason } of skips)
-    yield { address: addressOf(topology, agent), state: 0, skipped: true, reason, failed: false };
-}
-
 function makeMessage(
   gathers: readonly Gather[],
   { topology, skips, wallOffsetMs }: OutcomeFacts,
 ): MeshMessage {
   const [{ plan, digest }] = gathers;
-  const { facts } = plan;
-  const compensationApplied: Record<string, Compensation> = {};
+  const compensations: Record<string, Compensation> = {};
   for (const entry of plansOf(gathers, topology, skips)) {
     if (entry.status === "SKIP") continue;
     const { address, leadTimeMs, expectedProcessingMs, confidence } = entry;
-    compensationApplied[address] = { leadTimeMs, expectedProcessingMs, confidence };
+    compensations[address] = { leadTimeMs, expectedProcessingMs, confidence };
   }
-  return Object.freeze({
-    messageId: facts.messageId,
-    correlationId: facts.correlationId,
-    causationId: facts.causationId,
-    sourceAgentId: "orchestrator",
-    targetAgentIds: Array.from(agentsOf(gathers, topology), ({ address }) => address),
-    routingStrategy: facts.strategy,
-    createdAt: new Date(plan.createdMs + wallOffsetMs).toISOString(),
-    ...(plan.arrivalMs > 0 && {
-      targetArrivalTime: new Date(plan.arrivalMs + wallOffsetMs).toISOString(),
-    }),
-    ttlMs: facts.ttlMs,
-    priority: plan.priority as MeshMessage["priority"],
-    payloadWeight: facts.payloadWeight,
-    requiresCapabilities: facts.requiresCapabilities,
-    compensationApplied,
-    verb: facts.verb,
-    payload: plan.payload,
-    payloadHash: hexOf(digest),
-    trinaryExpectation: facts.trinaryExpectation,
-  });
+  const targets = Array.from(agentsOf(gathers, topology), ({ address }) => address);
+  const { facts, payload } = plan;
+  return meshMessageOf(facts, plan, { targets, compensations, payload, digest, wallOffsetMs });
 }
 
 /** The progress of an operation, for `onProgress`. */

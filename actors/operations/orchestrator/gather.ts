@@ -1,6 +1,7 @@
 import type { SentRefusal } from "../../../api/actor/refusal.ts";
 import type { ConflictDetail, Trinary } from "../../../api/actor/result.ts";
 import type { SkipCounts, SkipReason } from "../../../api/mesh/operation-api.ts";
+import type { LiveOperation } from "../../../api/services/live-api.ts";
 import { mapWords, popCount } from "../../../coordination/primitives/bitmap.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
 import {
@@ -20,7 +21,7 @@ import {
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import type { OperationFacts } from "../../sending/shared-payloads.ts";
 import type { SectorOperation } from "../sector/sector-operation.ts";
-import { PROGRESS_MAPS, ProgressMap, type Tally } from "../sector/sector-progress.ts";
+import { PROGRESS_MAPS, ProgressMap } from "../sector/sector-progress.ts";
 import type { AgentValues } from "./agent-values.ts";
 import type { DatedTime } from "./operation-times.ts";
 
@@ -239,7 +240,16 @@ export function* bitsOf(map: Int32Array): Iterable<number> {
 }
 
 /** Counts over all agents selected. */
-export type GatherCounts = Omit<Tally, "open">;
+export interface GatherCounts {
+  ready: number;
+  conflict: number;
+  /** The handler threw, so there is no answer. */
+  failed: number;
+  /** Not sent the message because they could not be READY in time. */
+  skipped: number;
+  /** READY, and acted. */
+  acted: number;
+}
 
 /** Why a gather has ended. */
 export type GatherEnd = "reported" | "timeout" | "gate-failed" | "aborted" | "mesh-stopped";
@@ -289,7 +299,6 @@ export class Gather {
     for (const share of shares.values()) {
       selected += share.selected;
       this.#count(share, 1);
-      if (share.final) this.finals++;
     }
     this.selected = selected;
     this.leftOut = Object.values(plan.leftOut ?? {}).reduce((sum, count) => sum + count, 0);
@@ -319,11 +328,7 @@ export class Gather {
   report(sector: number, ring: FrameMemory, word: number, nowMs: number): boolean {
     const share = this.shares.get(sector);
     if (share === undefined) return false;
-    const { final } = share;
-    this.#count(share, -1);
-    share.read(ring, word, this.plan.arrivalMs > 0, nowMs);
-    this.#count(share, 1);
-    if (share.final && !final) this.finals++;
+    this.#update(share, () => share.read(ring, word, this.plan.arrivalMs > 0, nowMs));
     return true;
   }
 
@@ -331,20 +336,16 @@ export class Gather {
   mergeProgress(sector: number, maps: Int32Array, final: boolean): void {
     const share = this.shares.get(sector);
     if (share === undefined || share.final) return;
-    this.#count(share, -1);
-    share.learn(maps);
-    share.final = final;
-    this.#count(share, 1);
-    if (final) this.finals++;
+    this.#update(share, () => {
+      share.learn(maps);
+      share.final = final;
+    });
   }
 
   /** Counts the progress in custody of a sector whose final report will not arrive in time. */
   hedge(part: SectorOperation): void {
     const share = this.shares.get(part.sector);
-    if (share === undefined || share.final) return;
-    this.#count(share, -1);
-    share.hedge(part);
-    this.#count(share, 1);
+    if (share?.final === false) this.#update(share, () => share.hedge(part));
   }
 
   /** At the timeout, marks as late each agent that was READY, `has` an action, and is not known to have acted. */
@@ -353,16 +354,24 @@ export class Gather {
     for (const share of this.shares.values()) {
       if (share.final) continue;
       const from = share.sector * share.agents;
-      this.#count(share, -1);
-      for (const bit of share.bits())
-        if (share.stateOf(bit) === 1 && !share.has(ProgressMap.ACTED, bit) && has(from + bit))
-          share.leaveOut(bit);
-      this.#count(share, 1);
+      this.#update(share, () => {
+        for (const bit of share.bits())
+          if (share.stateOf(bit) === 1 && !share.has(ProgressMap.ACTED, bit) && has(from + bit))
+            share.leaveOut(bit);
+      });
     }
+  }
+
+  /** Changes a share, and with it the totals. */
+  #update(share: SectorShare, change: () => void): void {
+    this.#count(share, -1);
+    change();
+    this.#count(share, 1);
   }
 
   #count(share: SectorShare, sign: number): void {
     const { counts } = this;
+    if (share.final) this.finals += sign;
     const conflict = share.count(ProgressMap.CONFLICT);
     const failed = share.count(ProgressMap.FAILED);
     counts.conflict += sign * conflict;
@@ -384,4 +393,10 @@ export class Gather {
     } else if (this.conflicts.length < MAX_CONFLICTS)
       this.conflicts.push({ agent, detail: value as ConflictDetail });
   }
+}
+
+/** The name of the strategy by which an operation is distributed. */
+export function strategyOf({ flags, facts }: GatherPlan): LiveOperation["strategy"] {
+  if ((flags & OperationFlag.WAVE) !== 0) return "wave";
+  return facts.strategy === "broadcast" ? "broadcast" : "scatter-gather";
 }

@@ -13,6 +13,9 @@ const SAMPLES = 60;
 /** An arrival within this time of T counts as accurate, ms. */
 const CLOSE_MS = 50;
 
+const NO_TIMED = { timed: 0, hits: 0, within50: 0 };
+const NO_COUNTS = { skipped: 0, addressed: 0, ready: 0, conflict: 0, transit: 0, ...NO_TIMED };
+
 /** Records a finished operation that has neither a T nor a quorum. */
 export type ScoreAnswers = (
   kind: "broadcast" | "ask" | "delegate",
@@ -43,16 +46,7 @@ export class KpiRecorder {
    * selected and are in none of them.
    */
   operation(kind: OperationKind, attempts: readonly Ended[], othersSkipped = 0): void {
-    const sum = {
-      skipped: othersSkipped,
-      addressed: 0,
-      ready: 0,
-      conflict: 0,
-      transit: 0,
-      timed: 0,
-      hits: 0,
-      within50: 0,
-    };
+    const sum = { ...NO_COUNTS, skipped: othersSkipped };
     const errors: number[] = [];
     let elapsedMs = 0;
     let quorumMs: number | undefined = 0;
@@ -85,20 +79,10 @@ export class KpiRecorder {
     endedMs: number,
     elapsedMs: number,
   ): void {
-    this.#stats.addOperation({
-      endedMs,
-      kind,
-      achieved: ready === addressed,
-      addressed,
-      ready,
-      conflict,
-      transit: addressed - ready - conflict,
-      skipped,
-      timed: 0,
-      hits: 0,
-      within50: 0,
-      elapsedMs,
-    });
+    const transit = addressed - ready - conflict;
+    const counts = { addressed, ready, conflict, transit, skipped, ...NO_TIMED };
+    const achieved = ready === addressed;
+    this.#stats.addOperation({ endedMs, kind, achieved, ...counts, elapsedMs });
   }
 
   /** Records that a worker with its sectors, or another `scope`, recovered after `ms`. */

@@ -5,6 +5,7 @@ import type { BroadcastOptions } from "../../../api/mesh/mesh-api.ts";
 import type { ResumeOptions } from "../../../api/mesh/operation-api.ts";
 import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
 import type { ArrivalTime } from "../../../coordination/planning/arrival-time.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import type { Gather, GatherPlan } from "./gather.ts";
 import type { JournaledOperation } from "./operation-journal.ts";
@@ -60,16 +61,10 @@ export function attemptOf(
     arrivalMs > nowMs
       ? { kind: "time", atMs: arrivalMs, ...(isDate && { wallOffsetMs }) }
       : { kind: "now" };
+  // The deadline of a date moves with it, unless it came from a limit.
+  const movesWithT = isDate && at.kind === "time" && deadlineMs >= arrivalMs + windowMs;
   return {
-    // The deadline of a date moves with it, unless it came from a limit.
-    plan: {
-      ...plan,
-      at,
-      ttlMs:
-        isDate && at.kind === "time" && deadlineMs >= arrivalMs + windowMs
-          ? Number.POSITIVE_INFINITY
-          : leftMs,
-    },
+    plan: { ...plan, at, ttlMs: movesWithT ? Number.POSITIVE_INFINITY : leftMs },
     settings: planGather({ windowMs }, 0.95, leftMs),
     agents,
     shut: new Int32Array(0),
@@ -90,18 +85,12 @@ export function broadcastAttempt(
 ): Attempt {
   const { priority, ttlMs, select, timeoutMs, requiresCapabilities = [] } = options;
   const plan = planOperation(
-    {
-      payload: message,
-      at: "now",
-      requiresCapabilities,
-      ...(priority !== undefined && { priority }),
-      ...(ttlMs !== undefined && { ttlMs }),
-    },
+    { payload: message, at: "now", requiresCapabilities, ...defined({ priority, ttlMs }) },
     nowMs,
   );
   return {
     plan,
-    settings: planGather({ ...(timeoutMs !== undefined && { timeoutMs }) }, 0.95),
+    settings: planGather(defined({ timeoutMs }), 0.95),
     ...selector.split(select, requiresCapabilities),
     strategy: "broadcast",
     kind: "broadcast",
@@ -178,13 +167,12 @@ export function attemptAfter(
   mesh: {
     readonly nowMs: number;
     readonly wallOffsetMs: number;
-    readonly agentsPerSector: number;
     readonly isRoutable: (agent: number) => boolean;
   },
 ): Attempt {
   const late: number[] = [];
   for (const share of gather.shares.values())
-    for (const bit of share.late) late.push(share.sector * mesh.agentsPerSector + bit);
+    for (const bit of share.late) late.push(share.sector * share.agents + bit);
   // Use the current routes: a breaker may have opened or closed meanwhile.
   const left = unfinishedAgents(attempt, gather);
   const agents = pickAgents(left, mesh.isRoutable);

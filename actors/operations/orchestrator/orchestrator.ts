@@ -4,9 +4,7 @@ import type { CutClasses, CutGather } from "../../../api/mesh/cut.ts";
 import type { BroadcastOptions, BroadcastResult } from "../../../api/mesh/mesh-api.ts";
 import type {
   CascadeOptions,
-  CascadePhase,
   CascadeResult,
-  CascadeStrategy,
   Forecast,
   ForecastOptions,
   GatherResult,
@@ -18,9 +16,11 @@ import { addSkipCounts, describeSkips } from "../../../api/mesh/skip-counts.ts";
 import { writeMeaning } from "../../../coordination/conflicts/written-value.ts";
 import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
 import { deviceTrafficMs } from "../../../coordination/planning/device-traffic.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { contradicting } from "../../../coordination/safeguards/disagreement.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type { Spans } from "../../sending/spans.ts";
 import { cascadeOutcome } from "./cascade-outcome.ts";
 import { conclude, type Ended } from "./ended.ts";
@@ -118,12 +118,8 @@ export class Orchestrator {
     const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
     const question = questionOf(plan, settings, agents, nowMs);
     const arrivalMs = plan.at.kind === "time" ? plan.at.atMs : undefined;
-    const forecast = this.#ports.forecasts.forecast(
-      question,
-      arrivalMs,
-      options.limit ?? 100,
-      shut,
-    );
+    const limit = options.limit ?? 100;
+    const forecast = this.#ports.forecasts.forecast(question, arrivalMs, limit, shut);
     // As dates, so that they can be given as `at`.
     return {
       ...forecast,
@@ -178,7 +174,7 @@ export class Orchestrator {
   ): Promise<GatherResult> {
     const settings = planGather(options, 0.95, usualMs);
     const attempt = this.#attempt(operation, settings, "scatter-gather", false);
-    return (await this.#runAlone(attempt)).outcome;
+    return conclude([await this.#run(attempt)])[0].outcome;
   }
 
   /** `usualMs` is the default timeout of each phase without a T. */
@@ -194,8 +190,7 @@ export class Orchestrator {
         const quorum = strategy === "parallel" ? PARALLEL_QUORUM : 0.95;
         const settings = planGather(options, quorum, usualMs);
         const attempt = this.#attempt(operation, settings, "cascade", strategy === "wave");
-        const ended = await this.#runAlone(attempt);
-        return this.#cascadeOf(strategy, [ended], []);
+        return cascadeOutcome(strategy, conclude([await this.#run(attempt)]), []);
       }
       case "priority-first":
         return this.#cascadeByPriority(
@@ -219,7 +214,7 @@ export class Orchestrator {
     const unphased = peopleOf(whole, registry);
     // People who are asked separately are counted with their own operation.
     conclude(ended, people !== undefined, people === undefined ? unphased.length : 0);
-    return this.#cascadeOf("priority-first", ended, phases, people, unphased);
+    return cascadeOutcome("priority-first", ended, phases, people, unphased);
   }
 
   /** Runs the phases in `next`, which follow the finished phase `last`. Without `next`, concludes the operation. */
@@ -241,28 +236,10 @@ export class Orchestrator {
     conclude(all.ended);
   }
 
-  #cascadeOf(
-    strategy: CascadeStrategy,
-    ended: readonly Ended[],
-    phases: readonly CascadePhase[],
-    people?: Promise<GatherResult>,
-    unphased?: readonly Skip[],
-  ): CascadeResult {
-    return cascadeOutcome(
-      strategy,
-      ended,
-      phases,
-      people,
-      this.#ports.thread.view.topology,
-      unphased,
-    );
-  }
-
   #now(): number {
     const { thread, isRunning } = this.#ports;
     if (!isRunning()) throw new MeshStoppedError();
-    const nowMs = thread.refreshClock();
-    return nowMs;
+    return thread.refreshClock();
   }
 
   #wallOffsetMs(): number {
@@ -304,12 +281,7 @@ export class Orchestrator {
   ): Promise<GatherResult> {
     this.#now();
     const { thread, capabilityBits, journal } = this.#ports;
-    const { attempt, plan } = readCarried(carried, shares, {
-      codec: thread.codec,
-      agentsPerSector: thread.view.topology.agentsPerSector,
-      capabilityBits,
-      shiftMs,
-    });
+    const { attempt, plan } = readCarried(carried, shares, thread.codec, capabilityBits, shiftMs);
     const { operation, kind } = carried;
     const root = plan.root ?? operation;
     // If the journal has no space right now, the operation runs without surviving another crash.
@@ -321,12 +293,6 @@ export class Orchestrator {
     if (isKept) await (next === undefined ? journal.close(root) : journal.flushed());
     await this.#runRemainingPhases(attempt, next, root, [ended]);
     return ended.outcome;
-  }
-
-  /** Runs an operation of a single attempt; rejects if no agent could be READY in time. */
-  async #runAlone(attempt: Attempt): Promise<Ended> {
-    const [ended] = conclude([await this.#run(attempt)]);
-    return ended;
   }
 
   async #run(attempt: Attempt): Promise<Ended> {
@@ -346,7 +312,7 @@ export class Orchestrator {
     }
     const root = plan.root ?? operation;
     while (!journal.open(journaledOf(attempt, root, plan))) {
-      await new Promise<void>((resolve) => later(RETRY_MS, resolve));
+      await pauseOn(later, RETRY_MS);
       this.#now();
       signal?.throwIfAborted();
     }
@@ -397,7 +363,8 @@ export class Orchestrator {
       const onEnd = (ended: Gather, end: GatherEnd): void => {
         cancelTier?.();
         settings.signal?.removeEventListener("abort", abort);
-        const failure = this.#failureOf(ended, end);
+        const stopped = end === "mesh-stopped" ? new MeshStoppedError() : undefined;
+        const failure = end === "aborted" ? ended.cancelled : stopped;
         if (failure !== undefined) {
           reject(failure);
           return;
@@ -459,12 +426,6 @@ export class Orchestrator {
     const liars = contradicting(answers);
     if (liars.length > 0)
       this.#ports.contradicted(liars.map((agent) => [agent, said.get(agent) ?? ""]));
-  }
-
-  /** Why there is no result; undefined when there is one. */
-  #failureOf(gather: Gather, end: GatherEnd): unknown {
-    if (end === "aborted") return gather.cancelled;
-    return end === "mesh-stopped" ? new MeshStoppedError() : undefined;
   }
 
   /** If the quorum is READY: the time from the start until now, or until T if that is later. */
@@ -531,18 +492,12 @@ export class Orchestrator {
 
   #arrivalMs(attempt: Attempt, nowMs: number, offsetMs: number): number {
     const { plan } = attempt;
-    switch (plan.at.kind) {
-      case "now":
-        return 0;
-      case "time": {
-        // The wall clock may have stepped since the date was read, as during an earlier phase.
-        const atMs = plan.at.atMs + ((plan.at.wallOffsetMs ?? offsetMs) - offsetMs);
-        // 0 would mean that there is no T.
-        return Math.max(atMs, plan.at.orLater === true ? this.#earliestMs(attempt, nowMs) : 1);
-      }
-      case "earliest-quorum":
-        return this.#earliestMs(attempt, nowMs);
-    }
+    if (plan.at.kind === "now") return 0;
+    if (plan.at.kind === "earliest-quorum") return this.#earliestMs(attempt, nowMs);
+    // The wall clock may have stepped since the date was read, as during an earlier phase.
+    const atMs = plan.at.atMs + ((plan.at.wallOffsetMs ?? offsetMs) - offsetMs);
+    // 0 would mean that there is no T.
+    return Math.max(atMs, plan.at.orLater === true ? this.#earliestMs(attempt, nowMs) : 1);
   }
 
   #earliestMs({ plan, settings, agents }: Attempt, nowMs: number): number {
@@ -570,17 +525,14 @@ export class Orchestrator {
     options: ResumeOptions = {},
     isLater = false,
   ): Promise<Ended> {
-    const { thread, spans, selector, admit } = this.#ports;
-    const { view } = thread;
+    const { spans, selector, admit } = this.#ports;
     const { settings, plan } = attempt;
     const bits = selector.bitsFor(settings.select, plan.requiresCapabilities);
     const isRoutable = (agent: number): boolean => selector.isRoutable(agent, bits);
-    const { agentsPerSector } = view.topology;
     const rest = (): Attempt =>
       attemptAfter(attempt, gather, options, {
         nowMs: this.#now(),
         wallOffsetMs: this.#wallOffsetMs(),
-        agentsPerSector,
         isRoutable,
       });
     const again = (): Promise<Ended> => this.#run(isLater ? afterOthers(rest()) : rest());
@@ -598,13 +550,7 @@ export class Orchestrator {
 /** What another process needs besides the plan to finish an operation. */
 function aboutOf({ kind, next, settings }: Attempt, { leftOut }: GatherPlan): GatherAbout {
   const { windowMs, thresholds } = settings;
-  return {
-    kind,
-    windowMs,
-    thresholds,
-    ...(next !== undefined && { next }),
-    ...(leftOut !== undefined && { leftOut }),
-  };
+  return { kind, windowMs, thresholds, ...defined({ next, leftOut }) };
 }
 
 function skippedByOf({ plan }: Gather, bySectors: readonly Skip[]): SkipCounts {

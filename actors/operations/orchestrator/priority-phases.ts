@@ -1,4 +1,5 @@
 import { MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { Ended } from "./ended.ts";
@@ -72,7 +73,7 @@ export class PriorityPhases {
     const { routes } = thread.view;
     while (isPaused() || routes.mode !== this.#mode) {
       attempt.settings.signal?.throwIfAborted();
-      if (isPaused()) await new Promise<void>((resolve) => void later(LOOK_MS, resolve));
+      if (isPaused()) await pauseOn(later, LOOK_MS);
       else await this.#ask();
     }
     const { expiresMs = Number.POSITIVE_INFINITY } = attempt.turn ?? {};
@@ -91,16 +92,10 @@ export class PriorityPhases {
     const { agents, plan, settings } = this.#fullAttempt;
     const { routes } = thread.view;
     const { signal } = settings;
-    const { priority } = plan;
-    const request = {
-      operation: "cascade",
-      agents: () => agents.length,
-      priority,
-      signal,
-    } as const;
+    const request = { agents: () => agents.length, priority: plan.priority, signal };
     try {
       this.#refusal = undefined;
-      await admit({ ...request, scatters: false }, async () => {
+      await admit({ ...request, operation: "cascade", scatters: false }, async () => {
         this.#mode = routes.mode;
       });
     } catch (error) {

@@ -1,4 +1,5 @@
 import type { CutGather } from "../../../api/mesh/cut.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import type { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { OperationFacts } from "../../sending/shared-payloads.ts";
@@ -40,44 +41,20 @@ export function carriedGather(
   };
 }
 
-/** Dependencies for reading an operation that another process started. */
-export interface CarriedPorts {
-  readonly codec: PayloadCodec;
-  readonly agentsPerSector: number;
-  /** Bits of these capabilities, low and high word. */
-  readonly capabilityBits: (names: readonly string[]) => readonly [low: number, high: number];
-  /** Added to all of the operation's times, ms. */
-  readonly shiftMs: number;
-}
-
-/** Rebuilds the plan and the attempt of an operation that another process started. */
+/** Rebuilds the plan and the attempt of an operation that another process started, with all times later by `shiftMs`. */
 export function readCarried(
   carried: CutGather,
   shares: ReadonlyMap<number, SectorShare>,
-  { codec, agentsPerSector, capabilityBits, shiftMs }: CarriedPorts,
-): { readonly attempt: Attempt; readonly plan: GatherPlan } {
-  codec.adopt(carried.payload, carried.payload.length);
-  const held = codec.decodeOwn(carried.payload.length) as [unknown, OperationFacts];
-  const [payload, facts] = held;
-  const bits = capabilityBits(facts.requiresCapabilities);
-  const plan = planOfCarried(carried, payload, facts, bits, shiftMs);
-  const agents: number[] = [];
-  for (const share of shares.values())
-    for (const bit of share.bits()) agents.push(share.sector * agentsPerSector + bit);
-  return { attempt: attemptOfCarried(carried, plan, Int32Array.from(agents)), plan };
-}
-
-/** The plan for resuming in this process, with all times shifted by `shiftMs`. */
-function planOfCarried(
-  carried: CutGather,
-  payload: unknown,
-  facts: OperationFacts,
-  bits: readonly [low: number, high: number],
+  codec: PayloadCodec,
+  capabilityBits: (names: readonly string[]) => readonly [low: number, high: number],
   shiftMs: number,
-): GatherPlan {
-  const { root, readyBy, priority, flags, threshold } = carried;
+): { readonly attempt: Attempt; readonly plan: GatherPlan } {
+  const { root, readyBy, priority, flags, threshold, leftOut } = carried;
+  codec.adopt(carried.payload, carried.payload.length);
+  const [payload, facts] = codec.decodeOwn(carried.payload.length) as [unknown, OperationFacts];
+  const [requiresLow, requiresHigh] = capabilityBits(facts.requiresCapabilities);
   const later = (ms: number): number => (ms === 0 ? 0 : ms + shiftMs);
-  return {
+  const plan: GatherPlan = {
     payload,
     facts,
     root,
@@ -89,10 +66,14 @@ function planOfCarried(
     priority,
     flags,
     threshold,
-    requiresLow: bits[0],
-    requiresHigh: bits[1],
-    ...(carried.leftOut !== undefined && { leftOut: carried.leftOut }),
+    requiresLow,
+    requiresHigh,
+    ...defined({ leftOut }),
   };
+  const agents: number[] = [];
+  for (const share of shares.values())
+    for (const bit of share.bits()) agents.push(share.sector * share.agents + bit);
+  return { attempt: attemptOfCarried(carried, plan, Int32Array.from(agents)), plan };
 }
 
 /** The attempt for such a plan: the settings that judge its result, and what `resume` retries. */

@@ -117,10 +117,7 @@ export class ScatterGather {
 
   /** When the oldest running operation began, ms of the mesh clock; Infinity if none is running. */
   get oldestMs(): number {
-    let oldestMs = Infinity;
-    for (const { gather } of this.#gathers.values())
-      oldestMs = Math.min(oldestMs, gather.plan.createdMs);
-    return oldestMs;
+    return Math.min(...this.all.map(({ plan }) => plan.createdMs));
   }
 
   get size(): number {
@@ -297,15 +294,11 @@ export class ScatterGather {
       const thread = view.placement[coordinatorOf(view.topology, share.sector)];
       if (thread === 0) {
         if (this.#relay()?.send(gather, share) !== true) kept.push(frame);
-        continue;
-      }
-      if (this.#relay()?.admit(gather, share) === false) {
+      } else if (this.#relay()?.admit(gather, share) === false) kept.push(frame);
+      else if (full.has(thread) || !this.#send(gather, share, thread)) {
+        full.add(thread);
         kept.push(frame);
-        continue;
       }
-      if (!full.has(thread) && this.#send(gather, share, thread)) continue;
-      full.add(thread);
-      kept.push(frame);
     }
     this.#waiting = kept;
     if (kept.length === 0 || this.#retryTimer !== 0) return;
@@ -458,7 +451,7 @@ export class ScatterGather {
   /** Cancels operations whose T has not come; their callers get `reason`. */
   cancelScheduled(reason: Error): void {
     const nowMs = this.#thread.refreshClock();
-    for (const { gather } of [...this.#gathers.values()]) {
+    for (const gather of this.all) {
       // A part of another node's operation ends when that operation does.
       if (gather.plan.arrivalMs <= nowMs || gather.plan.isPart === true) continue;
       gather.cancelled = reason;
@@ -468,6 +461,6 @@ export class ScatterGather {
 
   /** Ends all operations with their current results, because the mesh is stopping. */
   abandon(): void {
-    for (const { gather } of [...this.#gathers.values()]) this.end(gather, "mesh-stopped");
+    for (const gather of this.all) this.end(gather, "mesh-stopped");
   }
 }

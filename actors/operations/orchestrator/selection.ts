@@ -7,10 +7,9 @@ import {
   hasCapability,
 } from "../../../coordination/registry/capability.ts";
 import { CapableAgents } from "../../../coordination/registry/capable-agents.ts";
-import type { Registry } from "../../../coordination/registry/registry.ts";
-import type { RouteMarks } from "../../../coordination/routing/routes.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { IMPEDANCE_CLASSES } from "../../../coordination/topology/impedance-class.ts";
+import type { IndexRange } from "../../../coordination/topology/placement.ts";
 import {
   clusterOf,
   isNamedRow,
@@ -18,13 +17,11 @@ import {
   sectorOf,
   type Topology,
 } from "../../../coordination/topology/topology.ts";
+import type { ThreadView } from "../../thread/memory.ts";
 import { countSkips, unroutable } from "./skips.ts";
 
 /** Indices [from, to) of agents. */
-export interface AgentRange {
-  readonly from: number;
-  readonly to: number;
-}
+export type AgentRange = IndexRange;
 
 /** Exactly these agents, which the runtime has chosen itself. It prints as `label`. */
 export class RowSelection {
@@ -67,34 +64,28 @@ export interface NamedSelections {
 
 /** Resolves selections to agents. */
 export class Selector {
-  readonly #topology: Topology;
-  readonly #registry: Registry;
+  readonly #view: ThreadView;
   readonly #capabilities: CapabilityTable;
-  readonly #routes: RouteMarks;
   readonly #capable: CapableAgents;
   #allAgents: Int32Array | undefined;
   readonly #kinds: () => NamedSelections | undefined;
 
   constructor(
-    topology: Topology,
-    registry: Registry,
+    view: ThreadView,
     capabilities: CapabilityTable,
-    routes: RouteMarks,
     kinds: () => NamedSelections | undefined,
   ) {
-    this.#kinds = kinds;
-    this.#routes = routes;
-    this.#capable = new CapableAgents(registry, topology);
-    this.#topology = topology;
-    this.#registry = registry;
+    this.#view = view;
     this.#capabilities = capabilities;
+    this.#kinds = kinds;
+    this.#capable = new CapableAgents(view.registry, view.topology);
   }
 
   /** The agents that a selection names, without vacant places; see {@link selectAgents} and {@link NamedSelections}. */
   named(selection: string | undefined, isLocal = true): Iterable<number> {
     const rows = this.#namedRows(selection, isLocal);
     if (rows !== undefined) return rows;
-    const named = selectAgents(this.#topology, this.#registry, this.#capabilities, selection);
+    const named = selectAgents(this.#view, this.#capabilities, selection);
     const devices =
       selection === undefined ? undefined : this.#kinds()?.rowsOfClass(selection, isLocal);
     if (!devices?.length) return this.#occupied(named);
@@ -118,9 +109,9 @@ export class Selector {
   }
 
   *#occupied(agents: Iterable<number>): Iterable<number> {
-    const { state } = this.#registry;
+    const { state } = this.#view.registry;
     for (const agent of agents)
-      if (state[agent] !== VACANT_SLOT && !isNamedRow(this.#topology, agent)) yield agent;
+      if (state[agent] !== VACANT_SLOT && !isNamedRow(this.#view.topology, agent)) yield agent;
   }
 
   /**
@@ -134,7 +125,7 @@ export class Selector {
     const able = this.withCapabilities(selection, names);
     const bits = this.bitsFor(selection, names);
     const isRoutable = (agent: number): boolean => this.isRoutable(agent, bits);
-    const agents = this.#routes.isClear ? able : pickAgents(able, isRoutable);
+    const agents = this.#view.routes.isClear ? able : pickAgents(able, isRoutable);
     const shut =
       agents.length === able.length ? NOBODY : pickAgents(able, (agent) => !isRoutable(agent));
     if (agents.length > 0) return { agents, shut };
@@ -152,8 +143,7 @@ export class Selector {
 
   #describeUnroutable(shut: Int32Array): string {
     if (shut.length === 0) return "";
-    const view = { topology: this.#topology, registry: this.#registry, routes: this.#routes };
-    const { circuit_open: open, revoked, ...others } = countSkips(unroutable(view, shut));
+    const { circuit_open: open, revoked, ...others } = countSkips(unroutable(this.#view, shut));
     const reasons = [
       open === undefined ? "" : `${open} are behind open circuits`,
       revoked === undefined ? "" : `the keys of ${revoked} are revoked`,
@@ -165,7 +155,7 @@ export class Selector {
   /** The selected agents that have all of these capabilities, whether or not they are routable. */
   withCapabilities(selection: Selection, names: readonly string[]): Int32Array {
     const [low, high] = this.#bitsOf(names);
-    const { capabilitiesLow, capabilitiesHigh } = this.#registry;
+    const { capabilitiesLow, capabilitiesHigh } = this.#view.registry;
     const agents = this.#agentsOf(selection);
     if ((low | high) === 0) return agents;
     return pickAgents(
@@ -176,8 +166,9 @@ export class Selector {
 
   /** Whether the agent is routable for all capabilities in `bits`. */
   isRoutable(agent: number, bits: readonly number[]): boolean {
-    if (!this.#routes.isRoutable(agent)) return false;
-    for (const bit of bits) if (!this.#routes.isRoutable(agent, bit)) return false;
+    const { routes } = this.#view;
+    if (!routes.isRoutable(agent)) return false;
+    for (const bit of bits) if (!routes.isRoutable(agent, bit)) return false;
     return true;
   }
 
@@ -196,11 +187,11 @@ export class Selector {
       if (rows !== undefined) return rows;
       const bit = this.#capabilities.bitOf(selection);
       // An address and a class come first, as in `selectAgents`: no capability may hide them.
-      if (bit < 0 || isPlace(this.#topology, selection))
+      if (bit < 0 || isPlace(this.#view.topology, selection))
         return Int32Array.from(this.named(selection, false));
       this.#capable.refresh();
       // Exclude spawned children, which are in no sector's bitmap.
-      return pickAgents(this.#capable.having(bit), (agent) => agent < this.#topology.agents);
+      return pickAgents(this.#capable.having(bit), (agent) => agent < this.#view.topology.agents);
     }
     this.#allAgents ??= Int32Array.from(this.named(undefined));
     return this.#allAgents;
@@ -223,8 +214,7 @@ export class Selector {
  * cluster or sector, an impedance class, or a capability. InvalidOptionError when it is none of these.
  */
 export function selectAgents(
-  topology: Topology,
-  registry: Registry,
+  { topology, registry }: Pick<ThreadView, "topology" | "registry">,
   capabilities: CapabilityTable,
   selection: string | undefined,
 ): Iterable<number> {

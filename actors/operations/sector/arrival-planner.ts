@@ -273,12 +273,8 @@ export class ArrivalPlanner implements TurnTimings {
     } else if (action.prepares && (queuedWork === 0 || turnMs !== undefined)) {
       // Behind other calls, only its own turn says anything about the action.
       const seen = this.#seen(queuedWork === 0 ? delayMs : (turnMs as number), 1, 0);
-      this.#leads?.observeAction(
-        agent,
-        action,
-        seen,
-        Math.min(delayMs, turnMs ?? delayMs - waitedMs),
-      );
+      const ownMs = Math.min(delayMs, turnMs ?? delayMs - waitedMs);
+      this.#leads?.observeAction(agent, action, seen, ownMs);
     }
   }
 
@@ -294,10 +290,6 @@ export class ArrivalPlanner implements TurnTimings {
     return 2 * registry.latencyMs[agent] + processingMs + 1;
   }
 
-  /**
-   * Learns from the message in `slot`, whose turn began at `sinceMs`. An ask from outside that did not queue is as good
-   * a sample as an operation.
-   */
   answered(agent: number, slot: number, sinceMs: number): void {
     const { view, nowMs } = this.#thread;
     const { words, doubles } = view.custody;
@@ -322,10 +314,8 @@ export class ArrivalPlanner implements TurnTimings {
     if (behavior?.weigh === undefined) return 1;
     let weight = part.weights.get(behavior);
     if (weight === undefined) {
-      weight = weightOf(
-        behavior,
-        this.#payloads.messageAt(view.custody.words, part.slot + SLOT_FRAME),
-      );
+      const payload = this.#payloads.messageAt(view.custody.words, part.slot + SLOT_FRAME);
+      weight = weightOf(behavior, payload);
       part.weights.set(behavior, weight);
     }
     return weight;
@@ -361,16 +351,12 @@ export class ArrivalPlanner implements TurnTimings {
   }
 
   #loadOf(part: SectorOperation, agent: number): Load {
+    const { registry } = this.#thread.view;
     const load = this.#load;
     const { general, from } = this.#leads as LeadTimes;
     load.tMs = this.#thread.nowMs;
     load.weight = this.#weightAt(part, agent);
-    load.queuedWork = queuedWork(
-      this.#thread.view.registry,
-      agent,
-      general.predictor,
-      agent - from,
-    );
+    load.queuedWork = queuedWork(registry, agent, general.predictor, agent - from);
     return load;
   }
 

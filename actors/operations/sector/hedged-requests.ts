@@ -1,8 +1,5 @@
-import type { CellTable } from "../../cell-table.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
-import type { TurnRunner } from "../../turns/turn-runner.ts";
-import type { SectorCoordinator } from "./sector-coordinator.ts";
+import type { SectorCoordinator, SectorCoordinatorParts } from "./sector-coordinator.ts";
 import type { Hedge, SectorOperation } from "./sector-operation.ts";
 
 /** Delay after T before a straggler is hedged, and the interval between checks, ms. */
@@ -14,32 +11,23 @@ const LOOK_MS = 10;
  * the hedging agent also acts, immediately.
  */
 export class HedgedRequests implements TimerTarget {
-  readonly #thread: ThreadContext;
-  readonly #cells: CellTable;
-  readonly #turnRunner: TurnRunner;
+  readonly #parts: SectorCoordinatorParts;
   readonly #operations: SectorCoordinator;
 
-  constructor(
-    thread: ThreadContext,
-    cells: CellTable,
-    turnRunner: TurnRunner,
-    operations: SectorCoordinator,
-  ) {
-    this.#thread = thread;
-    this.#cells = cells;
-    this.#turnRunner = turnRunner;
+  constructor(parts: SectorCoordinatorParts, operations: SectorCoordinator) {
+    this.#parts = parts;
     this.#operations = operations;
   }
 
   /** Starts checking `part` for stragglers. */
   begin(part: SectorOperation): void {
-    const { wheel, nowMs } = this.#thread;
+    const { wheel, nowMs } = this.#parts.thread;
     if (part.open > 0 && !part.closed)
       part.hedgeTimer = wheel.schedule(nowMs + LOOK_MS, this, part.slot);
   }
 
   end(part: SectorOperation): void {
-    if (part.hedgeTimer !== 0) this.#thread.wheel.cancel(part.hedgeTimer);
+    if (part.hedgeTimer !== 0) this.#parts.thread.wheel.cancel(part.hedgeTimer);
     part.hedgeTimer = 0;
   }
 
@@ -61,7 +49,7 @@ export class HedgedRequests implements TimerTarget {
   act(part: SectorOperation, peer: number, hedge: Hedge): boolean {
     const agent = part.firstAgent + peer;
     if (hedge.acts || !part.holds) return false;
-    if (this.#cells.cellOf(agent)?.behavior.act === undefined) return false;
+    if (this.#parts.cells.cellOf(agent)?.behavior.act === undefined) return false;
     hedge.acts = true;
     this.#operations.enqueue(part, agent, 3);
     return true;
@@ -69,7 +57,7 @@ export class HedgedRequests implements TimerTarget {
 
   /** Bit of an agent that can hedge for agent `bit`; −1 if its cluster has none. */
   #idlePeer(part: SectorOperation, bit: number): number {
-    const { view, mailboxes } = this.#thread;
+    const { view, mailboxes } = this.#parts.thread;
     const { registry, topology, routes } = view;
     const { agentsPerCluster } = topology;
     const from = Math.floor(bit / agentsPerCluster) * agentsPerCluster;
@@ -81,7 +69,7 @@ export class HedgedRequests implements TimerTarget {
         (!part.holds || !part.isYetToAct(peer)) &&
         !part.hedges.has(peer) &&
         mailboxes.depth[agent] === 0 &&
-        !this.#turnRunner.isBusy(agent) &&
+        !this.#parts.turnRunner.isBusy(agent) &&
         routes.isRoutable(agent) &&
         registry.class[agent] === registry.class[straggler] &&
         part.hasRequiredCapabilities(registry, agent)

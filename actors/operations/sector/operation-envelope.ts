@@ -10,8 +10,7 @@ import {
   ROW_PROCESSING,
 } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
-import type { SharedPayloads } from "../../sending/shared-payloads.ts";
-import { hexOf } from "../../sending/shared-payloads.ts";
+import { hexOf, type OperationFacts, type SharedPayloads } from "../../sending/shared-payloads.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { SectorOperation } from "./sector-operation.ts";
 
@@ -51,49 +50,57 @@ export class SectorOperationEnvelope implements OperationEnvelope {
   }
 
   message(): MeshMessage {
-    return messageFor(this.#thread, this.#payloads, this.#part, this.#agent);
+    const part = this.#part;
+    const { custody, topology } = this.#thread.view;
+    const at = part.slot + SLOT_FRAME;
+    const address = addressOf(topology, this.#agent);
+    const bit = this.#agent - part.firstAgent;
+    const compensation = {
+      leadTimeMs: part.at(bit, ROW_LEAD),
+      expectedProcessingMs: part.at(bit, ROW_PROCESSING),
+      confidence: part.at(bit, ROW_CONFIDENCE),
+    };
+    return meshMessageOf(this.#payloads.factsAt(custody.words, at), part, {
+      targets: [address],
+      compensations: Number.isNaN(compensation.leadTimeMs) ? {} : { [address]: compensation },
+      payload: this.#payloads.messageAt(custody.words, at),
+      digest: custody.words.slice(at + OPERATION_DIGEST, at + OPERATION_DIGEST + DIGEST_WORDS),
+      wallOffsetMs: wallOffsetMs(this.#thread.ports.clock),
+    });
   }
 }
 
-function messageFor(
-  thread: ThreadContext,
-  payloads: SharedPayloads,
-  part: SectorOperation,
-  agent: number,
+/** What a {@link MeshMessage} has besides the facts and times of its operation. */
+interface MessageContent {
+  readonly targets: readonly string[];
+  readonly compensations: MeshMessage["compensationApplied"];
+  readonly payload: unknown;
+  readonly digest: Int32Array;
+  readonly wallOffsetMs: number;
+}
+
+/** An operation as a message, for one of its agents or for its result. */
+export function meshMessageOf(
+  facts: OperationFacts,
+  { createdMs, arrivalMs, priority }: Pick<SectorOperation, "createdMs" | "arrivalMs" | "priority">,
+  { targets, compensations, payload, digest, wallOffsetMs: offsetMs }: MessageContent,
 ): MeshMessage {
-  const { custody, topology } = thread.view;
-  const at = part.slot + SLOT_FRAME;
-  const facts = payloads.factsAt(custody.words, at);
-  const address = addressOf(topology, agent);
-  const bit = agent - part.firstAgent;
-  const digest = custody.words.slice(at + OPERATION_DIGEST, at + OPERATION_DIGEST + DIGEST_WORDS);
-  const offsetMs = wallOffsetMs(thread.ports.clock);
   return Object.freeze({
     messageId: facts.messageId,
     correlationId: facts.correlationId,
     causationId: facts.causationId,
     sourceAgentId: "orchestrator",
-    targetAgentIds: [address],
+    targetAgentIds: targets,
     routingStrategy: facts.strategy,
-    createdAt: new Date(part.createdMs + offsetMs).toISOString(),
-    ...(part.arrivalMs > 0 && {
-      targetArrivalTime: new Date(part.arrivalMs + offsetMs).toISOString(),
-    }),
+    createdAt: new Date(createdMs + offsetMs).toISOString(),
+    ...(arrivalMs > 0 && { targetArrivalTime: new Date(arrivalMs + offsetMs).toISOString() }),
     ttlMs: facts.ttlMs,
-    priority: part.priority as MeshMessage["priority"],
+    priority: priority as MeshMessage["priority"],
     payloadWeight: facts.payloadWeight,
     requiresCapabilities: facts.requiresCapabilities,
-    compensationApplied: Number.isNaN(part.at(bit, ROW_LEAD))
-      ? {}
-      : {
-          [address]: {
-            leadTimeMs: part.at(bit, ROW_LEAD),
-            expectedProcessingMs: part.at(bit, ROW_PROCESSING),
-            confidence: part.at(bit, ROW_CONFIDENCE),
-          },
-        },
+    compensationApplied: compensations,
     verb: facts.verb,
-    payload: payloads.messageAt(custody.words, at),
+    payload,
     payloadHash: hexOf(digest),
     trinaryExpectation: facts.trinaryExpectation,
   });

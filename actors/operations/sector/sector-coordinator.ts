@@ -1,5 +1,6 @@
 import type { OperationEnvelope } from "../../../api/actor/context.ts";
 import type { ConflictDetail, Result } from "../../../api/actor/result.ts";
+import { attempt } from "../../../coordination/primitives/values.ts";
 import { isOver } from "../../../coordination/registry/agent-state.ts";
 import {
   MARK_PLANNED,
@@ -109,36 +110,25 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   };
   readonly #onFollowUp: TimerTarget = { onTimer: (slot) => this.#report(this.#partOf(slot)) };
 
-  constructor({
-    thread,
-    hooks,
-    cells,
-    payloads,
-    deduplicator,
-    outbox,
-    turnRunner,
-    arrivalPlanner,
-    probes,
-  }: SectorCoordinatorParts) {
+  constructor(parts: SectorCoordinatorParts) {
+    const { thread, hooks, cells, outbox } = parts;
     this.#thread = thread;
     this.#hooks = hooks;
-    this.#payloads = payloads;
-    this.#deduplicator = deduplicator;
+    this.#payloads = parts.payloads;
+    this.#deduplicator = parts.deduplicator;
     this.#outbox = outbox;
-    this.#turnRunner = turnRunner;
-    this.#arrivalPlanner = arrivalPlanner;
-    this.#probes = probes;
+    this.#turnRunner = parts.turnRunner;
+    this.#arrivalPlanner = parts.arrivalPlanner;
+    this.#probes = parts.probes;
     this.slots = new OperationSlots(thread);
     this.batch = new ActBatch({
-      thread,
-      hooks,
-      turnRunner,
+      ...parts,
       messageOf: (part) => this.#batchMessage(part),
       actLater: (part, bit) => this.#act(part, bit),
       onDone: (part) => this.#afterArrival(part),
     });
     this.#reports = new SectorReports(thread, hooks, outbox);
-    this.#hedges = new HedgedRequests(thread, cells, turnRunner, this);
+    this.#hedges = new HedgedRequests(parts, this);
     this.#gates = new OperationGates(thread);
     this.#heldActs = new PendingActs(thread, cells);
     this.#outcomes = new OutcomeRecorder(thread, hooks);
@@ -149,7 +139,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     return this.#parts.size;
   }
 
-  /** Begins a sector's part: confirms it, and starts it as soon as its gate is open. */
   begin(slot: number): void {
     const part = new SectorOperation(this.#thread.view, slot);
     const times = this.#gates.movedTimes(part);
@@ -434,7 +423,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     return this.#last?.slot === slot ? this.#last : this.#parts.get(slot);
   }
 
-  /** True when the slot holds an operation of which this thread has a part. */
   has(slot: number): boolean {
     return this.#parts.has(slot);
   }
@@ -453,29 +441,21 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     return this.#partOf(slot).isImmediate;
   }
 
-  /** Whether the agent's turn of the operation is its `act`, after an earlier READY. */
   isActing(slot: number, agent: number): boolean {
     const part = this.#partOf(slot);
     return part.isActing(agent - part.firstAgent);
   }
 
-  /** Whether the agent was READY in time and may still act, after the deadline for other turns. */
   mayAct(slot: number, agent: number): boolean {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
     return part.isHolding(bit) && this.#heldActs.mayBegin(part, bit);
   }
 
-  /** The operation envelope for the agent's turn. */
   envelopeOf(slot: number, agent: number): OperationEnvelope {
     const part = this.#partOf(slot);
-    return new SectorOperationEnvelope(
-      this.#thread,
-      this.#payloads,
-      part,
-      agent,
-      this.isActing(slot, agent),
-    );
+    const isActing = part.isActing(agent - part.firstAgent);
+    return new SectorOperationEnvelope(this.#thread, this.#payloads, part, agent, isActing);
   }
 
   /** See {@link PendingActs.lostMs}. */
@@ -488,17 +468,14 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     return this.#payloads.messageAt(this.#thread.view.custody.words, part.slot + SLOT_FRAME);
   }
 
-  /** Whether the operation is read-only, so that the agent's state need not be saved. */
   isReadOnly(slot: number): boolean {
     return this.#partOf(slot).has(OperationFlag.LOOKS);
   }
 
-  /** Whether the operation's outcomes are journaled. */
   isJournaled(slot: number): boolean {
     return this.#partOf(slot).has(OperationFlag.JOURNALED);
   }
 
-  /** Sends the agent's answer or conflict to main, if it is wanted. Throws if it cannot be encoded. */
   respond(slot: number, agent: number, result: Result): void {
     const respondent = this.respondentOf(slot, agent, result);
     if (respondent < 0) return;
@@ -522,7 +499,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       : -1;
   }
 
-  /** Whether the agent's turn is a hedged attempt on behalf of another agent. */
   isHedge(slot: number, agent: number): boolean {
     const part = this.#parts.get(slot);
     return part?.hedges.has(agent - part.firstAgent) === true;
@@ -566,7 +542,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     return true;
   }
 
-  /** An agent's turn of the operation in `slot` has ended: +1, −1, or 0 when its handler threw. */
   note(slot: number, agent: number, trinary: number): void {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
@@ -641,7 +616,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     part.stopWaitingFor(bit);
   }
 
-  /** The message could not be delivered to the agent, because its payload is corrupted or gone. */
   refuse(slot: number, agent: number, error: unknown): void {
     if (!(error instanceof HashMismatchError)) {
       this.note(slot, agent, 0);
@@ -737,12 +711,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       nowMs + this.#heldActs.lostMs(part) < this.#heldActs.endMs(part) &&
       !isTraced(view.custody.typeOf(part.slot)) &&
       this.#hooks.journal?.hasRoom !== false;
-    try {
-      return mayAct ? this.payloadOf(part) : undefined;
-    } catch {
-      // The turns report a payload that is gone.
-      return undefined;
-    }
+    // The turns report a payload that is gone.
+    return mayAct ? attempt(() => this.payloadOf(part)) : undefined;
   }
 
   #afterArrival(part: SectorOperation): void {
@@ -768,9 +738,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     part.reportTimer = wheel.schedule(nowMs + waitMs, this.#onFollowUp, part.slot);
   }
 
-  /**
-   * The message left a mailbox without a turn, or its turn gave up: it expired, or the agent ended or moved (`goesOn`).
-   */
   skip(slot: number, agent: number, goesOn = false): void {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
@@ -795,7 +762,6 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#leave((part) => part.sector === sector);
   }
 
-  /** At shutdown: leaves journaled parts to the next start, which resumes them as after a crash. */
   leaveToJournal(): void {
     this.#leave((part) => part.has(OperationFlag.JOURNALED));
   }

@@ -1,19 +1,5 @@
 import { mapWords, popCount } from "../../../coordination/primitives/bitmap.ts";
 
-/** Agent counts by outcome for one sector's part of an operation. */
-export interface Tally {
-  ready: number;
-  conflict: number;
-  /** The handler threw, so there is no answer. */
-  failed: number;
-  /** Not sent the message because they could not be READY in time. */
-  skipped: number;
-  /** READY, and acted. */
-  acted: number;
-  /** Not done yet. */
-  open: number;
-}
-
 const HEADER_WORDS = 2;
 /** Order of a sector's progress bitmaps, both in custody and in a report. */
 export const ProgressMap = { DONE: 0, CONFLICT: 1, FAILED: 2, SKIPPED: 3, ACTED: 4 } as const;
@@ -173,17 +159,6 @@ export class SectorProgress {
   /** Word `index` of a working bitmap. */
   word(map: number, index: number): number {
     return this.#words[this.#working + map * this.#map + index];
-  }
-
-  /** Counts by outcome among the `addressed` agents. */
-  tally(addressed: number): Tally {
-    const done = this.#count(DONE);
-    const conflict = this.#count(CONFLICT);
-    const failed = this.#count(FAILED);
-    const skipped = this.#count(SKIPPED);
-    const open = addressed - done - skipped;
-    const ready = done - conflict - failed;
-    return { ready, conflict, failed, skipped, acted: this.#count(ACTED), open };
   }
 
   #count(map: number): number {

@@ -135,14 +135,13 @@ export class Delegations {
     const { sample = SAMPLE, capability, select } = selection;
     if (!Number.isSafeInteger(sample) || sample < 1)
       throw new InvalidOptionError("sample", sample, "a whole number from 1 up");
-    const able = this.#ports.selector.routable(
-      select,
-      capability === undefined ? [] : [capability],
-    );
-    const asked = this.#draw(able, sample);
+    const needs = capability === undefined ? [] : [capability];
+    const asked = this.#draw(this.#ports.selector.routable(select, needs), sample);
     const { clock } = this.#ports.thread.ports;
     const startedMs = clock.nowMs();
-    const { signal, forget } = shared(options.signal, asked.length);
+    // A derived signal, which may have a listener for each ask without a leak warning.
+    const signal = options.signal && AbortSignal.any([options.signal]);
+    if (signal !== undefined) setMaxListeners(asked.length + 1, signal);
     const each: AskOptions = { ...options, ...(signal !== undefined && { signal }) };
     const groups = new Map<
       string,
@@ -169,7 +168,6 @@ export class Delegations {
         if (group.agents.length < NAMED) group.agents.push(this.#address(agent));
       }),
     );
-    forget();
     const ready = answers.length;
     const counts = { addressed: asked.length, ready, conflict: responses - ready };
     this.#ports.scoreAnswers("ask", counts, clock.nowMs() - startedMs);
@@ -339,8 +337,7 @@ export class Delegations {
   #now(): number {
     const { thread, isRunning } = this.#ports;
     if (!isRunning()) throw new MeshStoppedError();
-    thread.refreshClock();
-    return thread.nowMs;
+    return thread.refreshClock();
   }
 
   #candidates(
@@ -413,15 +410,8 @@ export class Delegations {
     this.#openTaskCounts[agent]++;
     try {
       this.#now();
-      const answer = (await askSender.open(
-        orchestrator,
-        agent,
-        task,
-        asked,
-        undefined,
-        undefined,
-        onOpen,
-      )) as Answer<V>;
+      const sent = askSender.open(orchestrator, agent, task, asked, undefined, undefined, onOpen);
+      const answer = (await sent) as Answer<V>;
       if (isMismatch(answer)) throw new LacksCapability({ agent, answer });
       if (answer.state === 1) tookMs = thread.ports.clock.nowMs() - startedMs;
       return { agent, answer };
@@ -443,10 +433,7 @@ export class Delegations {
     options: TaskOptions,
     leftMs: number,
     race: AbortSignal,
-  ): {
-    readonly agent: { current: number | undefined };
-    readonly answer: Promise<Won<V>>;
-  } {
+  ): { readonly agent: { current: number | undefined }; readonly answer: Promise<Won<V>> } {
     const { later, isRunning } = this.#ports;
     const agent: { current: number | undefined } = { current: undefined };
     const answer = new Promise<Won<V>>((settle, reject) => {
@@ -482,20 +469,6 @@ export class Delegations {
   #address(agent: number): string {
     return addressOf(this.#ports.thread.view.topology, agent);
   }
-}
-
-/** Derives a signal that allows this many listeners without a leak warning. */
-function shared(
-  signal: AbortSignal | undefined,
-  listeners: number,
-): { readonly signal: AbortSignal | undefined; readonly forget: () => void } {
-  if (signal === undefined) return { signal, forget: () => {} };
-  const own = new AbortController();
-  setMaxListeners(listeners + 1, own.signal);
-  const abort = (): void => own.abort(signal.reason);
-  if (signal.aborted) abort();
-  else signal.addEventListener("abort", abort, { once: true });
-  return { signal: own.signal, forget: () => signal.removeEventListener("abort", abort) };
 }
 
 function isMismatch(answer: Answer): answer is Answer<never> {

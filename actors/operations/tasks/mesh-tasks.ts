@@ -22,7 +22,7 @@ import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { ControlSender } from "../../messaging/control-sender.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { TaskForecaster } from "./task-forecaster.ts";
-import type { Attempt, Entry, TaskTable } from "./task-table.ts";
+import type { TaskTable } from "./task-table.ts";
 
 /** A task is overdue after this multiple of its predicted p95 time. */
 const OVERDUE = 2;
@@ -39,12 +39,6 @@ export interface TaskPorts {
   readonly requests: ControlSender;
   readonly later: Scheduler;
   readonly peers: Peers;
-}
-
-/** A task with its current attempt. */
-interface Placed {
-  readonly entry: Entry;
-  readonly at: Attempt;
 }
 
 /** Implements `mesh.tasks`: lists open delegations, finds misassigned ones, and reassigns them. */
@@ -69,12 +63,12 @@ export class MeshTasks implements Tasks {
   own(): ToldTasks {
     const { capabilities, thread, taskTable } = this.#ports;
     const nowMs = this.#nowMs();
-    const open = this.#placed().map(({ entry, at }) => ({
+    const open = this.#ports.taskTable.placed.map(({ entry, at }) => ({
       agent: this.#address(at.agent),
       agentClass: impedanceClassName(thread.view.registry.class[at.agent]),
       requires: entry.needs.map((bit) => capabilities.names[bit]),
       sinceMs: nowMs - at.startedMs,
-      overdue: this.#isOverdue(at, nowMs),
+      overdue: nowMs - at.startedMs > OVERDUE * at.expectedMs,
     }));
     return { open, finished: taskTable.done };
   }
@@ -90,29 +84,16 @@ export class MeshTasks implements Tasks {
         const suited = suitedAmong(records, index, free);
         // A class that finishes some tasks is slow, not unable. Without a better class, nothing is misassigned.
         if (agents.length === 0 || record.finished > 0 || suited === undefined) return [];
-        return [this.#misassignment(name, record, agents, suited, records)];
+        return {
+          capability: name,
+          agentClass: record.agentClass,
+          description: IMPEDANCE_CLASSES[index].description,
+          agents: [...new Set(agents.map(({ agent }) => agent))],
+          suited: suited.agentClass,
+          records: records.filter((each) => each.agents + each.finished + each.overdue > 0),
+        };
       });
     });
-  }
-
-  #misassignment(
-    capability: string,
-    record: ClassRecord,
-    tasks: readonly OpenTask[],
-    suited: ClassRecord,
-    records: readonly ClassRecord[],
-  ): Misassignment {
-    const profile = IMPEDANCE_CLASSES.find(({ name }) => name === record.agentClass);
-    return {
-      capability,
-      agentClass: record.agentClass,
-      description: profile?.description ?? record.agentClass,
-      agents: [...new Set(tasks.map(({ agent }) => agent))],
-      suited: suited.agentClass,
-      records: records.filter(
-        ({ agents: able, finished, overdue }) => able + finished + overdue > 0,
-      ),
-    };
   }
 
   async reassign(
@@ -122,18 +103,13 @@ export class MeshTasks implements Tasks {
     checkWholeNumber("timeoutMs", timeoutMs, 1, 86_400_000);
     const beganMs = this.#nowMs();
     const from = agents.map((address) => this.#indexOf(address));
-    const taken = this.#placed()
+    const taken = this.#ports.taskTable.placed
       .filter(({ at }) => from.includes(at.agent))
       .map(({ entry, at }) => ({ entry, at, to: at.move() }));
     const moved = taken.filter(({ to }) => to >= 0);
-    const released = await Promise.all(
-      from.map((agent) =>
-        this.#withdraw(
-          agent,
-          moved.filter(({ at }) => at.agent === agent),
-        ),
-      ),
-    );
+    const asksAt = (agent: number): number[] =>
+      moved.flatMap(({ at }) => (at.agent === agent ? at.ask : []));
+    const released = await Promise.all(from.map((agent) => this.#withdraw(agent, asksAt(agent))));
     const tasks = await Promise.all(
       taken.map(async ({ entry, at, to }): Promise<Reassignment> => {
         const old = this.#address(at.agent);
@@ -149,9 +125,8 @@ export class MeshTasks implements Tasks {
   }
 
   /** Withdraws these tasks from an agent on any node; true if that ended a turn. */
-  async #withdraw(agent: number, placed: readonly Placed[]): Promise<boolean> {
-    if (placed.length === 0) return false;
-    const asks = placed.map(({ at }) => at.ask);
+  async #withdraw(agent: number, asks: readonly number[]): Promise<boolean> {
+    if (asks.length === 0) return false;
     const remote = this.#ports.peers.withdrawTasks(this.#address(agent), asks);
     return remote ?? this.withdraw(this.#address(agent), asks);
   }
@@ -199,17 +174,6 @@ export class MeshTasks implements Tasks {
       };
     });
     return { records, free };
-  }
-
-  #placed(): readonly Placed[] {
-    const placed: Placed[] = [];
-    for (const entry of this.#ports.taskTable.out)
-      if (entry.at !== undefined) placed.push({ entry, at: entry.at });
-    return placed;
-  }
-
-  #isOverdue({ startedMs, expectedMs }: Attempt, nowMs: number): boolean {
-    return nowMs - startedMs > OVERDUE * expectedMs;
   }
 
   #indexOf(address: string): number {

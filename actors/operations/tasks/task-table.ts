@@ -24,23 +24,15 @@ export interface Attempt {
   readonly move: () => number;
 }
 
-interface Done {
-  finished: number;
-  sumMs: number;
-}
-
-/** Multiplier that packs a capability bit and a class into one key. */
-const CLASSES = 16;
-
 /** Tracks open delegations, and totals of finished tasks by class and capability. */
 export class TaskTable {
   readonly #running = new Set<Entry>();
-  /** By capability and class; at most 64 times 6. */
-  readonly #done = new Map<number, Done>();
+  /** By capability bit and class; at most 64 times 6. */
+  readonly #done = new Map<string, FinishedTasks>();
 
-  /** Open delegations, oldest first. */
-  get out(): Iterable<Entry> {
-    return this.#running;
+  /** The open delegations that are at an agent, with their current attempts, oldest first. */
+  get placed(): readonly { readonly entry: Entry; readonly at: Attempt }[] {
+    return [...this.#running].flatMap((entry) => (entry.at ? { entry, at: entry.at } : []));
   }
 
   open(needs: readonly number[]): Entry & { settle(result: DelegationResult | undefined): void } {
@@ -61,18 +53,14 @@ export class TaskTable {
   /** An agent of this class has finished a task. */
   finished(needs: readonly number[], agentClass: number, elapsedMs: number): void {
     for (const bit of needs) {
-      const key = bit * CLASSES + agentClass;
-      const done = this.#done.get(key) ?? { finished: 0, sumMs: 0 };
-      this.#done.set(key, done);
-      done.finished++;
-      done.sumMs += elapsedMs;
+      const key = `${bit} ${agentClass}`;
+      const { finished = 0, sumMs = 0 } = this.#done.get(key) ?? {};
+      this.#done.set(key, { bit, agentClass, finished: finished + 1, sumMs: sumMs + elapsedMs });
     }
   }
 
   /** All totals, for reporting to other nodes. */
   get done(): readonly FinishedTasks[] {
-    return Array.from(this.#done, ([key, { finished, sumMs }]) => {
-      return { bit: Math.floor(key / CLASSES), agentClass: key % CLASSES, finished, sumMs };
-    });
+    return [...this.#done.values()];
   }
 }
