@@ -11,14 +11,6 @@ export type ConflictType =
   | "CAPABILITY_MISMATCH"
   | "HASH_MISMATCH";
 
-export const CONFLICT_TYPES: readonly ConflictType[] = Object.freeze([
-  "CONTEXT_DIVERGENCE",
-  "DATA_CONTRADICTION",
-  "TEMPORAL_PARADOX",
-  "CAPABILITY_MISMATCH",
-  "HASH_MISMATCH",
-]);
-
 /** A timestamped event, for a TEMPORAL_PARADOX. */
 export interface StampedEvent {
   /** Address of the agent whose clock gave `atMs`. */
@@ -80,10 +72,9 @@ export function conflictPriority(detail: ConflictDetail): ConflictPriority {
       return (detail.divergenceDepth ?? 0) > DEEP ? 3 : 2;
     case "DATA_CONTRADICTION":
       return (detail.affectsAgentCount ?? 0) > MANY_AGENTS ? 3 : 2;
-    case "TEMPORAL_PARADOX":
-      return 4;
     case "CAPABILITY_MISMATCH":
       return 1;
+    case "TEMPORAL_PARADOX":
     case "HASH_MISMATCH":
       return 4;
     default:
@@ -113,15 +104,6 @@ export type ResolutionMethod =
   | "REROUTE"
   | "HOLD_AND_REREQUEST"
   | "HUMAN_REVIEW";
-
-export const RESOLUTION_METHODS: readonly ResolutionMethod[] = Object.freeze([
-  "BRANCH_AND_RECONCILE",
-  "PROVENANCE_TRACE",
-  "CLOCK_RECONCILIATION",
-  "REROUTE",
-  "HOLD_AND_REREQUEST",
-  "HUMAN_REVIEW",
-]);
 
 /** A resolution method and its steps. */
 export interface ResolutionStrategy {
@@ -162,13 +144,17 @@ export const STRATEGIES: Readonly<Record<ResolutionMethod, ResolutionStrategy>> 
   HUMAN_REVIEW: strategy("HUMAN_REVIEW", ["Escalate to a person"]),
 });
 
-const METHODS = new Map<string, ResolutionMethod>([
+export const RESOLUTION_METHODS = Object.keys(STRATEGIES) as readonly ResolutionMethod[];
+
+const METHODS = new Map<ConflictType, ResolutionMethod>([
   ["CONTEXT_DIVERGENCE", "BRANCH_AND_RECONCILE"],
   ["DATA_CONTRADICTION", "PROVENANCE_TRACE"],
   ["TEMPORAL_PARADOX", "CLOCK_RECONCILIATION"],
   ["CAPABILITY_MISMATCH", "REROUTE"],
   ["HASH_MISMATCH", "HOLD_AND_REREQUEST"],
 ]);
+
+export const CONFLICT_TYPES: readonly ConflictType[] = [...METHODS.keys()];
 
 /** The strategy for conflicts that no automatic strategy can examine. */
 export const REVIEW_ONLY: ResolutionStrategy = STRATEGIES.HUMAN_REVIEW;

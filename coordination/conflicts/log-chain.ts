@@ -46,22 +46,15 @@ export class ChainCheck {
   /** Checks the next entry; false if the chain is broken here or earlier. */
   add(number: number, text: string, hash: string): boolean {
     if (this.#fault !== undefined) return false;
-    const expected = this.#head.count + 1;
-    if (number !== expected) {
-      this.#fault = `entry ${expected}: missing, the next one is ${number}`;
-      return false;
-    }
     const head = extendChain(this.#head, text);
-    if (head.hash !== hash) {
+    if (number !== head.count)
+      this.#fault = `entry ${head.count}: missing, the next one is ${number}`;
+    else if (head.hash !== hash)
       this.#fault = `entry ${number}: its hash does not match its text and the hash of entry ${number - 1}`;
-      return false;
-    }
-    if (number === this.#anchor.count && hash !== this.#anchor.hash) {
+    else if (number === this.#anchor.count && hash !== this.#anchor.hash)
       this.#fault = `entry ${number}: does not match the last entry recorded in the anchor`;
-      return false;
-    }
-    this.#head = head;
-    return true;
+    else this.#head = head;
+    return this.#fault === undefined;
   }
 
   /** Finishes the check. Returns the fault, or undefined if the whole log is intact. */

@@ -35,38 +35,23 @@ export interface Preference {
 
 /** Applies the criteria; undefined if none of them decides. */
 export function preferStronger(expected: Provenance, received: Provenance): Preference | undefined {
+  /** `lead` is above 0 if the expected value wins. */
+  const prefer = (lead: number, reason: string, show: (of: Provenance) => unknown): Preference =>
+    lead > 0
+      ? { preferred: "expected", because: `${reason}: ${show(expected)} against ${show(received)}` }
+      : {
+          preferred: "received",
+          because: `${reason}: ${show(received)} against ${show(expected)}`,
+        };
   const sources = expected.sources.length - received.sources.length;
-  if (sources !== 0)
-    return preference(sources > 0, "more independent sources", count(expected), count(received));
+  if (sources !== 0) return prefer(sources, "more independent sources", (of) => of.sources.length);
   if (!expected.traced || !received.traced) return undefined;
   const reliability = expected.reliability - received.reliability;
-  if (Math.abs(reliability) > RELIABLE_BY) {
-    const shown = ({ reliability: mean }: Provenance): string => mean.toFixed(2);
-    return preference(reliability > 0, "more reliable sources", shown(expected), shown(received));
-  }
+  if (Math.abs(reliability) > RELIABLE_BY)
+    return prefer(reliability, "more reliable sources", (of) => of.reliability.toFixed(2));
   const hops = received.hops - expected.hops;
-  if (hops !== 0)
-    return preference(hops > 0, "nearer origin", `${expected.hops}`, `${received.hops}`);
+  if (hops !== 0) return prefer(hops, "nearer origin", (of) => of.hops);
   const freshMs = expected.originMs - received.originMs;
   if (freshMs === 0) return undefined;
-  return preference(freshMs > 0, "fresher origin", time(expected), time(received));
-}
-
-function preference(
-  expectedWins: boolean,
-  reason: string,
-  expected: string,
-  received: string,
-): Preference {
-  return expectedWins
-    ? { preferred: "expected", because: `${reason}: ${expected} against ${received}` }
-    : { preferred: "received", because: `${reason}: ${received} against ${expected}` };
-}
-
-function count({ sources }: Provenance): string {
-  return String(sources.length);
-}
-
-function time({ originMs }: Provenance): string {
-  return new Date(originMs).toISOString();
+  return prefer(freshMs, "fresher origin", (of) => new Date(of.originMs).toISOString());
 }

@@ -110,13 +110,7 @@ export class KpiPeriod {
   // A histogram is large, and most hours have no cascade.
   #errors: Histogram | undefined;
   #cascades: Histogram | undefined;
-  readonly #recoveries: Record<RecoveryScope, { count: number; sumMs: number; longestMs: number }> =
-    {
-      agent: { count: 0, sumMs: 0, longestMs: 0 },
-      cluster: { count: 0, sumMs: 0, longestMs: 0 },
-      sector: { count: 0, sumMs: 0, longestMs: 0 },
-      worker: { count: 0, sumMs: 0, longestMs: 0 },
-    };
+  readonly #recoveries = byScope(() => ({ count: 0, sumMs: 0, longestMs: 0 }));
 
   addOperation(record: OperationRecord, errors: Histogram): void {
     const counts = this.#counts;
@@ -158,11 +152,8 @@ export class KpiPeriod {
     if (available) this.#availableMs += ms;
   }
 
-  addRecovery(scope: RecoveryScope, ms: number): void {
-    this.#addRecoveries(scope, 1, ms, ms);
-  }
-
-  #addRecoveries(scope: RecoveryScope, count: number, sumMs: number, longestMs: number): void {
+  /** Adds `count` recoveries that took `sumMs` together. */
+  addRecovery(scope: RecoveryScope, sumMs: number, count = 1, longestMs: number = sumMs): void {
     const times = this.#recoveries[scope];
     times.count += count;
     times.sumMs += sumMs;
@@ -179,7 +170,7 @@ export class KpiPeriod {
     if (errors !== null) this.#errors = merged(this.#errors, Histogram.fromJSON(errors));
     if (cascades !== null) this.#cascades = merged(this.#cascades, Histogram.fromJSON(cascades));
     for (const [i, [count, sumMs, longestMs]] of recoveries.entries())
-      this.#addRecoveries(RECOVERY_SCOPES[i], count, sumMs, longestMs);
+      this.addRecovery(RECOVERY_SCOPES[i], sumMs, count, longestMs);
   }
 
   /** Combines the counters of several non-overlapping periods. */
@@ -193,7 +184,7 @@ export class KpiPeriod {
       if (period.#cascades !== undefined) sum.#cascades = merged(sum.#cascades, period.#cascades);
       for (const scope of RECOVERY_SCOPES) {
         const { count, sumMs, longestMs } = period.#recoveries[scope];
-        sum.#addRecoveries(scope, count, sumMs, longestMs);
+        sum.addRecovery(scope, sumMs, count, longestMs);
       }
     }
     return sum;
@@ -260,34 +251,25 @@ export class KpiPeriod {
   }
 
   recoveries(): Readonly<Record<RecoveryScope, RecoveryTimes>> {
-    return {
-      agent: this.#recoveryTimes("agent"),
-      cluster: this.#recoveryTimes("cluster"),
-      sector: this.#recoveryTimes("sector"),
-      worker: this.#recoveryTimes("worker"),
-    };
-  }
-
-  #recoveryTimes(scope: RecoveryScope): RecoveryTimes {
-    const { count, sumMs, longestMs } = this.#recoveries[scope];
-    const target = RECOVERY_TARGETS_MS[scope];
-    if (count === 0) return { count, mean: undefined, longest: undefined, target, met: undefined };
-    return { count, mean: sumMs / count, longest: longestMs, target, met: longestMs <= target };
+    return byScope((scope) => {
+      const { count, sumMs, longestMs } = this.#recoveries[scope];
+      const target = RECOVERY_TARGETS_MS[scope];
+      if (count === 0)
+        return { count, mean: undefined, longest: undefined, target, met: undefined };
+      return { count, mean: sumMs / count, longest: longestMs, target, met: longestMs <= target };
+    });
   }
 
   #recoveryTime(): Kpi {
+    const used = byScope((scope) => this.#recoveries[scope].longestMs / RECOVERY_TARGETS_MS[scope]);
     let count = 0;
     let worst: RecoveryScope = "cluster";
     for (const scope of RECOVERY_SCOPES) {
       count += this.#recoveries[scope].count;
-      if (this.#usedShare(scope) > this.#usedShare(worst)) worst = scope;
+      if (used[scope] > used[worst]) worst = scope;
     }
     const target = RECOVERY_TARGETS_MS[worst];
     return timeAtMost("recovery_time", target, this.#recoveries[worst].longestMs, count);
-  }
-
-  #usedShare(scope: RecoveryScope): number {
-    return this.#recoveries[scope].longestMs / RECOVERY_TARGETS_MS[scope];
   }
 
   #arrivalErrors(): ArrivalErrors {
@@ -306,4 +288,8 @@ function merged(into: Histogram | undefined, other: Histogram): Histogram {
   const sum = into ?? new Histogram();
   sum.merge(other);
   return sum;
+}
+
+function byScope<T>(of: (scope: RecoveryScope) => T): Record<RecoveryScope, T> {
+  return Object.fromEntries(RECOVERY_SCOPES.map((scope) => [scope, of(scope)])) as never;
 }

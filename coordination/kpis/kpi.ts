@@ -24,13 +24,6 @@ export interface Kpi {
 /** The scope of a recovery. */
 export type RecoveryScope = "agent" | "cluster" | "sector" | "worker";
 
-export const RECOVERY_SCOPES: readonly RecoveryScope[] = Object.freeze([
-  "agent",
-  "cluster",
-  "sector",
-  "worker",
-]);
-
 /**
  * Target recovery time by scope, ms. An agent has the same target as its cluster, and a worker the same as the sectors
  * it runs.
@@ -41,6 +34,9 @@ export const RECOVERY_TARGETS_MS: Readonly<Record<RecoveryScope, number>> = Obje
   sector: 900_000,
   worker: 900_000,
 });
+
+/** Nodes exchange recoveries in this order. */
+export const RECOVERY_SCOPES = Object.keys(RECOVERY_TARGETS_MS) as readonly RecoveryScope[];
 
 /** Share of the agents that must be active for the mesh to count as available. */
 export const AVAILABLE_SHARE = 0.95;

@@ -2,7 +2,7 @@
  * Statistics on operations, arrivals, conflicts, availability and recoveries: over the mesh's lifetime, per operation,
  * per hour and per day. The caller supplies all times; this module reads no clock.
  */
-import { instant, share, wholeNumber } from "../primitives/check.ts";
+import { duration, instant, share, wholeNumber } from "../primitives/check.ts";
 import { Histogram } from "../primitives/histogram.ts";
 import { TimeSlots } from "../primitives/time-slots.ts";
 import { AVAILABLE_SHARE, RECOVERY_SCOPES, type RecoveryScope } from "./kpi.ts";
@@ -132,8 +132,7 @@ export class KpiStats {
     const { scope, ms } = recovery;
     if (!RECOVERY_SCOPES.includes(scope))
       throw new RangeError(`scope: expected one of ${RECOVERY_SCOPES.join(", ")}, got ${scope}`);
-    if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY))
-      throw new RangeError(`ms: expected a duration from 0 ms, got ${ms}`);
+    duration("ms", ms);
     for (const period of this.#periodsAt(endedMs)) period.addRecovery(scope, ms);
   }
 

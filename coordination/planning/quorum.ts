@@ -81,48 +81,37 @@ export function decideQuorum(
   const enough = readyRate >= requiredReadyRate;
   if (enough && conflictRate <= maxConflictRate)
     return { ...counted, achieved: true, decision: "PROCEED" };
+  const missed = (
+    decision: "WAIT" | "RESOLVE_CONFLICTS" | "RETRY",
+    reason: string,
+    recommendation: string,
+  ): QuorumDecision => ({ ...counted, achieved: false, decision, reason, recommendation });
+  const required = `${percent(requiredReadyRate)} are required`;
   if (!enough && skipped > 0 && skipped >= addressed - ready) {
-    return {
-      ...counted,
-      achieved: false,
-      decision: "RETRY",
-      reason: `${percent(readyRate)} of the selected agents are ready, ${percent(requiredReadyRate)} are required; ${skipped} skipped`,
-      recommendation: "see why they were skipped, and retry with a later T or when they are back",
-    };
+    const reason = `${percent(readyRate)} of the selected agents are ready, ${required}; ${skipped} skipped`;
+    return missed(
+      "RETRY",
+      reason,
+      "see why they were skipped, and retry with a later T or when they are back",
+    );
+  }
+  const shouldWait = !enough && transit / addressed > maxTransitRate;
+  if (!shouldWait && conflictRate > maxConflictRate) {
+    const reason = `the conflict rate ${percent(conflictRate)} exceeds ${percent(maxConflictRate)}`;
+    return missed("RESOLVE_CONFLICTS", reason, "run conflict resolution before proceeding");
   }
   const { failed = 0 } = counts;
   // Neither more time nor better timing would help these.
-  const ofFailures = 2 * failed > addressed - ready && {
-    reason: `${percent(failed / addressed)} of the agents failed or refused`,
-    recommendation: "fix the cause of their errors first",
-  };
-  if (!enough && transit / addressed > maxTransitRate) {
-    return {
-      ...counted,
-      achieved: false,
-      decision: "WAIT",
-      reason: `${percent(transit / addressed)} of the agents are still in transit`,
-      recommendation: "extend the arrival window",
-      ...ofFailures,
-    };
+  if (2 * failed > addressed - ready) {
+    const reason = `${percent(failed / addressed)} of the agents failed or refused`;
+    return missed(shouldWait ? "WAIT" : "RETRY", reason, "fix the cause of their errors first");
   }
-  if (conflictRate > maxConflictRate) {
-    return {
-      ...counted,
-      achieved: false,
-      decision: "RESOLVE_CONFLICTS",
-      reason: `the conflict rate ${percent(conflictRate)} exceeds ${percent(maxConflictRate)}`,
-      recommendation: "run conflict resolution before proceeding",
-    };
+  if (shouldWait) {
+    const reason = `${percent(transit / addressed)} of the agents are still in transit`;
+    return missed("WAIT", reason, "extend the arrival window");
   }
-  return {
-    ...counted,
-    achieved: false,
-    decision: "RETRY",
-    reason: `${percent(readyRate)} of the agents are ready, ${percent(requiredReadyRate)} are required`,
-    recommendation: "retry with adjusted impedance compensation",
-    ...ofFailures,
-  };
+  const reason = `${percent(readyRate)} of the agents are ready, ${required}`;
+  return missed("RETRY", reason, "retry with adjusted impedance compensation");
 }
 
 function percent(rate: number): string {

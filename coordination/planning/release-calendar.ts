@@ -1,3 +1,5 @@
+import { wholeNumber } from "../primitives/check.ts";
+
 /**
  * Spreads a thread's scheduled sends over milliseconds. Agents of one class have nearly the same lead time, so their
  * messages would all be due at once, and the last would be late by the time needed to send them all. A message whose
@@ -15,9 +17,7 @@ export class ReleaseCalendar {
 
   /** `perMs` is how many messages the thread can comfortably send per millisecond, 1–65,535. */
   constructor(perMs: number) {
-    if (!(Number.isInteger(perMs) && perMs >= 1 && perMs <= 65_535))
-      throw new RangeError(`perMs: expected a whole number from 1 to 65535, got ${perMs}`);
-    this.#perMs = perMs;
+    this.#perMs = wholeNumber("perMs", perMs, 1, 65_535);
   }
 
   /**

@@ -96,13 +96,8 @@ export class AgentLoad {
     if (ln === 0) return;
     const known = centre * weightCost(this.#classes, this.#classOf[agent], ln);
     const gain = floats[row + WEIGHT_GAIN];
-    if (centre > 0)
-      observeWeight(
-        this.#classes,
-        this.#classOf[agent],
-        ln,
-        clipped(off + (gain - 1) * known, wide) / centre,
-      );
+    const classOff = clipped(off + (gain - 1) * known, wide);
+    if (centre > 0) observeWeight(this.#classes, this.#classOf[agent], ln, classOff / centre);
     const moved = gain + (COVARIATE_STEP * off * known) / (known * known + wide * wide);
     floats[row + WEIGHT_GAIN] = clippedBetween(moved, 0, 1);
   }

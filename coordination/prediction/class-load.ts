@@ -109,18 +109,10 @@ export function observeWeight(
   off: number,
 ): void {
   const own = classIndex * CLASS_FLOATS;
-  moveKnots(
-    classes,
-    own + WEIGHT_COST,
-    weightKnot(ln, WEIGHT_KNOTS, KNOTS_PER_LN),
-    off * WEIGHT_STEP,
-  );
-  moveKnots(
-    classes,
-    own + WEIGHT_DETAIL,
-    weightKnot(ln, DETAIL_KNOTS, DETAILS_PER_LN),
-    off * DETAIL_STEP,
-  );
+  const coarse = weightKnot(ln, WEIGHT_KNOTS, KNOTS_PER_LN);
+  const fine = weightKnot(ln, DETAIL_KNOTS, DETAILS_PER_LN);
+  moveKnots(classes, own + WEIGHT_COST, coarse, off * WEIGHT_STEP);
+  moveKnots(classes, own + WEIGHT_DETAIL, fine, off * DETAIL_STEP);
 }
 
 function moveKnots(column: Float32Array, from: number, knot: number, step: number): void {

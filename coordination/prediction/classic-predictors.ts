@@ -80,11 +80,7 @@ abstract class PlainPredictor implements Predictor {
  * Latency + the class's base time × (1 + weight / 2) × (1 + queue / 10) + buffer. For any q above 0.5, the buffer is
  * two standard deviations of about the last hundred errors.
  */
-export class SeedPredictor extends PlainPredictor {
-  constructor(buffer: ArrayBufferLike, classOf: Uint8Array) {
-    super("seed", buffer, classOf);
-  }
-
+class SeedPredictor extends PlainPredictor {
   protected lead(agent: number, row: number, q: number, load: Load): number {
     const { words } = this;
     const centre = this.#formula(agent, words[row + 1], load);
@@ -115,11 +111,7 @@ export class SeedPredictor extends PlainPredictor {
 }
 
 /** Mean and standard deviation, exponentially weighted by 1/8; normal quantiles above the mean. */
-export class EwmaPredictor extends PlainPredictor {
-  constructor(buffer: ArrayBufferLike, classOf: Uint8Array) {
-    super("ewma", buffer, classOf);
-  }
-
+class EwmaPredictor extends PlainPredictor {
   protected lead(_agent: number, row: number, q: number): number {
     return this.words[row + 1] + normalQuantile(q) * Math.sqrt(this.words[row + 2]);
   }
@@ -138,11 +130,7 @@ export class EwmaPredictor extends PlainPredictor {
 }
 
 /** Smoothed delay + 4 × its mean deviation (RFC 6298), for any q above 0.5. */
-export class JacobsonPredictor extends PlainPredictor {
-  constructor(buffer: ArrayBufferLike, classOf: Uint8Array) {
-    super("jacobson", buffer, classOf);
-  }
-
+class JacobsonPredictor extends PlainPredictor {
   protected lead(_agent: number, row: number, q: number): number {
     return this.words[row + 1] + (q > 0.5 ? 4 * this.words[row + 2] : 0);
   }
@@ -163,11 +151,7 @@ export class JacobsonPredictor extends PlainPredictor {
 const sorted = new Float32Array(WINDOW);
 
 /** Quantile of the last 32 delays. */
-export class WindowPredictor extends PlainPredictor {
-  constructor(buffer: ArrayBufferLike, classOf: Uint8Array) {
-    super("window", buffer, classOf);
-  }
-
+class WindowPredictor extends PlainPredictor {
   protected lead(_agent: number, row: number, q: number): number {
     const held = Math.min(this.words[row + COUNT], WINDOW);
     for (let i = 0; i < held; i++) {
@@ -185,6 +169,22 @@ export class WindowPredictor extends PlainPredictor {
   protected learn(_agent: number, row: number, { delayMs }: Observation): void {
     this.words[row + 1 + (this.words[row + COUNT] % WINDOW)] = delayMs;
   }
+}
+
+const PREDICTORS = {
+  seed: SeedPredictor,
+  ewma: EwmaPredictor,
+  jacobson: JacobsonPredictor,
+  window: WindowPredictor,
+};
+
+/** A view of a baseline predictor's state. `classOf` has each agent's class index. */
+export function plainPredictor(
+  kind: PlainPredictorKind,
+  buffer: ArrayBufferLike,
+  classOf: Uint8Array,
+): Predictor {
+  return new PREDICTORS[kind](kind, buffer, classOf);
 }
 
 /** Quantile of the normal distribution for q from 0.5, 0 below; off by less than 0.0005 (Abramowitz–Stegun 26.2.23). */

@@ -30,11 +30,11 @@ export class Evidence {
   readonly skips: Uint8Array;
 
   constructor(buffer: ArrayBufferLike, agents: number) {
-    const views = columnViews(EVIDENCE, buffer, agents);
-    this.measuredMs = views.f64("measuredMs");
-    this.delayMs = views.f32("delayMs");
-    this.latencyMs = views.f32("latencyMs");
-    this.skips = views.u8("skips");
+    const views = columnViews<Omit<Evidence, "forget">>(EVIDENCE, buffer, agents);
+    this.measuredMs = views.measuredMs;
+    this.delayMs = views.delayMs;
+    this.latencyMs = views.latencyMs;
+    this.skips = views.skips;
   }
 
   /** Discards an agent's measurement. Reads first, because memory that is never written costs nothing. */

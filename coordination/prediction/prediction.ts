@@ -14,13 +14,7 @@ import {
 import { AgentArrivals } from "./agent-arrivals.ts";
 import { arrivalBytes } from "./arrival-columns.ts";
 import { upgradeArrivals } from "./arrival-upgrade.ts";
-import {
-  EwmaPredictor,
-  JacobsonPredictor,
-  plainPredictorBytes,
-  SeedPredictor,
-  WindowPredictor,
-} from "./classic-predictors.ts";
+import { plainPredictor, plainPredictorBytes } from "./classic-predictors.ts";
 
 /** What is known about a message before it is sent. Callers may reuse one object for all calls. */
 export interface Load {
@@ -96,19 +90,9 @@ export function createPredictor(options: PredictorOptions): Predictor {
   if (buffer.byteLength < needed)
     throw new RangeError(`buffer: expected at least ${needed} bytes, got ${buffer.byteLength}`);
   const classOf = readClasses(options.classes, agents);
-  switch (kind) {
-    case "arrival":
-      upgradeArrivals(buffer, agents);
-      return new AgentArrivals(buffer, classOf, readClusters(options.clusterOf, agents));
-    case "seed":
-      return new SeedPredictor(buffer, classOf);
-    case "ewma":
-      return new EwmaPredictor(buffer, classOf);
-    case "jacobson":
-      return new JacobsonPredictor(buffer, classOf);
-    case "window":
-      return new WindowPredictor(buffer, classOf);
-  }
+  if (kind !== "arrival") return plainPredictor(kind, buffer, classOf);
+  upgradeArrivals(buffer, agents);
+  return new AgentArrivals(buffer, classOf, readClusters(options.clusterOf, agents));
 }
 
 function knownKind(kind: string): PredictorKind {

@@ -20,3 +20,9 @@ export function instant(field: string, timeMs: number): number {
   if (timeMs >= 0 && timeMs <= Number.MAX_SAFE_INTEGER) return timeMs;
   throw new RangeError(`${field}: expected a time from 0 ms, got ${timeMs}`);
 }
+
+/** Returns a finite duration in ms, from 0 up; otherwise throws a RangeError that names the field. */
+export function duration(field: string, ms: number): number {
+  if (ms >= 0 && ms < Number.POSITIVE_INFINITY) return ms;
+  throw new RangeError(`${field}: expected a duration from 0 ms, got ${ms}`);
+}

@@ -11,21 +11,18 @@ export type ColumnType = "f64" | "f32" | "i32" | "u32" | "u8";
 /** Name and type of one column. */
 export type Column<Name extends string = string> = readonly [name: Name, type: ColumnType];
 
-/** Returns a column's typed array by name. Throws RangeError if the name and type are not in the layout. */
-export interface ColumnViews<Name extends string> {
-  f64(name: Name): Float64Array;
-  f32(name: Name): Float32Array;
-  i32(name: Name): Int32Array;
-  u32(name: Name): Uint32Array;
-  u8(name: Name): Uint8Array;
-}
-
 const LINE_BYTES = 64;
-const BYTES: Readonly<Record<ColumnType, number>> = { f64: 8, f32: 4, i32: 4, u32: 4, u8: 1 };
+const ARRAYS = {
+  f64: Float64Array,
+  f32: Float32Array,
+  i32: Int32Array,
+  u32: Uint32Array,
+  u8: Uint8Array,
+};
 
 /** Bytes of one row of a layout, padding between columns not counted. */
 export function bytesPerRow(layout: readonly Column[]): number {
-  return layout.reduce((bytes, [, type]) => bytes + BYTES[type], 0);
+  return layout.reduce((bytes, [, type]) => bytes + ARRAYS[type].BYTES_PER_ELEMENT, 0);
 }
 
 /** Bytes of a table with `rows` rows. */
@@ -34,44 +31,29 @@ export function tableBytes(layout: readonly Column[], rows: number): number {
   return layout.reduce((bytes, [, type]) => bytes + columnBytes(type, rows), 0);
 }
 
-/** Views of a table's columns. RangeError when the buffer is too small for `rows`. */
-export function columnViews<Name extends string>(
-  layout: readonly Column<Name>[],
+/** A table's typed arrays, by the names in its layout. RangeError when the buffer is too small for `rows`. */
+export function columnViews<Views>(
+  layout: readonly Column<keyof Views & string>[],
   buffer: ArrayBufferLike,
   rows: number,
-): ColumnViews<Name> {
+): Views {
   const needed = tableBytes(layout, rows);
   if (buffer.byteLength < needed) {
     throw new RangeError(
       `buffer: expected at least ${needed} bytes for ${rows} rows, got ${buffer.byteLength}`,
     );
   }
-  const offset = (name: Name, type: ColumnType): number => columnOffset(layout, rows, name, type);
-  return {
-    f64: (name) => new Float64Array(buffer, offset(name, "f64"), rows),
-    f32: (name) => new Float32Array(buffer, offset(name, "f32"), rows),
-    i32: (name) => new Int32Array(buffer, offset(name, "i32"), rows),
-    u32: (name) => new Uint32Array(buffer, offset(name, "u32"), rows),
-    u8: (name) => new Uint8Array(buffer, offset(name, "u8"), rows),
-  };
-}
-
-function columnOffset(
-  layout: readonly Column[],
-  rows: number,
-  name: string,
-  type: ColumnType,
-): number {
   let offset = 0;
-  for (const [columnName, columnType] of layout) {
-    if (columnName === name && columnType === type) return offset;
-    offset += columnBytes(columnType, rows);
-  }
-  throw new RangeError(`column: expected a column of the layout, got ${name} as ${type}`);
+  const views = layout.map(([name, type]) => {
+    const view = new ARRAYS[type](buffer as ArrayBuffer, offset, rows);
+    offset += columnBytes(type, rows);
+    return [name, view];
+  });
+  return Object.fromEntries(views);
 }
 
 function columnBytes(type: ColumnType, rows: number): number {
-  return Math.ceil((BYTES[type] * rows) / LINE_BYTES) * LINE_BYTES;
+  return Math.ceil((ARRAYS[type].BYTES_PER_ELEMENT * rows) / LINE_BYTES) * LINE_BYTES;
 }
 
 /** A longer copy of a column. */

@@ -6,6 +6,8 @@
  *   [0, 2⁻⁷ ms)       [2⁻⁷, 2⁻⁶ ms)    [2⁻⁶, 2⁻⁵ ms)     …         [2³¹, 2³² ms = 49.7 days) and all above
  */
 
+import { duration, share } from "./check.ts";
+
 /** Buckets per power of two, as a number of mantissa bits. */
 const MANTISSA_BITS = 5;
 const MIN_EXPONENT = -7;
@@ -107,7 +109,7 @@ export class Histogram {
    * NaN if empty. Throws RangeError unless `q` is 0 to 1.
    */
   quantile(q: number): number {
-    if (!(q >= 0 && q <= 1)) throw new RangeError(`q: expected a share from 0 to 1, got ${q}`);
+    share("q", q);
     if (this.#count === 0) return Number.NaN;
     if (q === 0) return this.#min;
     const rank = q * this.#count;
@@ -211,11 +213,6 @@ function lowerBound(bucket: number): number {
   const exponent = (bucket - 1) >> MANTISSA_BITS;
   const mantissa = (bucket - 1) & ((1 << MANTISSA_BITS) - 1);
   return SMALLEST * 2 ** exponent * (1 + mantissa / (1 << MANTISSA_BITS));
-}
-
-function duration(field: string, ms: number): number {
-  if (ms >= 0 && ms < Number.POSITIVE_INFINITY) return ms;
-  throw new RangeError(`${field}: expected a duration from 0 ms, got ${ms}`);
 }
 
 function positive(field: string, count: number): number {

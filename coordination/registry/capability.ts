@@ -52,18 +52,11 @@ export function setCapabilities(
   table: CapabilityTable,
   names: Iterable<string>,
 ): void {
-  let low = 0;
-  let high = 0;
-  for (const name of names) {
-    const bit = table.bitOf(name);
-    if (bit < 0) {
-      throw new RangeError(
-        `capability: expected one of ${table.names.join(", ")}, got ${JSON.stringify(name)}`,
-      );
-    }
-    if (bit < 32) low |= 1 << bit;
-    else high |= 1 << (bit - 32);
-  }
+  const [low, high] = wordsOf(
+    table,
+    names,
+    (name) => `capability: expected one of ${table.names.join(", ")}, got ${JSON.stringify(name)}`,
+  );
   registry.capabilitiesLow[row] = low;
   registry.capabilitiesHigh[row] = high;
 }
@@ -85,14 +78,24 @@ export function bitsOf(
   table: CapabilityTable,
   names: readonly string[],
 ): readonly [low: number, high: number] {
+  return wordsOf(
+    table,
+    names,
+    (name) =>
+      `requiresCapabilities: expected some of ${table.names.join(", ") || "none"}, got ${name}`,
+  );
+}
+
+function wordsOf(
+  table: CapabilityTable,
+  names: Iterable<string>,
+  unknown: (name: string) => string,
+): [number, number] {
   let low = 0;
   let high = 0;
   for (const name of names) {
     const bit = table.bitOf(name);
-    if (bit < 0) {
-      const known = table.names.join(", ") || "none";
-      throw new RangeError(`requiresCapabilities: expected some of ${known}, got ${name}`);
-    }
+    if (bit < 0) throw new RangeError(unknown(name));
     if (bit < 32) low |= 1 << bit;
     else high |= 1 << (bit - 32);
   }

@@ -3,7 +3,7 @@
  * its row. Any thread may read it at any time without a lock. A reader may see a row in mid-update, so the columns of
  * one row are only roughly consistent.
  */
-import { type Column, type ColumnViews, columnViews, tableBytes } from "../primitives/columns.ts";
+import { type Column, columnViews, tableBytes } from "../primitives/columns.ts";
 
 type Columns = Omit<Registry, "rows" | "unused">;
 
@@ -162,44 +162,8 @@ export function useRows({ rows, unused }: Registry, end: number): void {
 
 /** Creates one thread's view of a registry buffer. Throws RangeError if the buffer is too small. */
 export function createRegistry(buffer: ArrayBufferLike, rows: number): Registry {
-  const views: ColumnViews<keyof Columns> = columnViews(REGISTRY_LAYOUT, buffer, rows);
-  // One object literal gives one hidden class, so field access needs no lookup.
-  return Object.freeze({
-    rows,
-    unused: new Int32Array(buffer, tableBytes(REGISTRY_LAYOUT, rows), 1),
-    lastHeartbeatMs: views.f64("lastHeartbeatMs"),
-    currentSinceMs: views.f64("currentSinceMs"),
-    abandonedSinceMs: views.f64("abandonedSinceMs"),
-    ownDelayMs: views.f32("ownDelayMs"),
-    childTag: views.f64("childTag"),
-    bornAfter: views.f64("bornAfter"),
-    latencyMs: views.f32("latencyMs"),
-    latencySpreadMs: views.f32("latencySpreadMs"),
-    processingMs: views.f32("processingMs"),
-    processingSpreadMs: views.f32("processingSpreadMs"),
-    queuedWorkMs: views.f32("queuedWorkMs"),
-    score: views.f32("score"),
-    baselineScore: views.f32("baselineScore"),
-    reliability: views.f32("reliability"),
-    drift: views.f32("drift"),
-    queueDepth: views.i32("queueDepth"),
-    queueBytes: views.i32("queueBytes"),
-    waitsOn: views.i32("waitsOn"),
-    handled: views.u32("handled"),
-    failed: views.u32("failed"),
-    generation: views.u32("generation"),
-    restarts: views.u32("restarts"),
-    currentMessage: views.u32("currentMessage"),
-    contextHash: views.u32("contextHash"),
-    capabilitiesLow: views.u32("capabilitiesLow"),
-    capabilitiesHigh: views.u32("capabilitiesHigh"),
-    remoteQueueDepth: views.i32("remoteQueueDepth"),
-    state: views.u8("state"),
-    presence: views.u8("presence"),
-    class: views.u8("class"),
-    isProgram: views.u8("isProgram"),
-    stoppedItself: views.u8("stoppedItself"),
-    flags: views.u8("flags"),
-    mark: views.u8("mark"),
-  });
+  const columns = columnViews<Columns>(REGISTRY_LAYOUT, buffer, rows);
+  const unused = new Int32Array(buffer, tableBytes(REGISTRY_LAYOUT, rows), 1);
+  // The copy has a hidden class, which all registries share, so field access needs no lookup.
+  return Object.freeze({ rows, unused, ...columns });
 }

@@ -53,7 +53,10 @@ export interface SectorSummaries {
   readonly sickestCluster: Int32Array;
 }
 
-const CLUSTER_LAYOUT: readonly Column<keyof Omit<ClusterSummaries, "rows">>[] = [
+type ClusterColumns = Omit<ClusterSummaries, "rows">;
+type SectorColumns = Omit<SectorSummaries, "rows">;
+
+const CLUSTER_LAYOUT: readonly Column<keyof ClusterColumns>[] = [
   ["lastUpdatedMs", "f64"],
   ["meanImpedance", "f64"],
   ["p95Impedance", "f64"],
@@ -69,7 +72,7 @@ const CLUSTER_LAYOUT: readonly Column<keyof Omit<ClusterSummaries, "rows">>[] = 
   ["fastestAgent", "i32"],
 ];
 
-const SECTOR_LAYOUT: readonly Column<keyof Omit<SectorSummaries, "rows">>[] = [
+const SECTOR_LAYOUT: readonly Column<keyof SectorColumns>[] = [
   ["lastUpdatedMs", "f64"],
   ["meanImpedance", "f64"],
   ["clusterCount", "i32"],
@@ -96,23 +99,7 @@ export function createClusterSummaries(
   topology: Topology,
 ): ClusterSummaries {
   const rows = topology.clusters;
-  const views = columnViews(CLUSTER_LAYOUT, buffer, rows);
-  return Object.freeze({
-    rows,
-    lastUpdatedMs: views.f64("lastUpdatedMs"),
-    meanImpedance: views.f64("meanImpedance"),
-    p95Impedance: views.f64("p95Impedance"),
-    agentCount: views.i32("agentCount"),
-    activeCount: views.i32("activeCount"),
-    scoredCount: views.i32("scoredCount"),
-    offlineCount: views.i32("offlineCount"),
-    quarantinedCount: views.i32("quarantinedCount"),
-    degradedCount: views.i32("degradedCount"),
-    unstableCount: views.i32("unstableCount"),
-    spikingCount: views.i32("spikingCount"),
-    slowestAgent: views.i32("slowestAgent"),
-    fastestAgent: views.i32("fastestAgent"),
-  });
+  return Object.freeze({ rows, ...columnViews<ClusterColumns>(CLUSTER_LAYOUT, buffer, rows) });
 }
 
 /** Creates a view of the sector summaries. Throws RangeError if the buffer is too small. */
@@ -121,16 +108,5 @@ export function createSectorSummaries(
   topology: Topology,
 ): SectorSummaries {
   const rows = topology.sectors;
-  const views = columnViews(SECTOR_LAYOUT, buffer, rows);
-  return Object.freeze({
-    rows,
-    lastUpdatedMs: views.f64("lastUpdatedMs"),
-    meanImpedance: views.f64("meanImpedance"),
-    clusterCount: views.i32("clusterCount"),
-    totalAgents: views.i32("totalAgents"),
-    activeAgents: views.i32("activeAgents"),
-    scoredClusters: views.i32("scoredClusters"),
-    healthiestCluster: views.i32("healthiestCluster"),
-    sickestCluster: views.i32("sickestCluster"),
-  });
+  return Object.freeze({ rows, ...columnViews<SectorColumns>(SECTOR_LAYOUT, buffer, rows) });
 }

@@ -9,7 +9,7 @@
 
 import type { CircuitState } from "../safeguards/breaker.ts";
 import type { CircuitPlace } from "../safeguards/breaker-tree.ts";
-import { addressOf, indexOfAddress } from "../topology/address.ts";
+import { addressOf, agentsInScope, indexOfAddress } from "../topology/address.ts";
 import { IMPEDANCE_CLASSES } from "../topology/impedance-class.ts";
 import { clusterOf, kindOf, sectorOf, type Topology } from "../topology/topology.ts";
 
@@ -80,13 +80,8 @@ export function isBlockedByBreaker(
   if ((mark & CIRCUIT_MARKS) === 0) return false;
   if (source < 0 || source === topology.orchestrator) return true;
   const { SECTOR_CIRCUIT, CLUSTER_CIRCUIT } = RouteMark;
-  return isApart(
-    topology,
-    routes.homeOf(source),
-    to,
-    mark & SECTOR_CIRCUIT,
-    mark & CLUSTER_CIRCUIT,
-  );
+  const from = routes.homeOf(source);
+  return isApart(topology, from, to, mark & SECTOR_CIRCUIT, mark & CLUSTER_CIRCUIT);
 }
 
 /**
@@ -104,13 +99,8 @@ export function isSealed(
   const to = routes.homeOf(target);
   const mark = routes.marks[from] | routes.marks[to];
   if ((mark & SEALS) === 0) return false;
-  return isApart(
-    topology,
-    from,
-    to,
-    mark & RouteMark.SECTOR_SEALED,
-    mark & RouteMark.CLUSTER_SEALED,
-  );
+  const { SECTOR_SEALED, CLUSTER_SEALED } = RouteMark;
+  return isApart(topology, from, to, mark & SECTOR_SEALED, mark & CLUSTER_SEALED);
 }
 
 /** Whether two rows are in different sectors (if `bySector` is set) or clusters (if `byCluster` is set). */
@@ -288,8 +278,7 @@ export class RouteTable {
     const mark = CIRCUIT_OF[place.level];
     const size = this.#sizeOf(place);
     const from = place.index * size;
-    this.#mark(from, size, mark, state !== "CLOSED");
-    Atomics.store(this.#marks.words, EVER, 1);
+    this.setMark(from, size, mark, state !== "CLOSED");
     if (state !== "HALF_OPEN") return;
     const step = Math.min(stride, agentsPerCluster);
     for (let row = from; row < from + size; row++) {
@@ -313,7 +302,7 @@ export class RouteTable {
   /** Sets or clears a mark on `count` rows starting at `from`. */
   setMark(from: number, count: number, mark: number, on: boolean): void {
     this.#mark(from, count, mark, on);
-    Atomics.store(this.#marks.words, EVER, 1);
+    this.#marks.noteAvoiding();
   }
 
   /** Publishes the operating mode's index to every thread. */
@@ -368,17 +357,14 @@ export class RouteTable {
       throw new RangeError(
         `target: expected the address of an agent, a cluster or a sector, or a class, got ${target}`,
       );
-    const { agentsPerCluster, agentsPerSector } = topology;
-    if (kind === "lead")
-      this.#mark(
-        clusterOf(topology, row) * agentsPerCluster,
-        agentsPerCluster,
-        RouteMark.CLUSTER,
-        on,
-      );
-    else if (kind === "coordinator")
-      this.#mark(sectorOf(topology, row) * agentsPerSector, agentsPerSector, RouteMark.SECTOR, on);
-    else this.#mark(row, 1, RouteMark.AGENT, on);
+    const { from, to } = agentsInScope(topology, target) ?? { from: row, to: row + 1 };
+    const groupMark = kind === "lead" ? RouteMark.CLUSTER : RouteMark.SECTOR;
+    this.#mark(
+      from,
+      to - from,
+      kind === "agent" || kind === "spawned" ? RouteMark.AGENT : groupMark,
+      on,
+    );
   }
 
   #mark(from: number, count: number, mark: number, on: boolean): void {

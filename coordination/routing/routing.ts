@@ -105,19 +105,25 @@ export function findBestAgents(
   isRoutable: (row: number) => boolean = () => true,
 ): number[] {
   wholeNumber("count", count, 0, topology.rows);
-  const best = new BestOf(count);
-  const able = (row: number): boolean =>
-    reportedState(registry, row) === ACTIVE && hasCapability(registry, row, capabilityBit);
+  let best: { readonly row: number; readonly score: number }[] = [];
+  let worstKept = Number.POSITIVE_INFINITY;
+  // The sort is stable and rows come in ascending order, so an equal score never displaces a lower index.
+  const trim = (): void => {
+    best = best.sort((left, right) => left.score - right.score).slice(0, count);
+    worstKept = best[count - 1]?.score ?? worstKept;
+  };
   const scan = (from: number, to: number): void => {
     for (let row = from; row < to; row++) {
-      if (!able(row) || !isRoutable(row)) continue;
+      if (!isAble(registry, row, capabilityBit) || !isRoutable(row)) continue;
       const score = computeScore(registry, row);
-      if (score <= maxImpedance) best.offer(row, score);
+      if (score <= maxImpedance && score < worstKept && best.push({ row, score }) > 2 * count)
+        trim();
     }
   };
   scan(0, topology.agents);
   scan(topology.spawnBase, rowsInUse(registry));
-  return best.inOrder();
+  trim();
+  return best.map(({ row }) => row);
 }
 
 /**
@@ -135,8 +141,7 @@ export function bestInCluster(
   let best = -1;
   let lowest = Infinity;
   for (let row = from; row < to; row++) {
-    if (reportedState(registry, row) !== ACTIVE || !hasCapability(registry, row, capabilityBit))
-      continue;
+    if (!isAble(registry, row, capabilityBit)) continue;
     const score = computeScore(registry, row);
     if (score < lowest) {
       lowest = score;
@@ -159,67 +164,6 @@ export function routeWithinCluster(
   return best;
 }
 
-/** Keeps the top k rows, in a heap with the worst at the root. */
-class BestOf {
-  readonly #rows: Int32Array;
-  readonly #scores: Float64Array;
-  #size = 0;
-
-  constructor(capacity: number) {
-    this.#rows = new Int32Array(capacity);
-    this.#scores = new Float64Array(capacity);
-  }
-
-  /** Offer rows in ascending order, so that an equal score never displaces a lower index. */
-  offer(row: number, score: number): void {
-    if (this.#size < this.#rows.length) this.#rise(this.#size++, row, score);
-    else if (this.#size > 0 && score < this.#scores[0]) this.#sink(row, score);
-  }
-
-  inOrder(): number[] {
-    const scores = this.#scores;
-    const rows = this.#rows;
-    return Array.from({ length: this.#size }, (_, place) => place)
-      .sort((left, right) => scores[left] - scores[right] || rows[left] - rows[right])
-      .map((place) => rows[place]);
-  }
-
-  #rise(from: number, row: number, score: number): void {
-    let place = from;
-    while (place > 0) {
-      const parent = (place - 1) >> 1;
-      if (!this.#isWorse(row, score, parent)) break;
-      this.#move(parent, place);
-      place = parent;
-    }
-    this.#rows[place] = row;
-    this.#scores[place] = score;
-  }
-
-  #sink(row: number, score: number): void {
-    let place = 0;
-    for (;;) {
-      let child = 2 * place + 1;
-      if (child >= this.#size) break;
-      const other = child + 1;
-      if (other < this.#size && this.#isWorse(this.#rows[other], this.#scores[other], child)) {
-        child = other;
-      }
-      if (this.#isWorse(row, score, child)) break;
-      this.#move(child, place);
-      place = child;
-    }
-    this.#rows[place] = row;
-    this.#scores[place] = score;
-  }
-
-  #isWorse(row: number, score: number, than: number): boolean {
-    const other = this.#scores[than];
-    return score > other || (score === other && row > this.#rows[than]);
-  }
-
-  #move(from: number, to: number): void {
-    this.#rows[to] = this.#rows[from];
-    this.#scores[to] = this.#scores[from];
-  }
+function isAble(registry: Registry, row: number, capabilityBit: number): boolean {
+  return reportedState(registry, row) === ACTIVE && hasCapability(registry, row, capabilityBit);
 }

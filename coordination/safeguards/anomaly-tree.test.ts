@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { createTopology } from "../topology/topology.ts";
-import { ANOMALY_SETTINGS, AnomalyTree, type Escalation } from "./anomaly-tree.ts";
+import { ANOMALY_WINDOW_MS, AnomalyTree, type Escalation, TO_COMPROMISE } from "./anomaly-tree.ts";
 
 const topology = createTopology({ sectors: 4, clustersPerSector: 5, agentsPerCluster: 6 });
 const said = (found: readonly Escalation[]): string[] =>
@@ -26,7 +26,7 @@ test("anomalies spread over clusters or over time compromise nothing", () => {
   const tree = new AnomalyTree(topology);
   const found: string[] = [];
   for (let i = 0; i < 40; i++)
-    found.push(...said(tree.note((i % 20) * 6, true, i * ANOMALY_SETTINGS.windowMs)));
+    found.push(...said(tree.note((i % 20) * 6, true, i * ANOMALY_WINDOW_MS)));
   for (let i = 0; i < 20; i++) found.push(...said(tree.note(i * 6 + 1, true, 1e7)));
   expect(found.every((each) => each.startsWith("agent"))).toBe(true);
 });
@@ -36,8 +36,8 @@ test("three agents compromise their cluster within a minute, but not over a long
     const tree = new AnomalyTree(topology);
     return [0, 1, 2].flatMap((agent) => said(tree.note(agent, true, agent * pauseMs)));
   };
-  expect(over(ANOMALY_SETTINGS.windowMs / 2).at(-1)).toBe("cluster 0");
-  expect(over(ANOMALY_SETTINGS.windowMs / 2 + 1)).toEqual(["agent 0", "agent 1", "agent 2"]);
+  expect(over(ANOMALY_WINDOW_MS / 2).at(-1)).toBe("cluster 0");
+  expect(over(ANOMALY_WINDOW_MS / 2 + 1)).toEqual(["agent 0", "agent 1", "agent 2"]);
 });
 
 test("a cluster of two is compromised when both are rogue", () => {
@@ -81,14 +81,14 @@ test("no cluster or sector is reported with fewer anomalous agents than its thre
           const within = (since: Map<number, number>, size: number): number =>
             [...since].filter(
               ([each, atMs]) =>
-                Math.floor(each / size) === index && nowMs - atMs <= ANOMALY_SETTINGS.windowMs,
+                Math.floor(each / size) === index && nowMs - atMs <= ANOMALY_WINDOW_MS,
             ).length;
           if (level === "cluster") {
             expect(within(rogue, 6)).toBeGreaterThanOrEqual(1);
             compromised.set(index, nowMs);
           }
           if (level === "sector")
-            expect(within(compromised, 5)).toBeGreaterThanOrEqual(ANOMALY_SETTINGS.clusters);
+            expect(within(compromised, 5)).toBeGreaterThanOrEqual(TO_COMPROMISE);
         }
       }
     }),

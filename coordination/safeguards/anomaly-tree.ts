@@ -7,26 +7,15 @@
  * sending without permission. Crashes, silence and slowness are not anomalies; the failure classes cover them.
  */
 
-import { evictOldest } from "../primitives/bounded-map.ts";
+import { setNewest } from "../primitives/bounded-map.ts";
 import type { Topology } from "../topology/topology.ts";
 
-/** Thresholds of the anomaly tree; tests may override them. */
-export interface AnomalySettings {
-  /** Weak anomalies, each possibly a mistake, that make an agent rogue within the window. */
-  readonly weakToRogue: number;
-  /** Rogue agents that compromise a cluster, and compromised clusters that compromise a sector. */
-  readonly agents: number;
-  readonly clusters: number;
-  /** How long an anomaly counts, ms. */
-  readonly windowMs: number;
-}
-
-export const ANOMALY_SETTINGS: AnomalySettings = Object.freeze({
-  weakToRogue: 3,
-  agents: 3,
-  clusters: 3,
-  windowMs: 60_000,
-});
+/** Weak anomalies, each possibly a mistake, that make an agent rogue within the window. */
+const WEAK_TO_ROGUE = 3;
+/** Rogue agents that compromise a cluster, and compromised clusters that compromise a sector. */
+export const TO_COMPROMISE = 3;
+/** How long an anomaly counts, ms. */
+export const ANOMALY_WINDOW_MS = 60_000;
 
 /** A new finding. Findings are listed narrowest first, and each is reported once until it expires. */
 export interface Escalation {
@@ -44,16 +33,14 @@ type Since = Map<number, number>;
 /** Tracks the anomalies of all agents. Reads no clock. */
 export class AnomalyTree {
   readonly #topology: Topology;
-  readonly #settings: AnomalySettings;
   /** Times of the weak anomalies of agents that are not rogue. */
   readonly #weak = new Map<number, number[]>();
   readonly #rogues: Since = new Map();
   readonly #clusters: Since = new Map();
   readonly #sectors: Since = new Map();
 
-  constructor(topology: Topology, settings: AnomalySettings = ANOMALY_SETTINGS) {
+  constructor(topology: Topology) {
     this.#topology = topology;
-    this.#settings = settings;
   }
 
   /** Records an agent's anomaly. A single strong one makes it rogue. Spawned children are ignored. */
@@ -66,12 +53,12 @@ export class AnomalyTree {
     if (this.#mark(this.#rogues, agent, nowMs)) found.push({ level: "agent", index: agent });
     const cluster = Math.floor(agent / agentsPerCluster);
     // A cluster of two agents is compromised when both are.
-    const mostAgents = Math.min(this.#settings.agents, agentsPerCluster);
+    const mostAgents = Math.min(TO_COMPROMISE, agentsPerCluster);
     if (countWithin(this.#rogues, cluster, agentsPerCluster) < mostAgents) return found;
     if (this.#mark(this.#clusters, cluster, nowMs))
       found.push({ level: "cluster", index: cluster });
     const sector = Math.floor(cluster / clustersPerSector);
-    const mostClusters = Math.min(this.#settings.clusters, clustersPerSector);
+    const mostClusters = Math.min(TO_COMPROMISE, clustersPerSector);
     if (countWithin(this.#clusters, sector, clustersPerSector) < mostClusters) return found;
     if (this.#mark(this.#sectors, sector, nowMs)) found.push({ level: "sector", index: sector });
     return found;
@@ -88,38 +75,30 @@ export class AnomalyTree {
     if (level === "cluster") this.#clusters.delete(index);
     if (level !== "sector") return;
     this.#sectors.delete(index);
-    for (
-      let cluster = index * clustersPerSector;
-      cluster < (index + 1) * clustersPerSector;
-      cluster++
-    )
-      this.#clusters.delete(cluster);
+    for (let nth = 0; nth < clustersPerSector; nth++)
+      this.#clusters.delete(index * clustersPerSector + nth);
   }
 
   /** Records a weak anomaly and returns whether it reaches the threshold. */
   #recordWeakAnomaly(agent: number, nowMs: number): boolean {
-    const { windowMs, weakToRogue } = this.#settings;
-    const times = (this.#weak.get(agent) ?? []).filter((atMs) => nowMs - atMs <= windowMs);
+    const times = (this.#weak.get(agent) ?? []).filter((atMs) => nowMs - atMs <= ANOMALY_WINDOW_MS);
     times.push(nowMs);
     this.#weak.delete(agent);
-    if (times.length >= weakToRogue) return true;
-    this.#weak.set(agent, times);
-    evictOldest(this.#weak, MAX_AGENTS);
+    if (times.length >= WEAK_TO_ROGUE) return true;
+    setNewest(this.#weak, agent, times, MAX_AGENTS);
     return false;
   }
 
   #mark(since: Since, index: number, nowMs: number): boolean {
     const isNew = !since.has(index);
-    since.delete(index);
-    since.set(index, nowMs);
-    evictOldest(since, MAX_AGENTS);
+    setNewest(since, index, nowMs, MAX_AGENTS);
     return isNew;
   }
 
   #forget(nowMs: number): void {
     for (const since of [this.#rogues, this.#clusters, this.#sectors])
       for (const [index, atMs] of since) {
-        if (nowMs - atMs <= this.#settings.windowMs) break;
+        if (nowMs - atMs <= ANOMALY_WINDOW_MS) break;
         since.delete(index);
       }
   }

@@ -7,7 +7,7 @@
  * must also be failing (`failing-agents.ts`).
  */
 
-import { setNewest } from "../primitives/bounded-map.ts";
+import { getOrCreate, setNewest } from "../primitives/bounded-map.ts";
 import { wholeNumber } from "../primitives/check.ts";
 import { clusterOf, type Topology } from "../topology/topology.ts";
 import { BREAKER_TIMES, type BreakerTimes, Circuit, type CircuitState } from "./breaker.ts";
@@ -83,12 +83,10 @@ export class BreakerTree {
   /** The settings that the user has set. */
   readonly #chosen: Partial<BreakerSettings>;
   readonly #ports: BreakerPorts;
-  readonly #clusters = new Map<number, Circuit>();
-  readonly #sectors = new Map<number, Circuit>();
-  readonly #global: Circuit;
-  /** Why each breaker that is not CLOSED opened; `#places` lists those breakers. */
-  readonly #reasons = new Map<string, string>();
-  readonly #places = new Map<string, CircuitPlace>();
+  /** By {@link keyOf}. */
+  readonly #circuits = new Map<string, Circuit>();
+  /** The breakers that are not CLOSED, and why each opened. */
+  readonly #opened = new Map<string, { readonly place: CircuitPlace; readonly reason: string }>();
   /** For each agent, the times of its counted failures, oldest first. */
   readonly #agents = new Map<number, number[]>();
   #openSectors = 0;
@@ -103,7 +101,7 @@ export class BreakerTree {
     this.#chosen = settings;
     this.#settings = { ...BREAKER_SETTINGS, ...settings };
     wholeNumber("agentFailures", this.#settings.agentFailures, 1, 1_000);
-    this.#global = new Circuit(this.#settings.globalSectors, this.#settings);
+    this.circuit(GLOBAL);
   }
 
   /** Records a failure of a topology agent. Other actors are ignored. */
@@ -117,8 +115,7 @@ export class BreakerTree {
       { level: "sector", index: sector },
     ] as const) {
       // While HALF_OPEN every failure counts, since the few admitted agents may be the ones that failed before.
-      if (counts || this.#createCircuit(place).state === "HALF_OPEN")
-        this.#fail(place, nowMs, reason);
+      if (counts || this.circuit(place).state === "HALF_OPEN") this.#fail(place, nowMs, reason);
     }
   }
 
@@ -130,10 +127,8 @@ export class BreakerTree {
   }
 
   #fail(place: CircuitPlace, nowMs: number, reason: string): void {
-    const circuit = this.#createCircuit(place);
-    const from = circuit.state;
-    if (circuit.fail(nowMs, () => this.#mayOpen(place, nowMs)))
-      this.#changed(place, circuit, from, nowMs, reason);
+    const mayOpen = (): boolean => this.#mayOpen(place, nowMs);
+    this.#apply(place, nowMs, reason, (circuit) => circuit.fail(nowMs, mayOpen));
   }
 
   #mayOpen(place: CircuitPlace, nowMs: number): boolean {
@@ -148,14 +143,11 @@ export class BreakerTree {
     if (place.level === "global") return this.#areMostSectorsOpen(agents, windowStartMs);
     const { agentsPerCluster, agentsPerSector } = this.#topology;
     const size = place.level === "cluster" ? agentsPerCluster : agentsPerSector;
-    const { state, sinceMs } = this.#createCircuit(place);
+    const { state, sinceMs } = this.circuit(place);
     const isTrial = state === "HALF_OPEN";
     const from = place.index * size;
-    const { failing, used, all } = agents.count(
-      from,
-      from + size,
-      isTrial ? sinceMs : windowStartMs,
-    );
+    const startMs = isTrial ? sinceMs : windowStartMs;
+    const { failing, used, all } = agents.count(from, from + size, startMs);
     // A trial admits only a few agents, so judge it by those.
     return isMostlyFailing(failing, used, isTrial ? used : all);
   }
@@ -166,101 +158,86 @@ export class BreakerTree {
     let used = 0;
     let all = 0;
     for (let sector = 0; sector < sectors; sector++) {
-      const counts = agents.count(
-        sector * agentsPerSector,
-        (sector + 1) * agentsPerSector,
-        sinceMs,
-      );
+      const from = sector * agentsPerSector;
+      const counts = agents.count(from, from + agentsPerSector, sinceMs);
       if (counts.all > 0) all++;
-      if (counts.used > 0 || this.#sectors.get(sector)?.state === "OPEN") used++;
+      if (counts.used > 0 || this.circuit({ level: "sector", index: sector }).state === "OPEN")
+        used++;
     }
     return isMostlyFailing(this.#openSectors + this.#remoteOpenSectors, used, all);
   }
 
   /** Closes the breakers whose trial has ended, and sends the probes that are due. */
   tick(nowMs: number): void {
-    for (const [key, place] of [...this.#places]) {
-      const circuit = this.#createCircuit(place);
-      const from = circuit.state;
-      if (circuit.close(nowMs)) this.#changed(place, circuit, from, nowMs, "recovered");
-      else if (this.#probing < PROBES_AT_ONCE) {
-        const probe = circuit.beginProbe(nowMs);
-        if (probe === 0 || !this.#places.has(key)) continue;
-        this.#probing++;
-        this.#ports.probe(place, probe);
-      }
+    for (const place of this.list()) {
+      const isClosed = this.#apply(place, nowMs, "recovered", (circuit) => circuit.close(nowMs));
+      if (isClosed || this.#probing >= PROBES_AT_ONCE) continue;
+      const probe = this.circuit(place).beginProbe(nowMs);
+      if (probe === 0) continue;
+      this.#probing++;
+      this.#ports.probe(place, probe);
     }
   }
 
   /** Reports a probe's outcome. Call exactly once for each requested probe. */
   probed(place: CircuitPlace, probe: number, succeeded: boolean, nowMs: number): void {
     this.#probing--;
-    const circuit = this.#createCircuit(place);
-    const from = circuit.state;
-    if (circuit.probed(probe, succeeded, nowMs))
-      this.#changed(place, circuit, from, nowMs, "a probe was answered");
+    const reason = "a probe was answered";
+    this.#apply(place, nowMs, reason, (circuit) => circuit.probed(probe, succeeded, nowMs));
   }
 
   /** Forces a breaker open, with a probe after `probeInMs` (default: `probeAfterMs`). False if it was already OPEN. */
   trip(place: CircuitPlace, nowMs: number, reason: string, probeInMs?: number): boolean {
-    const circuit = this.#createCircuit(place);
-    const from = circuit.state;
-    if (!circuit.trip(nowMs, probeInMs)) return false;
-    this.#changed(place, circuit, from, nowMs, reason);
-    return true;
+    return this.#apply(place, nowMs, reason, (circuit) => circuit.trip(nowMs, probeInMs));
   }
 
   /** Closes a breaker and clears its failures. False if it was already CLOSED. */
   reset(place: CircuitPlace, nowMs: number, reason: string): boolean {
-    const circuit = this.#createCircuit(place);
-    const from = circuit.state;
-    if (!circuit.reset(nowMs)) return false;
-    this.#changed(place, circuit, from, nowMs, reason);
-    return true;
+    return this.#apply(place, nowMs, reason, (circuit) => circuit.reset(nowMs));
   }
 
   /** The breaker at `place`, in any state. Treat it as read-only. */
   circuit(place: CircuitPlace): Circuit {
-    return this.#createCircuit(place);
+    const { level, index } = place;
+    const { clusters, sectors } = this.#topology;
+    if (level !== "global")
+      wholeNumber(level, index, 0, (level === "cluster" ? clusters : sectors) - 1);
+    const create = (): Circuit => new Circuit(this.#settings[THRESHOLDS[level]], this.#settings);
+    return getOrCreate(this.#circuits, keyOf(place), create);
   }
 
   /** Why a breaker opened; undefined if it is CLOSED. */
   reason(place: CircuitPlace): string | undefined {
-    return this.#reasons.get(keyOf(place));
+    return this.#opened.get(keyOf(place))?.reason;
   }
 
   /** All breakers that are not CLOSED, in the order in which they opened. */
   list(): readonly CircuitPlace[] {
-    return [...this.#places.values()];
+    return Array.from(this.#opened.values(), ({ place }) => place);
   }
 
-  #changed(
+  /** Runs `change`, which returns whether it changed the breaker's state, and reports that. */
+  #apply(
     place: CircuitPlace,
-    circuit: Circuit,
-    from: CircuitState,
     nowMs: number,
     reason: string,
-  ): void {
+    change: (circuit: Circuit) => boolean,
+  ): boolean {
+    const circuit = this.circuit(place);
+    const from = circuit.state;
+    if (!change(circuit)) return false;
     const to = circuit.state;
-    const key = keyOf(place);
-    if (to === "CLOSED") {
-      this.#reasons.delete(key);
-      this.#places.delete(key);
-    } else {
-      this.#places.set(key, place);
-      // HALF_OPEN keeps the reason for which the breaker opened.
-      if (to === "OPEN") this.#reasons.set(key, reason);
-    }
+    // HALF_OPEN keeps the reason for which the breaker opened.
+    if (to === "OPEN") this.#opened.set(keyOf(place), { place, reason });
+    else if (to === "CLOSED") this.#opened.delete(keyOf(place));
     const attempt = Math.max(0, circuit.openings - 1);
     this.#ports.onChange({ ...place, from, to, atMs: nowMs, reason, attempt });
-    if (place.level === "sector") this.#sectorChanged(from, to, nowMs);
-  }
-
-  #sectorChanged(from: CircuitState, to: CircuitState, nowMs: number): void {
-    if (from === "OPEN") this.#openSectors--;
-    if (to !== "OPEN") return;
-    this.#openSectors++;
-    this.#evaluateGlobalBreaker(nowMs);
+    if (place.level === "sector" && from === "OPEN") this.#openSectors--;
+    if (place.level === "sector" && to === "OPEN") {
+      this.#openSectors++;
+      this.#evaluateGlobalBreaker(nowMs);
+    }
+    return true;
   }
 
   /** Sets the number of sectors that are OPEN at other nodes. */
@@ -276,10 +253,11 @@ export class BreakerTree {
     const open = this.#openSectors + this.#remoteOpenSectors;
     const reason = `${open} sectors are open`;
     // While the global breaker is HALF_OPEN, each sector that opens counts as a failure.
-    if (this.#global.state === "HALF_OPEN") this.#fail(GLOBAL, nowMs, reason);
+    const { state } = this.circuit(GLOBAL);
+    if (state === "HALF_OPEN") this.#fail(GLOBAL, nowMs, reason);
     else if (
+      state === "CLOSED" &&
       open > this.#settings.globalSectors &&
-      this.#global.state === "CLOSED" &&
       this.#mayOpen(GLOBAL, nowMs)
     )
       this.trip(GLOBAL, nowMs, reason);
@@ -295,29 +273,6 @@ export class BreakerTree {
     times.push(nowMs);
     setNewest(this.#agents, agent, times, COUNTED_AGENTS);
     return true;
-  }
-
-  #createCircuit(place: CircuitPlace): Circuit {
-    const { clusterFailures, sectorFailures } = this.#settings;
-    const { clusters, sectors } = this.#topology;
-    switch (place.level) {
-      case "cluster":
-        wholeNumber("cluster", place.index, 0, clusters - 1);
-        return this.#from(this.#clusters, place.index, clusterFailures);
-      case "sector":
-        wholeNumber("sector", place.index, 0, sectors - 1);
-        return this.#from(this.#sectors, place.index, sectorFailures);
-      case "global":
-        return this.#global;
-    }
-  }
-
-  #from(circuits: Map<number, Circuit>, index: number, limit: number): Circuit {
-    const known = circuits.get(index);
-    if (known !== undefined) return known;
-    const circuit = new Circuit(limit, this.#settings);
-    circuits.set(index, circuit);
-    return circuit;
   }
 }
 

@@ -19,14 +19,7 @@ export function contradicting<Agent>(
   const counts = new Map<string, number>();
   for (const [, answer] of all)
     if (answer !== undefined) counts.set(answer, (counts.get(answer) ?? 0) + 1);
-  let most = 0;
-  let agreed = "";
-  for (const [answer, count] of counts) {
-    if (count > most) {
-      most = count;
-      agreed = answer;
-    }
-  }
+  const [agreed, most] = [...counts].sort(([, a], [, b]) => b - a)[0] ?? ["", 0];
   if (most < MIN_PEERS || most < MAJORITY * all.length) return [];
   return all
     .filter(([, answer]) => answer !== undefined && answer !== agreed)

@@ -6,30 +6,17 @@
  */
 import type { ReportCounts } from "./report-counts.ts";
 
-/** Thresholds of the detector; tests may override them. */
-export interface ImpedanceWatchSettings {
-  /** How long a shifted report counts, ms. */
-  readonly windowMs: number;
-  /** Share of the window's reports that must have shifted in one direction, in excess of the usual share. */
-  readonly share: number;
-  /** The excess must also be as unlikely as this many standard deviations. */
-  readonly deviations: number;
-  /** Reports needed to learn the usual share before anything is detected. */
-  readonly learning: number;
-  /** Fewest clusters with a shifted report, and fewest shifted reports in total. */
-  readonly clusters: number;
-  readonly moves: number;
-}
-
-export const IMPEDANCE_WATCH: ImpedanceWatchSettings = Object.freeze({
-  windowMs: 10_000,
-  share: 0.04,
-  deviations: 4.5,
-  learning: 2_000,
-  clusters: 3,
-  moves: 6,
-});
-
+/** How long a shifted report counts, ms. */
+const WINDOW_MS = 10_000;
+/** Share of the window's reports that must have shifted in one direction, in excess of the usual share. */
+const MIN_SHARE = 0.04;
+/** The excess must also be as unlikely as this many standard deviations. */
+const MIN_DEVIATIONS = 4.5;
+/** Reports needed to learn the usual share before anything is detected. */
+const LEARNING = 2_000;
+/** Fewest clusters with a shifted report, and fewest shifted reports in total. */
+const MIN_CLUSTERS = 3;
+const MIN_MOVES = 6;
 /** Slots per window; the window slides one slot at a time. */
 const SLOTS = 10;
 /** Windows over which the usual share is learned, so that it adapts within about an hour. */
@@ -52,7 +39,6 @@ const COLUMNS: readonly Column[] = ["reports", "faster", "slower"];
 
 /** Tracks the report counts of all clusters. Reads no clock. */
 export class ImpedanceWatch {
-  readonly #settings: ImpedanceWatchSettings;
   readonly #clusters: number;
   /** For each column and cluster: the last count read, the increase per slot, and the sum over the window. */
   readonly #last: Record<Column, Uint32Array>;
@@ -66,8 +52,7 @@ export class ImpedanceWatch {
   #slot = 0;
   #slotMs = Number.NaN;
 
-  constructor(clusters: number, settings: ImpedanceWatchSettings = IMPEDANCE_WATCH) {
-    this.#settings = settings;
+  constructor(clusters: number) {
     this.#clusters = clusters;
     const of = (size: number): Record<Column, Uint32Array> => ({
       reports: new Uint32Array(size),
@@ -81,7 +66,7 @@ export class ImpedanceWatch {
 
   /** Reads the current counts and returns a coordinated shift, if there is one. */
   check(counts: ReportCounts, nowMs: number): CoordinatedMove | undefined {
-    const slotMs = this.#settings.windowMs / SLOTS;
+    const slotMs = WINDOW_MS / SLOTS;
     if (Number.isNaN(this.#slotMs)) {
       this.#slotMs = nowMs;
       for (const column of COLUMNS) this.#last[column].set(counts[column]);
@@ -93,7 +78,7 @@ export class ImpedanceWatch {
     if (due > 0) this.#slotMs = due === SLOTS ? nowMs : this.#slotMs + due * slotMs;
     this.#add(counts);
     const reports = sumOf(this.#window.reports);
-    const isKnown = this.#learned >= this.#settings.learning;
+    const isKnown = this.#learned >= LEARNING;
     const found = isKnown
       ? (this.#coordinatedMove("faster", reports) ?? this.#coordinatedMove("slower", reports))
       : undefined;
@@ -109,8 +94,7 @@ export class ImpedanceWatch {
     const reports = sumOfSlot("reports");
     if (reports === 0) return;
     const most = LEARNED_WINDOWS * sumOf(this.#window.reports);
-    const { learning } = this.#settings;
-    this.#learned = Math.min(this.#learned + reports, Math.max(most, learning));
+    this.#learned = Math.min(this.#learned + reports, Math.max(most, LEARNING));
     for (const way of ["faster", "slower"] as const) {
       const share = sumOfSlot(way) / reports;
       this.#baseline[way] += ((share - this.#baseline[way]) * reports) / this.#learned;
@@ -118,21 +102,16 @@ export class ImpedanceWatch {
   }
 
   #coordinatedMove(way: "faster" | "slower", reports: number): CoordinatedMove | undefined {
-    const { share, deviations, clusters: least, moves } = this.#settings;
     const column = this.#window[way];
     const moved = sumOf(column);
     const usual = Math.max(MIN_USUAL, this.#baseline[way]);
     const excess = moved - usual * reports;
-    if (
-      moved < moves ||
-      excess < share * reports ||
-      deviationsOf(moved, reports, usual) < deviations
-    )
-      return undefined;
+    if (moved < MIN_MOVES || excess < MIN_SHARE * reports) return undefined;
+    if (deviationsOf(moved, reports, usual) < MIN_DEVIATIONS) return undefined;
     let clusters = 0;
     for (const count of column) if (count > 0) clusters++;
     // A small mesh may have fewer clusters than the threshold.
-    if (clusters < Math.min(least, this.#clusters)) return undefined;
+    if (clusters < Math.min(MIN_CLUSTERS, this.#clusters)) return undefined;
     return { way, moved, reports, clusters };
   }
 

@@ -135,30 +135,16 @@ function rankAt(rate: number, margin: number): number {
   );
 }
 
-/** For how long, and by how much, a mode must be indicated before it takes effect. */
-export interface ModeHysteresis {
-  readonly worseAfterMs: number;
-  readonly betterAfterMs: number;
-  /** Share of the agents by which a better mode's threshold must be exceeded. */
-  readonly margin: number;
-}
-
-export const MODE_HYSTERESIS: ModeHysteresis = Object.freeze({
-  worseAfterMs: 5_000,
-  betterAfterMs: 5_000,
-  margin: 0.02,
-});
+/** How long a mode must be indicated before it takes effect, ms. */
+const INDICATED_MS = 5_000;
+/** Share of the agents by which a better mode's threshold must be exceeded. */
+const BETTER_MARGIN = 0.02;
 
 /** Tracks a mesh's operating mode. Reads no clock. */
 export class ModeWatch {
-  readonly #hysteresis: ModeHysteresis;
   #rank = 0;
   #worseSinceMs = Infinity;
   #betterSinceMs = Infinity;
-
-  constructor(hysteresis: ModeHysteresis = MODE_HYSTERESIS) {
-    this.#hysteresis = hysteresis;
-  }
 
   /** The current mode; initially FULL. */
   get mode(): OperatingMode {
@@ -173,14 +159,13 @@ export class ModeWatch {
   update(active: number, total: number, nowMs: number, isMostlyIsolated = false): boolean {
     const least = isMostlyIsolated ? rankOf("DEGRADED_LIGHT") : 0;
     if (this.#rank < least) return this.#take(least);
-    const { worseAfterMs, betterAfterMs, margin } = this.#hysteresis;
     const rate = total > 0 ? active / total : 0;
     const due = rankAt(rate, 0);
-    const safe = Math.max(least, rankAt(rate, margin));
+    const safe = Math.max(least, rankAt(rate, BETTER_MARGIN));
     this.#worseSinceMs = due > this.#rank ? Math.min(this.#worseSinceMs, nowMs) : Infinity;
     this.#betterSinceMs = safe < this.#rank ? Math.min(this.#betterSinceMs, nowMs) : Infinity;
-    if (nowMs - this.#worseSinceMs >= worseAfterMs) return this.#take(due);
-    if (nowMs - this.#betterSinceMs >= betterAfterMs) return this.#take(safe);
+    if (nowMs - this.#worseSinceMs >= INDICATED_MS) return this.#take(due);
+    if (nowMs - this.#betterSinceMs >= INDICATED_MS) return this.#take(safe);
     return false;
   }
 

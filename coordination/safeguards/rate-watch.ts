@@ -5,22 +5,12 @@
  * rejected by the senders (`flood-gate.ts`) and the mailboxes.
  */
 
-/** Thresholds of the detector; tests may override them. */
-export interface RateSettings {
-  /** Multiple of the usual rate that counts as a flood. */
-  readonly factor: number;
-  /** Floor of the usual rate, in messages per second. */
-  readonly leastUsual: number;
-  /** A flood ends when the rate has been below half of its limit for this long, ms. */
-  readonly overMs: number;
-}
-
-export const RATE_SETTINGS: RateSettings = Object.freeze({
-  factor: 10,
-  leastUsual: 200,
-  overMs: 10_000,
-});
-
+/** Multiple of the usual rate that counts as a flood. */
+const FACTOR = 10;
+/** Floor of the usual rate, in messages per second. */
+const MIN_USUAL = 200;
+/** A flood ends when the rate has been below half of its limit for this long, ms. */
+const OVER_MS = 10_000;
 /** Weight of one second in the usual rate, which adapts within about five minutes. */
 const LEARNED_PER_S = 1 / 300;
 
@@ -34,27 +24,17 @@ export interface RateAlert {
 
 /** Tracks one counter. Reads no clock. */
 export class RateWatch {
-  readonly #settings: RateSettings;
   #count = 0;
   #refused = 0;
   #lastRate = 0;
   #atMs = Number.NaN;
-  #baseline: number;
+  #baseline = MIN_USUAL;
   /** During a flood, when the rate was last high, ms; otherwise NaN. */
   #quietSinceMs = Number.NaN;
-
-  constructor(settings: RateSettings = RATE_SETTINGS) {
-    this.#settings = settings;
-    this.#baseline = settings.leastUsual;
-  }
 
   /** The usual rate, in messages per second. */
   get usual(): number {
     return this.#baseline;
-  }
-
-  get isFlood(): boolean {
-    return !Number.isNaN(this.#quietSinceMs);
   }
 
   /**
@@ -74,15 +54,14 @@ export class RateWatch {
     if (!(seconds > 0)) return undefined;
     // A counter that fell belongs to a restarted mesh.
     const rate = Math.max(0, count - before) / seconds;
-    const { factor, leastUsual, overMs } = this.#settings;
-    const limit = factor * this.#baseline;
+    const limit = FACTOR * this.#baseline;
     // A rejection may be counted one check later than its send.
     const peak = Math.max(rate, this.#lastRate);
     this.#lastRate = rate;
     const alert = { rate: peak, usual: this.#baseline };
-    if (this.isFlood) {
+    if (!Number.isNaN(this.#quietSinceMs)) {
       if (rate > limit / 2) this.#quietSinceMs = nowMs;
-      else if (nowMs - this.#quietSinceMs >= overMs) {
+      else if (nowMs - this.#quietSinceMs >= OVER_MS) {
         this.#quietSinceMs = Number.NaN;
         return { state: "ends", ...alert };
       }
@@ -93,7 +72,7 @@ export class RateWatch {
       return { state: "begins", ...alert };
     }
     const learned = 1 - (1 - LEARNED_PER_S) ** Math.min(seconds, 3600);
-    this.#baseline = Math.max(leastUsual, this.#baseline + (rate - this.#baseline) * learned);
+    this.#baseline = Math.max(MIN_USUAL, this.#baseline + (rate - this.#baseline) * learned);
     return undefined;
   }
 }

@@ -4,6 +4,9 @@
  *     add:     free slots in used clusters, least loaded sectors first ──▶ new clusters in the smallest sectors
  *     remove:  the newest agents ──▶ whole clusters, each sector's last first
  */
+import { getOrCreate } from "../primitives/bounded-map.ts";
+import { firstAfter } from "../primitives/quantile.ts";
+import type { IndexRange } from "./placement.ts";
 import { isNamedRow, type Topology } from "./topology.ts";
 
 /** What the plans read. */
@@ -39,7 +42,7 @@ interface SectorRoom {
 export function planGrowth(
   view: PlacesView,
   count: number,
-  only: { readonly from: number; readonly to: number },
+  only: IndexRange,
 ): readonly ClusterPlaces[] {
   const { sectors, inUse } = survey(view, only);
   const plan: ClusterPlaces[] = [];
@@ -65,7 +68,8 @@ export function planGrowth(
     const places = vacantOf(view, cluster, only);
     room.agents += Math.min(left, places.length);
     take(cluster, places, true);
-    if (room.empty.length > 0) rooms.splice(placeOf(rooms, room), 0, room);
+    const place = firstAfter(rooms, (other) => lessLoaded(other, room) >= 0);
+    if (room.empty.length > 0) rooms.splice(place, 0, room);
   }
   return plan;
 }
@@ -74,7 +78,7 @@ export function planGrowth(
 export function planShrink(
   view: PlacesView,
   count: number,
-  only: { readonly from: number; readonly to: number },
+  only: IndexRange,
   latest: Iterable<number>,
 ): readonly ClusterPlaces[] {
   const { topology } = view;
@@ -94,20 +98,16 @@ export function planShrink(
   const byCluster = new Map<number, number[]>();
   for (const agent of chosen) {
     const cluster = Math.floor(agent / agentsPerCluster);
-    byCluster.set(cluster, [...(byCluster.get(cluster) ?? []), agent]);
+    getOrCreate(byCluster, cluster, () => []).push(agent);
   }
   return [...byCluster].map(([cluster, agents]) => {
-    let occupied = 0;
-    for (let agent = cluster * agentsPerCluster; agent < (cluster + 1) * agentsPerCluster; agent++)
-      if (!view.isVacant(agent)) occupied++;
-    return { cluster, agents: agents.sort((a, b) => a - b), whole: occupied === agents.length };
+    const whole = occupiedIn(view, cluster) === agents.length;
+    return { cluster, agents: agents.sort((a, b) => a - b), whole };
   });
 }
 
 /** Groups agents into contiguous ranges (`to` exclusive), each of which one command can name. */
-export function runsOf(
-  agents: readonly number[],
-): readonly { readonly from: number; readonly to: number }[] {
+export function runsOf(agents: readonly number[]): readonly IndexRange[] {
   const runs: { from: number; to: number }[] = [];
   for (const agent of agents) {
     const last = runs.at(-1);
@@ -117,17 +117,17 @@ export function runsOf(
   return runs;
 }
 
-interface Survey {
-  readonly sectors: readonly SectorRoom[];
-  readonly inUse: readonly {
-    readonly cluster: number;
-    readonly sector: number;
-    readonly vacant: readonly number[];
-  }[];
+interface PartlyUsed {
+  readonly cluster: number;
+  readonly sector: number;
+  readonly vacant: readonly number[];
 }
 
 /** Finds each sector's agent count and empty clusters, and the used clusters that have free slots. */
-function survey(view: PlacesView, only: { readonly from: number; readonly to: number }): Survey {
+function survey(
+  view: PlacesView,
+  only: IndexRange,
+): { sectors: SectorRoom[]; inUse: PartlyUsed[] } {
   const { topology } = view;
   const { agentsPerCluster, clustersPerSector } = topology;
   const sectors: SectorRoom[] = Array.from({ length: topology.sectors }, (_, sector) => ({
@@ -136,14 +136,11 @@ function survey(view: PlacesView, only: { readonly from: number; readonly to: nu
     agents: 0,
     empty: [],
   }));
-  const inUse: Survey["inUse"][number][] = [];
+  const inUse: PartlyUsed[] = [];
   for (let cluster = topology.clusters - 1; cluster >= 0; cluster--) {
     const sector = Math.floor(cluster / clustersPerSector);
     const room = sectors[sector];
-    const from = cluster * agentsPerCluster;
-    let occupied = 0;
-    for (let agent = from; agent < from + agentsPerCluster; agent++)
-      if (!view.isVacant(agent)) occupied++;
+    const occupied = occupiedIn(view, cluster);
     room.agents += occupied;
     const vacant = occupied === agentsPerCluster ? [] : vacantOf(view, cluster, only);
     if (vacant.length === 0) continue;
@@ -153,11 +150,15 @@ function survey(view: PlacesView, only: { readonly from: number; readonly to: nu
   return { sectors, inUse };
 }
 
-function vacantOf(
-  view: PlacesView,
-  cluster: number,
-  { from, to }: { readonly from: number; readonly to: number },
-): readonly number[] {
+function occupiedIn(view: PlacesView, cluster: number): number {
+  const { agentsPerCluster } = view.topology;
+  let occupied = 0;
+  for (let agent = cluster * agentsPerCluster; agent < (cluster + 1) * agentsPerCluster; agent++)
+    if (!view.isVacant(agent)) occupied++;
+  return occupied;
+}
+
+function vacantOf(view: PlacesView, cluster: number, { from, to }: IndexRange): readonly number[] {
   const { agentsPerCluster } = view.topology;
   const first = cluster * agentsPerCluster;
   const vacant: number[] = [];
@@ -169,16 +170,4 @@ function vacantOf(
 
 function lessLoaded(a: SectorRoom, b: SectorRoom): number {
   return a.agents - b.agents || a.load - b.load || a.sector - b.sector;
-}
-
-/** The position at which to insert a sector into a sorted list. */
-function placeOf(rooms: readonly SectorRoom[], room: SectorRoom): number {
-  let low = 0;
-  let high = rooms.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (lessLoaded(rooms[middle], room) < 0) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -119,6 +119,11 @@ export function createTopology(options: TopologyOptions = {}): Topology {
     MAX_AGENTS,
   );
   const orchestrator = agents + clusters + sectors;
+  const parts = [startingClusters, reserved, namedClusters] as const;
+  const classOf =
+    options.classOf === undefined
+      ? classesOf(sectors, parts, agentsPerCluster, options.classes)
+      : givenClasses(options.classOf, agents);
   return Object.freeze({
     sectors,
     clustersPerSector,
@@ -135,15 +140,7 @@ export function createTopology(options: TopologyOptions = {}): Topology {
     spawnBase: orchestrator + 1,
     spawnCapacity,
     rows: orchestrator + 1 + spawnCapacity,
-    classOf:
-      options.classOf === undefined
-        ? classesOf(
-            sectors,
-            [startingClusters, reserved, namedClusters],
-            agentsPerCluster,
-            options.classes,
-          )
-        : givenClasses(options.classOf, agents),
+    classOf,
   });
 }
 
@@ -206,13 +203,10 @@ function classesOf(
   agentsPerCluster: number,
   shares: ClassShares | undefined,
 ): Uint8Array {
-  const assign = (clusters: number): Uint8Array =>
-    assignClasses(
-      sectors,
-      clusters,
-      agentsPerCluster,
-      classCounts(sectors * clusters * agentsPerCluster, shares),
-    );
+  const assign = (clusters: number): Uint8Array => {
+    const counts = classCounts(sectors * clusters * agentsPerCluster, shares);
+    return assignClasses(sectors, clusters, agentsPerCluster, counts);
+  };
   const there = assign(starting);
   if (reserved + named === 0) return there;
   const spare = assign(reserved);
