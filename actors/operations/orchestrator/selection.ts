@@ -221,8 +221,8 @@ export function selectAgents(
   if (selection === undefined || selection === "all") return range(0, topology.agents);
   const index = indexOfAddress(topology, selection);
   if (index >= 0) {
-    const [{ from, to }] = rangeOf(topology, index);
-    return range(from, to);
+    const ranges = rangeOf(topology, index);
+    return range(ranges[0].from, ranges[ranges.length - 1].to);
   }
   const classIndex = IMPEDANCE_CLASSES.findIndex((profile) => profile.name === selection);
   // A device gives its row the class of its kind.
