@@ -277,11 +277,14 @@ test("probes are sent once per thread, and T is given in the remote clock", asyn
   });
   await using mesh = await start(other.url, { probeUrl: `${other.url}/health` });
   await until("probes", () => other.heard.length >= 2);
-  await mesh.scatterGather({ payload: "go", at: "in 300ms" });
+  // A thread knows the remote clock only once it has read its probe's answer.
+  await until("T in the remote clock", async () => {
+    await mesh.scatterGather({ payload: "go", at: "in 300ms" });
+    const { operation } = (other.heard.findLast(({ json }) => json?.operation) as Heard).json;
+    return Math.abs(operation.arrivalMs - Date.now() - aheadMs) < 60_000;
+  });
   const probes = other.heard.filter(({ method }) => method === "GET");
   assert.isBelow(probes.length, 20, "one speaks for all of a thread");
-  const { operation } = (other.heard.findLast(({ json }) => json?.operation) as Heard).json;
-  assert.approximately(operation.arrivalMs - Date.now(), aheadMs, 60_000);
 });
 
 test.each([
