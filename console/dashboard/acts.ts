@@ -1,6 +1,6 @@
 /** The buttons that change the mesh. Each shows its effect and asks for confirmation first. */
 import { ask } from "./ask-dialog.ts";
-import { byId, element, fill } from "./dom.ts";
+import { byId, commandLine, element, labelled, paragraph } from "./dom.ts";
 import type { Status } from "./model.ts";
 import type { CommandEntry, DashboardSession } from "./session.ts";
 import { count, milliseconds, share } from "./words.ts";
@@ -8,18 +8,12 @@ import { count, milliseconds, share } from "./words.ts";
 const VERBS = ["sync", "observe", "orient", "decide", "act", "record"];
 const STRATEGIES = ["wave", "parallel", "priority-first"];
 
-/** The dependencies of the buttons. */
-export interface ActsContext {
-  readonly session: DashboardSession;
-  readonly status: () => Status | undefined;
-}
-
 /** Shows the buttons for this mesh's commands. Returns a function that shows Freeze or Thaw to match a status. */
 export function openActs(
   commands: readonly CommandEntry[],
-  context: ActsContext,
+  session: DashboardSession,
 ): (status: Status) => void {
-  const { session } = context;
+  let latest: Status | undefined;
   const has = (name: string): boolean =>
     commands.some((command) => command.name === name && session.may(name, command.role));
   const open = (name: string, act: () => void): void => {
@@ -27,35 +21,30 @@ export function openActs(
     button.hidden = !has(name);
     button.onclick = act;
   };
-  open("cascade", () => askCascade(context));
-  open("freeze", () => askFreeze(context));
-  open("thaw", () => askThaw(context));
+  open("cascade", () => askCascade(session));
+  open("freeze", () => askFreeze(session, latest));
+  open("thaw", () => askThaw(session, latest));
   byId("thaw").hidden = true;
-  return ({ state, frozen = [] }) => {
+  return (status) => {
+    const { state, frozen = [] } = status;
+    latest = status;
     byId("freeze").hidden = !has("freeze") || state === "frozen";
     byId("thaw").hidden = !has("thaw") || frozen.length === 0;
   };
 }
 
-function askCascade({ session }: ActsContext): void {
+function askCascade(session: DashboardSession): void {
   const verb = chooser(VERBS);
   const strategy = chooser(STRATEGIES);
   const select = element("input", { type: "text", value: "all", spellcheck: "false" });
   const outlook = element("p", { class: "quiet", role: "status" }, "…");
-  const typed = element("p", {});
+  const typed = element("code");
   let asked = 0;
   const look = async (): Promise<void> => {
     const mine = ++asked;
-    fill(
-      typed,
-      element(
-        "code",
-        {},
-        `cascade ${verb.value} --strategy ${strategy.value} --select ${select.value}`,
-      ),
-    );
+    typed.textContent = `cascade ${verb.value} --strategy ${strategy.value} --select ${select.value}`;
     try {
-      const result = (await session.run("forecast", { select: select.value })) as Forecast;
+      const result = await session.run<Forecast>("forecast", { select: select.value });
       if (mine === asked) outlook.textContent = describeForecast(result);
     } catch (error) {
       if (mine === asked) outlook.textContent = (error as Error).message;
@@ -71,12 +60,12 @@ function askCascade({ session }: ActsContext): void {
       labelled("verb", verb),
       labelled("strategy", strategy),
       labelled("select", select),
-      typed,
+      paragraph(typed),
       outlook,
     ],
     act: async () => {
       const args = { verb: verb.value, strategy: strategy.value, select: select.value };
-      const result = (await session.run("cascade", args)) as Cascade;
+      const result = await session.run<Cascade>("cascade", args);
       return (
         `${result.status}: ${count(result.ready)} of ${count(result.addressed)} READY, ` +
         `${count(result.conflict)} in CONFLICT, after ${milliseconds(result.p50Ms)}`
@@ -116,8 +105,7 @@ interface Radius {
   readonly notes: readonly string[];
 }
 
-function askFreeze({ session, status }: ActsContext): void {
-  const now = status();
+function askFreeze(session: DashboardSession, now: Status | undefined): void {
   const active = now === undefined ? "all" : `all ${count(now.agents.active)} active`;
   const inFlight =
     now === undefined ? "Messages in flight" : `${count(now.messages.inFlight)} messages in flight`;
@@ -126,41 +114,37 @@ function askFreeze({ session, status }: ActsContext): void {
     confirm: "Freeze",
     danger: true,
     body: [
-      element("p", {}, `It stops ${active} agents at their next message boundary.`),
-      element(
-        "p",
-        {},
+      paragraph(`It stops ${active} agents at their next message boundary.`),
+      paragraph(
         `${inFlight} stay in custody, timers are paused, no new work starts, and the state is ` +
           "saved if the mesh has a data directory. Thaw resumes the mesh.",
       ),
       radiusOf(session, "freeze"),
-      element("p", {}, element("code", {}, "freeze")),
+      commandLine("freeze"),
     ],
     act: async () => {
-      const result = (await session.run("freeze")) as Frozen;
-      const where = result.preserved?.file ?? result.file;
+      const result = await session.run<Frozen>("freeze");
+      const where = result.preserved?.file;
       return `MESH FROZEN: ${count(result.agents)} agents paused${where === undefined ? "" : `; state in ${where}`}`;
     },
   });
 }
 
-function askThaw({ session, status }: ActsContext): void {
-  const waiting = status()?.messages.inFlight;
+function askThaw(session: DashboardSession, now: Status | undefined): void {
+  const waiting = now?.messages.inFlight;
   ask({
     title: "Thaw the mesh?",
     confirm: "Thaw",
     body: [
-      element(
-        "p",
-        {},
+      paragraph(
         `Its agents resume where they stopped, with ${waiting === undefined ? "all" : count(waiting)} ` +
           "queued messages.",
       ),
       radiusOf(session, "thaw"),
-      element("p", {}, element("code", {}, "thaw")),
+      commandLine("thaw"),
     ],
     act: async () => {
-      const result = (await session.run("thaw")) as Frozen;
+      const result = await session.run<Frozen>("thaw");
       return `thawed: ${count(result.agents)} agents resumed`;
     },
   });
@@ -185,7 +169,6 @@ interface Cascade {
 
 interface Frozen {
   readonly agents?: number;
-  readonly file?: string;
   readonly preserved?: { readonly file?: string };
 }
 
@@ -199,9 +182,4 @@ function describeForecast(result: Forecast): string {
 
 function chooser(words: readonly string[]): HTMLSelectElement {
   return element("select", {}, ...words.map((word) => element("option", { value: word }, word)));
-}
-
-/** A form control with its label beside it. */
-export function labelled(name: string, input: HTMLElement): HTMLElement {
-  return element("label", {}, element("span", { class: "quiet" }, name), input);
 }

@@ -1,5 +1,5 @@
 /** The confirmation dialog: shows what an action will do, and runs it when confirmed. */
-import { byId, type Content, fill } from "./dom.ts";
+import { byId, type Content, element, fill } from "./dom.ts";
 
 /** The contents of a confirmation dialog. */
 export interface Question {
@@ -52,9 +52,5 @@ export function ask({ title, confirm, danger = false, isSeen = false, body, act 
 }
 
 function say(message: string, tone: string): void {
-  const line = document.createElement("p");
-  line.className = tone;
-  line.setAttribute("role", "status");
-  line.textContent = message;
-  fill(byId("dialog-body"), line);
+  fill(byId("dialog-body"), element("p", { class: tone, role: "status" }, message));
 }

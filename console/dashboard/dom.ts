@@ -2,29 +2,65 @@
 
 /** A child of an element. */
 export type Content = Node | string | undefined;
+type Attributes = Readonly<Record<string, string | number>>;
 
 /** Makes an element with attributes and content; undefined content is left out. */
 export function element<Tag extends keyof HTMLElementTagNameMap>(
   tag: Tag,
-  attributes: Readonly<Record<string, string>> = {},
+  attributes: Attributes = {},
   ...content: readonly Content[]
 ): HTMLElementTagNameMap[Tag] {
-  const made = document.createElement(tag);
-  for (const [name, value] of Object.entries(attributes)) made.setAttribute(name, value);
-  for (const part of content) if (part !== undefined) made.append(part);
-  return made;
+  return equipped(document.createElement(tag), attributes, content);
 }
 
 /** Creates an SVG element. */
 export function drawing(
   tag: string,
-  attributes: Readonly<Record<string, string | number>>,
+  attributes: Attributes,
   ...content: readonly Content[]
 ): SVGElement {
-  const made = document.createElementNS("http://www.w3.org/2000/svg", tag);
+  return equipped(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, content);
+}
+
+function equipped<E extends Element>(
+  made: E,
+  attributes: Attributes,
+  content: readonly Content[],
+): E {
   for (const [name, value] of Object.entries(attributes)) made.setAttribute(name, String(value));
   for (const part of content) if (part !== undefined) made.append(part);
   return made;
+}
+
+/** A plain paragraph. */
+export function paragraph(...content: readonly Content[]): HTMLElement {
+  return element("p", {}, ...content);
+}
+
+/** A paragraph in a style of the style sheet, such as `quiet` or `bad`. */
+export function note(style: string, ...content: readonly Content[]): HTMLElement {
+  return element("p", { class: style }, ...content);
+}
+
+/** A paragraph with the command line that does the same as a button. */
+export function commandLine(line: string): HTMLElement {
+  return paragraph(element("code", {}, line));
+}
+
+/** A button that does not submit its form. */
+export function button(
+  text: string,
+  onClick: () => unknown,
+  attributes: Attributes = {},
+): HTMLButtonElement {
+  const made = element("button", { type: "button", ...attributes }, text);
+  made.onclick = onClick;
+  return made;
+}
+
+/** A form control with its label beside it. */
+export function labelled(name: string, input: HTMLElement): HTMLElement {
+  return element("label", {}, element("span", { class: "quiet" }, name), input);
 }
 
 /** The element with this id. Throws if the page has none. */

@@ -1,7 +1,7 @@
 /** Mouse, touch and keyboard input on the agent map. */
 import { byId } from "./dom.ts";
 import type { Field } from "./field.ts";
-import { addressOfAgent, neighbourOf } from "./layout.ts";
+import { addressOfAgent, neighbourOf, type Point } from "./layout.ts";
 
 /** The map's callbacks into the page. */
 export interface FieldActions {
@@ -92,11 +92,7 @@ export class FieldInput {
     this.#field.ask();
   }
 
-  #pinch(
-    anchor: { x: number; y: number },
-    before: { x: number; y: number },
-    event: PointerEvent,
-  ): void {
+  #pinch(anchor: Point, before: Point, event: PointerEvent): void {
     const { viewport, ratio } = this.#field;
     const was = Math.hypot(before.x - anchor.x, before.y - anchor.y);
     const is = Math.hypot(event.offsetX - anchor.x, event.offsetY - anchor.y);
@@ -138,9 +134,11 @@ export class FieldInput {
   }
 
   #announce(): void {
-    this.#liveRegion.textContent = this.#message(this.#field.cursor);
-    this.#tipAtCursor();
-    this.#isAnnouncementStale = this.#field.byteOf(this.#field.cursor) === undefined;
+    const { cursor, viewport, ratio } = this.#field;
+    const { x, y } = this.#field.pointOf(cursor);
+    this.#liveRegion.textContent = this.#message(cursor);
+    this.#placeTip(cursor, (x + viewport.scale) / ratio, (y + viewport.scale) / ratio);
+    this.#isAnnouncementStale = this.#field.byteOf(cursor) === undefined;
   }
 
   /** Call it when cells arrive: announces the cursor's agent again if its value was unknown before. */
@@ -168,15 +166,13 @@ export class FieldInput {
 
   /** Zooms around the cursor. */
   #zoomCursor(factor: number): void {
-    const { cursor, layout, viewport } = this.#field;
+    const { cursor, viewport } = this.#field;
     if (cursor < 0) {
       this.#zoomMiddle(factor);
       return;
     }
-    const place = layout.places[cursor];
-    const px = viewport.x + ((place % layout.width) + 0.5) * viewport.scale;
-    const py = viewport.y + (Math.floor(place / layout.width) + 0.5) * viewport.scale;
-    viewport.zoom(factor, px, py);
+    const { x, y } = this.#field.pointOf(cursor);
+    viewport.zoom(factor, x + viewport.scale / 2, y + viewport.scale / 2);
     this.#field.reveal(cursor);
     this.#hideTip();
   }
@@ -197,14 +193,6 @@ export class FieldInput {
     const agent = this.#field.agentAt(event.offsetX, event.offsetY);
     if (agent < 0) this.#hideTip();
     else this.#placeTip(agent, event.offsetX, event.offsetY);
-  }
-
-  #tipAtCursor(): void {
-    const { cursor, layout, viewport, ratio } = this.#field;
-    const place = layout.places[cursor];
-    const x = (viewport.x + ((place % layout.width) + 1) * viewport.scale) / ratio;
-    const y = (viewport.y + (Math.floor(place / layout.width) + 1) * viewport.scale) / ratio;
-    this.#placeTip(cursor, x, y);
   }
 
   #placeTip(agent: number, x: number, y: number): void {

@@ -1,5 +1,6 @@
 /** The map of all agents: a bitmap with one pixel each, scaled up, with labels and outlines where they fit. */
-import { type CellLayout, layOut, type MeshSize } from "./layout.ts";
+
+import { type CellLayout, cellOfAgent, layOut, type MeshSize, type Point } from "./layout.ts";
 import type { Palette } from "./palette.ts";
 import type { Theme } from "./theme.ts";
 import { Viewport } from "./viewport.ts";
@@ -25,7 +26,6 @@ export class Field {
   readonly #size: MeshSize;
   layout: CellLayout;
   #image: ImageData;
-  #pixels: Uint32Array;
   #palette: Palette;
   #theme: Theme;
   #cells: Uint8Array | undefined;
@@ -43,7 +43,6 @@ export class Field {
     this.#theme = theme;
     this.layout = layOut(size, { width: 2, height: 1 });
     this.#image = this.#makeImage();
-    this.#pixels = new Uint32Array(this.#image.data.buffer);
     new ResizeObserver(() => this.#resize()).observe(canvas);
     this.#resize();
   }
@@ -81,10 +80,17 @@ export class Field {
     return agents[cell.y * width + cell.x];
   }
 
+  /** The top left corner of an agent's cell on the canvas, device pixels. */
+  pointOf(agent: number): Point {
+    const { x, y, scale } = this.viewport;
+    const cell = cellOfAgent(this.layout, agent);
+    return { x: x + cell.x * scale, y: y + cell.y * scale };
+  }
+
   /** Brings an agent into view. */
   reveal(agent: number): void {
-    const { width, places } = this.layout;
-    this.viewport.reveal(places[agent] % width, Math.floor(places[agent] / width));
+    const { x, y } = cellOfAgent(this.layout, agent);
+    this.viewport.reveal(x, y);
     this.ask();
   }
 
@@ -92,18 +98,13 @@ export class Field {
   centre(agent: number): void {
     const { viewport, layout } = this;
     const factor = (CLOSE_UP * this.ratio) / viewport.scale;
-    const place = layout.places[agent];
+    const cell = cellOfAgent(layout, agent);
     // Large cells show the agent well enough where it is.
     if (factor > 1) {
       viewport.zoom(factor, 0, 0);
       const { scale } = viewport;
-      const x = centred(place % layout.width, layout.width, scale, this.#canvas.width);
-      const y = centred(
-        Math.floor(place / layout.width),
-        layout.height,
-        scale,
-        this.#canvas.height,
-      );
+      const x = centred(cell.x, layout.width, scale, this.#canvas.width);
+      const y = centred(cell.y, layout.height, scale, this.#canvas.height);
       viewport.pan(x - viewport.x, y - viewport.y);
     }
     this.reveal(agent);
@@ -128,7 +129,6 @@ export class Field {
     if (layout.width !== this.layout.width || layout.height !== this.layout.height) {
       this.layout = layout;
       this.#image = this.#makeImage();
-      this.#pixels = new Uint32Array(this.#image.data.buffer);
       this.viewport.isFitted = true;
       this.#dirty = true;
     }
@@ -161,9 +161,8 @@ export class Field {
   #fillImage(cells: Uint8Array): void {
     const { places } = this.layout;
     const { table } = this.#palette;
-    for (let agent = 0; agent < places.length; agent++) {
-      this.#pixels[places[agent]] = table[cells[agent]];
-    }
+    const pixels = new Uint32Array(this.#image.data.buffer);
+    for (let agent = 0; agent < places.length; agent++) pixels[places[agent]] = table[cells[agent]];
     this.#bitmap.getContext("2d")?.putImageData(this.#image, 0, 0);
     this.#dirty = false;
   }
@@ -209,13 +208,12 @@ export class Field {
 
   /** Draws cluster names in the gaps above the clusters. */
   #nameClusters(): void {
-    const { width, places, agentsPerCluster, clustersPerSector } = this.layout;
-    const { x, y, scale } = this.viewport;
+    const { places, agentsPerCluster, clustersPerSector } = this.layout;
+    const { scale } = this.viewport;
     const context = this.#context;
     context.font = `${Math.min(11 * this.ratio, scale * 0.7)}px ui-monospace, monospace`;
     for (let agent = 0; agent < places.length; agent += agentsPerCluster) {
-      const px = x + (places[agent] % width) * scale;
-      const py = y + Math.floor(places[agent] / width) * scale;
+      const { x: px, y: py } = this.pointOf(agent);
       if (px < -scale * agentsPerCluster || px > this.#canvas.width) continue;
       if (py < 0 || py > this.#canvas.height) continue;
       const cluster = (agent / agentsPerCluster) % clustersPerSector;
@@ -247,11 +245,9 @@ export class Field {
   }
 
   #outline(agent: number, thick: number): void {
-    const { width, places } = this.layout;
-    const { x, y, scale } = this.viewport;
+    const { scale } = this.viewport;
     const context = this.#context;
-    const px = x + (places[agent] % width) * scale;
-    const py = y + Math.floor(places[agent] / width) * scale;
+    const { x: px, y: py } = this.pointOf(agent);
     const line = thick * this.ratio;
     // Draw outside the cell, because a line inside would cover a small cell completely.
     const around = line + 2 * this.ratio;

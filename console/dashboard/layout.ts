@@ -4,7 +4,7 @@
  * separate sectors and leave space for their names.
  */
 
-import { fittedScale } from "./viewport.ts";
+import { type Extent, fittedScale } from "./viewport.ts";
 
 /** Size of a mesh. */
 export interface MeshSize {
@@ -26,7 +26,13 @@ export interface CellLayout extends MeshSize {
   readonly sectorWidth: number;
   readonly sectorHeight: number;
   /** The top left corner of a sector. */
-  cornerOf(sector: number): { readonly x: number; readonly y: number };
+  cornerOf(sector: number): Point;
+}
+
+/** A position, in cells or in pixels. */
+export interface Point {
+  readonly x: number;
+  readonly y: number;
 }
 
 const CLUSTER_GAP = 1;
@@ -39,14 +45,8 @@ const SECTOR_ASPECT = 2;
 const WASTE_WEIGHT = 4;
 const MAX_COLUMNS = 1_024;
 
-/** The space available for the map, device pixels. */
-export interface Area {
-  readonly width: number;
-  readonly height: number;
-}
-
-/** Lays out a mesh so that its cells are as large as the space allows. */
-export function layOut(size: MeshSize, area: Area): CellLayout {
+/** Lays out a mesh so that its cells are as large as the area, in device pixels, allows. */
+export function layOut(size: MeshSize, area: Extent): CellLayout {
   const { sectors, clustersPerSector, agentsPerCluster } = size;
   // A mesh of kinds alone has no starting clusters.
   const startingClusters = size.startingClusters || clustersPerSector;
@@ -67,7 +67,7 @@ export function layOut(size: MeshSize, area: Area): CellLayout {
   const height = Math.ceil(sectors / sectorsAcross) * stepY;
   const places = new Uint32Array(sectors * clustersPerSector * agentsPerCluster);
   const agents = new Int32Array(width * height).fill(-1);
-  const cornerOf = (sector: number): { x: number; y: number } => ({
+  const cornerOf = (sector: number): Point => ({
     x: (sector % sectorsAcross) * stepX,
     y: Math.floor(sector / sectorsAcross) * stepY + SECTOR_GAP_Y,
   });
@@ -91,11 +91,15 @@ export function layOut(size: MeshSize, area: Area): CellLayout {
   return { ...size, width, height, places, agents, sectorWidth, sectorHeight, cornerOf };
 }
 
+/** The position of an agent on the map, in cells. */
+export function cellOfAgent({ places, width }: CellLayout, agent: number): Point {
+  return { x: places[agent] % width, y: Math.floor(places[agent] / width) };
+}
+
 /** The nearest agent in a direction on the map, skipping gaps; the same agent at the edge. */
 export function neighbourOf(layout: CellLayout, agent: number, dx: number, dy: number): number {
-  const { width, height, places, agents } = layout;
-  let x = places[agent] % width;
-  let y = Math.floor(places[agent] / width);
+  const { width, height, agents } = layout;
+  let { x, y } = cellOfAgent(layout, agent);
   for (;;) {
     x += dx;
     y += dy;
@@ -129,42 +133,32 @@ export function clustersOf(
 }
 
 /** The number of columns that gives the largest whole-pixel cells, with the best shape as a tiebreaker. */
-function columnsIn(area: Area, count: number, blockWidth: number, blockHeight: number): number {
-  let best = 1;
-  let most = Number.NEGATIVE_INFINITY;
-  for (let columns = 1; columns <= Math.min(count, MAX_COLUMNS); columns++) {
-    const rows = Math.ceil(count / columns);
+function columnsIn(area: Extent, count: number, blockWidth: number, blockHeight: number): number {
+  return cheapestColumns(count, (columns, rows, waste) => {
     const across = area.width / (columns * blockWidth);
     const down = area.height / (rows * blockHeight);
-    const scale = Math.min(across, down);
-    const waste = (columns * rows - count) / count;
-    const worth = fittedScale(scale) - waste - Math.abs(Math.log(across / down));
-    if (worth > most) {
-      most = worth;
-      best = columns;
-    }
-  }
-  return best;
+    return waste - fittedScale(Math.min(across, down)) + Math.abs(Math.log(across / down));
+  });
 }
 
 /** The number of columns for `count` blocks that wastes little space and comes close to `aspect`. */
-function columnsFor(
+function columnsFor(count: number, width: number, height: number, aspect: number): number {
+  return cheapestColumns(count, (columns, rows, waste) => {
+    const shape = Math.abs(Math.log((columns * width) / (rows * height) / aspect));
+    return WASTE_WEIGHT * waste + shape;
+  });
+}
+
+/** `waste` is the number of empty positions in the grid, as a share of `count`. */
+function cheapestColumns(
   count: number,
-  blockWidth: number,
-  blockHeight: number,
-  aspect: number,
+  costOf: (columns: number, rows: number, waste: number) => number,
 ): number {
-  let best = 1;
-  let least = Number.POSITIVE_INFINITY;
+  let best = { columns: 1, cost: Number.POSITIVE_INFINITY };
   for (let columns = 1; columns <= Math.min(count, MAX_COLUMNS); columns++) {
     const rows = Math.ceil(count / columns);
-    const waste = (columns * rows - count) / count;
-    const shape = Math.abs(Math.log((columns * blockWidth) / (rows * blockHeight) / aspect));
-    const cost = WASTE_WEIGHT * waste + shape;
-    if (cost < least) {
-      least = cost;
-      best = columns;
-    }
+    const cost = costOf(columns, rows, (columns * rows - count) / count);
+    if (cost < best.cost) best = { columns, cost };
   }
-  return best;
+  return best.columns;
 }

@@ -1,8 +1,7 @@
 /** The sign-in page, and the account button that shows the current user. */
-import { labelled } from "./acts.ts";
 import { ask } from "./ask-dialog.ts";
 import { createCredential, hasAuthenticators, signWith, whyNot } from "./credentials.ts";
-import { byId, type Content, element, fill } from "./dom.ts";
+import { button, byId, type Content, element, fill, labelled, note, paragraph } from "./dom.ts";
 import type { DashboardSession } from "./session.ts";
 
 const ROLES = ["observe", "operate", "admin"];
@@ -23,25 +22,22 @@ function signInCard(session: DashboardSession): HTMLElement {
   const act = async (): Promise<void> => {
     await session.ask("", { assertion: await signWith(await session.ask("/options")) });
   };
-  return element(
-    "section",
-    { class: "entrance", "aria-labelledby": "entrance-title" },
-    element("h2", { id: "entrance-title" }, "Sign in"),
-    isEnrolled
-      ? element(
-          "p",
-          {},
-          "Your security key, phone or computer signs you in, and checks that it is you.",
-        )
-      : element(
-          "p",
-          {},
-          "No operators are enrolled yet. Create an invitation with: mesh-30k operators invite NAME.",
-        ),
-    isEnrolled ? (elsewhere(session, "") ?? button("Sign in", "primary", act, status)) : undefined,
+  return entranceCard(
+    "Sign in",
+    paragraph(
+      isEnrolled
+        ? "Your security key, phone or computer signs you in, and checks that it is you."
+        : "No operators are enrolled yet. Create an invitation with: mesh-30k operators invite NAME.",
+    ),
+    isEnrolled ? (elsewhere(session, "") ?? submit("Sign in", "primary", act, status)) : undefined,
     hasBreakGlass ? breakGlassForm(session, status, !isEnrolled) : undefined,
     status,
   );
+}
+
+function entranceCard(title: string, ...content: readonly Content[]): HTMLElement {
+  const attributes = { class: "entrance", "aria-labelledby": "entrance-title" };
+  return element("section", attributes, element("h2", { id: "entrance-title" }, title), ...content);
 }
 
 function enrolCard(session: DashboardSession): HTMLElement {
@@ -51,18 +47,14 @@ function enrolCard(session: DashboardSession): HTMLElement {
     const credential = await createCredential(await session.ask("/enrol-options", { invitation }));
     await session.ask("/enrol", { invitation, credential });
   };
-  return element(
-    "section",
-    { class: "entrance", "aria-labelledby": "entrance-title" },
-    element("h2", { id: "entrance-title" }, "Enrol an authenticator"),
-    element(
-      "p",
-      {},
+  return entranceCard(
+    "Enrol an authenticator",
+    paragraph(
       "A security key, a phone or this computer: anything that verifies you by fingerprint, face or PIN. " +
         "You will use it to sign in and to confirm destructive commands.",
     ),
-    elsewhere(session, `#invitation=${invitation}`) ?? button("Enrol", "primary", act, status),
-    element("p", { class: "quiet" }, "The invitation is valid once, for 15 minutes."),
+    elsewhere(session, `#invitation=${invitation}`) ?? submit("Enrol", "primary", act, status),
+    note("quiet", "The invitation is valid once, for 15 minutes."),
     status,
   );
 }
@@ -71,18 +63,10 @@ function enrolCard(session: DashboardSession): HTMLElement {
 function elsewhere({ login }: DashboardSession, hash: string): HTMLElement | undefined {
   const { origin, name } = login;
   if (origin === null || name === null)
-    return element(
-      "p",
-      { class: "bad" },
-      "This mesh has no host name for authenticators: start it with --http-name.",
-    );
+    return note("bad", "This mesh has no host name for authenticators: start it with --http-name.");
   if (location.hostname === name) {
     if (hasAuthenticators()) return undefined;
-    return element(
-      "p",
-      { class: "bad" },
-      "This browser does not support authenticators on this page.",
-    );
+    return note("bad", "This browser does not support authenticators on this page.");
   }
   const link = element(
     "a",
@@ -90,7 +74,7 @@ function elsewhere({ login }: DashboardSession, hash: string): HTMLElement | und
     `Go to ${name}`,
   );
   const why = `Authenticators are registered for the host name ${name}; this page was opened as ${location.host}.`;
-  return element("div", {}, element("p", { class: "quiet" }, why), link);
+  return element("div", {}, note("quiet", why), link);
 }
 
 function breakGlassForm(
@@ -113,14 +97,8 @@ function breakGlassForm(
   const act = async (): Promise<void> => {
     await session.ask("/break-glass", { passphrase: passphrase.value, code: code.value });
   };
-  const go = button("Break the glass", "danger", act, status);
-  const form = element(
-    "form",
-    {},
-    element("label", {}, element("span", { class: "quiet" }, "passphrase"), passphrase),
-    element("label", {}, element("span", { class: "quiet" }, "code"), code),
-    go,
-  );
+  const go = submit("Break the glass", "danger", act, status);
+  const form = element("form", {}, labelled("passphrase", passphrase), labelled("code", code), go);
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     go.click();
@@ -129,7 +107,7 @@ function breakGlassForm(
     "details",
     isOpen ? { open: "" } : {},
     element("summary", {}, "No authenticator at hand?"),
-    element("p", { class: "quiet" }, "Break-glass allows only read-only access and freeze."),
+    note("quiet", "Break-glass allows only read-only access and freeze."),
     form,
   );
 }
@@ -139,7 +117,7 @@ function statusLine(): HTMLElement {
 }
 
 /** A button that runs an action and then reloads the page, which picks up the new login. */
-function button(
+function submit(
   words: string,
   tone: string,
   act: () => Promise<void>,
@@ -183,8 +161,7 @@ export function openAccount(session: DashboardSession, hasOperators: boolean): v
 function askAccount(session: DashboardSession, hasOperators: boolean): void {
   const { session: own, nowMs } = session.login;
   if (own === null) return;
-  const invite = element("button", { type: "button", id: "invite" }, "Invite an operator…");
-  invite.onclick = () => {
+  const invite = (): void => {
     byId<HTMLDialogElement>("dialog").close();
     askInvitation(session);
   };
@@ -194,17 +171,11 @@ function askAccount(session: DashboardSession, hasOperators: boolean): void {
     title: `Signed in as ${own.who}`,
     confirm: "Sign out",
     body: [
-      element(
-        "p",
-        {},
+      paragraph(
         `Role: ${own.way === "break-glass" ? "read-only and freeze" : own.role}, by ${own.way}.`,
       ),
-      element(
-        "p",
-        { class: "quiet" },
-        `This session ends after ${minutes} more min of inactivity.`,
-      ),
-      canInvite ? invite : undefined,
+      note("quiet", `This session ends after ${minutes} more min of inactivity.`),
+      canInvite ? button("Invite an operator…", invite, { id: "invite" }) : undefined,
     ],
     act: async () => {
       await session.logout();
@@ -231,9 +202,7 @@ function askInvitation(session: DashboardSession): void {
   );
   role.value = isFirst ? "admin" : "operate";
   const body: Content[] = [
-    element(
-      "p",
-      {},
+    paragraph(
       isFirst
         ? "Enrol your own authenticator first. After that, the printed URL is read-only and you sign in to make changes."
         : "They enrol an authenticator with a link that is valid once, for 15 minutes.",
@@ -247,10 +216,10 @@ function askInvitation(session: DashboardSession): void {
     body,
     act: async () => {
       const args = { action: "invite", name: name.value.trim(), role: role.value };
-      const { url, invitation } = (await session.run("operators", args)) as {
-        readonly url: string | null;
-        readonly invitation: string;
-      };
+      const { url, invitation } = await session.run<{ url: string | null; invitation: string }>(
+        "operators",
+        args,
+      );
       if (url === null) return `Invitation code: ${invitation}`;
       if (!isFirst) return url;
       location.assign(url);

@@ -2,12 +2,12 @@
 
 import { openActs } from "./acts.ts";
 import { firstAgentOf } from "./address-search.ts";
-import { Breakers } from "./breakers.ts";
+import { watchBreakers } from "./breakers.ts";
 import { FeedConnection } from "./connection.ts";
 import { byId, element, fill } from "./dom.ts";
 import { Field } from "./field.ts";
 import { FieldInput } from "./field-input.ts";
-import { addressOfAgent, type MeshSize } from "./layout.ts";
+import { addressOfAgent } from "./layout.ts";
 import { openAccount, showEntrance } from "./login.ts";
 import type { Operation, Status } from "./model.ts";
 import { type Palette, paletteOf, type View } from "./palette.ts";
@@ -52,10 +52,8 @@ class Dashboard {
   #selectedView: View = "impedance";
   #field: Field | undefined;
   #input: FieldInput | undefined;
-  #size: MeshSize | undefined;
-  #breakers: Breakers | undefined;
+  #stopBreakers: (() => void) | undefined;
   #kinds: KindsPanel | undefined;
-  #status: Status | undefined;
   #ended: Operation[] = [];
   #shownOperation: Operation | undefined;
   #nowMs = 0;
@@ -71,7 +69,7 @@ class Dashboard {
     this.#show("impedance");
     const follow = byId<HTMLInputElement>("follow");
     follow.checked = !matchMedia("(prefers-reduced-motion: reduce)").matches;
-    this.#showActs = openActs(commands, { session, status: () => this.#status });
+    this.#showActs = openActs(commands, session);
     openLists(commands, session);
     openDevices(commands, session, (address) => this.#find(address));
     openAccount(
@@ -106,9 +104,8 @@ class Dashboard {
     if (message.events !== undefined) this.#events.add(message.events);
     if (message.samples !== undefined) this.#load.add(message.samples, message.ended !== undefined);
     if (message.status !== undefined) {
-      this.#status = message.status as Status;
-      showStatus(this.#status);
-      this.#showActs(this.#status);
+      showStatus(message.status as Status);
+      this.#showActs(message.status as Status);
       this.#showOperation();
     }
     if (message.kinds !== undefined) this.#kinds?.show(message.kinds);
@@ -121,17 +118,16 @@ class Dashboard {
     this.#events.clear();
     // Sent once per connection. After a reconnect the mesh still has the same size.
     if (this.#field !== undefined) return;
-    this.#size = size;
     const canvas = byId<HTMLCanvasElement>("cells");
     this.#field = new Field(canvas, size, this.#palette, this.#theme);
     this.#input = new FieldInput(this.#field, {
       open: (agent) => this.#open(agent),
       nameOf: (byte) => this.#palette.nameOf(byte),
     });
-    this.#breakers = new Breakers(this.#session, this.#commands, size, (cells) => {
-      if (this.#view === "breaker") this.#field?.show(cells);
-    });
-    this.#viewSwitch.offer("breaker", this.#breakers.isKnown);
+    this.#viewSwitch.offer(
+      "breaker",
+      this.#commands.some(({ name }) => name === "circuits"),
+    );
     openSearch(size, (address) => this.#find(address));
     if (size.kinds === undefined) return;
     this.#kinds = new KindsPanel();
@@ -185,11 +181,12 @@ class Dashboard {
     this.#viewSwitch.mark(view);
     this.#repaint();
     if (!isNew) return;
-    if (view === "breaker") this.#breakers?.start();
-    else {
-      this.#breakers?.stop();
-      this.#connection.show(view);
-    }
+    this.#stopBreakers?.();
+    if (view !== "breaker") this.#connection.show(view);
+    else if (this.#field !== undefined)
+      this.#stopBreakers = watchBreakers(this.#session, this.#field.layout, (cells) => {
+        if (this.#view === "breaker") this.#field?.show(cells);
+      });
   }
 
   #onTheme(theme: Theme): void {
@@ -205,16 +202,16 @@ class Dashboard {
   }
 
   #open(agent: number): void {
-    if (this.#field === undefined || this.#size === undefined) return;
+    if (this.#field === undefined) return;
     this.#field.opened = agent;
     this.#field.ask();
-    this.#agent.open(addressOfAgent(this.#size, agent));
+    this.#agent.open(addressOfAgent(this.#field.layout, agent));
   }
 
   /** Opens the panel of an address, and shows it on the map if it has a place there. */
   #find(address: string): void {
-    if (this.#field === undefined || this.#size === undefined) return;
-    const agent = firstAgentOf(address, this.#size);
+    if (this.#field === undefined) return;
+    const agent = firstAgentOf(address, this.#field.layout);
     this.#field.opened = address.includes("/agent-") ? agent : -1;
     if (agent >= 0) {
       this.#field.cursor = agent;

@@ -84,22 +84,13 @@ const MARKS: readonly Row[] = [
 
 /** The palette of a view in a theme. */
 export function paletteOf(view: View, theme: Theme): Palette {
-  switch (view) {
-    case "impedance":
-      return impedancePalette(theme);
-    case "state":
-      return namedPalette(STATES, theme);
-    case "class":
-      return namedPalette(CLASSES, theme);
-    case "breaker":
-      return namedPalette(BREAKERS, theme);
-    case "operation":
-      return namedPalette(MARKS, theme);
-  }
+  if (view === "impedance") return impedancePalette(theme);
+  const rows = { state: STATES, class: CLASSES, breaker: BREAKERS, operation: MARKS };
+  return namedPalette(rows[view], theme);
 }
 
 /** A colour between the stops of a ramp; `at` from 0 to 1. */
-export function between(stops: readonly string[], at: number): Rgb {
+function between(stops: readonly string[], at: number): Rgb {
   const place = Math.min(1, Math.max(0, at)) * (stops.length - 1);
   const left = Math.min(stops.length - 2, Math.floor(place));
   const from = rgbOf(stops[left]);
@@ -109,14 +100,14 @@ export function between(stops: readonly string[], at: number): Rgb {
 }
 
 /** `#rrggbb` as numbers. */
-export function rgbOf(hex: string): Rgb {
+function rgbOf(hex: string): Rgb {
   const number = Number.parseInt(hex.slice(1), 16);
   return [(number >> 16) & 255, (number >> 8) & 255, number & 255];
 }
 
-/** The ramp of a theme, low to high. */
-export function rampOf(theme: Theme): readonly string[] {
-  return RAMPS[theme];
+/** The CSS colour of a share from 0 to 1. The square root spreads small shares over the ramp. */
+export function rampColour(theme: Theme, share: number): string {
+  return `rgb(${between(RAMPS[theme], Math.sqrt(share)).join(" ")})`;
 }
 
 function impedancePalette(theme: Theme): Palette {
@@ -131,7 +122,7 @@ function impedancePalette(theme: Theme): Palette {
   table[VACANT] = packed(rgbOf(EMPTY[theme]));
   return {
     table,
-    ramp: [0, 0.25, 0.5, 0.75, 1].map((at) => cssOf(between(RAMPS[theme], Math.sqrt(at)))),
+    ramp: [0, 0.25, 0.5, 0.75, 1].map((at) => rampColour(theme, at)),
     legend: [
       { word: "slow, over 800", colour: SLOW[theme] },
       { word: "not up", colour: GONE[theme] },
@@ -155,10 +146,6 @@ function namedPalette(rows: readonly Row[], theme: Theme): Palette {
     legend: rows.map(([word], byte) => ({ word, colour: colours[byte] })),
     nameOf: (byte) => rows[byte]?.[0] ?? "unknown",
   };
-}
-
-function cssOf([red, green, blue]: Rgb): string {
-  return `rgb(${red} ${green} ${blue})`;
 }
 
 /** Packs a pixel for canvas memory on little-endian machines, which all browsers run on. */

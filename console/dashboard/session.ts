@@ -1,4 +1,5 @@
 /** The page's authentication (the token of the printed URL, or a login) and its HTTP calls to the mesh's commands. */
+
 import { headerOf, signWith } from "./credentials.ts";
 
 const KEY = "mesh-30k-token";
@@ -54,10 +55,20 @@ interface Asking {
   readonly headers?: Record<string, string>;
 }
 
+/** Calls `refresh` now and every `everyMs`, unless the page is hidden. Returns a function that stops it. */
+export function poll(everyMs: number, refresh: () => Promise<void>): () => void {
+  const tick = (): void => {
+    if (!document.hidden) void refresh();
+  };
+  const timer = setInterval(tick, everyMs);
+  tick();
+  return () => clearInterval(timer);
+}
+
 /** The client for this page's server. */
 export class DashboardSession {
   /** The bearer token; "" when the user is logged in or has none. */
-  readonly token: string;
+  token: string;
   /** The invitation that the page was opened with; "" without one. */
   readonly invitation: string;
   #login: Login | undefined;
@@ -80,17 +91,16 @@ export class DashboardSession {
     }
     const session = new DashboardSession(given ?? sessionStorage.getItem(KEY) ?? "", invitation);
     await session.refresh();
-    if (session.#login?.session == null) return session;
+    if (session.login.session == null) return session;
     // A login is enough. Discard the token, so that its access cannot be recovered from this browser.
     sessionStorage.removeItem(KEY);
-    const known = new DashboardSession("", invitation);
-    known.#login = session.#login;
-    return known;
+    session.token = "";
+    return session;
   }
 
   /** Fetches the login state again. */
   async refresh(): Promise<Login> {
-    this.#login = (await this.#fetch("/v1/login")) as Login;
+    this.#login = await this.#fetch<Login>("/v1/login");
     return this.#login;
   }
 
@@ -111,15 +121,18 @@ export class DashboardSession {
   }
 
   /** The commands of this mesh. */
-  async commands(): Promise<readonly CommandEntry[]> {
-    return (await this.#fetch("/v1/commands")) as readonly CommandEntry[];
+  commands(): Promise<readonly CommandEntry[]> {
+    return this.#fetch("/v1/commands");
   }
 
   /**
    * Runs a command. Rejects with RequestRefusedError and the server's message when it is refused. An action that needs step-up
    * authentication is signed with the user's authenticator, one at a time if the command has several.
    */
-  async run(command: string, args: Readonly<Record<string, unknown>> = {}): Promise<unknown> {
+  async run<Result>(
+    command: string,
+    args: Readonly<Record<string, unknown>> = {},
+  ): Promise<Result> {
     const path = `/v1/commands/${command}`;
     for (let headers = {}; ; ) {
       try {
@@ -134,7 +147,7 @@ export class DashboardSession {
   }
 
   /** Runs a command in the background, which does not count as activity that keeps the session alive. */
-  look(command: string, args: Readonly<Record<string, unknown>> = {}): Promise<unknown> {
+  look<Result>(command: string, args: Readonly<Record<string, unknown>> = {}): Promise<Result> {
     return this.#fetch(`/v1/commands/${command}`, {
       body: args,
       headers: { "mesh-background": "1" },
@@ -150,7 +163,7 @@ export class DashboardSession {
     await this.#fetch("/v1/login", { method: "DELETE" });
   }
 
-  async #fetch(path: string, { method, body, headers }: Asking = {}): Promise<unknown> {
+  async #fetch<Result>(path: string, { method, body, headers }: Asking = {}): Promise<Result> {
     const response = await fetch(path, {
       method: method ?? (body === undefined ? "GET" : "POST"),
       headers: {
@@ -163,7 +176,7 @@ export class DashboardSession {
     const document = (await response.json()) as {
       error?: { code?: string; message?: string; step?: unknown };
     };
-    if (response.ok) return document;
+    if (response.ok) return document as Result;
     const { code = "", message = response.statusText, step } = document.error ?? {};
     throw new RequestRefusedError(response.status, code, message, step);
   }

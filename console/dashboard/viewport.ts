@@ -1,4 +1,5 @@
 /** The visible part of the map: a scale in device pixels per cell, and the position of the map's corner. */
+import type { Point } from "./layout.ts";
 
 /** A size, in device pixels or in cells. */
 export interface Extent {
@@ -84,7 +85,7 @@ export class Viewport {
   }
 
   /** The cell at a point in device pixels; it may be outside the map. */
-  cellAt(px: number, py: number): { readonly x: number; readonly y: number } {
+  cellAt(px: number, py: number): Point {
     return {
       x: Math.floor((px - this.x) / this.scale),
       y: Math.floor((py - this.y) / this.scale),

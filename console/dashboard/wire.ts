@@ -209,8 +209,5 @@ function encodeDelta(
 function writeHead(frame: Uint8Array, kind: number, column: number, sequence: number): void {
   frame[0] = kind;
   frame[1] = column;
-  frame[4] = sequence & 0xff;
-  frame[5] = (sequence >>> 8) & 0xff;
-  frame[6] = (sequence >>> 16) & 0xff;
-  frame[7] = sequence >>> 24;
+  new DataView(frame.buffer).setUint32(4, sequence, true);
 }

@@ -1,9 +1,9 @@
 /** Restart and route-around on the agent panel. Each asks first, and is offered only to roles that may do it. */
 
-import { labelled, radiusOf } from "../acts.ts";
+import { radiusOf } from "../acts.ts";
 import { isName } from "../address-search.ts";
 import { ask } from "../ask-dialog.ts";
-import { byId, element } from "../dom.ts";
+import { byId, commandLine, element, labelled, paragraph } from "../dom.ts";
 import type { CommandEntry, DashboardSession } from "../session.ts";
 import { count } from "../words.ts";
 
@@ -14,6 +14,8 @@ export interface AvoidedRoute {
   readonly reason?: string;
   readonly conflictId?: string;
 }
+
+type Restarted = { readonly restarted: number; readonly resetId?: string };
 
 /** An address as one word of a command line. */
 function quoted(address: string): string {
@@ -82,14 +84,11 @@ export class AgentActions {
         effect,
         element("label", { class: "check" }, discard, "Reset the stored state"),
         radiusOf(this.#session, "restart", { address, keepState: true }),
-        element("p", {}, typed),
+        paragraph(typed),
       ],
       act: async () => {
         const args = discard.checked ? { address } : { address, keepState: true };
-        const { restarted, resetId } = (await this.#run("restart", args)) as {
-          restarted: number;
-          resetId?: string;
-        };
+        const { restarted, resetId } = await this.#run<Restarted>("restart", args);
         const done = `${address}: ${count(restarted)} ${restarted === 1 ? "agent" : "agents"} restarted`;
         if (resetId === undefined) return done;
         return `${done}. To restore the state, run: restart ${quoted(address)} --restore ${resetId}`;
@@ -104,15 +103,13 @@ export class AgentActions {
       title: `Route around ${target}?`,
       confirm: "Route around",
       body: [
-        element(
-          "p",
-          {},
+        paragraph(
           "Operations, delegations and selections skip it until you restore routing. It keeps " +
             "running and still receives messages sent to its address.",
         ),
         labelled("reason", reason),
         radiusOf(this.#session, "route", { action: "avoid", target }),
-        element("p", {}, element("code", {}, `route avoid ${target}`)),
+        commandLine(`route avoid ${target}`),
       ],
       act: async () => {
         const why = reason.value.trim();
@@ -127,21 +124,20 @@ export class AgentActions {
       title: `Restore routing to ${target}?`,
       confirm: "Restore routing",
       body: [
-        element("p", {}, "Operations, delegations and selections include it again."),
-        element("p", {}, element("code", {}, `route allow ${target}`)),
+        paragraph("Operations, delegations and selections include it again."),
+        commandLine(`route allow ${target}`),
       ],
       act: async () => {
-        const { heldFor } = (await this.#run("route", { action: "allow", target })) as {
-          heldFor?: string;
-        };
+        const args = { action: "allow", target };
+        const { heldFor } = await this.#run<{ heldFor?: string }>("route", args);
         if (heldFor === undefined) return `Routing entry for ${target} removed`;
         throw new Error(`${target} stays excluded until conflict ${heldFor} is resolved`);
       },
     });
   }
 
-  async #run(command: string, args: Readonly<Record<string, unknown>>): Promise<unknown> {
-    const result = await this.#session.run(command, args);
+  async #run<Result>(command: string, args: Readonly<Record<string, unknown>>): Promise<Result> {
+    const result = await this.#session.run<Result>(command, args);
     this.#onChange();
     return result;
   }

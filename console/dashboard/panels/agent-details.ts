@@ -29,32 +29,20 @@ export function detailsOf({
   schedule = [],
   tables = [],
 }: AgentDetails): HTMLElement[] {
+  const stepRows = steps.map(({ action, name, attempt }) => [action, name, String(attempt)]);
+  const fieldRows = Object.entries(fields).map(([name, value]) => [name, JSON.stringify(value)]);
+  const dueRows = schedule.map(({ dueMs, action, args }) => [
+    new Date(dueMs).toLocaleString(),
+    `${action} ${args}`,
+  ]);
   return [
-    ...section(
-      "Current step",
-      ["action", "step", "attempt"],
-      steps.map(({ action, name, attempt }) => [action, name, String(attempt)]),
-    ),
-    ...section(
-      "Index",
-      ["field", "value"],
-      Object.entries(fields).map(([name, value]) => [name, JSON.stringify(value)]),
-    ),
-    ...section(
-      "Schedule",
-      ["due", "call"],
-      schedule.map(({ dueMs, action, args }) => [
-        new Date(dueMs).toLocaleString(),
-        `${action} ${args}`,
-      ]),
-    ),
-    ...tables.flatMap(({ name, rows, hasMore }) =>
-      section(
-        `Table ${name}${hasMore ? `, last ${rows.length} rows` : ""}`,
-        ["key", "value"],
-        rows,
-      ),
-    ),
+    ...section("Current step", ["action", "step", "attempt"], stepRows),
+    ...section("Index", ["field", "value"], fieldRows),
+    ...section("Schedule", ["due", "call"], dueRows),
+    ...tables.flatMap(({ name, rows, hasMore }) => {
+      const title = `Table ${name}${hasMore ? `, last ${rows.length} rows` : ""}`;
+      return section(title, ["key", "value"], rows);
+    }),
   ];
 }
 

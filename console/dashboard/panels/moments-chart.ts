@@ -39,8 +39,8 @@ export function momentsChart(moments: Moments, width: number): HTMLElement {
     const floor = TOP + (row + 1) * ROW_HEIGHT;
     svg.append(
       drawing("line", { x1: LEFT, x2: width - RIGHT, y1: floor, y2: floor, class: "axis" }),
+      drawing("text", { x: 0, y: floor - 3 }, name),
     );
-    svg.append(drawing("text", { x: 0, y: floor - 3 }, name));
     const bins = moments[key];
     const most = Math.max(1, ...bins);
     for (let bin = first; bin < last; bin++) {
@@ -48,14 +48,9 @@ export function momentsChart(moments: Moments, width: number): HTMLElement {
       // The square root and the minimum height keep small counts visible.
       const height = Math.max(1.2, Math.sqrt(bins[bin] / most) * (ROW_HEIGHT - 5));
       const left = x(fromMs + bin * binMs);
+      const barWidth = Math.max(1, x(fromMs + (bin + 1) * binMs) - left - 0.6);
       svg.append(
-        drawing("rect", {
-          x: left,
-          y: floor - height,
-          width: Math.max(1, x(fromMs + (bin + 1) * binMs) - left - 0.6),
-          height,
-          class: key,
-        }),
+        drawing("rect", { x: left, y: floor - height, width: barWidth, height, class: key }),
       );
     }
   }
@@ -65,9 +60,7 @@ export function momentsChart(moments: Moments, width: number): HTMLElement {
     const text = ms === 0 ? "T" : `${ms > 0 ? "+" : "−"}${Math.abs(ms)}`;
     svg.append(drawing("text", { x: x(ms), y: HEIGHT - 4, "text-anchor": "middle" }, text));
   }
-  const figure = element("div", {});
-  figure.append(svg);
-  return figure;
+  return element("div", {}, svg);
 }
 
 /** The first and last non-empty bin, with a margin. */

@@ -1,6 +1,6 @@
 /** The panel of one agent: its `inspect` result, refreshed while the panel is open. */
 
-import { byId, element, fill } from "../dom.ts";
+import { byId, element, fill, note } from "../dom.ts";
 import type { CommandEntry, DashboardSession } from "../session.ts";
 import { count, milliseconds, share, signedMilliseconds } from "../words.ts";
 import { AgentActions, type AvoidedRoute } from "./agent-actions.ts";
@@ -88,7 +88,7 @@ export class AgentPanel {
     this.#opener = (document.activeElement as HTMLElement | null) ?? undefined;
     // Nothing of the previous address may stay under the new title, least of all its buttons.
     this.#actions.hide();
-    fill(byId("agent"), element("p", { class: "empty" }, "Loading…"));
+    fill(byId("agent"), note("empty", "Loading…"));
     byId("agent-title").textContent = address;
     this.#panel.hidden = false;
     this.#panel.focus({ preventScroll: true });
@@ -113,8 +113,8 @@ export class AgentPanel {
     const mine = ++this.#latest;
     try {
       const [found, { routes }] = await Promise.all([
-        this.#session.look("inspect", { address }) as Promise<Inspection>,
-        this.#session.look("route") as Promise<{ routes: readonly AvoidedRoute[] }>,
+        this.#session.look<Inspection>("inspect", { address }),
+        this.#session.look<{ routes: readonly AvoidedRoute[] }>("route"),
       ]);
       if (mine !== this.#latest) return;
       // A cell of the map stands for the named agent that is in it now; the panel stays with that agent.
@@ -126,7 +126,7 @@ export class AgentPanel {
     } catch (error) {
       if (mine !== this.#latest) return;
       this.#actions.hide();
-      fill(byId("agent"), element("p", { class: "bad" }, (error as Error).message));
+      fill(byId("agent"), note("bad", (error as Error).message));
     }
     this.#timer = window.setTimeout(() => void this.#refresh(), REFRESH_MS);
   }
@@ -143,11 +143,7 @@ function routingNotes(
   return routes.filter(covers).map(({ target, capability, reason }) => {
     const scope = target === address ? "" : ` with all of ${target}`;
     const only = capability === undefined ? "" : ` for ${capability}`;
-    return element(
-      "p",
-      { class: "notice" },
-      `Routed around${scope}${only}${reason ? `: ${reason}` : ""}`,
-    );
+    return note("notice", `Routed around${scope}${only}${reason ? `: ${reason}` : ""}`);
   });
 }
 
@@ -168,13 +164,13 @@ function contentOf(found: Inspection): HTMLElement[] {
   }
   for (const { error, decision } of incidents.slice(0, 3)) {
     const [first] = error.split("\n");
-    parts.push(element("p", { class: "caption" }, `${first} → ${decision}`));
+    parts.push(note("caption", `${first} → ${decision}`));
   }
   return parts;
 }
 
 /** A cluster or a sector is described by its agents, not by the row of its lead or coordinator. */
-function groupFacts({ worker, cluster, sector }: Inspection): [string, string][] {
+function groupFacts({ worker, cluster, sector }: Inspection): string[][] {
   const group = cluster ?? sector;
   if (group === undefined) return [["worker", worker]];
   const active = cluster?.activeCount ?? sector?.activeAgents;
@@ -187,8 +183,8 @@ function groupFacts({ worker, cluster, sector }: Inspection): [string, string][]
   ];
 }
 
-function agentFacts(found: Inspection): [string, string][] {
-  const { impedance, current, queue, named } = found;
+function agentFacts(found: Inspection): string[][] {
+  const { impedance, current, queue, named, clock } = found;
   if (named?.active === false) {
     const { version, stateBytes, dueMs } = named.stored ?? {};
     return [
@@ -201,6 +197,7 @@ function agentFacts(found: Inspection): [string, string][] {
     current === undefined
       ? "idle"
       : `message ${current.sequence}, for ${milliseconds(current.sinceMs)}`;
+  const offset = clock && `${signedMilliseconds(clock.offsetMs)} ± ${milliseconds(clock.boundMs)}`;
   return [
     ["state", impedance.operationalState],
     ["class", impedance.agentClass],
@@ -212,14 +209,7 @@ function agentFacts(found: Inspection): [string, string][] {
     ["processing", milliseconds(impedance.currentProcessingMs)],
     ["reliability", share(impedance.reliabilityScore)],
     ["drift", impedance.driftCoefficient.toFixed(2)],
-    ...(found.clock === undefined
-      ? []
-      : [
-          [
-            "clock offset",
-            `${signedMilliseconds(found.clock.offsetMs)} ± ${milliseconds(found.clock.boundMs)}`,
-          ] as [string, string],
-        ]),
+    ...(offset === undefined ? [] : [["clock offset", offset]]),
     ["queue", `${count(queue.depth)} messages, ${count(queue.bytes)} bytes`],
     ["handled", `${count(found.handled)}, ${count(found.failed)} failed`],
     ["restarts", `${count(found.restarts)}, incarnation ${count(found.generation)}`],

@@ -1,7 +1,7 @@
 /** A heat map of READY − T with one column per operation. The colour shows the share of agents. */
-import { byId, element, fill } from "../dom.ts";
+import { byId, element, fill, note } from "../dom.ts";
 import type { Moments, Operation } from "../model.ts";
-import { between, rampOf } from "../palette.ts";
+import { rampColour } from "../palette.ts";
 import type { Theme } from "../theme.ts";
 import { count, milliseconds } from "../words.ts";
 
@@ -15,31 +15,24 @@ const BOTTOM = 2;
 
 /** Shows the operations with a T, oldest first. */
 export function showArrivals(ended: readonly Operation[], theme: Theme): void {
-  const timed = ended.filter(({ moments }) => moments !== undefined);
+  const timed = ended.flatMap(({ moments }) => moments ?? []);
   const target = byId("arrivals");
   if (timed.length === 0) {
-    fill(
-      target,
-      element("p", { class: "empty" }, "No operation with a target time T has finished yet."),
-    );
+    fill(target, note("empty", "No operation with a target time T has finished yet."));
     return;
   }
   const canvas =
     target.querySelector("canvas") ?? element("canvas", { class: "heat", role: "img" });
-  const last = timed[timed.length - 1].moments as Moments;
+  const last = timed[timed.length - 1];
   const said =
     `READY − T of the last ${count(timed.length)} operations. In the newest the median agent was ` +
     `${milliseconds(last.readyError.p50)} from T, 99 of 100 acted within ${milliseconds(last.actError.p99)}.`;
   canvas.setAttribute("aria-label", said);
   if (canvas.parentElement !== target) {
     const caption = "READY − T, ms, by operation, newest on the right; early agents hold until T";
-    target.replaceChildren(canvas, element("p", { class: "caption" }, caption));
+    target.replaceChildren(canvas, note("caption", caption));
   }
-  draw(
-    canvas,
-    timed.slice(-COLUMNS).map(({ moments }) => rowsOf(moments as Moments)),
-    theme,
-  );
+  draw(canvas, timed.slice(-COLUMNS).map(rowsOf), theme);
 }
 
 /** The share of the agents in each row. */
@@ -85,8 +78,7 @@ function draw(canvas: HTMLCanvasElement, columns: readonly number[][], theme: Th
     const x = right - (columns.length - nth) * columnWidth;
     for (const [row, part] of shares.entries()) {
       if (part === 0) continue;
-      const [red, green, blue] = between(rampOf(theme), Math.sqrt(part));
-      context.fillStyle = `rgb(${red} ${green} ${blue})`;
+      context.fillStyle = rampColour(theme, part);
       context.fillRect(x, 4 + row * rowHeight, Math.max(1, columnWidth - 1), rowHeight - 1);
     }
   }

@@ -1,6 +1,7 @@
 /** The panel of joined devices. It stays hidden on a mesh without remote kinds. */
-import { byId, element, fill } from "../dom.ts";
-import type { CommandEntry, DashboardSession } from "../session.ts";
+import { byId, element, fill, note } from "../dom.ts";
+import { type CommandEntry, type DashboardSession, poll } from "../session.ts";
+import { table } from "../tables.ts";
 import { count, milliseconds, signedMilliseconds } from "../words.ts";
 
 const REFRESH_MS = 2_000;
@@ -35,43 +36,30 @@ export function openDevices(
     const address = (event.target as HTMLElement).closest("button")?.dataset.address;
     if (address !== undefined) open(address);
   };
-  const refresh = async (): Promise<void> => {
-    if (document.hidden) return;
+  const stop = poll(REFRESH_MS, async () => {
     try {
-      const list = (await session.look("devices", { limit: LISTED })) as DeviceList;
+      const list = await session.look<DeviceList>("devices", { limit: LISTED });
       section.hidden = list.endpoint === null;
-      if (section.hidden) clearInterval(timer);
+      if (section.hidden) stop();
       else show(target, list);
     } catch (error) {
-      fill(target, element("p", { class: "bad" }, (error as Error).message));
+      fill(target, note("bad", (error as Error).message));
     }
-  };
-  const timer = setInterval(() => void refresh(), REFRESH_MS);
-  void refresh();
+  });
 }
 
 function show(target: HTMLElement, { total, online, devices }: DeviceList): void {
   byId("devices-title").textContent = `Devices (${count(online)} of ${count(total)} online)`;
   if (total === 0) {
-    fill(target, element("p", { class: "empty" }, "No device has joined."));
+    fill(target, note("empty", "No device has joined."));
     return;
   }
-  const head = element(
-    "tr",
-    {},
-    element("th", { scope: "col" }, "name"),
-    element("th", { scope: "col" }, "presence"),
-    element("th", { scope: "col", class: "n" }, "latency"),
-    element("th", { scope: "col", class: "n" }, "clock offset"),
-  );
   const more = total - devices.length;
   const focused = (document.activeElement as HTMLElement | null)?.dataset.address;
   fill(
     target,
-    element("table", {}, element("thead", {}, head), element("tbody", {}, ...devices.map(row))),
-    more > 0
-      ? element("p", { class: "caption" }, `${count(more)} more; search for one by its name.`)
-      : undefined,
+    table(["name", "presence", "latency", "clock offset"], devices.map(row), 2),
+    more > 0 ? note("caption", `${count(more)} more; search for one by its name.`) : undefined,
   );
   // The figures change at each refresh, which replaces the rows.
   for (const button of target.querySelectorAll("button"))

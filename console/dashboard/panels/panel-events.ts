@@ -1,6 +1,6 @@
 /** The event stream: newest first, with a filter. */
 import { isAddress } from "../address-search.ts";
-import { byId, element } from "../dom.ts";
+import { byId, element, note } from "../dom.ts";
 import { type FeedEvent, KEPT_PER_KIND } from "../wire.ts";
 import { clockTime, count } from "../words.ts";
 
@@ -67,7 +67,7 @@ export class EventsPanel {
         this.#subject(subject),
         " ",
         element("span", { class: "repeats" }),
-        detail ? element("p", { class: "caption" }, detail) : undefined,
+        detail ? note("caption", detail) : undefined,
       ),
       element("time", { datetime: new Date(atMs).toISOString() }, clockTime(atMs)),
     );

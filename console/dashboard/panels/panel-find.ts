@@ -1,5 +1,5 @@
 /** The form that finds named agents by their index fields. */
-import { byId, type Content, element, fill } from "../dom.ts";
+import { button, byId, type Content, element, fill, note } from "../dom.ts";
 import type { DashboardSession } from "../session.ts";
 import { table } from "../tables.ts";
 import type { FeedHello } from "../wire.ts";
@@ -32,15 +32,16 @@ export function openFind(
     input.value = "";
     input.disabled = fields === undefined;
     input.placeholder = fields === undefined ? "" : `${fields[0] ?? "field"}=value`;
-    fill(target, element("p", { class: "empty" }, hint(fields)));
+    fill(target, note("empty", hint(fields)));
   };
   const query = async (): Promise<Found> => {
     const kind = select.value;
     if (!input.disabled)
-      return (await session.run("find", { kind, where: input.value, limit: LISTED })) as Found;
-    const rows = (await session.run("agents", { within: `${kind}:*`, limit: LISTED + 1 })) as {
-      agentId: string;
-    }[];
+      return await session.run<Found>("find", { kind, where: input.value, limit: LISTED });
+    const rows = await session.run<{ agentId: string }[]>("agents", {
+      within: `${kind}:*`,
+      limit: LISTED + 1,
+    });
     return {
       matches: rows.slice(0, LISTED).map(({ agentId }) => ({ address: agentId })),
       hasMore: rows.length > LISTED,
@@ -56,7 +57,7 @@ export function openFind(
   byId("find").onsubmit = async (event) => {
     event.preventDefault();
     const mine = ++latest;
-    fill(target, element("p", { class: "empty" }, "Searching…"));
+    fill(target, note("empty", "Searching…"));
     const content = await query().then(
       (found) => results(found, open),
       (error: Error) => [element("p", { class: "bad", role: "alert" }, error.message)],
@@ -72,17 +73,14 @@ function hint(fields: readonly string[] | undefined): string {
 }
 
 function results({ matches, hasMore }: Found, open: (address: string) => void): Content[] {
-  if (matches.length === 0) return [element("p", { class: "empty" }, "No agent matches.")];
+  if (matches.length === 0) return [note("empty", "No agent matches.")];
   const names = [...new Set(matches.flatMap(({ fields = {} }) => Object.keys(fields)))];
-  const rows = matches.map(({ address, fields = {} }) => {
-    const button = element("button", { type: "button" }, address);
-    button.onclick = () => open(address);
-    return [button, ...names.map((name) => String(fields[name] ?? "–"))];
-  });
+  const rows = matches.map(({ address, fields = {} }) => [
+    button(address, () => open(address)),
+    ...names.map((name) => String(fields[name] ?? "–")),
+  ]);
   return [
-    hasMore
-      ? element("p", { class: "caption" }, `Only the first ${LISTED} are listed.`)
-      : undefined,
+    hasMore ? note("caption", `Only the first ${LISTED} are listed.`) : undefined,
     table(["agent", ...names], rows),
   ];
 }

@@ -1,5 +1,5 @@
 /** The kinds of named agents and their slowest actions. This panel and the map share one place on the page. */
-import { byId, type Content, element, fill } from "../dom.ts";
+import { byId, type Content, element, fill, note } from "../dom.ts";
 import { table } from "../tables.ts";
 import type { FeedKind, FeedKinds } from "../wire.ts";
 import { count, milliseconds, rate } from "../words.ts";
@@ -95,6 +95,6 @@ function slowest(kinds: readonly FeedKind[]): HTMLElement {
       count(calls),
       errorCount(errors),
     ]);
-  if (rows.length === 0) return element("p", { class: "empty" }, "No action has run yet.");
+  if (rows.length === 0) return note("empty", "No action has run yet.");
   return table(["action", "mean", "longest", "total calls", "total errors"], rows, 1);
 }

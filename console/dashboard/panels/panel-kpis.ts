@@ -1,6 +1,7 @@
 /** The indicators against their targets: since the start, and over the last hour. */
 import { byId, element, fill } from "../dom.ts";
 import type { Indicator } from "../model.ts";
+import { table } from "../tables.ts";
 import { duration, milliseconds, share, spaced } from "../words.ts";
 
 /** Shows the members of `kpis` that are indicators. */
@@ -9,17 +10,7 @@ export function showKpis(kpis: Readonly<Record<string, unknown>>): void {
   const rows = Object.entries(kpis)
     .filter((entry): entry is [string, Indicator] => isIndicator(entry[1]))
     .map(([name, indicator]) => row(name, indicator, lastHour[name]));
-  const head = element(
-    "tr",
-    {},
-    element("th", { scope: "col" }, "indicator, target"),
-    element("th", { scope: "col", class: "n" }, "last hour"),
-    element("th", { scope: "col", class: "n" }, "overall"),
-  );
-  fill(
-    byId("kpis"),
-    element("table", {}, element("thead", {}, head), element("tbody", {}, ...rows)),
-  );
+  fill(byId("kpis"), table(["indicator, target", "last hour", "overall"], rows, 1));
 }
 
 function isIndicator(member: unknown): member is Indicator {
@@ -30,12 +21,8 @@ function row(name: string, overall: Indicator, lastHour: Indicator | undefined):
   const { target, sense, unit } = overall;
   const sign = sense === "at-least" ? "≥" : "≤";
   const wanted = unit === "share" ? `${Number((target * 100).toFixed(2))}%` : wantedTime(target);
-  const title = element(
-    "td",
-    {},
-    `${spaced(name)} `,
-    element("span", { class: "target" }, `${sign} ${wanted}`),
-  );
+  const goal = element("span", { class: "target" }, `${sign} ${wanted}`);
+  const title = element("td", {}, `${spaced(name)} `, goal);
   return element("tr", {}, title, cell(lastHour), cell(overall));
 }
 

@@ -1,8 +1,8 @@
 /** The conflicts, quarantine and inbox panels. Each lists the output of its command, if the mesh has it. */
+
 import { ask } from "../ask-dialog.ts";
-import { argumentsFor } from "../command-arguments.ts";
-import { byId, element, fill } from "../dom.ts";
-import type { CommandEntry, DashboardSession } from "../session.ts";
+import { button, byId, commandLine, element, fill, labelled, note } from "../dom.ts";
+import { type CommandEntry, type DashboardSession, poll } from "../session.ts";
 import { count } from "../words.ts";
 
 const REFRESH_MS = 3_000;
@@ -13,168 +13,141 @@ const SAMPLE_CHARACTERS = 120;
 interface Entry {
   readonly id: string;
   readonly title: string;
-  readonly detail: string;
-  readonly tone: string;
+  readonly details: readonly string[];
+  readonly isUrgent: boolean;
   readonly actions: readonly string[];
 }
 
-type Item = Readonly<Record<string, unknown>>;
+/** The results of the three commands, which have one of these members each. */
+interface Listed {
+  readonly items: readonly {
+    readonly itemId: string;
+    readonly kind: string;
+    readonly text: string;
+    readonly about: unknown;
+    readonly state: string;
+    readonly overdue: boolean;
+  }[];
+  readonly conflicts: readonly {
+    readonly state: string;
+    readonly record: {
+      readonly conflictId: string;
+      readonly type: string;
+      readonly agent: string;
+      readonly priority: number;
+    };
+  }[];
+  readonly held: readonly { readonly conflictId: string; readonly bytes: number }[];
+}
 
-const PANELS: readonly {
-  readonly name: string;
-  readonly empty: string;
-  readonly entry: (item: Item) => Entry;
-}[] = [
-  { name: "inbox", empty: "No pending approvals or questions.", entry: inboxEntry },
-  { name: "conflicts", empty: "No open conflicts.", entry: conflictEntry },
-  { name: "quarantine", empty: "Nothing is quarantined.", entry: quarantineEntry },
+const PANELS = [
+  { name: "inbox", empty: "No pending approvals or questions.", entriesOf: inboxEntries },
+  { name: "conflicts", empty: "No open conflicts.", entriesOf: conflictEntries },
+  { name: "quarantine", empty: "Nothing is quarantined.", entriesOf: quarantineEntries },
 ];
 
 /** Shows the panels whose commands this mesh has, and refreshes them while the page is visible. */
 export function openLists(commands: readonly CommandEntry[], session: DashboardSession): void {
-  for (const { name, empty, entry } of PANELS) {
+  for (const { name, empty, entriesOf } of PANELS) {
     const command = commands.find((known) => known.name === name);
     if (command === undefined) continue;
     const target = byId(name);
     target.closest("section")?.removeAttribute("hidden");
+    const onAction = (action: string, id: string): void =>
+      askAction(command, action, id, session, refresh);
     const refresh = async (): Promise<void> => {
-      if (document.hidden) return;
       try {
-        const entries = itemsOf(await session.look(name)).map(entry);
-        title(name, entries.length);
-        fill(target, list(entries, empty));
-        listen(target, command, session, refresh);
+        const entries = entriesOf(await session.look<Listed>(name));
+        const size = entries.length === 0 ? "" : ` (${count(entries.length)})`;
+        byId(`${name}-title`).textContent = capitalized(name) + size;
+        const rows = entries.slice(0, LISTED).map((entry) => row(entry, onAction));
+        fill(
+          target,
+          rows.length === 0 ? note("empty", empty) : element("ul", { class: "list" }, ...rows),
+        );
       } catch (error) {
-        fill(target, element("p", { class: "bad" }, (error as Error).message));
+        fill(target, note("bad", (error as Error).message));
       }
     };
-    setInterval(() => void refresh(), REFRESH_MS);
-    void refresh();
+    poll(REFRESH_MS, refresh);
   }
 }
 
-/** The list in a command's result: the result itself, or its first member that is an array. */
-function itemsOf(data: unknown): readonly Item[] {
-  const lists = Array.isArray(data) ? [data] : Object.values((data ?? {}) as Item);
-  return (lists.find(Array.isArray) ?? []) as readonly Item[];
+function capitalized(word: string): string {
+  return word[0].toUpperCase() + word.slice(1);
 }
 
-function title(name: string, size: number): void {
-  const word = name[0].toUpperCase() + name.slice(1);
-  byId(`${name}-title`).textContent = size === 0 ? word : `${word} (${count(size)})`;
-}
-
-function list(entries: readonly Entry[], empty: string): HTMLElement {
-  if (entries.length === 0) return element("p", { class: "empty" }, empty);
-  const rows = entries.slice(0, LISTED).map(({ id, title: head, detail, tone, actions }) => {
-    const buttons = actions.map((action) =>
-      element(
-        "button",
-        { type: "button", "data-action": action, "data-id": id, "aria-label": `${action} ${head}` },
-        action,
-      ),
-    );
-    return element(
-      "li",
-      {},
-      element("div", { class: "row" }, element("span", { class: `what ${tone}` }, head)),
-      element("div", { class: "caption what" }, detail),
-      buttons.length === 0 ? undefined : element("div", { class: "acts" }, ...buttons),
-    );
+function row(entry: Entry, onAction: (action: string, id: string) => void): HTMLElement {
+  const { id, title, details, isUrgent, actions } = entry;
+  const buttons = actions.map((action) => {
+    const attributes = { "data-action": action, "data-id": id, "aria-label": `${action} ${title}` };
+    return button(action, () => onAction(action, id), attributes);
   });
-  return element("ul", { class: "list" }, ...rows);
-}
-
-function listen(
-  target: HTMLElement,
-  command: CommandEntry,
-  session: DashboardSession,
-  refresh: () => Promise<void>,
-): void {
-  for (const button of target.querySelectorAll<HTMLButtonElement>("button[data-action]")) {
-    const { action = "", id = "" } = button.dataset;
-    const args = argumentsFor(command, action, id);
-    button.hidden = args === undefined;
-    if (args === undefined) continue;
-    button.onclick = () => askAction(command, action, args, session, refresh);
-  }
+  const head = element("span", { class: `what ${isUrgent ? "bad" : ""}` }, title);
+  return element(
+    "li",
+    {},
+    element("div", { class: "row" }, head),
+    element("div", { class: "caption what" }, details.filter(Boolean).join(" · ")),
+    buttons.length === 0 ? undefined : element("div", { class: "acts" }, ...buttons),
+  );
 }
 
 function askAction(
   command: CommandEntry,
   action: string,
-  args: Readonly<Record<string, string>>,
+  id: string,
   session: DashboardSession,
   refresh: () => Promise<void>,
 ): void {
-  const words = "comment" in (command.arguments.properties ?? {}) ? "comment" : undefined;
+  const takesComment = "comment" in (command.arguments.properties ?? {});
   const input = element("input", { type: "text", "aria-label": "comment" });
-  const typed = `${command.name} ${Object.values(args).join(" ")}`;
+  const typed = `${command.name} ${action} ${id}`;
   ask({
-    title: `${action[0].toUpperCase()}${action.slice(1)}?`,
+    title: `${capitalized(action)}?`,
     confirm: action,
     danger: action === "deny" || action === "discard",
-    body: [
-      element("p", {}, element("code", {}, typed)),
-      words === undefined
-        ? undefined
-        : element("label", {}, element("span", { class: "quiet" }, "comment"), input),
-    ],
+    body: [commandLine(typed), takesComment ? labelled("comment", input) : undefined],
     act: async () => {
-      const said = words !== undefined && input.value.trim() !== "" ? { [words]: input.value } : {};
-      const who = "by" in (command.arguments.properties ?? {}) ? { by: "dashboard" } : {};
-      await session.run(command.name, { ...args, ...said, ...who });
+      const said = input.value.trim() !== "" && { comment: input.value };
+      await session.run(command.name, { action, id, ...said, by: "dashboard" });
       await refresh();
       return `${typed}: done`;
     },
   });
 }
 
-function inboxEntry(item: Item): Entry {
-  const kind = text(item.kind);
-  const overdue = item.overdue === true;
-  return {
-    id: text(item.itemId ?? item.id),
-    title: text(item.text ?? item.question ?? item.itemId),
-    detail: [kind, overdue ? "overdue" : "", sample(item.about)].filter(Boolean).join(" · "),
-    tone: overdue ? "bad" : "",
-    actions:
-      item.state === undefined || item.state === "open" ? ["approve", "deny", "comment"] : [],
-  };
+function inboxEntries({ items }: Listed): Entry[] {
+  return items.map(({ itemId, kind, text, about, state, overdue }) => ({
+    id: itemId,
+    title: text,
+    details: [kind, overdue ? "overdue" : "", sample(about ?? "")],
+    isUrgent: overdue,
+    actions: state === "open" ? ["approve", "deny", "comment"] : [],
+  }));
 }
 
-function conflictEntry(item: Item): Entry {
-  // The conflict's fields are either at the top level or under `record`, next to its state.
-  const record = (item.record ?? item) as Item;
-  const priority = Number(record.priority ?? 0);
-  return {
-    id: text(record.conflictId ?? record.id),
-    title: `${text(record.type)}  ${text(record.agent ?? record.address)}`,
-    detail: [`priority ${priority}`, text(item.state), text(record.conflictId)]
-      .filter(Boolean)
-      .join(" · "),
-    tone: priority >= 3 && item.state !== "resolved" ? "bad" : "",
-    actions: item.state === "resolved" ? [] : ["resolve"],
-  };
+function conflictEntries({ conflicts }: Listed): Entry[] {
+  return conflicts.map(({ state, record: { conflictId, type, agent, priority } }) => ({
+    id: conflictId,
+    title: `${type}  ${agent}`,
+    details: [`priority ${priority}`, state, conflictId],
+    isUrgent: priority >= 3 && state !== "resolved",
+    actions: state === "resolved" ? [] : ["resolve"],
+  }));
 }
 
-function quarantineEntry(item: Item): Entry {
-  const bytes = item.bytes === undefined ? "" : `${count(Number(item.bytes))} bytes`;
-  return {
-    id: text(item.conflictId ?? item.id),
-    title: text(item.agent ?? item.conflictId ?? item.id),
-    detail: [bytes, sample(item.value)].filter(Boolean).join(" · "),
-    tone: "",
+function quarantineEntries({ held }: Listed): Entry[] {
+  return held.map(({ conflictId, bytes }) => ({
+    id: conflictId,
+    title: conflictId,
+    details: [`${count(bytes)} bytes`],
+    isUrgent: false,
     actions: ["release", "discard"],
-  };
-}
-
-function text(value: unknown): string {
-  if (value === undefined || value === null) return "";
-  return typeof value === "string" ? value : JSON.stringify(value);
+  }));
 }
 
 function sample(value: unknown): string {
-  const all = text(value);
+  const all = typeof value === "string" ? value : JSON.stringify(value);
   return all.length > SAMPLE_CHARACTERS ? `${all.slice(0, SAMPLE_CHARACTERS)}…` : all;
 }

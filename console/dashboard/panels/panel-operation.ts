@@ -1,6 +1,6 @@
 /** The latest operation: each tier's progress, the agents in READY, CONFLICT and TRANSIT, and the timing around T. */
-import { byId, element, fill } from "../dom.ts";
-import type { Operation, Quantiles } from "../model.ts";
+import { byId, element, fill, note } from "../dom.ts";
+import type { Moments, Operation, Quantiles } from "../model.ts";
 import { count, duration, milliseconds, share } from "../words.ts";
 import { momentsChart } from "./moments-chart.ts";
 import type { Travel } from "./travel-chart.ts";
@@ -28,7 +28,7 @@ export function showOperation(
   const target = byId("operation");
   if (operation === undefined) {
     const example = byId("pages").hidden ? "cascade sync" : "mesh.all(kind).action()";
-    fill(target, element("p", { class: "empty" }, "None yet. ", element("code", {}, example)));
+    fill(target, note("empty", "None yet. ", element("code", {}, example)));
     return;
   }
   const { moments } = operation;
@@ -39,29 +39,22 @@ export function showOperation(
     tiers(operation),
     counts(operation),
     moments === undefined ? travel.chart(operation, width) : momentsChart(moments, width),
-    moments === undefined ? undefined : quantiles(operation),
+    moments === undefined ? undefined : quantiles(moments, operation.hold),
   );
 }
 
 function head(operation: Operation, nowMs: number, missedQuorum: string | undefined): HTMLElement {
   const { verb, strategy, call } = operation;
   const name = strategy === "scatter-gather" ? strategy : `${strategy} cascade`;
+  const title = call === undefined ? `${verb} · ${name}` : `all · ${call.kind}.${call.action}`;
+  const badge =
+    missedQuorum === undefined
+      ? undefined
+      : element("span", { class: "badge", title: missedQuorum }, "✕ quorum missed");
   return element(
     "div",
     { class: "op-head" },
-    element(
-      "span",
-      {},
-      element(
-        "b",
-        {},
-        call === undefined ? `${verb} · ${name}` : `all · ${call.kind}.${call.action}`,
-      ),
-      " ",
-      missedQuorum === undefined
-        ? undefined
-        : element("span", { class: "badge", title: missedQuorum }, "✕ quorum missed"),
-    ),
+    element("span", {}, element("b", {}, title), " ", badge),
     element("span", { class: "mono quiet" }, when(operation, nowMs)),
   );
 }
@@ -80,41 +73,38 @@ function tiers({ sectors, clusters, agents, hold }: Operation): HTMLElement {
   const addressed = agents.selected - agents.skipped;
   // An agent that does not hold for T acts in the turn that makes it READY.
   const acted = hold ? agents.acted : agents.ready;
+  // Agents that have acted also count as READY.
+  const sizes = { ...agents, ready: agents.ready - agents.acted };
+  const stacked = PARTS.map((part) => bar(part, sizes[part], agents.selected));
   return element(
     "div",
     { class: "tiers" },
-    ...tier("coverage", acted, agents.selected, `  ${share(acted / Math.max(1, agents.selected))}`),
-    ...tier("sectors", sectors.confirmed, sectors.expected),
-    ...tier("clusters", clusters.reached, clusters.expected),
-    element("span", {}, "agents"),
-    stacked(agents),
-    element(
-      "span",
-      {},
-      `${count(agents.ready)} / ${count(addressed)}  ${share(agents.ready / Math.max(1, addressed))}`,
-    ),
+    ...tier("coverage", acted, agents.selected, true),
+    ...tier("sectors", sectors.confirmed, sectors.expected, false),
+    ...tier("clusters", clusters.reached, clusters.expected, false),
+    ...tier("agents", agents.ready, addressed, true, stacked),
   );
 }
 
-function tier(name: string, reached: number, expected: number, suffix = ""): HTMLElement[] {
-  const bar = element("i", { class: "reached" });
-  bar.style.width = `${(100 * reached) / Math.max(1, expected)}%`;
+function tier(
+  name: string,
+  reached: number,
+  expected: number,
+  hasShare: boolean,
+  bars: readonly HTMLElement[] = [bar("reached", reached, expected)],
+): HTMLElement[] {
+  const suffix = hasShare ? `  ${share(reached / Math.max(1, expected))}` : "";
   return [
     element("span", {}, name),
-    element("span", { class: "meter" }, bar),
+    element("span", { class: "meter" }, ...bars),
     element("span", {}, `${count(reached)} / ${count(expected)}${suffix}`),
   ];
 }
 
-function stacked(agents: Operation["agents"]): HTMLElement {
-  const bars = PARTS.map((part) => {
-    const bar = element("i", { class: part });
-    // Agents that have acted also count as READY.
-    const size = part === "ready" ? agents.ready - agents.acted : agents[part];
-    bar.style.width = `${(100 * size) / Math.max(1, agents.selected)}%`;
-    return bar;
-  });
-  return element("span", { class: "meter" }, ...bars);
+function bar(style: string, size: number, whole: number): HTMLElement {
+  const made = element("i", { class: style });
+  made.style.width = `${(100 * size) / Math.max(1, whole)}%`;
+  return made;
 }
 
 function counts({ agents }: Operation): HTMLElement {
@@ -134,19 +124,9 @@ function counts({ agents }: Operation): HTMLElement {
   );
 }
 
-function quantiles({ moments, hold }: Operation): HTMLElement {
-  const { readyError, actError } = moments ?? NONE;
+function quantiles({ readyError, actError }: Moments, hold: boolean): HTMLElement {
   const of = ({ p50, p90, p99 }: Quantiles): string =>
     [p50, p90, p99].map(milliseconds).join(" · ");
   const acts = hold ? `, acting ${of(actError)}` : "";
-  return element(
-    "p",
-    { class: "caption" },
-    `off T, p50 · p90 · p99: READY ${of(readyError)}${acts}`,
-  );
+  return note("caption", `off T, p50 · p90 · p99: READY ${of(readyError)}${acts}`);
 }
-
-const NONE = {
-  readyError: { p50: null, p90: null, p99: null },
-  actError: { p50: null, p90: null, p99: null },
-};

@@ -1,11 +1,16 @@
 /** The list of runs, and the history of one as a timeline. */
 import { ask } from "../ask-dialog.ts";
-import { byId, type Content, element, fill } from "../dom.ts";
+import { button, byId, type Content, element, fill, note, paragraph } from "../dom.ts";
 import type { DashboardSession } from "../session.ts";
 import { table } from "../tables.ts";
 import { clockTime, milliseconds } from "../words.ts";
 
 const LISTED = 50;
+/** By action: the label of its button, and its effect. */
+const STEERING = {
+  cancel: ["Cancel run", "What it waits for rejects, and later steps can compensate."],
+  replay: ["Replay run", "It runs again, and skips what is final in its history."],
+} as const;
 
 /** The results of the `runs` command. */
 interface Run {
@@ -49,9 +54,7 @@ export function openRuns(session: DashboardSession): void {
   };
   const show = ({ agent, id }: Run): Promise<void> =>
     load("run", async () => {
-      const { run } = (await session.run("runs", { action: "show", agent, id })) as {
-        run: Details;
-      };
+      const { run } = await session.run<{ run: Details }>("runs", { action: "show", agent, id });
       const title = element("h3", {}, `${run.agent} ${run.action} ${run.args}`);
       return [title, timeline(run), session.may("runs", "operate") ? buttons(run) : undefined];
     });
@@ -59,9 +62,9 @@ export function openRuns(session: DashboardSession): void {
     load("runs", async () => {
       fill(byId("run"));
       const args = { limit: LISTED, ...(select.value !== "" && { status: select.value }) };
-      const found = (await session.run("runs", args)) as { runs: Run[]; hasMore: boolean };
-      if (found.runs.length === 0) return [element("p", { class: "empty" }, "No runs.")];
-      const more = element("p", { class: "caption" }, `Only the first ${LISTED} are listed.`);
+      const found = await session.run<{ runs: Run[]; hasMore: boolean }>("runs", args);
+      if (found.runs.length === 0) return [note("empty", "No runs.")];
+      const more = note("caption", `Only the first ${LISTED} are listed.`);
       const headings = ["agent", "action", "status", "started", "failures", "last error"];
       return [found.hasMore ? more : undefined, table(headings, found.runs.map(row))];
     });
@@ -69,14 +72,15 @@ export function openRuns(session: DashboardSession): void {
     button(run.agent, () => show(run)),
     ...[run.action, run.status, clockTime(run.startedMs), String(run.failures), run.error ?? "–"],
   ];
-  const steer = ({ agent, id }: Run, action: string, label: string, effect: string): HTMLElement =>
-    button(`${label}…`, () =>
+  const steer = ({ agent, id }: Run, action: keyof typeof STEERING): HTMLElement => {
+    const [label, effect] = STEERING[action];
+    return button(`${label}…`, () =>
       ask({
         title: `${label} of ${agent}?`,
         confirm: label,
         danger: action === "cancel",
         isSeen: true,
-        body: [element("p", {}, effect), element("code", {}, `runs ${action} ${agent} ${id}`)],
+        body: [paragraph(effect), element("code", {}, `runs ${action} ${agent} ${id}`)],
         act: async () => {
           await session.run("runs", { action, agent, id });
           await list();
@@ -84,35 +88,17 @@ export function openRuns(session: DashboardSession): void {
         },
       }),
     );
+  };
   const buttons = (run: Run): HTMLElement =>
-    element(
-      "p",
-      { class: "run-buttons" },
-      steer(
-        run,
-        "cancel",
-        "Cancel run",
-        "What it waits for rejects, and later steps can compensate.",
-      ),
-      run.status === "open"
-        ? undefined
-        : steer(
-            run,
-            "replay",
-            "Replay run",
-            "It runs again, and skips what is final in its history.",
-          ),
+    note(
+      "run-buttons",
+      steer(run, "cancel"),
+      run.status === "open" ? undefined : steer(run, "replay"),
     );
   byId("runs-form").onsubmit = (event) => {
     event.preventDefault();
     void list();
   };
-}
-
-function button(text: string, onClick: () => unknown): HTMLElement {
-  const made = element("button", { type: "button" }, text);
-  made.onclick = onClick;
-  return made;
 }
 
 /** A bar for each entry, on one axis from the run's start. */

@@ -1,6 +1,7 @@
 /** The status summary and the worker table. */
 import { byId, element, fill } from "../dom.ts";
 import type { Status, Worker } from "../model.ts";
+import { table } from "../tables.ts";
 import { count, duration, share } from "../words.ts";
 
 /** Shows a status. */
@@ -82,14 +83,6 @@ function threatFacts({ threats }: Status): HTMLElement[] {
 }
 
 function showWorkers(workers: readonly Worker[]): void {
-  const head = element(
-    "tr",
-    {},
-    element("th", { scope: "col" }, "worker"),
-    element("th", { scope: "col" }, "state"),
-    element("th", { scope: "col", class: "n" }, "agents"),
-    element("th", { scope: "col", class: "n" }, "restarts"),
-  );
   const rows = workers.map((worker) => {
     const isUnhealthy = worker.state !== "running" && worker.state !== "parked";
     const at = worker.current === undefined ? {} : { title: worker.current.address };
@@ -102,10 +95,7 @@ function showWorkers(workers: readonly Worker[]): void {
       element("td", { class: "n" }, count(worker.restarts)),
     );
   });
-  fill(
-    byId("workers"),
-    element("table", {}, element("thead", {}, head), element("tbody", {}, ...rows)),
-  );
+  fill(byId("workers"), table(["worker", "state", "agents", "restarts"], rows, 2));
 }
 
 function fact(name: string, value: string, tone = ""): HTMLElement {

@@ -58,26 +58,20 @@ export class Travel {
       role: "img",
       "aria-label": "Share of agents so far that were sent the message, are READY and have acted",
     });
-    svg.append(
-      drawing("line", { x1: LEFT, x2: width - RIGHT, y1: FLOOR, y2: FLOOR, class: "axis" }),
-    );
+    const line = (style: string, x1: number, y1: number, x2: number, y2: number): void =>
+      svg.append(drawing("line", { x1, x2, y1, y2, class: style }));
+    line("axis", LEFT, FLOOR, width - RIGHT, FLOOR);
     for (const [row, name] of LINES.entries()) {
       const points = samples.map((sample) => `${x(sample.atMs)},${y(sample[name])}`);
       svg.append(drawing("polyline", { points: points.join(" "), class: `line ${name}` }));
       const word = name === "ready" ? "READY" : name;
       svg.append(drawing("text", { x: 0, y: TOP + 12 + 24 * row, class: `word ${name}` }, word));
     }
-    svg.append(
-      drawing("line", { x1: x(last.atMs), x2: x(last.atMs), y1: TOP, y2: FLOOR, class: "now" }),
-    );
+    line("now", x(last.atMs), TOP, x(last.atMs), FLOOR);
     if (arrivalMs !== undefined) {
-      svg.append(
-        drawing("line", { x1: x(zeroMs), x2: x(zeroMs), y1: 0, y2: FLOOR + 4, class: "t" }),
-      );
+      line("t", x(zeroMs), 0, x(zeroMs), FLOOR + 4);
       svg.append(drawing("text", { x: x(zeroMs), y: HEIGHT - 4, "text-anchor": "middle" }, "T"));
     }
-    const figure = element("div", {});
-    figure.append(svg);
-    return figure;
+    return element("div", {}, svg);
   }
 }
