@@ -1,16 +1,8 @@
-import type { Failpoint } from "../actors/thread/context.ts";
 import type { FaultMix } from "./fault-mixes.ts";
+import { FAILPOINTS } from "./simulator/faults.ts";
 import type { SeededRandom } from "./simulator/random.ts";
 import type { VirtualProcess } from "./virtual-process.ts";
 
-const FAILPOINTS: readonly Failpoint[] = [
-  "frame-taken",
-  "turn-returned",
-  "commit-begun",
-  "commit-prepared",
-  "commit-done",
-  "commit-published",
-];
 /** A worker that does not reach its failpoint dies after this time anyway, ms. */
 export const ARMED_MS = 50;
 const MEAN_STALL_MS = 50;

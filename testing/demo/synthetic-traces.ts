@@ -10,19 +10,13 @@ import { NOTHING, type Series } from "./trace-file.ts";
  * quarter of answers take under 4 minutes and one in twenty over 100 minutes. This is an assumption (people take
  * seconds to hours), not a fit to data. Working hours are not modelled.
  */
-export const HUMAN_RESPONSE: {
-  readonly medianMs: number;
-  readonly betweenPeopleSigma: number;
-  readonly withinPersonSigma: number;
-  readonly minMs: number;
-  readonly maxMs: number;
-} = Object.freeze({
-  medianMs: 10 * 60_000,
+export const HUMAN_RESPONSE = {
+  medianMs: 600_000,
   betweenPeopleSigma: 1,
   withinPersonSigma: 1,
   minMs: 5_000,
-  maxMs: 8 * 3_600_000,
-});
+  maxMs: 28_800_000,
+} as const;
 
 /** Samples per synthetic series, enough for the slowest 1% to occur twice before the series repeats. */
 export const DRAWN_SAMPLES = 256;

@@ -5,6 +5,7 @@ import { type Behavior, defineAgent, type Probe } from "../../api/actor/behavior
 import type { ActorContext } from "../../api/actor/context.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { ready } from "../../api/actor/result.ts";
+import { isRecord } from "../../coordination/primitives/values.ts";
 import { hash32 } from "./synthetic-traces.ts";
 import { type ClassTraces, loadTraceMix, type TraceMix } from "./traces.ts";
 
@@ -70,7 +71,7 @@ const traceAgent: Behavior<TraceState, unknown, TraceSample> = defineAgent({
   },
 
   async receive(state: TraceState, message: unknown, ctx: ActorContext) {
-    if (asksForSample(message)) return ready(current(state, ctx));
+    if (isRecord(message) && message.type === "sample") return ready(current(state, ctx));
     const sample = next(state, ctx);
     // An operation's message is READY when the remote side finishes; any other only when the reply is back. One sleep
     // covers all phases, since they cannot be observed separately. If the turn is aborted, it rejects and nothing is
@@ -107,15 +108,6 @@ function valueAt(values: Float32Array, cursor: number): number {
 
 function choose(count: number, index: number, salt: number): number {
   return count === 0 ? -1 : hash32(index, salt) % count;
-}
-
-function asksForSample(message: unknown): boolean {
-  return (
-    typeof message === "object" &&
-    message !== null &&
-    "type" in message &&
-    message.type === "sample"
-  );
 }
 
 function tracesOf(ctx: ActorContext): ClassTraces {

@@ -3,7 +3,10 @@
 import { readFile, stat } from "node:fs/promises";
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
-import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
+import {
+  IMPEDANCE_CLASSES,
+  type ImpedanceClass,
+} from "../../coordination/topology/impedance-class.ts";
 import { plainRows } from "./plain-trace-rows.ts";
 import { type RowVisitor, TraceCsv, TraceFileError, type TraceRows } from "./trace-csv.ts";
 
@@ -15,14 +18,7 @@ export const MAX_RUNS = 8;
 
 /** Larger than zlib's default, so that a file decompresses in a few callbacks instead of hundreds. */
 const CHUNK_BYTES = 1024 * 1024;
-const CLASSES: readonly ImpedanceClass[] = [
-  "CLASS_A_EDGE",
-  "CLASS_B_SERVERLESS",
-  "CLASS_C_PERSISTENT",
-  "CLASS_D_GPU",
-  "CLASS_E_LOCAL",
-  "CLASS_F_HUMAN",
-];
+const CLASSES = IMPEDANCE_CLASSES.map(({ name }) => name);
 
 /**
  * The samples of one stream. Each array has one value per sample, or is empty if it was never measured. The order of

@@ -87,19 +87,19 @@ export async function loadTraces(directory: string): Promise<FolderTraces> {
   const names = await traceFiles(directory);
   // Unpacking runs on other threads, so one file unpacks while another is scanned here.
   const files = await Promise.all(names.map((name) => readTraceFile(join(directory, name))));
-  const paths = new Map<ImpedanceClass, Series[]>();
-  const works = new Map<ImpedanceClass, Series[]>();
-  for (const [index, series] of files.entries()) {
+  const traces = new Map<ImpedanceClass, { paths: Series[]; works: Series[] }>();
+  for (const [index, file] of files.entries()) {
     const part = PARTS.get(traceName(names[index]));
-    for (const one of series) assign(one, part, paths, works);
+    for (const series of file) {
+      if (!series.name.endsWith(part?.suffix ?? "")) continue;
+      if (part?.as === "work" && isTooSlow(series)) continue;
+      for (const name of part?.classes ?? [series.impedanceClass]) {
+        const { paths, works } = getOrCreate(traces, name, () => ({ paths: [], works: [] }));
+        (series.rttMs.length > 0 ? paths : works).push(series);
+      }
+    }
   }
-  const classes = new Set([...paths.keys(), ...works.keys()]);
-  return new Map(
-    [...classes].map((name) => [
-      name,
-      { paths: paths.get(name) ?? [], works: works.get(name) ?? [] },
-    ]),
-  );
+  return traces;
 }
 
 /** The directory of the shipped traces, `examples/traces`. */
@@ -118,22 +118,6 @@ async function traceFiles(directory: string): Promise<readonly string[]> {
     throw new InvalidOptionError("traces", directory, `${expected}, not ${names.length}`);
   }
   return names;
-}
-
-/** Puts a series into the lists of its classes. */
-function assign(
-  series: Series,
-  part: Part | undefined,
-  paths: Map<ImpedanceClass, Series[]>,
-  works: Map<ImpedanceClass, Series[]>,
-): void {
-  if (part?.suffix !== undefined && !series.name.endsWith(part.suffix)) return;
-  if (part?.as === "work" && isTooSlow(series)) return;
-  const isPath = series.rttMs.length > 0;
-  const lists = isPath ? paths : works;
-  for (const name of part?.classes ?? [series.impedanceClass]) {
-    getOrCreate(lists, name, () => []).push(series);
-  }
 }
 
 function work(series: readonly Series[]): ClassTraces {

@@ -1,8 +1,6 @@
 import { hash32 } from "../demo/synthetic-traces.ts";
-import { Event, type EventTrace } from "./event-trace.ts";
-import { FAULT_NAMES, type FaultCounts, type FaultProfile } from "./faults.ts";
-import type { SeededRandom } from "./random.ts";
-import type { VirtualTime } from "./virtual-time.ts";
+import { Event } from "./event-trace.ts";
+import { FAULT_NAMES, type FaultPorts } from "./faults.ts";
 
 /** The error that a simulated agent's handler throws. */
 export class SimulatedCrash extends Error {
@@ -19,11 +17,7 @@ const NO_AGENTS = { share: 0, factor: 1 };
 
 /** Random agent faults: crashes, lies and clock skew. */
 export class AgentFaults {
-  readonly #profile: FaultProfile;
-  readonly #chance: SeededRandom;
-  readonly #counts: FaultCounts;
-  readonly #trace: EventTrace;
-  readonly #time: VirtualTime;
+  readonly #ports: FaultPorts;
   readonly #seed: number;
   /** Agents whose next turn throws. */
   readonly #failingNextTurn = new Set<number>();
@@ -31,20 +25,9 @@ export class AgentFaults {
   #colludingAgents = NO_AGENTS;
   readonly #corrupt = new Set<number>();
 
-  constructor(ports: {
-    readonly seed: number;
-    readonly profile: FaultProfile;
-    readonly chance: SeededRandom;
-    readonly counts: FaultCounts;
-    readonly trace: EventTrace;
-    readonly time: VirtualTime;
-  }) {
-    this.#seed = ports.seed;
-    this.#profile = ports.profile;
-    this.#chance = ports.chance;
-    this.#counts = ports.counts;
-    this.#trace = ports.trace;
-    this.#time = ports.time;
+  constructor(ports: FaultPorts, seed: number) {
+    this.#ports = ports;
+    this.#seed = seed;
   }
 
   /** Ends all agent faults. */
@@ -63,7 +46,10 @@ export class AgentFaults {
   /** Throws if this turn is chosen to crash. */
   crash(agent: number): void {
     if (this.#isHealed) return;
-    if (!this.#failingNextTurn.delete(agent) && !this.#chance.happens(this.#profile.crashes))
+    if (
+      !this.#failingNextTurn.delete(agent) &&
+      !this.#ports.chance.happens(this.#ports.profile.crashes)
+    )
       return;
     this.#note("crash-agent", agent);
     throw new SimulatedCrash(agent);
@@ -71,10 +57,10 @@ export class AgentFaults {
 
   /** Whether the agent lies this time. */
   lies(agent: number): boolean {
-    const { byzantineShare, byzantineRate } = this.#profile;
+    const { byzantineShare, byzantineRate } = this.#ports.profile;
     if (this.#isHealed || byzantineShare === 0) return false;
     if (hash32(agent, LIARS + this.#seed) >= byzantineShare * 2 ** 32) return false;
-    if (!this.#chance.happens(byzantineRate)) return false;
+    if (!this.#ports.chance.happens(byzantineRate)) return false;
     this.#note("byzantine", agent);
     return true;
   }
@@ -107,7 +93,7 @@ export class AgentFaults {
 
   /** The offset of the agent's remote clock from the mesh clock, ms. */
   clockErrorMs(agent: number, nowMs: number): number {
-    const { clockOffsetMs, clockDriftPpm } = this.#profile;
+    const { clockOffsetMs, clockDriftPpm } = this.#ports.profile;
     if (clockOffsetMs === 0 && clockDriftPpm === 0) return 0;
     const place = (hash32(agent, CLOCKS + this.#seed) / 2 ** 32) * 2 - 1;
     const driftedMs = (nowMs % 86_400_000) * clockDriftPpm * 1e-6;
@@ -115,7 +101,12 @@ export class AgentFaults {
   }
 
   #note(name: "crash-agent" | "byzantine", agent: number): void {
-    this.#counts[name]++;
-    this.#trace.note(this.#time.elapsedMs, Event.fault, FAULT_NAMES.indexOf(name), agent);
+    this.#ports.counts[name]++;
+    this.#ports.trace.note(
+      this.#ports.time.elapsedMs,
+      Event.fault,
+      FAULT_NAMES.indexOf(name),
+      agent,
+    );
   }
 }

@@ -1,40 +1,19 @@
-import type { Failpoint } from "../../actors/thread/context.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import type { MainServices } from "../../runtime/main-services.ts";
 import type { AgentFaults } from "./agent-faults.ts";
 import { DISK_FAULTS, type Disk } from "./disk.ts";
-import { Event, type EventTrace } from "./event-trace.ts";
-import {
-  FAULT_NAMES,
-  type Fault,
-  type FaultCounts,
-  type FaultName,
-  type FaultProfile,
-} from "./faults.ts";
+import { Event } from "./event-trace.ts";
+import { FAILPOINTS, FAULT_NAMES, type Fault, type FaultName, type FaultPorts } from "./faults.ts";
 import type { Network } from "./network.ts";
-import type { SeededRandom } from "./random.ts";
 import type { Threads } from "./threads.ts";
-import type { VirtualTime } from "./virtual-time.ts";
 
 const HOUR_MS = 3_600_000;
 /** An armed failpoint kills its thread within this time. If it is not reached, the thread dies between two cycles. */
 const ARMED_MS = 200;
-const FAILPOINTS: readonly Failpoint[] = [
-  "frame-taken",
-  "turn-returned",
-  "commit-begun",
-  "commit-prepared",
-  "commit-done",
-  "commit-published",
-];
 
 /** The parts of the simulation that faults are injected into. */
-export interface ChaosPorts {
-  readonly profile: FaultProfile;
-  readonly chance: SeededRandom;
-  readonly time: VirtualTime;
-  readonly trace: EventTrace;
-  readonly counts: FaultCounts;
+export interface ChaosPorts extends FaultPorts {
   readonly threads: Threads;
   readonly network: Network;
   readonly disk: Disk;
@@ -47,74 +26,66 @@ export interface ChaosPorts {
 /** Injects faults: at random, at a profile's rates, and on request. */
 export class Chaos {
   readonly #ports: ChaosPorts;
+  readonly #topology: Topology;
   #isOver = false;
 
   constructor(ports: ChaosPorts) {
     this.#ports = ports;
+    this.#topology = ports.mainServices.dispatcher.view.topology;
   }
 
   /** Starts injecting random faults. */
   begin(): void {
-    const { profile, chance } = this.#ports;
-    const { topology } = this.#ports.mainServices.dispatcher.view;
-    const worker = (): number =>
-      1 + chance.below(this.#ports.mainServices.dispatcher.plan.threads - 1);
+    const { profile, chance, mainServices } = this.#ports;
+    const worker = (): number => 1 + chance.below(mainServices.dispatcher.plan.threads - 1);
     this.#hourly(profile.workerDeathsAnHour, () => {
-      const place = chance.below(FAILPOINTS.length + 2);
-      const at = FAILPOINTS[place];
-      const thread = worker();
-      this.inject({
-        kind: "kill-worker",
-        thread,
-        ...(at === undefined ? { blameless: true } : { at }),
-      });
+      const at = FAILPOINTS[chance.below(FAILPOINTS.length + 2)];
+      const how = at === undefined ? { blameless: true } : { at };
+      return { kind: "kill-worker", thread: worker(), ...how };
     });
-    this.#hourly(profile.workerHangsAnHour, () =>
-      this.inject({ kind: "hang-worker", thread: worker() }),
-    );
-    this.#hourly(profile.workerOutagesAnHour, () =>
-      this.inject({
-        kind: "lose-worker",
-        thread: worker(),
-        ms: chance.between(0.5, 1) * profile.workerOutageMs,
-      }),
-    );
-    this.#hourly(profile.workerStallsAnHour, () =>
-      this.inject({ kind: "stall", thread: worker(), ms: chance.wait(profile.workerStallMs) }),
-    );
-    this.#hourly(profile.mainStallsAnHour, () =>
-      this.inject({ kind: "stall", thread: 0, ms: chance.wait(profile.mainStallMs) }),
-    );
-    this.#hourly(profile.diskFaultsAnHour, () =>
-      this.inject({
-        kind: "spoil-disk",
-        how: chance.pick(DISK_FAULTS),
-        ms: chance.wait(profile.diskFaultMs),
-      }),
-    );
-    this.#hourly(profile.clusterFailuresAnHour, () =>
-      this.inject({ kind: "fail-cluster", cluster: chance.below(topology.clusters) }),
-    );
-    this.#hourly(profile.coordinatorDeathsAnHour, () =>
-      this.inject({ kind: "kill-coordinator", sector: chance.below(topology.sectors) }),
-    );
-    this.#hourly(profile.leadDeathsAnHour, () =>
-      this.inject({ kind: "kill-lead", cluster: chance.below(topology.clusters) }),
-    );
-    this.#hourly(profile.partitionsAnHour, () =>
-      this.inject({
-        kind: "partition",
-        share: profile.partitionShare,
-        ms: chance.wait(profile.partitionMs),
-      }),
-    );
-    this.#hourly(profile.floodsAnHour, () =>
-      this.inject({
-        kind: "flood",
-        agent: chance.below(topology.agents),
-        messages: profile.floodMessages,
-      }),
-    );
+    this.#hourly(profile.workerHangsAnHour, () => ({ kind: "hang-worker", thread: worker() }));
+    this.#hourly(profile.workerOutagesAnHour, () => ({
+      kind: "lose-worker",
+      thread: worker(),
+      ms: chance.between(0.5, 1) * profile.workerOutageMs,
+    }));
+    this.#hourly(profile.workerStallsAnHour, () => ({
+      kind: "stall",
+      thread: worker(),
+      ms: chance.wait(profile.workerStallMs),
+    }));
+    this.#hourly(profile.mainStallsAnHour, () => ({
+      kind: "stall",
+      thread: 0,
+      ms: chance.wait(profile.mainStallMs),
+    }));
+    this.#hourly(profile.diskFaultsAnHour, () => ({
+      kind: "spoil-disk",
+      how: chance.pick(DISK_FAULTS),
+      ms: chance.wait(profile.diskFaultMs),
+    }));
+    this.#hourly(profile.clusterFailuresAnHour, () => ({
+      kind: "fail-cluster",
+      cluster: chance.below(this.#topology.clusters),
+    }));
+    this.#hourly(profile.coordinatorDeathsAnHour, () => ({
+      kind: "kill-coordinator",
+      sector: chance.below(this.#topology.sectors),
+    }));
+    this.#hourly(profile.leadDeathsAnHour, () => ({
+      kind: "kill-lead",
+      cluster: chance.below(this.#topology.clusters),
+    }));
+    this.#hourly(profile.partitionsAnHour, () => ({
+      kind: "partition",
+      share: profile.partitionShare,
+      ms: chance.wait(profile.partitionMs),
+    }));
+    this.#hourly(profile.floodsAnHour, () => ({
+      kind: "flood",
+      agent: chance.below(this.#topology.agents),
+      messages: profile.floodMessages,
+    }));
   }
 
   /** Stops injecting faults, and heals the network, disk and agents. */
@@ -125,23 +96,19 @@ export class Chaos {
     this.#ports.agentFaults.heal();
   }
 
-  #hourly(rate: number, act: () => void): void {
+  #hourly(rate: number, draw: () => Fault): void {
     if (rate <= 0) return;
     const { time, chance } = this.#ports;
-    const again = (): void => {
-      time.later(chance.wait(HOUR_MS / rate), () => {
-        if (this.#isOver) return;
-        act();
-        again();
-      });
-    };
-    again();
+    time.later(chance.wait(HOUR_MS / rate), () => {
+      if (this.#isOver) return;
+      this.inject(draw());
+      this.#hourly(rate, draw);
+    });
   }
 
   /** Injects a fault, and counts it if it took effect. */
   inject(fault: Fault): void {
-    const { threads, agentFaults, mainServices } = this.#ports;
-    const { topology } = mainServices.dispatcher.view;
+    const { threads, agentFaults } = this.#ports;
     switch (fault.kind) {
       case "kill-worker":
         if (!threads.isUp(fault.thread)) return;
@@ -178,7 +145,7 @@ export class Chaos {
         this.#killHolder(fault.kind, fault.sector, sectorAddress(fault.sector));
         return;
       case "kill-lead":
-        this.#killHolder(fault.kind, fault.cluster, clusterAddress(topology, fault.cluster));
+        this.#killHolder(fault.kind, fault.cluster, clusterAddress(this.#topology, fault.cluster));
         return;
       case "partition":
         this.#partition(fault);
@@ -201,14 +168,13 @@ export class Chaos {
 
   #failCluster(cluster: number): void {
     const { mainServices, mayCrash, threads } = this.#ports;
-    const { topology } = mainServices.dispatcher.view;
     this.#note("fail-cluster", cluster);
     threads.inside(0, () => {
-      const first = cluster * topology.agentsPerCluster;
-      for (let agent = first; agent < first + topology.agentsPerCluster; agent++) {
+      const first = cluster * this.#topology.agentsPerCluster;
+      for (let agent = first; agent < first + this.#topology.agentsPerCluster; agent++) {
         if (!mayCrash(agent)) continue;
         // The result is not awaited. If the thread dies meanwhile, the mesh has to deal with it.
-        mainServices.adminActions.kill(addressOf(topology, agent)).catch(() => {});
+        mainServices.adminActions.kill(addressOf(this.#topology, agent)).catch(() => {});
       }
     });
   }
@@ -226,12 +192,11 @@ export class Chaos {
   }
 
   #partition({ share, ms, sector }: Extract<Fault, { kind: "partition" }>): void {
-    const { network, chance, time, mainServices } = this.#ports;
-    const { topology } = mainServices.dispatcher.view;
+    const { network, chance, time } = this.#ports;
     const cut: number[] = [];
-    for (let agent = 0; agent < topology.agents; agent++) {
+    for (let agent = 0; agent < this.#topology.agents; agent++) {
       const isInside =
-        sector === undefined || Math.floor(agent / topology.agentsPerSector) === sector;
+        sector === undefined || Math.floor(agent / this.#topology.agentsPerSector) === sector;
       if (isInside && chance.happens(share)) cut.push(agent);
     }
     if (cut.length === 0) return;

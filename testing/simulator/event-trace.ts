@@ -82,14 +82,3 @@ export class EventTrace {
 export const Event: Readonly<Record<EventName, number>> = Object.freeze(
   Object.fromEntries(EVENTS.map((name, code) => [name, code])),
 ) as Readonly<Record<EventName, number>>;
-
-/** Formats the bytes of a trace as one line of text per record. */
-export function readRecords(bytes: Uint8Array): string[] {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const lines: string[] = [];
-  for (let at = 0; at + FIELDS * 8 <= bytes.byteLength; at += FIELDS * 8) {
-    const [atMs, code, a, b] = [0, 8, 16, 24].map((field) => view.getFloat64(at + field, true));
-    lines.push(`${atMs.toFixed(3)} ${EVENTS[code] ?? code} ${a} ${b}`);
-  }
-  return lines;
-}

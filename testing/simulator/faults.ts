@@ -1,5 +1,8 @@
 import type { Failpoint } from "../../actors/thread/context.ts";
 import type { DiskFault } from "./disk.ts";
+import type { EventTrace } from "./event-trace.ts";
+import type { SeededRandom } from "./random.ts";
+import type { VirtualTime } from "./virtual-time.ts";
 
 /** The random faults of a simulated mesh. Times are in ms; hourly rates are the means of random arrivals. */
 export interface FaultProfile {
@@ -183,6 +186,16 @@ export type Fault =
   /** From now on these agents give a wrong answer to a question with one right answer. */
   | { readonly kind: "corrupt"; readonly agents: readonly number[] };
 
+/** Every failpoint. Their order decides which one a seed draws. */
+export const FAILPOINTS: readonly Failpoint[] = [
+  "frame-taken",
+  "turn-returned",
+  "commit-begun",
+  "commit-prepared",
+  "commit-done",
+  "commit-published",
+];
+
 /** A fault at a given time, ms since the start of the run. */
 export interface ScriptedFault {
   readonly atMs: number;
@@ -217,4 +230,13 @@ export type FaultName = (typeof FAULT_NAMES)[number];
 
 export function noFaults(): FaultCounts {
   return Object.fromEntries(FAULT_NAMES.map((name) => [name, 0])) as FaultCounts;
+}
+
+/** What each source of random faults needs. */
+export interface FaultPorts {
+  readonly profile: FaultProfile;
+  readonly chance: SeededRandom;
+  readonly time: VirtualTime;
+  readonly trace: EventTrace;
+  readonly counts: FaultCounts;
 }

@@ -99,14 +99,9 @@ export class Invariants {
 
   /** Checks that nothing is in flight at the end of a run. */
   checkNothingInFlight(): void {
-    let inFlight = 0;
-    let sent = 0;
-    let accepted = 0;
-    for (const counts of this.#counts) {
-      inFlight += counts[Count.IN_FLIGHT];
-      sent += counts[Count.SENT];
-      accepted += counts[Count.ACCEPTED];
-    }
+    const inFlight = this.#total(Count.IN_FLIGHT);
+    const sent = this.#total(Count.SENT);
+    const accepted = this.#total(Count.ACCEPTED);
     if (inFlight !== 0)
       this.#oracle.accuse("lost", `${inFlight} messages are in flight and are not being handled`);
     if (sent !== accepted)
@@ -115,18 +110,16 @@ export class Invariants {
 
   /** A number that changes whenever a message is sent, accepted or handled; as of the last check. */
   get moved(): number {
-    let moved = 0;
-    for (const counts of this.#counts)
-      moved += counts[Count.SENT] + counts[Count.ACCEPTED] + counts[Count.HANDLED];
-    return moved;
+    return this.#total(Count.SENT) + this.#total(Count.ACCEPTED) + this.#total(Count.HANDLED);
   }
 
   /** Messages in custody or in transit. */
   get inFlight(): number {
-    let inFlight = 0;
-    for (const counts of this.#counts)
-      inFlight += counts[Count.IN_FLIGHT] + counts[Count.SENT] - counts[Count.ACCEPTED];
-    return inFlight;
+    return this.#total(Count.IN_FLIGHT) + this.#total(Count.SENT) - this.#total(Count.ACCEPTED);
+  }
+
+  #total(count: number): number {
+    return this.#counts.reduce((sum, counts) => sum + counts[count], 0);
   }
 }
 

@@ -6,7 +6,6 @@ import type { OperationalState } from "../../coordination/registry/agent-state.t
 import type { OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
 import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import type { TopologyOptions } from "../../coordination/topology/topology.ts";
-import type { Measured } from "./replays.ts";
 
 /** Maximum agents in a mesh that {@link takePicture} accepts. */
 export const MAX_PICTURED_AGENTS = 100_000;
@@ -95,10 +94,4 @@ export async function takePicture(mesh: Mesh, turn: () => Promise<unknown>): Pro
     open: mesh.circuits.list().map(({ target }) => target),
     ...((forced || mode !== "FULL") && { mode }),
   };
-}
-
-/** An agent's measured times; undefined without a picture. */
-export function measuredOf(picture: LivePicture | undefined, agent: number): Measured | undefined {
-  if (picture === undefined) return undefined;
-  return { rttMs: picture.rttMs[agent], processingMs: picture.processingMs[agent] };
 }

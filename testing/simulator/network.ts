@@ -1,7 +1,5 @@
-import { Event, type EventTrace } from "./event-trace.ts";
-import type { FaultCounts, FaultProfile } from "./faults.ts";
-import type { SeededRandom } from "./random.ts";
-import type { VirtualTime } from "./virtual-time.ts";
+import { Event } from "./event-trace.ts";
+import type { FaultPorts } from "./faults.ts";
 
 /** A delayed frame takes up to this many times as long, or up to this many ms longer if that is more. */
 const HELD_UP = 4;
@@ -12,31 +10,16 @@ const HELD_UP_MS = 20;
  * duplicates or reorders it. It can also partition agents.
  */
 export class Network {
-  readonly #time: VirtualTime;
-  readonly #chance: SeededRandom;
-  readonly #trace: EventTrace;
-  readonly #profile: FaultProfile;
-  readonly #counts: FaultCounts;
+  readonly #ports: FaultPorts;
   /** By agent: the time until which it is unreachable. */
   readonly #cutUntilMs: Float64Array;
   /** By agent: the number of good frames before the next faulty one. */
   readonly #framesUntilFault = new Map<number, number>();
   #isHealed = false;
 
-  constructor(ports: {
-    readonly time: VirtualTime;
-    readonly chance: SeededRandom;
-    readonly trace: EventTrace;
-    readonly profile: FaultProfile;
-    readonly counts: FaultCounts;
-    readonly agents: number;
-  }) {
-    this.#time = ports.time;
-    this.#chance = ports.chance;
-    this.#trace = ports.trace;
-    this.#profile = ports.profile;
-    this.#counts = ports.counts;
-    this.#cutUntilMs = new Float64Array(ports.agents);
+  constructor(ports: FaultPorts, agents: number) {
+    this.#ports = ports;
+    this.#cutUntilMs = new Float64Array(agents);
   }
 
   /** Ends all network faults. */
@@ -51,7 +34,7 @@ export class Network {
   }
 
   isCut(agent: number): boolean {
-    return this.#cutUntilMs[agent] > this.#time.currentMs;
+    return this.#cutUntilMs[agent] > this.#ports.time.currentMs;
   }
 
   /**
@@ -61,56 +44,47 @@ export class Network {
   isSmooth(agent: number, frames: number): boolean {
     if (this.isCut(agent)) return false;
     if (this.#isHealed) return true;
-    const { loss, duplication, reordering } = this.#profile;
+    const { loss, duplication, reordering } = this.#ports.profile;
     const wrong = 1 - (1 - loss - duplication - reordering) ** frames;
-    if (!this.#chance.happens(wrong)) return true;
-    this.#framesUntilFault.set(agent, this.#chance.below(frames));
+    if (!this.#ports.chance.happens(wrong)) return true;
+    this.#framesUntilFault.set(agent, this.#ports.chance.below(frames));
     return false;
   }
 
   /** Carries a frame between the mesh and `agent`, with a one-way delay of `delayMs`. */
   carry(agent: number, delayMs: number, arrive: () => void): void {
     if (this.isCut(agent)) return;
-    if (this.#isHealed) {
-      this.#time.later(delayMs, arrive);
-      return;
-    }
-    const { loss, duplication, reordering } = this.#profile;
-    const faultDraw = this.#drawFault(agent);
-    if (faultDraw < loss) {
-      this.#note(agent, "lost");
-      return;
-    }
-    if (faultDraw < loss + duplication) {
-      this.#note(agent, "duplicated");
-      this.#time.later(this.#heldUp(delayMs), arrive);
-    } else if (faultDraw < loss + duplication + reordering) {
-      this.#note(agent, "reordered");
-      this.#time.later(this.#heldUp(delayMs), arrive);
-      return;
-    }
-    this.#time.later(delayMs, arrive);
+    const { time, profile } = this.#ports;
+    const { loss, duplication, reordering } = profile;
+    const faultDraw = this.#isHealed ? 1 : this.#drawFault(agent);
+    if (faultDraw < loss) this.#note(agent, "lost");
+    else if (faultDraw < loss + duplication + reordering) {
+      const isDuplicated = faultDraw < loss + duplication;
+      this.#note(agent, isDuplicated ? "duplicated" : "reordered");
+      time.later(this.#heldUp(delayMs), arrive);
+      if (isDuplicated) time.later(delayMs, arrive);
+    } else time.later(delayMs, arrive);
   }
 
   /** A number from 0 to 1 that selects the frame's fault, if any, by the profile's probabilities. */
   #drawFault(agent: number): number {
     const left = this.#framesUntilFault.get(agent);
-    if (left === undefined) return this.#chance.next();
+    if (left === undefined) return this.#ports.chance.next();
     if (left > 0) {
       this.#framesUntilFault.set(agent, left - 1);
       return 1;
     }
     this.#framesUntilFault.delete(agent);
-    const { loss, duplication, reordering } = this.#profile;
-    return this.#chance.next() * (loss + duplication + reordering);
+    const { loss, duplication, reordering } = this.#ports.profile;
+    return this.#ports.chance.next() * (loss + duplication + reordering);
   }
 
   #heldUp(delayMs: number): number {
-    return delayMs + this.#chance.next() * Math.max(HELD_UP_MS, delayMs * (HELD_UP - 1));
+    return delayMs + this.#ports.chance.next() * Math.max(HELD_UP_MS, delayMs * (HELD_UP - 1));
   }
 
   #note(agent: number, name: "lost" | "duplicated" | "reordered"): void {
-    this.#counts[name]++;
-    this.#trace.note(this.#time.elapsedMs, Event.frame, agent, this.#counts[name]);
+    const { counts, trace, time } = this.#ports;
+    trace.note(time.elapsedMs, Event.frame, agent, ++counts[name]);
   }
 }

@@ -118,12 +118,3 @@ export class Oracle {
     return ready === undefined ? undefined : (ready[agent] & (state === 1 ? 1 : 2)) !== 0;
   }
 }
-
-/** Formats a violation for display. */
-export function describe(violation: Violation, replay: string): string {
-  const { invariant, sentence: message, detail, seed, atMs, step } = violation;
-  return (
-    `invariant "${invariant}" broken (${message}): ${detail}\n` +
-    `seed ${seed}, virtual time ${(atMs / 1000).toFixed(6)} s, step ${step}; replay: ${replay}`
-  );
-}

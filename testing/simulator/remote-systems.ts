@@ -53,6 +53,16 @@ class FarSide {
     this.#receiver ??= new LinkReceiver();
     return this.#receiver;
   }
+
+  /** Queues a request behind the others, until `freeMs`. False if it would expire before it begins. */
+  take({ id, deadlineMs }: Request, arrivalMs: number, processingMs: number): boolean {
+    const beginMs = Math.max(this.freeMs, arrivalMs);
+    const isLate = beginMs > deadlineMs;
+    this.done.add(id);
+    if (isLate) this.ended.add(id);
+    else this.freeMs = beginMs + processingMs;
+    return !isLate;
+  }
 }
 
 /** The mesh's end of the link to a remote system. It lasts for one incarnation of its agent. */
@@ -227,13 +237,7 @@ export class SimulatedSystems {
     replays.next(agent);
     const roundTripMs = replays.roundTripMs(agent);
     const processingMs = replays.processingMs(agent);
-    const beginMs = Math.max(far.freeMs, time.currentMs + roundTripMs / 2);
-    far.done.add(request.id);
-    if (beginMs > request.deadlineMs) {
-      far.ended.add(request.id);
-      return true;
-    }
-    far.freeMs = beginMs + processingMs;
+    if (!far.take(request, time.currentMs + roundTripMs / 2, processingMs)) return true;
     const exchange = new SmoothExchange(near, far, request, processingMs, this.#onSmooth);
     time.put(far.freeMs + (request.wantsAnswer ? roundTripMs / 2 : 0), exchange, 0);
     return true;
@@ -320,7 +324,8 @@ export class SimulatedSystems {
     for (const request of requests) this.#handleRequest(far, request);
   }
 
-  #handleRequest(far: FarSide, { id, deadlineMs, wantsAnswer }: Request): void {
+  #handleRequest(far: FarSide, request: Request): void {
+    const { id, wantsAnswer } = request;
     const { time, replays } = this.#ports;
     if (far.done.has(id)) {
       // A repeat of a request that is still in progress is answered when that completes.
@@ -328,13 +333,7 @@ export class SimulatedSystems {
       return;
     }
     const processingMs = replays.processingMs(far.agent);
-    const beginMs = Math.max(far.freeMs, time.currentMs);
-    far.done.add(id);
-    if (beginMs > deadlineMs) {
-      far.ended.add(id);
-      return;
-    }
-    far.freeMs = beginMs + processingMs;
+    if (!far.take(request, time.currentMs, processingMs)) return;
     time.at(far.freeMs, () => {
       this.#finish(far, id);
       this.#reply(far, { id, processingMs, wantsAnswer });

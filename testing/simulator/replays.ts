@@ -1,7 +1,9 @@
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
+import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { hash32 } from "../demo/synthetic-traces.ts";
 import type { TraceMix } from "../demo/traces.ts";
+import type { LivePicture } from "./live-picture.ts";
 
 /** The round trip when the traces have none, as within one data centre. */
 const NEAR_MS = 1;
@@ -23,15 +25,6 @@ interface Replay {
 
 const NO_VALUES = new Float32Array(0);
 
-/** The inputs that assign traces to agents. */
-export interface ReplaysPorts {
-  readonly traces: TraceMix;
-  readonly agents: number;
-  readonly classOf: (agent: number) => ImpedanceClass;
-  /** An agent's measurements from a running mesh; undefined to use its class's traces unscaled. */
-  readonly measuredOf: (agent: number) => Measured | undefined;
-}
-
 /**
  * The latency and processing times of the remote systems: the traces that each agent replays, and its position in them.
  * It uses columns and shared replays, because every agent is queried every few seconds.
@@ -41,18 +34,18 @@ export class Replays {
   readonly #works: Replay[] = [];
   readonly #cursors: Uint32Array;
 
-  constructor({ traces, agents, classOf, measuredOf }: ReplaysPorts) {
+  /** With `live`, each agent's traces are scaled to its measurements in a running mesh. */
+  constructor(traces: TraceMix, { agents, classOf }: Topology, live: LivePicture | undefined) {
     this.#cursors = new Uint32Array(agents);
     const roundTrips = new Map<Float32Array, Replay>();
     const processing = new Map<Float32Array, Replay>();
     for (let agent = 0; agent < agents; agent++) {
-      const { paths, works } = traces[classOf(agent)];
+      const { paths, works } = traces[impedanceClassName(classOf[agent])];
       const path = paths.length === 0 ? undefined : paths[hash32(agent, 1) % paths.length];
       const isOwnWork = path !== undefined && path.processingMs.length > 0;
       const work = isOwnWork || works.length === 0 ? path : works[hash32(agent, 2) % works.length];
-      const measured = measuredOf(agent);
-      this.#roundTrips.push(replayOf(roundTrips, path?.rttMs, NEAR_MS, measured?.rttMs));
-      this.#works.push(replayOf(processing, work?.processingMs, 0, measured?.processingMs));
+      this.#roundTrips.push(replayOf(roundTrips, path?.rttMs, NEAR_MS, live?.rttMs[agent]));
+      this.#works.push(replayOf(processing, work?.processingMs, 0, live?.processingMs[agent]));
       this.#cursors[agent] = hash32(agent, 3) >>> (32 - START_BITS);
     }
   }

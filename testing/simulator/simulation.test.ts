@@ -3,11 +3,21 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { assert, describe, test } from "vitest";
 import { failingCluster, profile, simulateSmall } from "../../test/support/simulated.ts";
-import { EVENTS, readRecords } from "./event-trace.ts";
+import { EVENTS } from "./event-trace.ts";
 import { FAULT_NAMES, type ScriptedFault } from "./faults.ts";
-import { describe as describeViolation } from "./oracle.ts";
 import { shapeOf } from "./shape.ts";
 import { DENSE_LOAD } from "./workload.ts";
+
+/** Formats the bytes of a trace as one line of text per record. */
+function readRecords(bytes: Uint8Array): string[] {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const lines: string[] = [];
+  for (let at = 0; at + 32 <= bytes.byteLength; at += 32) {
+    const [atMs, code, a, b] = [0, 8, 16, 24].map((field) => view.getFloat64(at + field, true));
+    lines.push(`${atMs.toFixed(3)} ${EVENTS[code] ?? code} ${a} ${b}`);
+  }
+  return lines;
+}
 
 const SCRIPT = fileURLToPath(new URL("../../runtime/index.js", import.meta.url));
 /** Seeds of the sweep: `MESH_SIMULATED_SEEDS=10000` runs many more, as `npm run simulate` does. */
@@ -92,23 +102,6 @@ describe("invariants", () => {
     const faults = { ...profile("storm"), coordinatorDeathsAnHour: 0, leadDeathsAnHour: 0 };
     const { violation } = await simulateSmall(4_084_822_453, { forMs: 20_000, faults });
     assert.isUndefined(violation, violation?.detail);
-  });
-
-  test("a violation says which invariant failed, where, and how to reproduce it", () => {
-    const violation = {
-      invariant: "order",
-      sentence: "in their order",
-      detail: "agent 9 handles 2 after 3",
-      seed: 42,
-      atMs: 1234.5,
-      step: 77,
-    } as const;
-    const text = describeViolation(violation, "mesh-30k simulate --seed 42");
-    assert.match(text, /"order" broken \(in their order\): agent 9 handles 2 after 3/);
-    assert.match(
-      text,
-      /seed 42, virtual time 1\.234500 s, step 77; replay: mesh-30k simulate --seed 42/,
-    );
   });
 });
 

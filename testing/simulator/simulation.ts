@@ -7,10 +7,6 @@ import type { Kpis } from "../../coordination/kpis/kpis.ts";
 import { createCapabilityTable } from "../../coordination/registry/capability.ts";
 import { createRegistry } from "../../coordination/registry/registry.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
-import {
-  type ImpedanceClass,
-  impedanceClassName,
-} from "../../coordination/topology/impedance-class.ts";
 import { placeIndices } from "../../coordination/topology/placement.ts";
 import {
   createTopology,
@@ -40,7 +36,7 @@ import {
   type ScriptedFault,
 } from "./faults.ts";
 import { checkConflicts, Invariants } from "./invariants.ts";
-import { type LivePicture, measuredOf } from "./live-picture.ts";
+import type { LivePicture } from "./live-picture.ts";
 import { Network } from "./network.ts";
 import { Oracle, type Violation } from "./oracle.ts";
 import { SeededRandom } from "./random.ts";
@@ -165,7 +161,7 @@ class Simulation {
 
   constructor(options: SimulationOptions) {
     this.#options = options;
-    const { seed, faults: profile, load, sabotage } = options;
+    const { seed, faults: profile, load, sabotage, live } = options;
     const topology = createTopology(options.topology);
     const { agents } = topology;
     const time = this.#time;
@@ -173,26 +169,11 @@ class Simulation {
     const oracle = new Oracle(seed, time, trace, agents);
     this.#trace = trace;
     this.#oracle = oracle;
-    const counts = this.#counts;
     const chance = (name: string): SeededRandom => new SeededRandom(seed, name);
-    const agentFaults = new AgentFaults({
-      seed,
-      profile,
-      chance: chance("agents"),
-      counts,
-      trace,
-      time,
-    });
+    const faults = { profile, counts: this.#counts, trace, time };
+    const agentFaults = new AgentFaults({ ...faults, chance: chance("agents") }, seed);
     this.#agentFaults = agentFaults;
-    const network = new Network({
-      time,
-      chance: chance("network"),
-      trace,
-      profile,
-      counts,
-      agents,
-    });
-    const { live } = options;
+    const network = new Network({ ...faults, chance: chance("network") }, agents);
     const moduleOf = live === undefined ? modulesOf(agents) : Uint16Array.from(live.skillsOf);
     const placement = placeIndices(topology, options.workers);
     const elsewhere = this.#elsewhere(network, topology, placement);
@@ -234,19 +215,14 @@ class Simulation {
     this.#watchdog = new Watchdog(plan, time, WATCHDOG_MS, (hang) =>
       mainServices.workerSupervisor.onHang(hang),
     );
-    this.#bookkeepers = live === undefined ? bookkeepersOf(moduleOf) : [];
-    const keepers = new Set(this.#bookkeepers);
-    const mayCrash = (agent: number): boolean => !keepers.has(agent);
-    const world = { time, trace, threads, mainServices };
-    const disk = this.#disk;
-    const faults = { ...world, profile, counts, network, disk, agentFaults, mayCrash };
-    this.#chaos = new Chaos({ ...faults, chance: chance("faults") });
-    const use = { ...world, load, oracle, accounts: this.#accounts };
-    this.#workload = new Workload({
-      ...use,
-      chance: chance("load"),
-      bookkeepers: this.#bookkeepers,
-    });
+    const mayCrash = (agent: number): boolean =>
+      live !== undefined || moduleOf[agent] !== BOOKKEEPER;
+    const bookkeepers = [...moduleOf.keys()].filter((agent) => !mayCrash(agent));
+    this.#bookkeepers = bookkeepers;
+    const targets = { threads, mainServices, network, disk: this.#disk, agentFaults, mayCrash };
+    this.#chaos = new Chaos({ ...faults, ...targets, chance: chance("faults") });
+    const world = { time, trace, threads, mainServices, oracle, accounts: this.#accounts };
+    this.#workload = new Workload({ ...world, load, bookkeepers, chance: chance("load") });
     this.#invariants = new Invariants(mainServices.dispatcher, oracle);
     this.#stored = new StoredStates(mainServices.dispatcher, this.#bookkeepers, oracle);
     this.#transitions = new Transitions(mainServices, time, oracle, options.live?.mode);
@@ -255,19 +231,12 @@ class Simulation {
 
   #elsewhere(network: Network, topology: Topology, placement: Uint8Array): SimulatedSystems {
     const { traces, live, sabotage } = this.#options;
-    const { agents } = topology;
-    const classOf = (agent: number): ImpedanceClass => impedanceClassName(topology.classOf[agent]);
     return new SimulatedSystems({
       time: this.#time,
       network,
       oracle: this.#oracle,
-      replays: new Replays({
-        traces,
-        agents,
-        classOf,
-        measuredOf: (agent) => measuredOf(live, agent),
-      }),
-      agents,
+      replays: new Replays(traces, topology, live),
+      agents: topology.agents,
       inside: (agent, act) => this.#threads.inside(placement[agent], act),
       sabotage: sabotage?.elsewhere,
     });
@@ -474,12 +443,4 @@ function modulesOf(agents: number): Uint16Array {
   return Uint16Array.from({ length: agents }, (_, agent) =>
     agent % BOOKKEEPER_EVERY === BOOKKEEPER_EVERY - 1 ? BOOKKEEPER : ELSEWHERE,
   );
-}
-
-function bookkeepersOf(moduleOf: Uint16Array): number[] {
-  const bookkeepers: number[] = [];
-  moduleOf.forEach((module, agent) => {
-    if (module === BOOKKEEPER) bookkeepers.push(agent);
-  });
-  return bookkeepers;
 }

@@ -175,13 +175,11 @@ export class Threads implements WorkerHost {
     lieDown(thread.control);
     const nowMs = time.currentMs;
     // As in `duty.ts`, a thread checks once more before it sleeps. If its work is blocked, it retries soon.
-    thread.dueMs = dispatcher.busy
-      ? nowMs + SPIN_MS
-      : nowMs +
-        Math.min(
-          dispatcher.thread.wheel.nextDueMs(nowMs),
-          dispatcher.thread.releases.nextDueMs(nowMs),
-        );
+    const { wheel, releases } = dispatcher.thread;
+    const waitMs = dispatcher.busy
+      ? SPIN_MS
+      : Math.min(wheel.nextDueMs(nowMs), releases.nextDueMs(nowMs));
+    thread.dueMs = nowMs + waitMs;
     return "slept";
   }
 
@@ -285,11 +283,16 @@ export class Threads implements WorkerHost {
 
   kill(index: number, reason: string): void {
     this.#threads[index].blameless = true;
-    this.#scheduleKill(index, reason);
+    this.replace(index, reason);
   }
 
+  /** Schedules the death, so that it does not happen inside a cycle. */
   replace(index: number, reason: string): void {
-    this.#scheduleKill(index, reason);
+    const { dispatcher } = this.#threads[index];
+    const { time } = this.#ports;
+    time.at(time.currentMs, () => {
+      if (this.#threads[index].dispatcher === dispatcher) this.die(index, reason);
+    });
   }
 
   /** Kills a worker whose successor starts only after `absentMs`. */
@@ -309,15 +312,6 @@ export class Threads implements WorkerHost {
   /** A simulated worker is never given up. */
   revive(): boolean {
     return false;
-  }
-
-  /** Schedules a deliberate kill, so that it does not happen inside a cycle. */
-  #scheduleKill(index: number, reason: string): void {
-    const { dispatcher } = this.#threads[index];
-    const { time } = this.#ports;
-    time.at(time.currentMs, () => {
-      if (this.#threads[index].dispatcher === dispatcher) this.die(index, reason);
-    });
   }
 
   /** Makes the thread die the next time it reaches the failpoint, or after `withinMs` at the latest. */
@@ -414,16 +408,13 @@ export class Threads implements WorkerHost {
 }
 
 /** Marks a dead thread's agents as dead. Their promises may still settle, and must then have no effect. */
-function silence(dispatcher: Dispatcher): void {
-  const { cells, view } = dispatcher;
-  const { topology } = view;
-  const { from, to } = cells.range;
-  for (let agent = from; agent < to; agent++) silenceAgent(dispatcher, agent);
+function silence({ cells, view }: Dispatcher): void {
+  const { topology, placement, thread } = view;
+  const end = (agent: number): void => {
+    const cell = cells.cellOf(agent);
+    if (cell !== undefined) cell.alive = false;
+  };
+  for (let agent = cells.range.from; agent < cells.range.to; agent++) end(agent);
   for (let agent = topology.spawnBase; agent < topology.rows; agent++)
-    if (view.placement[agent] === view.thread) silenceAgent(dispatcher, agent);
-}
-
-function silenceAgent(dispatcher: Dispatcher, agent: number): void {
-  const cell = dispatcher.cells.cellOf(agent);
-  if (cell !== undefined) cell.alive = false;
+    if (placement[agent] === thread) end(agent);
 }

@@ -2,7 +2,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Kpis } from "../../coordination/kpis/kpis.ts";
 import { loadTraceMix } from "../demo/traces.ts";
-import type { FaultCounts, FaultProfile } from "./faults.ts";
+import type { Fault, FaultCounts, FaultProfile } from "./faults.ts";
 import type { LivePicture } from "./live-picture.ts";
 import type { Violation } from "./oracle.ts";
 import { custodyBytesFor } from "./shape.ts";
@@ -72,7 +72,7 @@ export async function simulateWhatIf(options: WhatIfOptions): Promise<WhatIfOutc
       applyLiveState(mesh, picture);
       await mesh.pause(WARM_UP_MS);
       const beginMs = mesh.elapsedMs();
-      lose(mesh, options.loss);
+      if (options.loss !== undefined) mesh.inject(faultOf(options.loss));
       for (;;) {
         try {
           await options.operate(operable(mesh));
@@ -108,24 +108,10 @@ function applyLiveState(
   if (mode !== undefined) guards.modes.take(mode, true);
 }
 
-function lose(mesh: MeshInUse, loss: Loss | undefined): void {
-  switch (loss?.kind) {
-    case undefined:
-      return;
-    case "worker":
-      mesh.inject({ kind: "kill-worker", thread: loss.thread, blameless: true });
-      return;
-    case "sector":
-      mesh.inject({
-        kind: "partition",
-        share: 1,
-        sector: loss.sector - 1,
-        ms: Number.POSITIVE_INFINITY,
-      });
-      return;
-    default:
-      loss satisfies never;
-  }
+function faultOf(loss: Loss): Fault {
+  return loss.kind === "worker"
+    ? { kind: "kill-worker", thread: loss.thread, blameless: true }
+    : { kind: "partition", share: 1, sector: loss.sector - 1, ms: Number.POSITIVE_INFINITY };
 }
 
 function operable(mesh: MeshInUse): OperableMesh {

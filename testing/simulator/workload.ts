@@ -102,15 +102,12 @@ export class Workload {
   #repeatEvery(everyMs: number, act: () => void): void {
     if (everyMs <= 0) return;
     const { time, chance, threads } = this.#ports;
-    const again = (): void => {
-      // Add jitter, or simultaneous events would always run in the same order.
-      time.later(everyMs * chance.between(0.9, 1.1), () => {
-        if (this.#isOver) return;
-        threads.inside(0, act);
-        again();
-      });
-    };
-    again();
+    // Add jitter, or simultaneous events would always run in the same order.
+    time.later(everyMs * chance.between(0.9, 1.1), () => {
+      if (this.#isOver) return;
+      threads.inside(0, act);
+      this.#repeatEvery(everyMs, act);
+    });
   }
 
   /** Checks that a promise settles, either way, within `withinMs`. */
@@ -268,9 +265,8 @@ export class Workload {
     const { accounts, trace, time } = this.#ports;
     const settle = (status: string): void => {
       trace.note(time.elapsedMs, Event.receipt, to, status === "accepted" ? 1 : 0);
-      if (status === "accepted") accounts.acknowledged(to, priority);
       // What was dropped has become a dead letter, which counts in its own right.
-      else if (status === "dropped") accounts.acknowledged(to, priority);
+      if (status === "accepted" || status === "dropped") accounts.acknowledged(to, priority);
     };
     if (receipt.status === "waiting") receipt.then(settle);
     else settle(receipt.status);
