@@ -57,7 +57,7 @@ export function withRanges(tokens: readonly Token[]): readonly Token[] {
 const RANGING = /^(?:to|until|through)$/;
 
 /** Replaces each run of tokens that `read` recognizes with the token it returns. */
-function replaced(
+export function replaced(
   tokens: readonly Token[],
   read: (
     at: number,

@@ -4,9 +4,8 @@ import { readFileSync } from "node:fs";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 
 /** Irregular forms that suffix stripping cannot handle. */
-const IRREGULAR: ReadonlyMap<string, string> = new Map(
-  (
-    "froze frozen=freeze,sent=send,told=tell,said=say,gone went=go,did done=do,made=make,took taken=take," +
+const IRREGULAR = tableOfWords(
+  "froze frozen=freeze,sent=send,told=tell,said=say,gone went=go,did done=do,made=make,took taken=take," +
     "gave given=give,kept=keep,held=hold,lost=lose,ran=run,shot=shoot,slept=sleep,broke broken=break," +
     "fell fallen=fall,got gotten=get,thought=think,knew known=know,undid undone=undo,slowest slower=slow," +
     "worst worse=bad,has had having=have,is are was were been being am=be,brought=bring,threw thrown=throw," +
@@ -14,14 +13,18 @@ const IRREGULAR: ReadonlyMap<string, string> = new Map(
     "fought=fight,forgot forgotten=forget,stole stolen=steal,let=let,chose chosen=choose,drew=draw," +
     "grew grown=grow,came=come,saw seen=see,dying=die,lies lying=lie,thaws thawed thawing=thaw,using used=use," +
     "does=do,agents=agent,its=its,their=its,his=its,her=its,my=its,our=its,your=its,others=other," +
-    "everybody=everyone,anybody=anyone,somebody=someone,synch synced syncing syncs=sync"
-  )
-    .split(",")
-    .flatMap((group) => {
-      const [forms, stem] = group.split("=");
-      return forms.split(" ").map((form) => [form, stem] as const);
-    }),
+    "everybody=everyone,anybody=anyone,somebody=someone,synch synced syncing syncs=sync",
 );
+
+/** Reads groups such as `gone went=go,sent=send` as a map from each word to the value of its group. */
+export function tableOfWords(groups: string): ReadonlyMap<string, string> {
+  return new Map(
+    groups.split(",").flatMap((group) => {
+      const [words, value] = group.split("=");
+      return words.split(" ").map((word) => [word, value] as const);
+    }),
+  );
+}
 
 const stems = new Map<string, string>();
 
@@ -75,9 +78,7 @@ function readFamilies(): PhraseTrie {
       let node = root;
       for (const word of words) {
         if (FILLERS.has(word)) continue;
-        const child: PhraseTrie = node.next.get(word) ?? { names: [], next: new Map() };
-        node.next.set(word, child);
-        node = child;
+        node = getOrCreate(node.next, word, () => ({ names: [], next: new Map() }));
       }
       if (!node.names.includes(name)) node.names.push(name);
     }

@@ -1,5 +1,5 @@
 /** Feature extraction for the classifiers: word stems, their synonym families, and word order. */
-import { FILLERS, familiesOf, kinAt, stemOf } from "./families.ts";
+import { FILLERS, familiesOf, kinAt, stemOf, tableOfWords } from "./families.ts";
 import { NAME, RARE, type Token } from "./tokens.ts";
 
 const isStop = (word: string): boolean => /^[^\w]/.test(word);
@@ -77,9 +77,8 @@ const ACTION_FORM = /^(?:DO|DONE|DOING|DOES)$/;
 /**
  * Function words by their effect on a command: its subject, modality, tense, negation, reported speech or condition.
  */
-const PARTS: ReadonlyMap<string, string> = new Map(
-  (
-    "i we me us=ME,you=YOU," +
+const PARTS = tableOfWords(
+  "i we me us=ME,you=YOU," +
     "he she they somebody someone nobody everybody anyone anybody everyone people who whoever it him them " +
     "others=THEY," +
     "would could should might may must shall will can=MAY," +
@@ -92,13 +91,7 @@ const PARTS: ReadonlyMap<string, string> = new Map(
     "ago week month year already=LATER," +
     "please now just go ahead ok okay yes kindly immediately right away again the a an his her my our their this " +
     "that these those your its any every each some all of in on at for to with by from about against=," +
-    "what why how where which=HOW"
-  )
-    .split(",")
-    .flatMap((group) => {
-      const [words, part] = group.split("=");
-      return words.split(" ").map((word) => [word, part] as const);
-    }),
+    "what why how where which=HOW",
 );
 
 function partOf(token: Token): string {

@@ -7,6 +7,7 @@
  */
 
 import type { LlmMessage } from "../../api/mesh/llm-api.ts";
+import { isRecord } from "../../coordination/primitives/values.ts";
 import { maskLogin } from "../../platform/logging/mask-login.ts";
 import {
   argumentsSchema,
@@ -98,17 +99,11 @@ export async function proposedBy(
   if (toolCalls.length !== 1) return undefined;
   const [{ name: called, input }] = toolCalls;
   const command = offered.find(({ name }) => name === called);
-  const isObject = typeof input === "object" && input !== null && !Array.isArray(input);
-  if (command === undefined || !isObject) return undefined;
+  if (command === undefined || !isRecord(input)) return undefined;
   try {
-    const args = checkArguments(command, input as Record<string, unknown>);
-    return {
-      understood: true,
-      command: command.name,
-      arguments: args,
-      changes: command.changesWith(args),
-      nearest: [],
-    };
+    const args = checkArguments(command, input);
+    const changes = command.changesWith(args);
+    return { understood: true, command: command.name, arguments: args, changes, nearest: [] };
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     throw new LanguageModelError(

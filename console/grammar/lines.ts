@@ -2,6 +2,8 @@
  * Converts between command lines and the grammar's form: a meaning, its arguments and a mood. `watch "agents --slow"`,
  * `help restart` and `restart sector-7 --dry-run` are the meanings `agents` and `restart` in other moods.
  */
+
+import { defined } from "../../coordination/primitives/values.ts";
 import { readWords } from "../command/arguments.ts";
 import type { Command, Parameters } from "../command/command.ts";
 import { wordsOf } from "../command/words.ts";
@@ -36,7 +38,7 @@ export function meaningOf(line: string, commands: readonly Command[]): Meant {
   const command = commands.find((known) => known.name === name);
   if (command === undefined) throw new Error(`no command is called ${name}`);
   const { args } = readWords(command, words);
-  const given = Object.fromEntries(Object.entries(args).filter(([, value]) => value !== undefined));
+  const given = defined(args);
   if (name === "help" && given.command !== undefined)
     return { mood: "help", meaning: String(given.command), args: {} };
   if (name === "watch") {

@@ -4,7 +4,7 @@
  */
 import { familiesOf } from "./families.ts";
 import type { Said } from "./slots.ts";
-import { RARE, type Token, tidied } from "./tokens.ts";
+import { RARE, type Token, textOf, tidied } from "./tokens.ts";
 
 const OFF = new RegExp(
   String.raw`\b(?:(?<!not )(?:kidding|joking)|never ?mind|forget it|no,? wait|scratch that|wrong window)` +
@@ -118,11 +118,7 @@ const ONCE_MORE = new RegExp(
     "(?: again| once more)?(?: please)?$",
 );
 
-const outlineOf = (tokens: readonly Token[]): string =>
-  tokens
-    .map(({ word }) => word)
-    .join(" ")
-    .replace(/ [.!]$/, "");
+const outlineOf = (tokens: readonly Token[]): string => textOf(tokens).replace(/ [.!]$/, "");
 
 /** Whether a sentence makes an exception, names more targets than the command takes, or requests nothing. */
 export function isNoneOf(tokens: readonly Token[], said: Said, command: string | null): boolean {

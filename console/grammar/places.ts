@@ -2,9 +2,11 @@
  * Parses spoken addresses (`cluster 7-4`, `the fourth cluster of sector 7`, `agent 12, s7 c4`), workers and agent
  * classes.
  */
+
+import { defined } from "../../coordination/primitives/values.ts";
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
-import { rankOf } from "./amounts.ts";
-import type { Token } from "./tokens.ts";
+import { rankOf, replaced } from "./amounts.ts";
+import { type Token, textOf } from "./tokens.ts";
 
 type Level = "sector" | "cluster" | "agent" | "worker";
 /** The parts of an address that were given. */
@@ -61,11 +63,11 @@ function partsOf(tokens: readonly Token[]): readonly Named[] {
       continue;
     }
     // A single letter is a noun only before a number: not in `a 10 s wait`.
-    if (level === undefined || (token.word.length < 2 && word(at + 1) !== "N")) {
-      parts.push(token);
-      continue;
-    }
-    if (token.word === "a") {
+    if (
+      level === undefined ||
+      token.word === "a" ||
+      (token.word.length < 2 && word(at + 1) !== "N")
+    ) {
       parts.push(token);
       continue;
     }
@@ -182,10 +184,8 @@ function nextPart(all: readonly Named[], at: number, gap: number): number | unde
 }
 
 const DEPTH = ["sector", "cluster", "agent"] as const;
-const isWhole = (place: Place): boolean => {
-  const deepest = DEPTH.findLastIndex((level) => place[level] !== undefined);
-  return DEPTH.slice(0, deepest).every((level) => place[level] !== undefined);
-};
+const isWhole = (place: Place): boolean =>
+  DEPTH.slice(0, depthOf(place)).every((level) => place[level] !== undefined);
 const depthOf = (place: Place): number =>
   DEPTH.findLastIndex((level) => place[level] !== undefined);
 
@@ -203,9 +203,7 @@ function marked(token: Named, at: number, all: readonly Named[]): Token {
     .sort((one, other) => one.distance - other.distance)
     .map((other) => other.place as Place);
   const isContext =
-    isWhole(place) &&
-    others.length > 0 &&
-    others.some((other) => !isWhole(other) && depthOf(other) > depthOf(place));
+    isWhole(place) && others.some((other) => !isWhole(other) && depthOf(other) > depthOf(place));
   const noun = DEPTH[depthOf(place)];
   const word = noun === "agent" ? "A" : "S";
   // This part only locates another one.
@@ -221,9 +219,7 @@ function marked(token: Named, at: number, all: readonly Named[]): Token {
         whole[level] === undefined || upper[level] === undefined || whole[level] === upper[level],
     );
     if (agrees) whole = { ...upper, ...whole };
-    whole = Object.fromEntries(
-      Object.entries(whole).filter(([, number]) => number !== undefined),
-    ) as Place;
+    whole = defined(whole);
   }
   const value = isWhole(whole)
     ? DEPTH.slice(0, depthOf(whole) + 1)
@@ -255,20 +251,12 @@ const CLASSES: readonly (readonly [ImpedanceClass, RegExp])[] = [
 ];
 
 function withClasses(tokens: readonly Token[]): readonly Token[] {
-  const written: Token[] = [];
-  for (let at = 0; at < tokens.length; at++) {
-    const ahead = tokens
-      .slice(at, at + 3)
-      .map(({ word }) => word)
-      .join(" ");
-    const [value, names] = CLASSES.find(([, pattern]) => pattern.test(ahead)) ?? [];
-    if (value === undefined) {
-      written.push(tokens[at]);
-      continue;
+  return replaced(tokens, (at) => {
+    const ahead = textOf(tokens.slice(at, at + 3));
+    for (const [value, pattern] of CLASSES) {
+      const length = pattern.exec(ahead)?.[0].split(" ").length;
+      if (length !== undefined) return { token: { word: "C", value }, length };
     }
-    const length = (names?.exec(ahead)?.[0] ?? "").split(" ").length;
-    written.push({ word: "C", value, from: tokens[at].from, to: tokens[at + length - 1].to });
-    at += length - 1;
-  }
-  return written;
+    return undefined;
+  });
 }

@@ -1,6 +1,7 @@
 /** The trained natural-language model: spelling, and a sentence's mood, meaning and arguments. */
 import { existsSync, readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { packageUrl } from "../../platform/package-files.ts";
 import type { Command } from "../command/command.ts";
 import { Classifier, examplesFrom, type Guess, type WrittenClassifier } from "./classifier.ts";
@@ -77,11 +78,8 @@ export class Reader {
     const spelling = new Spelling(said(RIGHT), said(COMMON));
     // Many sentences share a command line.
     const parsed = new Map<string, Meant>();
-    const parse = (line: string): Meant => {
-      const meaning = parsed.get(line) ?? meaningOf(line, commands);
-      parsed.set(line, meaning);
-      return meaning;
-    };
+    const parse = (line: string): Meant =>
+      getOrCreate(parsed, line, () => meaningOf(line, commands));
     const trainingExamples = phrases.map(([sentence, ...lines]): TrainingExample => {
       const tidy = tidied(sentence);
       const tokens = read(tidy, spelling);

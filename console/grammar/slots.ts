@@ -6,7 +6,7 @@ import type { Parameters } from "../command/command.ts";
 import { Classifier, type Example, examplesFrom, type WrittenClassifier } from "./classifier.ts";
 import { chosenBy, contextOf, endOf, isNamed, kindOf, signsOf, startOf } from "./features.ts";
 import { Repertoire } from "./repertoire.ts";
-import type { Token } from "./tokens.ts";
+import { type Token, textOf } from "./tokens.ts";
 import { LISTS, OPERATORS, type TrainingExample, takenBy } from "./training-examples.ts";
 
 const NONE = "-";
@@ -235,10 +235,7 @@ const MIDST =
  * or it still contains the recipient.
  */
 function isCutWrong(tokens: readonly Token[], { first, last }: Text): boolean {
-  const text = tokens
-    .slice(first, last + 1)
-    .map(({ word }) => word)
-    .join(" ");
+  const text = textOf(tokens.slice(first, last + 1));
   const beside = tokens.filter(({ word }, at) => /^\w/.test(word) && (at < first || at > last));
   return (
     MIDST.test(text) || beside.length === 0 || (beside.length === 1 && TARGET_PATTERN.test(text))
@@ -305,13 +302,8 @@ function rolesIn(trainingExamples: readonly TrainingExample[], takers: Repertoir
     tokens.flatMap((token, at): readonly Example[] => {
       const among = takers.of(`${meaning} ${kindOf(token)}`);
       if (among.length === 0) return [];
-      return [
-        {
-          features: contextOf(tokens, at, meaning),
-          label: roles.get(at) ?? NONE,
-          among: [NONE, ...among],
-        },
-      ];
+      const label = roles.get(at) ?? NONE;
+      return [{ features: contextOf(tokens, at, meaning), label, among: [NONE, ...among] }];
     }),
   );
   return Classifier.learn(examples, { rounds: 6 });

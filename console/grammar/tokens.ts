@@ -5,6 +5,7 @@
  *   "Don't restart s7/c4 within 10 seconds"  ──▶  do not restart S within D     S = sector-7/cluster-4, D = 10s
  */
 import { withAmounts, withRanges } from "./amounts.ts";
+import { tableOfWords } from "./families.ts";
 import { withPlaces } from "./places.ts";
 
 /**
@@ -46,6 +47,11 @@ export function tidied(sentence: string): string {
     .trim();
 }
 
+/** The words and placeholders of tokens, separated by spaces. */
+export function textOf(tokens: readonly Token[]): string {
+  return tokens.map(({ word }) => word).join(" ");
+}
+
 /** Tokenizes a {@link tidied} sentence. `spell` corrects typos. */
 export function tokensOf(sentence: string, spell: (word: string) => string): readonly Token[] {
   return withRanges(withPlaces(withAmounts(plainTokensOf(sentence, spell))));
@@ -53,9 +59,7 @@ export function tokensOf(sentence: string, spell: (word: string) => string): rea
 
 /** The first stage of {@link tokensOf}, in which spoken amounts and places are still words. */
 export function plainTokensOf(sentence: string, spell: (word: string) => string): readonly Token[] {
-  const tokens: Token[] = [];
-  for (const token of scan(sentence)) tokens.push(...spoken(token, spell));
-  return tokens;
+  return scan(sentence).flatMap((token) => spoken(token, spell));
 }
 
 const ADDRESS = String.raw`(?:sector|sec|s)[-_ ]?\d+[/_-]?(?:cluster|cl|c)[-_ ]?\d+(?:[/_-]?(?:agent|ag|a)[-_ ]?\d+)?`;
@@ -130,13 +134,8 @@ function scanned(kind: string, written: string, from: number, sentence: string):
   }
   if (kind === "Q") {
     const isJson = /^[{[]/.test(written);
-    return {
-      from,
-      to,
-      word: kind,
-      value: isJson ? written : written.slice(1, -1),
-      noun: isJson ? "json" : "text",
-    };
+    const value = isJson ? written : written.slice(1, -1);
+    return { from, to, word: kind, value, noun: isJson ? "json" : "text" };
   }
   if (kind === "I")
     return { from, to, word: kind, value: low, noun: /^[a-z]+/.exec(low)?.[0] ?? "item" };
@@ -145,9 +144,8 @@ function scanned(kind: string, written: string, from: number, sentence: string):
 }
 
 /** Abbreviations and contractions, with their expansions. */
-const SHORT: ReadonlyMap<string, string> = new Map(
-  (
-    "dont=do not,cant=can not,cannot=can not,wont=will not,didnt=did not,doesnt=does not,isnt=is not," +
+const SHORT = tableOfWords(
+  "dont=do not,cant=can not,cannot=can not,wont=will not,didnt=did not,doesnt=does not,isnt=is not," +
     "arent=are not,wasnt=was not,shouldnt=should not,couldnt=could not,wouldnt=would not,havent=have not," +
     "hasnt=has not,whats=what is,hows=how is,whos=who is,wheres=where is,whys=why is,thats=that is," +
     "theres=there is,im=i am,ive=i have,id=i would,ill=i will,youre=you are,theyre=they are,lets=let us," +
@@ -156,10 +154,7 @@ const SHORT: ReadonlyMap<string, string> = new Map(
     "cmds=commands,ops=operations,op=operation,prio=priority,yeah=yes,yep=yes,nope=no,nah=no,til=until," +
     "till=until,cuz=because,coz=because,info=information,stat=status,fourty=forty,ninty=ninety,aint=is not," +
     "dlq=dead letter queue,dlqs=dead letter queues,p50=percentile,p75=percentile,p90=percentile," +
-    "p95=percentile,p99=percentile,p999=percentile"
-  )
-    .split(",")
-    .map((pair) => pair.split("=") as [string, string]),
+    "p95=percentile,p99=percentile,p999=percentile",
 );
 const ENDINGS: Readonly<Record<string, string>> = {
   "n't": "not",

@@ -5,6 +5,8 @@
  *
  *   sentence ─▶ words and placeholders ─▶ mood × meaning ─▶ arguments ─▶ unambiguous? ─▶ command
  */
+
+import { defined } from "../../coordination/primitives/values.ts";
 import { readWords } from "../command/arguments.ts";
 import { targetOf } from "../command/blast-radius.ts";
 import { argumentsSchema, type Command, checkArguments } from "../command/command.ts";
@@ -13,7 +15,7 @@ import { wordsOf } from "../command/words.ts";
 import { writtenCommand } from "../command/written-command.ts";
 import { UsageError } from "../terminal/exit.ts";
 import type { Guess } from "./classifier.ts";
-import { COMPARING, callOf } from "./lines.ts";
+import { type Call, COMPARING, callOf } from "./lines.ts";
 import { hintsAtScope, isCancelled, isNoneOf, mayForbid } from "./negation-guard.ts";
 import { Reader } from "./reader.ts";
 import { LONGEST, type Token, tidied } from "./tokens.ts";
@@ -162,7 +164,7 @@ function intentsIn(
     .flatMap(({ meaning, mood, share }) => {
       const filled = reads.fill(sentence, tokens, meaning, mood, commands);
       const call = callOf({ mood, meaning, args: filled.args }, commands);
-      const found = call && checked(call.command, call.args, commands);
+      const found = call && checked(call, commands);
       // Drop a candidate whose mood disagrees with whether its command changes anything.
       const isReadOnly = found?.command === COMPARING ? mood === "look" : found?.changes === false;
       if (found === undefined || isReadOnly === (mood === "order")) return [];
@@ -177,15 +179,9 @@ function intentsIn(
         (mood === "order" &&
           (!(ordered >= ORDERED && isApart(meaning, meanings, reads)) ||
             isNoneOf(tokens, filled.said, found.command)));
-      return [
-        {
-          found: keepingState(found, sentence, commands),
-          share: share / whole,
-          isDoubtful,
-          isAboutChange: mood !== "look" && mood !== "watch",
-          widens,
-        },
-      ];
+      const isAboutChange = mood !== "look" && mood !== "watch";
+      const kept = keepingState(found, sentence, commands);
+      return [{ found: kept, share: share / whole, isDoubtful, isAboutChange, widens }];
     });
 }
 
@@ -229,15 +225,11 @@ export function understandEach(
   const tokens = reader().tokensOf(said);
   const places = tokens.filter(({ word, value }) => /^[ASW]$/.test(word) && value !== undefined);
   if (places.length < 2) return [];
+  const isJoint = ({ word, from }: Token): boolean =>
+    /^(?:and|,)$/.test(word) && from >= places[0].from && from <= places[places.length - 1].from;
   const each = places.map((place) => {
-    const last = places.at(-1);
     const others = tokens.filter(
-      (token) =>
-        token === place ||
-        (!places.includes(token) &&
-          (!/^(?:and|,)$/.test(token.word) ||
-            token.from < places[0].from ||
-            token.from > (last?.from ?? 0))),
+      (token) => token === place || !(places.includes(token) || isJoint(token)),
     );
     return clearest(intentsIn(said, others, commands, reader()));
   });
@@ -247,11 +239,18 @@ export function understandEach(
 
 /** The command of a method call, `mesh.thaw("sector-7")`. A call that cannot be read whole is not understood. */
 function calledCommand(sentence: string, commands: readonly Command[]): Understanding | undefined {
-  try {
+  return ifUsable(() => {
     const call = readCall(commands, sentence);
     return call && meant(call.command, call.args);
+  }, LOST);
+}
+
+/** The result of `read`, or `otherwise` if it throws UsageError. */
+function ifUsable<T>(read: () => T | undefined, otherwise?: T): T | undefined {
+  try {
+    return read();
   } catch (error) {
-    if (error instanceof UsageError) return LOST;
+    if (error instanceof UsageError) return otherwise;
     throw error;
   }
 }
@@ -260,7 +259,7 @@ function calledCommand(sentence: string, commands: readonly Command[]): Understa
  * Parses an exact command line: `mode set FULL`. A sentence that only starts like one is not: `watch over my agents`.
  */
 function typedCommand(sentence: string, commands: readonly Command[]): Understanding | undefined {
-  try {
+  return ifUsable(() => {
     const [name = "", ...words] = wordsOf(sentence.trim());
     const command = commands.find((known) => known.name === name);
     if (command === undefined || (command.needs === "none" && command.raw && words.length > 0))
@@ -275,10 +274,7 @@ function typedCommand(sentence: string, commands: readonly Command[]): Understan
     if (!isFlagged && !words.every(isKnown)) return undefined;
     const { args, help } = readWords(command, words);
     return help || isMisplaced(command, args) ? undefined : meant(command, args);
-  } catch (error) {
-    if (error instanceof UsageError) return undefined;
-    throw error;
-  }
+  });
 }
 
 const PLACE = /^(?:sector-\d|worker-\d|spawned-\d|orchestrator$|outside#|CLASS_|auto$|all$)/;
@@ -292,29 +288,18 @@ const isMisplaced = ({ parameters }: Command, args: Readonly<Record<string, unkn
     return (complete === undefined || isPlace) && PLACE.test(String(value)) !== isPlace;
   });
 
-function checked(
-  name: string,
-  args: Readonly<Record<string, unknown>>,
-  commands: readonly Command[],
-): Understanding | undefined {
-  const command = commands.find((candidate) => candidate.name === name);
-  if (command === undefined) return undefined;
-  const given = Object.fromEntries(Object.entries(args).filter(([, value]) => value !== undefined));
-  try {
-    return meant(command, checkArguments(command, given));
-  } catch (error) {
-    if (error instanceof UsageError) return undefined;
-    throw error;
-  }
+function checked(call: Call, commands: readonly Command[]): Understanding | undefined {
+  const command = commands.find(({ name }) => name === call.command);
+  return command && ifUsable(() => meant(command, checkArguments(command, defined(call.args))));
 }
 
 function meant(command: Command, args: Readonly<Record<string, unknown>>): Understanding {
-  const given = Object.fromEntries(Object.entries(args).filter(([, value]) => value !== undefined));
+  const changes = command.changesWith(args as Record<string, unknown>);
   return {
     understood: true,
     command: command.name,
-    arguments: given,
-    changes: command.changesWith(args as Record<string, unknown>),
+    arguments: defined(args),
+    changes,
     nearest: [],
   };
 }

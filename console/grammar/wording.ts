@@ -3,6 +3,8 @@
  * command, an address that is in no argument, or a number next to unusual words. In "the disks are full, freeze
  * everything on node-2 for the night", the first clause is a remark and the whole second clause has to be understood.
  */
+
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { familiesOf, stemOf } from "./families.ts";
 import { Repertoire } from "./repertoire.ts";
 import type { Said } from "./slots.ts";
@@ -62,8 +64,7 @@ export class Wording {
         tokens: tokens.filter((_, at) => !isText(at)),
         used: new Set([...roles.keys()].map((at) => tokens[at])),
       };
-      const own = times.get(meaning) ?? new Map<string, number>();
-      times.set(meaning, own);
+      const own = getOrCreate(times, meaning, () => new Map<string, number>());
       const order = orderIn(said, meaning, likelihood);
       const signs = order.flatMap((token) =>
         said.used.has(token) ? besideAmount(said, token) : signsOf(token),
