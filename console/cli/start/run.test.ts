@@ -57,6 +57,13 @@ function documents({ out }: Person): Record<string, unknown>[] {
     .map((line) => JSON.parse(line));
 }
 
+test.each(["--client-auth", "--client-token-file"])("%s needs --clients", async (flag) => {
+  const person = someone();
+  const code = await person.run("start", ...SMALL, "--run", "status", flag, process.execPath);
+  assert.equal(code, 2);
+  assert.include(person.talk, "clients: expected the address for clients");
+});
+
 describe("with --json", () => {
   test("each command is one document on a line, in order, and no status follows", async () => {
     const person = someone();
