@@ -59,11 +59,8 @@ export class Roles implements RoleHooks {
   #take(sector: number): number {
     const { roleTable, thread } = this.#thread.view;
     for (;;) {
-      const taken = roleTable.promoteCoordinator(
-        sector,
-        roleTable.coordinator(sector).term,
-        thread,
-      );
+      const { term } = roleTable.coordinator(sector);
+      const taken = roleTable.promoteCoordinator(sector, term, thread);
       if (taken === 0) continue;
       this.#terms[sector - this.#firstSector] = taken;
       return taken;

@@ -17,7 +17,6 @@ export class AbuseCounter {
   readonly #thread: ThreadContext;
   readonly #hooks: Pick<Hooks, "supervisor">;
   readonly #refused = new Map<number, { count: number; readonly sinceMs: number }>();
-
   readonly #failure: FailureClass | undefined;
 
   constructor(

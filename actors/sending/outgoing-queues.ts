@@ -1,3 +1,4 @@
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
 import { FRAME_BYTES, framePriority } from "../../mailbox/frame.ts";
 import { type Header, urgency } from "../../mailbox/header.ts";
@@ -65,12 +66,8 @@ export class OutgoingQueues {
     this.adopt(ref);
     const queued = (this.#queues.get(keyOf(row, priority)) as Fifo<number>).length;
     const { maxMessages, maxBytes } = this.#thread.plan.bounds;
-    chargeProducer(
-      this.#thread,
-      source,
-      row,
-      queued * Math.max(1 / maxMessages, length / maxBytes),
-    );
+    const backlog = queued * Math.max(1 / maxMessages, length / maxBytes);
+    chargeProducer(this.#thread, source, row, backlog);
     this.#thread.touch();
     return true;
   }
@@ -79,9 +76,7 @@ export class OutgoingQueues {
   adopt(ref: number): void {
     const { overflow } = this.#thread.view;
     const key = keyOf(overflow.ownerOf(ref), framePriority(overflow.typeOf(ref)));
-    const queue = this.#queues.get(key) ?? new Fifo();
-    this.#queues.set(key, queue);
-    queue.push(ref);
+    getOrCreate(this.#queues, key, () => new Fifo()).push(ref);
     this.length++;
   }
 

@@ -91,8 +91,8 @@ export class Spans {
     const { telemetry } = this;
     const bytes = telemetry?.activeBytes() ?? this.#passedOn(cell);
     if (bytes === undefined) return length;
-    if (header.kind === FrameKind.ASK && telemetry !== undefined)
-      this.#remember(header.operation, telemetry.active());
+    const context = header.kind === FrameKind.ASK ? telemetry?.active() : undefined;
+    if (context !== undefined) setNewest(this.#asked, header.operation, context, MAX_ASKED);
     header.flags |= FrameFlag.TRACED;
     return this.#thread.codec.append(length, bytes);
   }
@@ -111,13 +111,8 @@ export class Spans {
     const parent = telemetry.contextOf(bytes);
     // Main creates the span of an operation's turn from the sector's report, so only activate the context here.
     if (kind === FrameKind.OPERATION) return telemetry.within(parent, handle);
-    return this.#inSpan(
-      telemetry,
-      parent,
-      kind === FrameKind.ASK ? "server" : "consumer",
-      cell,
-      handle,
-    );
+    const role = kind === FrameKind.ASK ? "server" : "consumer";
+    return this.#inSpan(telemetry, parent, role, cell, handle);
   }
 
   /** Runs the rest of a turn that has no sender, such as a scheduled call, as a new trace. */
@@ -212,11 +207,6 @@ export class Spans {
     };
     const start = { name: "mesh receive", role: "server", attributes, startMs } as const;
     telemetry.end(telemetry.begin(start, parent), Frame.createdMs(doubles, word));
-  }
-
-  #remember(id: number, context: Context | undefined): void {
-    if (context === undefined) return;
-    setNewest(this.#asked, id, context, MAX_ASKED);
   }
 
   /** The trace context that the sender's current message carried. */

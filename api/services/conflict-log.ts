@@ -221,10 +221,14 @@ export const DEFAULT_LIMIT = 100;
 
 /** Wraps a synchronous log in the asynchronous interface. */
 export function promised(file: ConflictFile): ConflictLog {
-  const log: Record<string, unknown> = {};
-  for (const verb of LOG_VERBS) {
-    const act = file[verb] as (...args: unknown[]) => unknown;
-    log[verb] = async (...args: unknown[]) => act.apply(file, args);
-  }
-  return log as unknown as ConflictLog;
+  return forwardingLog((verb, args) => Reflect.apply(file[verb], file, args));
+}
+
+/** A log whose methods all go to `call`. What that throws becomes a rejection. */
+export function forwardingLog(
+  call: (verb: keyof ConflictLog, args: unknown[]) => unknown,
+): ConflictLog {
+  return Object.fromEntries(
+    LOG_VERBS.map((verb) => [verb, async (...args: unknown[]) => call(verb, args)]),
+  ) as never;
 }

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { contradicting } from "./disagreement.ts";
 
 const said = (...answers: (string | undefined)[]): readonly number[] =>
-  contradicting(answers.map((answer, agent) => [agent, answer] as const));
+  contradicting(answers.map((answer, agent) => [agent, answer] as const)).map(([agent]) => agent);
 
 test.each([
   ["one against three", ["a", "a", "b", "a"], [2]],

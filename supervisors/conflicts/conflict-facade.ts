@@ -4,7 +4,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import {
   type ConflictLog,
-  LOG_VERBS,
+  forwardingLog,
   promised,
   type RecordedOperation,
 } from "../../api/services/conflict-log.ts";
@@ -52,6 +52,11 @@ export class ConflictFacade {
   readonly #ports: ConflictPorts;
   readonly #recorder: ConflictRecorder;
   #log: ConflictLog | undefined;
+  /** A proxy of the log for components that are created before it is open. */
+  readonly #deferredLog = forwardingLog((verb, args) => {
+    if (this.#log !== undefined) return Reflect.apply(this.#log[verb], this.#log, args);
+    throw new MeshError("MESH_STARTING", "the conflict log is not open yet");
+  });
   #opening: Promise<void> | undefined;
   #lastId = 0;
   #node: string | undefined;
@@ -62,7 +67,7 @@ export class ConflictFacade {
   constructor(ports: ConflictPorts) {
     this.#ports = ports;
     const { nowMs } = ports;
-    const log = this.#deferredLog();
+    const log = this.#deferredLog;
     const newId = (): string => this.#newId();
     this.#recorder = new ConflictRecorder(log, nowMs, ports.later, {
       onTrouble: ({ message }) => {
@@ -145,13 +150,13 @@ export class ConflictFacade {
     if (this.#ports.store === undefined) return undefined;
     return {
       add: (entry) => this.#recorder.add({ entry: { kind: "audit", entry } }),
-      list: (limit, own) => this.#deferredLog().audits(limit, own),
+      list: (limit, own) => this.#deferredLog.audits(limit, own),
     };
   }
 
   /** The recorded operations, newest first. */
   async operations(limit: number): Promise<readonly RecordedOperation[]> {
-    return this.#deferredLog().operations(limit);
+    return this.#deferredLog.operations(limit);
   }
 
   /** The log's location and health. */
@@ -201,19 +206,6 @@ export class ConflictFacade {
 
   #reportError(message: string): void {
     this.#ports.incidents.raise(this.#ports.nowMs(), "conflict-log", "escalate", message);
-  }
-
-  /** A proxy of the log for components that are created before it is open. */
-  #deferredLog(): ConflictLog {
-    const log: Record<string, unknown> = {};
-    for (const verb of LOG_VERBS) {
-      log[verb] = async (...args: never[]) => {
-        if (this.#log === undefined)
-          throw new MeshError("MESH_STARTING", "the conflict log is not open yet");
-        return (this.#log[verb] as (...values: never[]) => unknown)(...args);
-      };
-    }
-    return log as unknown as ConflictLog;
   }
 
   /** Ids increase with time, so that sorting them gives arrival order. */

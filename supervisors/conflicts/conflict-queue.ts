@@ -7,8 +7,8 @@ export const MAX_QUEUED = 10_000;
 export class ConflictQueue {
   /** By priority, each in arrival order, which is also the order of due times. */
   readonly #byPriority: ConflictRecord[][] = [[], [], [], [], []];
-  readonly #reported = new Set<string>();
-  readonly #ids = new Set<string>();
+  /** By id: whether it has been reported as overdue. */
+  readonly #ids = new Map<string, boolean>();
 
   /** Set when a conflict was rejected or evicted. The caller that reloads them from the log resets it. */
   hasLeftOut = false;
@@ -25,10 +25,10 @@ export class ConflictQueue {
       const least = this.#byPriority.findIndex((queue) => queue.length > 0);
       if (least >= record.priority) return;
       const latest = this.#byPriority[least].pop();
-      if (latest !== undefined) this.#forget(latest);
+      if (latest !== undefined) this.#ids.delete(latest.conflictId);
     }
     this.#byPriority[record.priority].push(record);
-    this.#ids.add(record.conflictId);
+    this.#ids.set(record.conflictId, false);
   }
 
   /** Takes the next conflict whose priority may start. */
@@ -36,7 +36,7 @@ export class ConflictQueue {
     for (let priority = 4; priority >= 0 && mayBegin(priority); priority--) {
       const record = this.#byPriority[priority].shift();
       if (record === undefined) continue;
-      this.#forget(record);
+      this.#ids.delete(record.conflictId);
       return record;
     }
     return undefined;
@@ -44,16 +44,11 @@ export class ConflictQueue {
 
   /** Removes a conflict that no longer needs a strategy. */
   remove(conflictId: string): void {
-    if (!this.#ids.has(conflictId)) return;
+    if (!this.#ids.delete(conflictId)) return;
     for (const queue of this.#byPriority) {
       const at = queue.findIndex((record) => record.conflictId === conflictId);
-      if (at >= 0) this.#forget(queue.splice(at, 1)[0]);
+      if (at >= 0) queue.splice(at, 1);
     }
-  }
-
-  #forget({ conflictId }: ConflictRecord): void {
-    this.#ids.delete(conflictId);
-    this.#reported.delete(conflictId);
   }
 
   /** The overdue conflicts that have not been reported yet, most urgent first. */
@@ -62,8 +57,8 @@ export class ConflictQueue {
     for (const queue of this.#byPriority.toReversed()) {
       for (const record of queue) {
         if ((record.dueMs ?? Number.POSITIVE_INFINITY) > nowMs) break;
-        if (this.#reported.has(record.conflictId)) continue;
-        this.#reported.add(record.conflictId);
+        if (this.#ids.get(record.conflictId) === true) continue;
+        this.#ids.set(record.conflictId, true);
         found.push(record);
       }
     }

@@ -152,10 +152,7 @@ export class ConflictRecorder {
 
   #resumePending(): void {
     const isFree = this.#flushing === undefined && this.#retry === undefined && !this.#closed;
-    if (isFree && this.#length >= 0 && this.#waiting.length + this.#lost > 0) this.#begin();
-  }
-
-  #begin(): void {
+    if (!isFree || this.#length < 0 || this.#waiting.length + this.#lost === 0) return;
     // Defer the flush, so that entries added in the same tick join this group.
     this.#flushing = pauseOn(this.#later, 0)
       .then(() => this.#flush())
@@ -236,7 +233,7 @@ export class ConflictRecorder {
     if (this.#failures === 0) this.#listener.onTrouble(error);
     this.#retry = this.#later(backOffMs(BACK_OFF, ++this.#failures), () => {
       this.#retry = undefined;
-      this.#begin();
+      this.#resumePending();
     });
   }
 }

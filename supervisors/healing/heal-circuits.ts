@@ -22,7 +22,7 @@ export function healCircuits(circuits: MeshCircuits): HealCircuits {
 }
 
 /** Whether the address is the place or below it. */
-function isWithin(place: string, address: string): boolean {
+export function isWithin(place: string, address: string): boolean {
   if (place === "mesh" || place === "orchestrator") return true;
   return address === place || address.startsWith(`${place}/`);
 }

@@ -15,6 +15,7 @@ import {
   type ExaminationPorts,
   type HealScope,
 } from "./diagnostics.ts";
+import { isWithin } from "./heal-circuits.ts";
 import type { Treated } from "./repair-handler.ts";
 
 /** Maximum findings, and maximum failures, listed in a result. */
@@ -261,8 +262,8 @@ export class Healer {
 
   /** Whether a failed subject is at or below a breaker, or is the worker that runs the breaker's agents. */
   #isWithin(circuit: string, subject: string): boolean {
-    if (circuit === "orchestrator" || subject === circuit) return true;
-    if (!subject.startsWith("worker-")) return subject.startsWith(`${circuit}/`);
+    if (isWithin(circuit, subject)) return true;
+    if (!subject.startsWith("worker-")) return false;
     const { topology, placement } = this.#ports.thread.view;
     return subject === `worker-${placement[selectRange(topology, circuit)[0].from]}`;
   }

@@ -251,15 +251,8 @@ export class FailureClassifier implements FailureReport {
   ): void {
     const { onIncident } = this.#ports;
     const escalated = decision !== "route-around";
-    const reported = {
-      atMs: this.#ports.nowMs(),
-      subject,
-      error,
-      decision,
-      delayMs: 0,
-      class: failure,
-    };
-    onIncident({ ...reported, ...(escalated && { escalated }) });
+    const reported = { atMs: this.#ports.nowMs(), subject, error, decision, delayMs: 0 };
+    onIncident({ ...reported, class: failure, ...(escalated && { escalated }) });
   }
 }
 

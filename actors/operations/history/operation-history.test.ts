@@ -8,7 +8,7 @@ import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
 import { MAX_ROW_BYTES, OperationHistory } from "./operation-history.ts";
 
 const topology = createTopology({ sectors: 1, clustersPerSector: 100, agentsPerCluster: 1_000 });
-const gathers = { watch: () => {}, gateOf: () => ({ openedMs: 0, confirmed: 0 }) };
+const gathers = { all: [], watch: () => {}, gateOf: () => ({ openedMs: 0, confirmed: 0 }) };
 
 /** An operation over all agents, with a row for each. */
 function gatherOf(operation: number): Gather {

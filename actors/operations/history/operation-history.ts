@@ -1,6 +1,5 @@
 import { checkWholeNumber, MeshError } from "../../../api/actor/errors.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
-import type { EndedOperation } from "../../../api/services/live-api.ts";
 import type { OperationTrace, OperationTraceOptions } from "../../../api/services/trace-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import type { ThreadView } from "../../thread/memory.ts";
@@ -21,13 +20,10 @@ export const MAX_PATHS = 10_000;
 const LAST = "last";
 
 /** A running or ended operation. */
-interface Remembered extends TierRecord {
+interface Remembered extends TierRecord, Pick<OperationTrace, "verb" | "strategy" | "state"> {
   readonly id: string;
   /** Another node began it. */
   readonly isPart: boolean;
-  readonly verb: OperationTrace["verb"];
-  readonly strategy: OperationTrace["strategy"];
-  readonly state: "running" | EndedOperation["end"];
   /** Agents that were selected and are in no share. */
   readonly leftOut: number;
   readonly gateMs: number | undefined;
@@ -40,7 +36,6 @@ export class OperationHistory implements GatherWatcher {
   readonly #view: ThreadView;
   readonly #gathers: ScatterGather;
   readonly #clock: Clock;
-  readonly #running = new Map<number, Gather>();
   /** Oldest first. */
   readonly #ended: Remembered[] = [];
   #rowBytes = 0;
@@ -52,12 +47,7 @@ export class OperationHistory implements GatherWatcher {
     gathers.watch(this);
   }
 
-  began(gather: Gather): void {
-    this.#running.set(gather.operation, gather);
-  }
-
   ended(gather: Gather, end: GatherEnd): void {
-    this.#running.delete(gather.operation);
     const remembered = this.#remember(gather, end, this.#clock.nowMs());
     this.#ended.push(remembered);
     this.#rowBytes += rowBytesOf(remembered);
@@ -106,7 +96,7 @@ export class OperationHistory implements GatherWatcher {
   #find(operationId: string): Remembered {
     const isMeant = (id: string): boolean => operationId === LAST || id === operationId;
     for (const isPart of [false, true]) {
-      const out = [...this.#running.values()].findLast(
+      const out = this.#gathers.all.findLast(
         ({ plan }) => isMeant(plan.facts.messageId) && (plan.isPart === true) === isPart,
       );
       if (out !== undefined) return this.#remember(out, "running", undefined);

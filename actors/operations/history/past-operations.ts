@@ -35,8 +35,6 @@ export class PastOperations implements GatherWatcher {
     this.#isShared = isShared;
   }
 
-  began(_gather: Gather): void {}
-
   ended({ plan }: Pick<Gather, "plan">): void {
     // Only the node that began an operation records it, once and in full.
     if (!this.#isShared || plan.isPart === true) return;

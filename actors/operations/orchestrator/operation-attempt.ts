@@ -1,5 +1,4 @@
 import { MeshError } from "../../../api/actor/errors.ts";
-import type { RoutingStrategy } from "../../../api/actor/message.ts";
 import type { CutClasses } from "../../../api/mesh/cut.ts";
 import type { BroadcastOptions } from "../../../api/mesh/mesh-api.ts";
 import type { ResumeOptions } from "../../../api/mesh/operation-api.ts";
@@ -26,7 +25,6 @@ export interface Attempt {
   readonly shut: Int32Array;
   /** Those of `agents` that were READY earlier, and have yet to act. */
   readonly ready?: readonly number[];
-  readonly strategy: RoutingStrategy;
   readonly kind: OperationKind;
   readonly isWave: boolean;
   /** For a priority-first cascade: the classes after this one. */
@@ -68,7 +66,6 @@ export function attemptOf(
     settings: planGather({ windowMs }, 0.95, leftMs),
     agents,
     shut: new Int32Array(0),
-    strategy: kind === "cascade" ? "broadcast" : "scatter-gather",
     kind,
     isWave: false,
     ...(next !== undefined && { next }),
@@ -92,7 +89,6 @@ export function broadcastAttempt(
     plan,
     settings: planGather(defined({ timeoutMs }), 0.95),
     ...selector.split(select, requiresCapabilities),
-    strategy: "broadcast",
     kind: "broadcast",
     isWave: false,
   };

@@ -255,8 +255,7 @@ export class Orchestrator {
     const plan = planOperation(operation, this.#now(), this.#wallOffsetMs());
     settings.signal?.throwIfAborted();
     const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
-    const strategy = kind === "cascade" ? "broadcast" : "scatter-gather";
-    return { plan, settings, agents, shut, kind, isWave, strategy };
+    return { plan, settings, agents, shut, kind, isWave };
   }
 
   /** Resumes a journaled operation of the previous process in its remaining time. No caller waits for the result. */
@@ -422,10 +421,8 @@ export class Orchestrator {
       gather.values,
       ([agent, value]) => [agent, writeMeaning(value)] as const,
     );
-    const said = new Map(answers);
     const liars = contradicting(answers);
-    if (liars.length > 0)
-      this.#ports.contradicted(liars.map((agent) => [agent, said.get(agent) ?? ""]));
+    if (liars.length > 0) this.#ports.contradicted(liars);
   }
 
   /** If the quorum is READY: the time from the start until now, or until T if that is later. */
@@ -460,11 +457,12 @@ export class Orchestrator {
     const messageId =
       attempt.root?.messageId ?? `${Math.floor(nowMs).toString(36)}-${this.#tag}-${operation}`;
     const ttlMs = deadlineMs - nowMs;
+    const strategy = attempt.kind === "scatter-gather" ? attempt.kind : "broadcast";
     const context = this.#ports.spans.telemetry?.activeBytes();
     const [requiresLow, requiresHigh] = this.#ports.capabilityBits(plan.requiresCapabilities);
     return {
       payload: plan.payload,
-      facts: factsOf(plan, messageId, attempt.strategy, ttlMs, context),
+      facts: factsOf(plan, messageId, strategy, ttlMs, context),
       root: attempt.root?.operation,
       createdMs: nowMs,
       arrivalMs,

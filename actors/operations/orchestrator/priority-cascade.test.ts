@@ -25,7 +25,6 @@ test("a class that has not started when its process ends keeps its timeout and q
     settings: planGather({ timeoutMs: 8_000, quorum: 0.5 }, 0.95),
     agents,
     shut: new Int32Array(0),
-    strategy: "broadcast",
     kind: "cascade",
     isWave: false,
     turn: { expiresMs: 9_000 },
@@ -56,7 +55,6 @@ describe("a class that cannot be READY in time", () => {
     settings: planGather({}, 0.95),
     agents,
     shut: new Int32Array(0),
-    strategy: "broadcast",
     kind: "cascade",
     isWave: false,
   };

@@ -104,7 +104,6 @@ function attemptOfCarried(
     settings: { ...planGather({ windowMs, answers }, 1, timeoutMs), thresholds },
     agents,
     shut: new Int32Array(0),
-    strategy: facts.strategy,
     kind,
     isWave: plan.threshold > 0,
     ...(next !== undefined && { next }),

@@ -68,7 +68,7 @@ export type GatherAbout = Pick<CutGather, "kind" | "windowMs" | "thresholds" | "
 
 /** Observes the start and end of all operations. */
 export interface GatherWatcher {
-  began(gather: Gather): void;
+  began?(gather: Gather): void;
   /** Called while the operation's gate can still be read. */
   ended(gather: Gather, end: GatherEnd): void;
 }
@@ -195,7 +195,7 @@ export class ScatterGather {
     this.#setTimeout(gather, 0);
     for (const share of shares.values())
       if (!share.final && !share.sent) this.#waiting.push({ gather, share });
-    for (const watcher of this.#watchers) watcher.began(gather);
+    for (const watcher of this.#watchers) watcher.began?.(gather);
     this.#relay()?.began(gather, listener.about);
     this.#sendWaiting();
     this.#thread.nudge();

@@ -171,12 +171,7 @@ export class Delegations {
     const ready = answers.length;
     const counts = { addressed: asked.length, ready, conflict: responses - ready };
     this.#ports.scoreAnswers("ask", counts, clock.nowMs() - startedMs);
-    if (selection.oneTruth === true) {
-      const liars = new Set(contradicting(answers));
-      this.#ports.contradicted(
-        answers.flatMap(([agent, said = ""]) => (liars.has(agent) ? [[agent, said] as const] : [])),
-      );
-    }
+    if (selection.oneTruth === true) this.#ports.contradicted(contradicting(answers));
     return {
       asked: asked.length,
       responses,

@@ -2,7 +2,7 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import {
   type Append,
   type ConflictLog,
-  LOG_VERBS,
+  forwardingLog,
   promised,
 } from "../../../api/services/conflict-log.ts";
 import { DatabaseThread } from "../../../platform/databases/database-thread.ts";
@@ -61,7 +61,7 @@ export async function openLog(task: LogTask, listener: LogListener): Promise<Con
     if (draft !== undefined && genesis.length > 0) await thread.call("append", [genesis, 0]);
     draft = undefined;
   };
-  const call = async (verb: keyof ConflictLog, ...args: unknown[]): Promise<unknown> => {
+  const call = async (verb: keyof ConflictLog, args: unknown[]): Promise<unknown> => {
     if (verb === "close") {
       await starting?.catch(() => {});
       return thread && close(thread);
@@ -80,8 +80,7 @@ export async function openLog(task: LogTask, listener: LogListener): Promise<Con
     return thread?.call(verb, args);
   };
   if (draft === undefined) await start();
-  const verbs = LOG_VERBS.map((verb) => [verb, call.bind(undefined, verb)]);
-  return Object.fromEntries(verbs) as ConflictLog;
+  return forwardingLog(call);
 }
 
 /** Whether opening the log could neither fail for a wrong setting nor find entries. */
