@@ -151,7 +151,10 @@ describe("the command", () => {
     expect(data).toMatchObject({ operationId, total: 10, paths: [{}, {}] });
     const lines = trace.render(data, createStyle(false)).split("\n");
     expect(lines[0]).toBe(`${operationId} sync, wave, all sectors have reported`);
-    expect(lines[1]).toMatch(/^began \S+Z, gate \S+ms, T 300ms, ended \S+ms$/);
+    // T is planned a moment before the operation begins.
+    const [, inMs] = /^began \S+Z, gate \S+ms, T ([\d.]+)ms, ended \S+ms$/.exec(lines[1]);
+    expect(Math.abs(inMs - (data.arrivalMs - data.createdMs))).toBeLessThan(1);
+    expect(Number(inMs)).toBeLessThanOrEqual(300);
     expect(lines[2]).toBe("orchestrator → 4 sectors → 8 clusters → 40 agents, 40 READY");
     expect(lines[3]).toBe("10 paths, the slowest 2");
     expect(lines[4]).toMatch(
