@@ -13,9 +13,9 @@ import { partsOf, textIn, valueIn } from "../../platform/a2a/a2a-parts.ts";
 import { type ListTasksRequest, type Message, TASK_STATE } from "../../platform/a2a/a2a-sdk.ts";
 import { type Command, type CommandWatch, checkArguments } from "../command/command.ts";
 import { meshCommandNamed, runOnMesh } from "../command/line.ts";
-import { DAY_MS } from "../command/message.ts";
 import { busy } from "../http/http-answer.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
+import { DAY_MS } from "../terminal/format.ts";
 import { A2aTask } from "./a2a-task.ts";
 
 /** Maximum number and total characters of retained tasks. The task that ended earliest is evicted first. */

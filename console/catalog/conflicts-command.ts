@@ -15,8 +15,7 @@ import {
   type Resolution,
 } from "../../coordination/conflicts/conflict-entry.ts";
 import { defined } from "../../coordination/primitives/values.ts";
-import type { Arguments } from "../command/command.ts";
-import { briefly, type MeshCommand, meshCommand } from "../command/command.ts";
+import { type Arguments, briefly, type MeshCommand, meshCommand } from "../command/command.ts";
 import { messageOf } from "../command/message.ts";
 import {
   addressOption,
@@ -34,8 +33,7 @@ import { renderSilence, type Silence, silenceOf } from "../reports/silent-nodes.
 import { ConsoleError } from "../terminal/exit.ts";
 import { formatDay, formatDuration, formatMoment, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import type { Fact } from "../terminal/table.ts";
-import { facts, tableOf } from "../terminal/table.ts";
+import { type Fact, facts, tableOf } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "resolve", "verify"] as const;

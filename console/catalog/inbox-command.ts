@@ -13,8 +13,7 @@ import {
 import { ConsoleError } from "../terminal/exit.ts";
 import { formatDay, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import type { Fact } from "../terminal/table.ts";
-import { facts, tableOf } from "../terminal/table.ts";
+import { type Fact, facts, tableOf } from "../terminal/table.ts";
 import { escapeControls, escapeLines } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "approve", "deny", "comment"] as const;

@@ -3,8 +3,12 @@
 import type { CascadeStrategy, Forecast, OperationProgress } from "../../api/mesh/operation-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { systemClock } from "../../platform/clock.ts";
-import type { Arguments } from "../command/command.ts";
-import { type MeshCommand, type MeshSession, meshCommand } from "../command/command.ts";
+import {
+  type Arguments,
+  type MeshCommand,
+  type MeshSession,
+  meshCommand,
+} from "../command/command.ts";
 import {
   checkHold,
   GATHER,

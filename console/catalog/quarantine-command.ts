@@ -19,8 +19,7 @@ import {
 import { ConsoleError } from "../terminal/exit.ts";
 import { formatBytes, formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import type { Fact } from "../terminal/table.ts";
-import { facts, tableOf } from "../terminal/table.ts";
+import { type Fact, facts, tableOf } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "release", "discard"] as const;

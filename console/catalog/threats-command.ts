@@ -15,8 +15,7 @@ import { operatorOf, placeBeyond } from "../operator/role.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import type { Fact } from "../terminal/table.ts";
-import { facts, tableOf } from "../terminal/table.ts";
+import { type Fact, facts, tableOf } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "lift"] as const;

@@ -4,7 +4,13 @@ import type { ReadToken, Trust } from "../../api/services/trust-api.ts";
 import { MAX_TOKEN_NAMES, TOKEN_LIFETIME_MS } from "../../api/services/trust-types.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
-import { addressArgument, addressOption, durationOption, option } from "../command/parameters.ts";
+import {
+  addressArgument,
+  addressOption,
+  argument,
+  durationOption,
+  option,
+} from "../command/parameters.ts";
 import { choice, text, words } from "../command/values.ts";
 import { ConsoleError } from "../terminal/exit.ts";
 import { formatMoment } from "../terminal/format.ts";
@@ -32,12 +38,7 @@ export const tokensCommand: MeshCommand = meshCommand({
     "expires, or immediately when `keys revoke` revokes any of its holders. Needs keys in the data directory (`keys " +
     "init`) and a trust level other than off. Exit code 1 if the token shown is not valid.",
   parameters: {
-    action: {
-      schema: choice(ACTIONS),
-      help: "grant, narrow or show",
-      place: "positional",
-      complete: ACTIONS,
-    },
+    action: { ...argument(choice(ACTIONS), "grant, narrow or show"), complete: ACTIONS },
     subject: addressArgument(
       text("an agent, or a token"),
       "grant: the agent that will hold the token; otherwise the token",
@@ -70,16 +71,12 @@ export const tokensCommand: MeshCommand = meshCommand({
   destroys: true,
   touches: () => null,
   check: ({ action, to, capabilities, audience, ttl }, refuse) => {
-    if ((action === "narrow") !== (to !== undefined))
-      refuse(
-        to === undefined ? "narrow needs --to, the next holder" : "--to applies only to narrow",
-        "to",
-      );
-    if ((action === "show") === (capabilities !== undefined))
-      refuse(
-        capabilities === undefined ? `${action} needs --capabilities` : "show takes only a token",
-        "capabilities",
-      );
+    if (action === "narrow" && to === undefined) refuse("narrow needs --to, the next holder", "to");
+    if (action !== "narrow" && to !== undefined) refuse("--to applies only to narrow", "to");
+    if (action !== "show" && capabilities === undefined)
+      refuse(`${action} needs --capabilities`, "capabilities");
+    if (action === "show" && capabilities !== undefined)
+      refuse("show takes only a token", "capabilities");
     if (action === "show" && (audience ?? ttl) !== undefined)
       refuse("show takes no --audience and no --ttl");
   },

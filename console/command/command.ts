@@ -31,7 +31,8 @@ import {
 import type { FrontEnd } from "./front-end.ts";
 import type { MeshConnection } from "./mesh-connection.ts";
 import { forNamedAgents } from "./named-arguments.ts";
-import { flag, schemaOf, type ValueType } from "./values.ts";
+import { flagOption } from "./parameters.ts";
+import { schemaOf, type ValueType } from "./values.ts";
 
 /** How a command uses a file argument. `elsewhere` means that the file need not be a frozen mesh. */
 export type FileUse = "reads" | "writes" | "elsewhere";
@@ -288,10 +289,7 @@ export function meshCommand<const P extends Parameters, Data>(
 }
 
 /** `--dry-run`, added to every command that changes the mesh. */
-const DRY_RUN: Parameter<boolean | undefined> = {
-  schema: flag().optional(),
-  help: "show what would be affected, without changing anything",
-};
+const DRY_RUN = flagOption("show what would be affected, without changing anything");
 
 /** Defines a command that runs in the user's process. */
 export function frontEndCommand<const P extends Parameters, Data>(

@@ -45,14 +45,7 @@ export const versionCommand: FrontEndCommand = frontEndCommand({
     platform: `${process.platform}-${process.arch}`,
   }),
   render: ({ version, node, platform }, style) =>
-    facts(
-      [
-        ["mesh-30k", version],
-        ["node", node],
-        ["platform", platform],
-      ],
-      style,
-    ),
+    facts(Object.entries({ "mesh-30k": version, node, platform }), style),
 });
 
 /** Finds a command by name. Throws a UsageError that suggests the closest name. */

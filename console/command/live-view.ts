@@ -4,8 +4,7 @@ import { emitKeypressEvents, type Key } from "node:readline";
 import { Deferred } from "../../platform/promises.ts";
 import { ENTER_SCREEN, LEAVE_SCREEN, screenFrame } from "../terminal/screen.ts";
 import { truncateTo } from "../terminal/text-width.ts";
-import type { FrontEnd } from "./front-end.ts";
-import { styleOf } from "./front-end.ts";
+import { type FrontEnd, styleOf } from "./front-end.ts";
 import type { MeshConnection } from "./mesh-connection.ts";
 import { onStopSignals } from "./stop-signals.ts";
 

@@ -3,16 +3,13 @@
 import type { Priority, TellOptions } from "../../api/actor/context.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { attempt, defined } from "../../coordination/primitives/values.ts";
-import { formatDuration } from "../terminal/format.ts";
+import { DAY_MS, formatDuration } from "../terminal/format.ts";
 import { NAME } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
 import { escapeLines } from "../terminal/text-width.ts";
 import type { Parameter } from "./command.ts";
 import { durationOption } from "./parameters.ts";
 import { anything, wholeNumber } from "./values.ts";
-
-/** One day in ms, the longest timeout. */
-export const DAY_MS = 86_400_000;
 
 /** All words that follow, as one message. */
 export const MESSAGE: Parameter = Object.freeze({

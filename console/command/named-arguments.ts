@@ -24,7 +24,7 @@ export function forNamedAgents(mesh: Mesh, command: string, args: Given): Given 
   if (mesh.named === undefined) return args;
   const { kinds } = mesh.named;
   const refuse = (field: string, problem: string): never => {
-    throw usageError(command, `${problem}`, field);
+    throw usageError(command, problem, field);
   };
   const kindOf = (value: unknown): (typeof kinds)[number] | undefined =>
     kinds.find(({ name }) => isNameIn(mesh, value) && value.startsWith(`${name}:`));

@@ -6,16 +6,9 @@ import type { ArrivalTime } from "../../coordination/planning/arrival-time.ts";
 import { QUORUM_BASES, type QuorumOf } from "../../coordination/planning/quorum.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { usageError } from "../terminal/exit.ts";
+import { DAY_MS } from "../terminal/format.ts";
 import type { Arguments, Parameter } from "./command.ts";
-import {
-  callWords,
-  DAY_MS,
-  messageOf,
-  PRIORITY,
-  TTL,
-  tellOptions,
-  timeoutParameter,
-} from "./message.ts";
+import { callWords, messageOf, PRIORITY, TTL, tellOptions, timeoutParameter } from "./message.ts";
 import { choiceOption, countOption, durationOption, flagOption, option } from "./parameters.ts";
 import { anything, arrivalTime, choice, share, text } from "./values.ts";
 

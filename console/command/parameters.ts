@@ -1,8 +1,7 @@
 /** The kinds of parameters that commands have. Options are optional. */
 
 import type { Parameter } from "./command.ts";
-import type { ValueType } from "./values.ts";
-import { choice, duration, flag, text, wholeNumber } from "./values.ts";
+import { choice, duration, flag, text, type ValueType, wholeNumber } from "./values.ts";
 
 /** A positional word from a list, such as a command's action. */
 export function choiceArgument<const Word extends string>(

@@ -60,10 +60,7 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
   }
   if (command.needs === "none") {
     const data = await command.run(frontEnd, invocation.args, what.words);
-    what.onData?.(data);
-    if (form === "page") print(frontEnd, command.render(data, styleOf(frontEnd)));
-    else printData(frontEnd, command, command.toJson(data), form);
-    return command.exitCode(data);
+    return finish(frontEnd, command, data, what);
   }
   const line = await reachOr(what, command);
   if (!("call" in line)) return finish(frontEnd, command, line.data, what);
@@ -98,15 +95,12 @@ async function reachOr(
   }
 }
 
-function finish(
-  frontEnd: FrontEnd,
-  command: MeshCommand,
-  data: unknown,
-  { form, onData }: Performance,
-): number {
-  onData?.(data);
-  if (form === "page") print(frontEnd, command.render(data, styleOf(frontEnd)));
-  else printData(frontEnd, command, data, form);
+function finish(frontEnd: FrontEnd, command: Command, data: unknown, what: Performance): number {
+  const isLocal = command.needs === "none";
+  what.onData?.(data);
+  if (what.form === "page") print(frontEnd, command.render(data, styleOf(frontEnd)));
+  else printData(frontEnd, command, isLocal ? command.toJson(data) : data, what.form);
+  if (isLocal) return command.exitCode(data);
   return command.failed(data) ? EXIT.failure : EXIT.ok;
 }
 

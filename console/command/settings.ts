@@ -23,6 +23,7 @@ import { MAX_AGENTS } from "../../coordination/topology/shape.ts";
 import { VALUE_MODES, type ValueMode } from "../../mailbox/values/value-modes.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 import type { ListenAddress } from "../process/listen-address.ts";
+import { DAY_MS, HOUR_MS } from "../terminal/format.ts";
 import {
   agentSource,
   byteSize,
@@ -144,9 +145,6 @@ export interface Setting {
   readonly path?: "file" | "directory" | "new" | "agent";
 }
 
-/** Durations are capped at 24 days, the limit of Node's timers. */
-const DAY_MS = 86_400_000;
-const HOUR_MS = 3_600_000;
 const RESTARTS = ["permanent", "transient", "temporary"] as const;
 const LEVELS = ["debug", "info", "warn", "error", "silent"] as const;
 const TOKEN_ROLES = ["none", ...ROLES] as const;
@@ -227,6 +225,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "name",
     text("a name"),
   ),
+  // 24 days is the limit of Node's timers.
   for: time(1, 24 * DAY_MS, "stop gracefully after this time"),
   repl: setting("read commands from stdin", "true|false", flag(), true),
   http: setting(

@@ -55,12 +55,9 @@ export async function followed<T>(
     const data = await run();
     if (command.changed(data)) {
       const ways = [command.inverse?.(args, data)].flat();
+      const entries = ways.map((inverse) => ({ ...step, inverse, order }));
       if (ways.every((way) => way === undefined)) await rememberIrreversible(mesh, step, order);
-      else
-        await remember(
-          mesh,
-          ways.map((inverse) => ({ ...step, inverse, order })),
-        );
+      else await remember(mesh, entries);
     }
     return data;
   } catch (error) {

@@ -21,12 +21,9 @@ export type ValueType<T = unknown> = z.ZodType<T>;
 
 /** Reads a whole number; `10_000` and `10,000` are groups of thousands, `1e3` and `0x10` are refused. */
 export function wholeNumber(minimum: number, maximum: number): ValueType<number> {
-  const range = `from ${formatNumber(minimum)} to ${formatNumber(maximum)}`;
-  return value(
-    `a whole number ${range}`,
-    { type: "integer", minimum, maximum },
-    integerFrom(readDigits, minimum, maximum),
-  );
+  const expected = `a whole number from ${formatNumber(minimum)} to ${formatNumber(maximum)}`;
+  const json = { type: "integer", minimum, maximum };
+  return value(expected, json, integerFrom(readDigits, minimum, maximum));
 }
 
 /**
@@ -110,18 +107,13 @@ export function listenAddress(): ValueType<ListenAddress | "off"> {
 
 /** Reads a domain name such as `mesh.example.com` and lowercases it. Rejects IPv4 addresses. */
 export function hostName(): ValueType<string> {
-  return value(
-    "a domain name such as mesh.example.com",
-    { type: "string", format: "hostname" },
-    (raw): string | undefined => {
-      const word = typeof raw === "string" ? raw.trim().toLowerCase() : "";
-      const isName =
-        /^(?=.{1,253}$)[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?(\.[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)*$/.test(
-          word,
-        );
-      return isName && /[a-z]/.test(word) ? word : undefined;
-    },
-  );
+  const label = "[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?";
+  const pattern = new RegExp(String.raw`^(?=.{1,253}$)${label}(\.${label})*$`);
+  const json = { type: "string", format: "hostname" };
+  return value("a domain name such as mesh.example.com", json, (raw) => {
+    const word = typeof raw === "string" ? raw.trim().toLowerCase() : "";
+    return pattern.test(word) && /[a-z]/.test(word) ? word : undefined;
+  });
 }
 
 /** Reads words that are separated by commas or given as a list; at least one, at most `most`. */

@@ -7,14 +7,15 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { RecordedConflict } from "../../api/services/conflict-api.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
 import { workersOf } from "../command/blast-radius.ts";
-import type { CheckLine } from "../terminal/check-line.ts";
-import { checkLine } from "../terminal/check-line.ts";
+import { type CheckLine, checkLine } from "../terminal/check-line.ts";
 import {
+  DAY_MS,
   formatBytes,
   formatDuration,
   formatMs,
   formatNumber,
   formatShare,
+  HOUR_MS,
 } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
@@ -38,8 +39,6 @@ export interface HealthReport {
   readonly todo: readonly string[];
 }
 
-const DAY_MS = 86_400_000;
-const HOUR_MS = 3_600_000;
 /** Target conflict rate: at most one answer in a hundred. */
 const CONFLICT_TARGET = 0.01;
 /** The rate counts as rising if the last hour exceeds this multiple of the previous day. */
@@ -177,12 +176,8 @@ function kpiLine(mesh: Mesh): HealthLine {
     const format = unit === "share" ? percentOf : formatMs;
     return `${name.replaceAll("_", " ")} ${format(value)} (target ${format(target)})`;
   });
-  return checkLine(
-    "KPIs",
-    "attention",
-    `missed in the last hour: ${missed.join(", ")}${skipped}`,
-    "kpis",
-  );
+  const found = `missed in the last hour: ${missed.join(", ")}${skipped}`;
+  return checkLine("KPIs", "attention", found, "kpis");
 }
 
 function percentOf(share: number): string {
@@ -280,15 +275,8 @@ function keyLines(mesh: Mesh, nowMs: number): readonly HealthLine[] {
   if (endMs === undefined) return [];
   const dayOf = (ms: number): string => new Date(ms).toISOString().slice(0, 10);
   const why = rotationError === undefined ? "" : `: ${rotationError}`;
-  if (nowMs >= endMs)
-    return [
-      checkLine(
-        "keys",
-        "critical",
-        `expired, so no signed messages are delivered${why}`,
-        "keys rotate",
-      ),
-    ];
+  const expired = `expired, so no signed messages are delivered${why}`;
+  if (nowMs >= endMs) return [checkLine("keys", "critical", expired, "keys rotate")];
   if (rotationError === undefined)
     return [checkLine("keys", "ok", `renewed automatically from ${dayOf(nextRotationMs)}`)];
   const found = `due, but renewal failed; delivery of signed messages stops on ${dayOf(endMs)}${why}`;
@@ -365,31 +353,25 @@ function firstLine(error: string): string {
 
 function impedanceLines({ looked, clusters, slow }: ImpedanceSurvey): readonly HealthLine[] {
   const none = `none for 5 consecutive minutes, of ${formatNumber(looked)} agents checked`;
-  const high = clusters
-    .slice(0, NAMED)
-    .map(
-      ({ cluster, mean, expected }) =>
-        `${cluster} ${formatNumber(mean)} instead of ${formatNumber(expected)}`,
-    );
-  const slowest = slow
-    .slice(0, NAMED)
-    .map(
-      ({ agent, score, usual }) =>
-        `${shownAddress(agent)} ${formatNumber(score)} instead of ${formatNumber(usual)}`,
-    );
+  const line = (
+    name: string,
+    all: readonly (readonly [string, number, number])[],
+    fix: string,
+  ): HealthLine => {
+    if (all.length === 0) return checkLine(name, "ok", none);
+    const named = all
+      .slice(0, NAMED)
+      .map(([what, is, usual]) => `${what} ${formatNumber(is)} instead of ${formatNumber(usual)}`);
+    const found = `${formatNumber(all.length)}: ${named.join(", ")}${SCALE}`;
+    return checkLine(name, "attention", found, fix);
+  };
+  const high = clusters.map(({ cluster, mean, expected }) => [cluster, mean, expected] as const);
+  const slowest = slow.map(
+    ({ agent, score, usual }) => [shownAddress(agent), score, usual] as const,
+  );
   return [
-    checkLine(
-      "clusters drifting high",
-      clusters.length > 0 ? "attention" : "ok",
-      clusters.length === 0 ? none : `${formatNumber(clusters.length)}: ${high.join(", ")}${SCALE}`,
-      `status ${clusters[0]?.cluster}`,
-    ),
-    checkLine(
-      "agents slow for their class",
-      slow.length > 0 ? "attention" : "ok",
-      slow.length === 0 ? none : `${formatNumber(slow.length)}: ${slowest.join(", ")}${SCALE}`,
-      `why ${typedAddress(slow[0]?.agent ?? "")}`,
-    ),
+    line("clusters drifting high", high, `status ${clusters[0]?.cluster}`),
+    line("agents slow for their class", slowest, `why ${typedAddress(slow[0]?.agent ?? "")}`),
   ];
 }
 

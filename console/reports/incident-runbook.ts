@@ -18,7 +18,7 @@ import {
 } from "../../coordination/safeguards/failing-parts.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import type { Step } from "../operator/step-digest.ts";
-import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
+import { formatDuration, formatNumber, formatShare, HOUR_MS } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
 import { byFrequency } from "./place-report.ts";
@@ -43,7 +43,6 @@ const REACHED = "1 Is the sector unresponsive?";
 /** Maximum clusters handled in one run. */
 const MAX_CLUSTERS = 10;
 const MAX_CAUSES = 3;
-const HOUR_MS = 3_600_000;
 
 /**
  * Runs the runbook for the sector `target`. Throws UnknownActorError if it does not exist.

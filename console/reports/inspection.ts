@@ -13,8 +13,7 @@ import {
   formatRatio,
 } from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
-import type { Fact } from "../terminal/table.ts";
-import { facts } from "../terminal/table.ts";
+import { type Fact, facts } from "../terminal/table.ts";
 import { escapeControls, escapeLines } from "../terminal/text-width.ts";
 
 /** An inspection as a page of facts. */

@@ -10,8 +10,7 @@ import {
   isKnown,
 } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
-import type { Fact } from "../terminal/table.ts";
-import { facts, tableOf } from "../terminal/table.ts";
+import { type Fact, facts, tableOf } from "../terminal/table.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import type { ErrorQuantiles, OperationDocument, PhaseDocument } from "./operation-report.ts";
 

@@ -8,8 +8,7 @@ import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts
 import { shownAddress } from "../terminal/names.ts";
 import { type AgentRow, agentColumns, delayOf } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
-import type { Columns } from "../terminal/table.ts";
-import { tableOf } from "../terminal/table.ts";
+import { type Columns, tableOf } from "../terminal/table.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
 import { GROUP_SORTS, type GroupRow, groupColumns, groupRows } from "./top-groups.ts";
 

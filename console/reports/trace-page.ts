@@ -61,18 +61,12 @@ function signed(ms: number): string {
 }
 
 function stateOf(state: OperationTrace["state"], style: Style): string {
-  switch (state) {
-    case "running":
-      return style.yellow("in flight");
-    case "reported":
-      return "all sectors have reported";
-    case "timeout":
-      return style.red("not all sectors had reported in time");
-    case "gate-failed":
-      return style.red("too few sectors confirmed");
-    case "aborted":
-      return style.red("cancelled");
-    case "mesh-stopped":
-      return style.red("the mesh stopped");
-  }
+  return {
+    running: style.yellow("in flight"),
+    reported: "all sectors have reported",
+    timeout: style.red("not all sectors had reported in time"),
+    "gate-failed": style.red("too few sectors confirmed"),
+    aborted: style.red("cancelled"),
+    "mesh-stopped": style.red("the mesh stopped"),
+  }[state];
 }

@@ -25,8 +25,9 @@ export function treeOf(mesh: Mesh, address: string | undefined, depth: number): 
   // Throws the mesh's own error for a sector that does not exist.
   const clusters = clusterNodes(mesh, sector, cluster === undefined ? depth : 1);
   if (cluster === undefined) {
-    const found = sectorNodes(mesh, 1, sector)[0] ?? emptyNode(address);
-    return { ...found, below: clusters };
+    // It may have no summary yet.
+    const [found] = sectorNodes(mesh, 1, sector) as [TreeNode?];
+    return { address, agents: 0, active: 0, meanImpedance: 0, ...found, below: clusters };
   }
   const found = clusters.find((node) => node.address === address);
   const last = clusters.at(-1)?.address ?? sector;
@@ -82,11 +83,6 @@ function agentNodes(mesh: Mesh, cluster: string): TreeNode[] {
     agent,
     below: [],
   }));
-}
-
-/** A node for an address that has no summary yet. */
-function emptyNode(address: string): TreeNode {
-  return { address, agents: 0, active: 0, meanImpedance: 0, below: [] };
 }
 
 function branchOf(node: TreeNode, parent: string, style: Style): Branch {

@@ -1,8 +1,8 @@
 /** Locale-independent formatting of numbers and times for the whole console. */
 
 const MINUTE_MS = 60_000;
-const HOUR_MS = 3_600_000;
-const DAY_MS = 86_400_000;
+export const HOUR_MS = 3_600_000;
+export const DAY_MS = 86_400_000;
 
 /** Rounds to an integer: `29,847`. An unknown or non-finite value is a dash. */
 export function formatNumber(value: number | null | undefined): string {
@@ -96,4 +96,17 @@ export function formatNamed(counts: Readonly<Record<string, number>>): string {
   const kinds = Object.entries(counts).map(([kind, count]) => `${formatNumber(count)} ${kind}`);
   const total = Object.values(counts).reduce((sum, count) => sum + count, 0);
   return formatCount(total, "named agent") + (total > 0 ? ` (${kinds.join(", ")})` : "");
+}
+
+/** The contents of a snapshot: its named agents, states and messages. A mesh of kinds alone has no states to mention. */
+export function formatContents(
+  named: Readonly<Record<string, number>> | undefined,
+  states: number,
+  messages: number,
+): string {
+  return [
+    ...(named === undefined ? [] : [formatNamed(named)]),
+    ...(named === undefined || states > 0 ? [`${formatNumber(states)} states`] : []),
+    `${formatNumber(messages)} messages`,
+  ].join(", ");
 }

@@ -29,42 +29,17 @@ export function styleFor(stream: Output, env: Readonly<Record<string, string | u
   );
 }
 
+const GOOD = ["active", "running", "FULL", "CLOSED", "accepted", "ok"];
+const PASSING = ["frozen", "restarting", "starting", "stopping", "waiting", "HALF_OPEN"];
+const DEGRADED = ["degraded", "warn", "attention", "DEGRADED_LIGHT", "DEGRADED_MODERATE"];
+const DOWN = ["offline", "quarantined", "blocked", "DEGRADED_SEVERE", "EMERGENCY", "OPEN"];
+const FAILED = ["rejected", "dropped", "fail", "critical"];
+
 /** Colours a state name by severity. */
 export function styleState(state: string, style: Style): string {
-  switch (state) {
-    case "active":
-    case "running":
-    case "FULL":
-    case "CLOSED":
-    case "accepted":
-    case "ok":
-      return style.green(state);
-    case "degraded":
-    case "frozen":
-    case "restarting":
-    case "starting":
-    case "stopping":
-    case "waiting":
-    case "warn":
-    case "attention":
-    case "DEGRADED_LIGHT":
-    case "DEGRADED_MODERATE":
-    case "HALF_OPEN":
-      return style.yellow(state);
-    case "offline":
-    case "quarantined":
-    case "blocked":
-    case "rejected":
-    case "dropped":
-    case "fail":
-    case "critical":
-    case "DEGRADED_SEVERE":
-    case "EMERGENCY":
-    case "OPEN":
-      return style.red(state);
-    default:
-      return state;
-  }
+  if (GOOD.includes(state)) return style.green(state);
+  if (PASSING.includes(state) || DEGRADED.includes(state)) return style.yellow(state);
+  return DOWN.includes(state) || FAILED.includes(state) ? style.red(state) : state;
 }
 
 function wantsColour(stream: Output, env: Readonly<Record<string, string | undefined>>): boolean {

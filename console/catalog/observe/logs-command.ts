@@ -4,7 +4,6 @@ import type { LogEntry, LogEntryLevel } from "../../../api/services/log-api.ts";
 import { systemClock } from "../../../platform/clock.ts";
 import { RECENT_LINES } from "../../../platform/logging/recent-log.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { DAY_MS } from "../../command/message.ts";
 import {
   addressArgument,
   choiceOption,
@@ -13,7 +12,7 @@ import {
   textOption,
 } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
-import { formatNumber } from "../../terminal/format.ts";
+import { DAY_MS, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { escapeControls, escapeLines } from "../../terminal/text-width.ts";
 

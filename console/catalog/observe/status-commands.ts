@@ -57,9 +57,8 @@ export const treeCommand: MeshCommand = meshCommand({
   },
   examples: ["tree", "tree sector-7 --depth 2", "tree sector-7/cluster-4"],
   changes: false,
-  run: ({ mesh }, { address, depth }): TreeNode => {
-    return treeOf(mesh, address === "orchestrator" ? undefined : address, depth ?? 1);
-  },
+  run: ({ mesh }, { address, depth }): TreeNode =>
+    treeOf(mesh, address === "orchestrator" ? undefined : address, depth ?? 1),
   render: renderTree,
 });
 

@@ -8,8 +8,7 @@ import { text } from "../../command/values.ts";
 import { renderOperationTrace } from "../../reports/trace-page.ts";
 import { formatMoment, formatMs } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
-import type { Columns } from "../../terminal/table.ts";
-import { tableOf } from "../../terminal/table.ts";
+import { type Columns, tableOf } from "../../terminal/table.ts";
 
 const COLUMNS: Columns<Hop> = {
   SENT: (hop) => formatMoment(Math.round(hop.sentMs)),

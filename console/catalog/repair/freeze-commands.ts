@@ -1,16 +1,19 @@
 /** `freeze` and `thaw`: pause and resume a mesh. */
 import { resolve } from "node:path";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
-import type { FreezeResult, ThawResult } from "../../../api/services/freeze-api.ts";
-import { describeLateWorkers } from "../../../api/services/freeze-api.ts";
+import {
+  describeLateWorkers,
+  type FreezeResult,
+  type ThawResult,
+} from "../../../api/services/freeze-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument, flagOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import {
   formatBytes,
+  formatContents,
   formatCount,
   formatDuration,
-  formatNamed,
   formatNumber,
 } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -70,12 +73,7 @@ function renderFreeze(result: FreezeResult, style: Style): string {
   if (suspended > 0) facts.push(`${formatNumber(suspended)} turns suspended in await`);
   if (preserved !== undefined) {
     const { snapshots, named, messages, bytes, withoutSnapshot, unkept } = preserved;
-    const contents = [
-      ...(named === undefined ? [] : [formatNamed(named)]),
-      ...(named === undefined || snapshots > 0 ? [`${formatNumber(snapshots)} states`] : []),
-      `${formatNumber(messages)} messages`,
-    ];
-    facts.push(contents.join(", "));
+    facts.push(formatContents(named, snapshots, messages));
     for (const what of ["timers", "children", "operations"] as const)
       if (preserved[what] > 0) facts.push(`${formatNumber(preserved[what])} ${what}`);
     if (unkept > 0) facts.push(`${formatNumber(unkept)} timers and children cannot be preserved`);

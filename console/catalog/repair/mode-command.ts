@@ -6,8 +6,7 @@ import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { choiceArgument } from "../../command/parameters.ts";
 import { formatMoment, formatNumber } from "../../terminal/format.ts";
 import { type Style, styleState } from "../../terminal/style.ts";
-import type { Fact } from "../../terminal/table.ts";
-import { facts } from "../../terminal/table.ts";
+import { type Fact, facts } from "../../terminal/table.ts";
 
 const ACTIONS = ["show", "set", "auto"] as const;
 const NAMES = MODES.map(({ mode }) => mode);

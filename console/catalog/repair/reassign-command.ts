@@ -1,16 +1,16 @@
 /** `reassign`: moves agents' delegated tasks to other agents. */
 
 import type { Reassignment, ReassignResult } from "../../../api/mesh/task-api.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { addressArgument, durationOption } from "../../command/parameters.ts";
 import { words } from "../../command/values.ts";
-import { formatNumber } from "../../terminal/format.ts";
+import { DAY_MS, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 
 /** Maximum agents per command, and (below) tasks shown in the text report. */
 const MAX_AGENTS = 20;
 const SHOWN = 10;
-const DAY_MS = 86_400_000;
 
 /** `reassign <agent[,agent…]>`. */
 export const reassignCommand: MeshCommand = meshCommand({
@@ -31,7 +31,7 @@ export const reassignCommand: MeshCommand = meshCommand({
   changes: true,
   touches: ({ agents }) => agents,
   run: ({ mesh }, { agents, timeout }): Promise<ReassignResult> =>
-    mesh.tasks.reassign(agents, { ...(timeout !== undefined && { timeoutMs: timeout }) }),
+    mesh.tasks.reassign(agents, defined({ timeoutMs: timeout })),
   render: renderReassigned,
   failed: ({ tasks }) => tasks.some(({ state }) => state !== 1),
   changed: ({ tasks, released }) => released.length > 0 || tasks.some(({ to }) => to !== undefined),

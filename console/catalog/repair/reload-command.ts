@@ -5,11 +5,9 @@ import type { ReloadResult } from "../../../api/services/reload-api.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
 import { durationOption } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
-import { formatCount } from "../../terminal/format.ts";
+import { formatCount, HOUR_MS } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
-
-const HOUR_MS = 3_600_000;
 
 interface Reloaded {
   readonly modules: readonly ReloadResult[];

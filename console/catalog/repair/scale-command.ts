@@ -20,11 +20,10 @@ import {
   flagOption,
 } from "../../command/parameters.ts";
 import { wholeNumber } from "../../command/values.ts";
-import { formatCount, formatDuration, formatNumber } from "../../terminal/format.ts";
+import { DAY_MS, formatCount, formatDuration, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 
 const ACTIONS = ["status", "add", "admit", "remove"] as const;
-const DAY_MS = 86_400_000;
 /** Maximum clusters and agents shown in the text report. */
 const SHOWN = 5;
 

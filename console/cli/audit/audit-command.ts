@@ -3,8 +3,7 @@
 import type { AuditStore } from "../../../api/services/store-api.ts";
 import type { ChainHead } from "../../../coordination/conflicts/log-chain.ts";
 import { authorizerOf } from "../../catalog/operators-command.ts";
-import type { Arguments } from "../../command/command.ts";
-import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { type Arguments, type MeshCommand, meshCommand } from "../../command/command.ts";
 import {
   argument,
   choiceArgument,
@@ -17,7 +16,7 @@ import {
 } from "../../command/parameters.ts";
 import { chainHead, wholeNumber } from "../../command/values.ts";
 import type { NumberedEntry } from "../../operator/audit-entry.ts";
-import { type AuditSink, fits } from "../../operator/audit-sink.ts";
+import { type AuditQuery, type AuditSink, fits } from "../../operator/audit-sink.ts";
 import { ConsoleError } from "../../terminal/exit.ts";
 import { formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -113,44 +112,34 @@ export const auditCommand: MeshCommand = meshCommand({
       : outcome.action === "show" && outcome.entries.length === 0,
 });
 
-async function report(
-  paths: AuditPaths,
-  { action = "list", number, who, what, outcome, limit = LISTED, signer, head }: Given,
-  live?: ChainHead,
-): Promise<Outcome> {
-  if (action === "verify") {
-    return { action, ...(await checkAudit(paths, { signer, head, live })) };
-  }
-  const entries = await readAudit(paths, { number, who, what, outcome, limit });
-  return { action, entries };
+async function report(paths: AuditPaths, args: Given, live?: ChainHead): Promise<Outcome> {
+  const { action = "list", signer, head } = args;
+  if (action === "verify") return { action, ...(await checkAudit(paths, { signer, head, live })) };
+  return { action, entries: await readAudit(paths, queryOf(args)) };
 }
 
-async function inStore(
-  store: Pick<AuditStore, "list"> | undefined,
-  { who, what, outcome, limit = LISTED }: Given,
-): Promise<Outcome> {
+function queryOf({ number, who, what, outcome, limit = LISTED }: Given): AuditQuery {
+  return { number, who, what, outcome, limit };
+}
+
+async function inStore(store: Pick<AuditStore, "list"> | undefined, args: Given): Promise<Outcome> {
   if (store === undefined)
     throw new ConsoleError("CONSOLE_AUDIT", "audit: --shared requires a mesh started with --store");
-  const stored = await store.list(SHARED);
-  const entries = stored
+  const query = queryOf(args);
+  const entries = (await store.list(SHARED))
     .map(({ entry, elsewhere }) => ({
       ...(entry as NumberedEntry),
       ...(elsewhere && { elsewhere }),
     }))
-    .filter((entry) => fits(entry.number, entry, { who, what, outcome, limit }));
-  return { action: "list", entries: entries.slice(0, limit).reverse() };
+    .filter((entry) => fits(entry.number, entry, query));
+  return { action: "list", entries: entries.slice(0, query.limit).reverse() };
 }
 
-async function inMemory(
-  log: AuditSink,
-  { action = "list", number, who, what, outcome, limit = LISTED }: Given,
-): Promise<Outcome> {
-  if (action === "verify")
-    throw new ConsoleError(
-      "CONSOLE_AUDIT",
-      "audit: this mesh has no data directory: its log is in memory only",
-    );
-  return { action, entries: await log.read({ number, who, what, outcome, limit }) };
+async function inMemory(log: AuditSink, args: Given): Promise<Outcome> {
+  const { action = "list" } = args;
+  if (action !== "verify") return { action, entries: await log.read(queryOf(args)) };
+  const text = "audit: this mesh has no data directory: its log is in memory only";
+  throw new ConsoleError("CONSOLE_AUDIT", text);
 }
 
 function renderOutcome(outcome: Outcome, style: Style): string {

@@ -8,8 +8,7 @@ import {
   TierCertificates,
   type TierRequest,
 } from "../../../platform/trust/keys/tier-certificates.ts";
-import type { Arguments } from "../../command/command.ts";
-import { type MeshCommand, meshCommand } from "../../command/command.ts";
+import { type Arguments, type MeshCommand, meshCommand } from "../../command/command.ts";
 import {
   choiceArgument,
   choiceOption,

@@ -9,8 +9,12 @@ import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
 import { hasKeys, keyPaths } from "../../../platform/trust/keys/key-files.ts";
 import { type KeyProgress, KeyStore } from "../../../platform/trust/keys/key-store.ts";
 import { type OperationsMet, operationsMet } from "../../command/blast-radius.ts";
-import type { Arguments } from "../../command/command.ts";
-import { type Asker, type MeshCommand, meshCommand } from "../../command/command.ts";
+import {
+  type Arguments,
+  type Asker,
+  type MeshCommand,
+  meshCommand,
+} from "../../command/command.ts";
 import {
   addressArgument,
   choiceArgument,
@@ -21,10 +25,8 @@ import { text } from "../../command/values.ts";
 import { UsageError, usageError } from "../../terminal/exit.ts";
 import { formatCount, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
-import type { Columns } from "../../terminal/table.ts";
-import { tableOf } from "../../terminal/table.ts";
-import type { StartingSize } from "./reserve.ts";
-import { keptReserve } from "./reserve.ts";
+import { type Columns, tableOf } from "../../terminal/table.ts";
+import { keptReserve, type StartingSize } from "./reserve.ts";
 
 const ACTIONS = ["init", "list", "rotate", "revoke"] as const;
 type Action = (typeof ACTIONS)[number];
@@ -90,6 +92,7 @@ const PARAMETERS = {
   dryRun: flagOption("show what would be affected, without changing anything"),
 };
 type Given = Arguments<typeof PARAMETERS>;
+type Asked = Pick<Outcome, "action" | "dryRun" | "folder" | "scope">;
 
 /** `keys [init|list|rotate [SCOPE]|revoke SCOPE]`. */
 export const keysCommand: MeshCommand = meshCommand({
@@ -151,28 +154,27 @@ async function act(
   { env, tell }: Asker,
   running?: Topology,
 ): Promise<Outcome> {
-  const { action = "list", dryRun = false } = given;
+  const { action = "list", dryRun = false, scope = "all" } = given;
+  const asked = { action, dryRun, folder: keyPaths(dataDir).folder, scope };
   const progress: KeyProgress = (made, total) =>
     tell?.(`${formatNumber(made)} of ${formatNumber(total)} identities`);
   if (action === "init") {
     const shape = running ?? shapeOfNext(dataDir, given);
     const topology = keyedTopology(shape);
-    if (dryRun) return withoutKeys(dataDir, action, topology);
+    if (dryRun) return withoutKeys(asked, topology);
     const store = await KeyStore.init(dataDir, shape, env, progress);
-    return outcomeOf(store, dataDir, action, "all", rowsOf(topology, "all"), false);
+    return outcomeOf(store, asked, rowsOf(topology, "all"));
   }
   // Only `list` works before the keys exist.
-  if (action === "list" && !hasKeys(dataDir))
-    return withoutKeys(dataDir, action, { sectors: 0, agents: 0 });
+  if (action === "list" && !hasKeys(dataDir)) return withoutKeys(asked, { sectors: 0, agents: 0 });
   const store = KeyStore.open(dataDir, env);
-  const scope = given.scope ?? "all";
   const topology = keyedTopology(store.identities.shape);
   const rows = rowsOf(topology, scope);
   const { agents, by } = action === "rotate" ? store.staying(rows) : NOBODY;
   const staying = { agents, by: by.map((revoked) => scopeOf(topology, revoked)) };
   if (action === "rotate" && !dryRun) await store.rotate(rows, progress);
   if (action === "revoke" && !dryRun) store.revoke(rows);
-  return { ...outcomeOf(store, dataDir, action, scope, rows, dryRun), staying };
+  return { ...outcomeOf(store, asked, rows), staying };
 }
 
 /** The topology of the next mesh to start, including any growth reserve stored in the data directory. */
@@ -221,31 +223,21 @@ function scopeOf(topology: Topology, { from, to }: IndexRange): string {
 
 /** The outcome for a directory without keys: an empty list, or what `init` would create. */
 function withoutKeys(
-  dataDir: string,
-  action: "init" | "list",
+  asked: Asked,
   { sectors, agents }: Pick<Topology, "sectors" | "agents">,
 ): Outcome {
   const states = { valid: 0, due: 0, expired: 0, revoked: 0 };
-  const { folder } = keyPaths(dataDir);
   const none = { meshId: null, root: null, revocations: 0, nextRotationMs: null, unused: false };
-  const dryRun = action === "init";
-  const what = { action, dryRun, folder, scope: "all", sectors, agents, states };
+  const what = { ...asked, dryRun: asked.action === "init", scope: "all", sectors, agents, states };
   return { ...what, ...none, staying: NOBODY, identities: [] };
 }
 
-function outcomeOf(
-  store: KeyStore,
-  dataDir: string,
-  action: Action,
-  scope: string,
-  rows: IndexRange,
-  dryRun: boolean,
-): Outcome {
+function outcomeOf(store: KeyStore, asked: Asked, rows: IndexRange): Outcome {
   const nowMs = systemClock.nowMs();
   const topology = keyedTopology(store.identities.shape);
   const states = { valid: 0, due: 0, expired: 0, revoked: 0 };
   const identities: Listed[] = [];
-  const isListed = action === "list" && rows.to - rows.from <= MAX_LISTED;
+  const isListed = asked.action === "list" && rows.to - rows.from <= MAX_LISTED;
   for (let row = rows.from; row < rows.to; row++) {
     const state = store.states.worthOf(row, nowMs);
     states[state]++;
@@ -256,10 +248,7 @@ function outcomeOf(
     identities.push({ address: addressOf(topology, row), fingerprint, serial, notAfterMs, state });
   }
   return {
-    action,
-    dryRun,
-    folder: keyPaths(dataDir).folder,
-    scope,
+    ...asked,
     meshId: Buffer.from(store.identities.meshId).toString("hex"),
     root: fingerprintOf(store.rootKey),
     sectors: topology.sectors,

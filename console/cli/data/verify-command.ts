@@ -30,14 +30,13 @@ import {
 } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import { EXIT, usageError } from "../../terminal/exit.ts";
-import { formatDuration } from "../../terminal/format.ts";
+import { formatDuration, HOUR_MS } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { keyedTopology } from "./keys-command.ts";
 
 const WITHIN_MS = 10_000;
 /** Maximum size of an evidence file, bytes. */
 const MAX_FILE_BYTES = 16 * 1024 * 1024;
-const HOUR_MS = 3_600_000;
 
 /** The result when no message came in time. It has the same shape as any other JSON error. */
 interface NoEvidence {

@@ -5,8 +5,7 @@ import type { TraceMix } from "../../../testing/demo/traces.ts";
 import { FAULT_PROFILES } from "../../../testing/simulator/faults.ts";
 import { MAX_SIMULATED_AGENTS } from "../../../testing/simulator/shape.ts";
 import { kpiTable, missedTargets } from "../../catalog/observe/kpis-command.ts";
-import type { Arguments } from "../../command/command.ts";
-import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
+import { type Arguments, type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
 import {
   choiceOption,
@@ -17,16 +16,14 @@ import {
 } from "../../command/parameters.ts";
 import { seedRange } from "../../command/values.ts";
 import { EXIT, usageError } from "../../terminal/exit.ts";
-import { formatDuration, formatNumber } from "../../terminal/format.ts";
+import { formatDuration, formatNumber, HOUR_MS } from "../../terminal/format.ts";
 import { Progress } from "../../terminal/progress.ts";
 import type { Style } from "../../terminal/style.ts";
-import type { Fact } from "../../terminal/table.ts";
-import { facts } from "../../terminal/table.ts";
+import { type Fact, facts } from "../../terminal/table.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 import { loadScenario, type ScenarioDocument } from "./simulate-scenario.ts";
 import { type SeedRun, type Sweep, sweep } from "./sweep.ts";
 
-const HOUR_MS = 3_600_000;
 /** Default durations in ms: of each run in a sweep, and of a `--scale` run. */
 const SWEEP_MS = 20_000;
 const SCALE_MS = 10_000;

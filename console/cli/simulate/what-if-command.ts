@@ -13,13 +13,12 @@ import { text } from "../../command/values.ts";
 import { renderOperation } from "../../reports/operation-page.ts";
 import type { OperationDocument } from "../../reports/operation-report.ts";
 import { usageError } from "../../terminal/exit.ts";
-import { formatDuration, formatNumber } from "../../terminal/format.ts";
+import { formatDuration, formatNumber, HOUR_MS } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { facts } from "../../terminal/table.ts";
 import { asUsage, faultsOf } from "./simulate-command.ts";
 import { runWhatIf } from "./what-if-run.ts";
 
-const HOUR_MS = 3_600_000;
 const EVERY_MS = 60_000;
 /** Commands that can be simulated. */
 const TRIED: ReadonlySet<string> = new Set(["cascade", "scatter"]);

@@ -18,10 +18,10 @@ import { tokenFromFile } from "../../http/http-token.ts";
 import { DEVICE_TLS_VERSIONS, RENEWAL_LOOK_MS, type TlsFiles } from "../../http/tls-files.ts";
 import { type ListenAddress, writeAddress } from "../../process/listen-address.ts";
 import { ConfigError, ConsoleError, codeOf, errorMessageOf } from "../../terminal/exit.ts";
+import { HOUR_MS } from "../../terminal/format.ts";
 
 /** Connections that may wait to be accepted. Many clients connect at once after a restart. */
 const BACKLOG = 4_096;
-const HOUR_MS = 3_600_000;
 
 /** Where `start` serves clients. */
 export interface ClientPlan {

@@ -7,7 +7,6 @@ import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Document, LineCounter, ParsedNode } from "yaml";
 import { didYouMean } from "../../../coordination/nearest.ts";
 import { MAX_AGENTS, shapeFor } from "../../../coordination/topology/shape.ts";
 import { namedTopology } from "../../../runtime/config/named-topology.ts";
@@ -146,18 +145,15 @@ function check(key: keyof Settings, written: Written, problems: string[]): unkno
 
 /** Checks and resolves the paths in the `agent` setting: a kind's `module`, or the entry of each class. */
 function checkAgent(source: unknown, written: Written, problems: string[]): unknown {
-  if (typeof source === "string") {
-    const place = { ...written, value: source };
-    return checkPath("agent", "file", source, place, problems);
-  }
+  if (typeof source === "string")
+    return checkPath("agent", "file", source, { ...written, value: source }, problems);
   if (typeof source !== "object" || source === null) return source;
   const isKind = !Object.keys(source).some((name) => name === "default" || /^CLASS_/.test(name));
-  return Object.fromEntries(
-    Object.entries(source).map(([name, value]) => {
-      const isPath = isKind ? name === "module" : true;
-      return [name, isPath ? checkAgent(value, written, problems) : value];
-    }),
-  );
+  const entries = Object.entries(source).map(([name, value]) => [
+    name,
+    isKind && name !== "module" ? value : checkAgent(value, written, problems),
+  ]);
+  return Object.fromEntries(entries);
 }
 
 function checkPath(
@@ -241,12 +237,8 @@ function applyTotal(
     agentsPerCluster: given("agents"),
   };
   try {
-    const {
-      sectors,
-      clustersPerSector: clusters,
-      agentsPerCluster: agents,
-    } = shapeFor(settings.total, fixed);
-    Object.assign(settings, { sectors, clusters, agents });
+    const { sectors, clustersPerSector, agentsPerCluster } = shapeFor(settings.total, fixed);
+    Object.assign(settings, { sectors, clusters: clustersPerSector, agents: agentsPerCluster });
   } catch (error) {
     problems.push(
       `${errorMessageOf(error).replaceAll(/Per(Sector|Cluster)/g, "")} (${sources.total})`,
@@ -317,8 +309,14 @@ function readFile(full: string, path: string, problems: string[]): Map<string, W
     const name = isScalar(pair.key) ? String(pair.key.value) : String(pair.key);
     // Its value is that of createMesh's option, so it may have that name too.
     const key = name === "remoteKinds" ? flagOf(name) : name;
-    const place = `${path}:${lineOf(pair.key as ParsedNode, lines)}`;
-    const value = toValue(pair.value, document, problems, key, place);
+    const place = `${path}:${pair.key === null ? 1 : lines.linePos(pair.key.range[0]).line}`;
+    let value: unknown = null;
+    try {
+      value = pair.value?.toJS(document) ?? null;
+    } catch (error) {
+      // An alias bomb or an undefined alias.
+      problems.push(`${key}: expected a value, got ${errorMessageOf(error)} (${place})`);
+    }
     if (!known.includes(key)) {
       const all = `expected one of ${known.join(", ")}`;
       const hint = didYouMean(key, known) || `; ${all}`;
@@ -329,24 +327,4 @@ function readFile(full: string, path: string, problems: string[]): Map<string, W
     }
   }
   return entries;
-}
-
-function toValue(
-  node: unknown,
-  document: Document,
-  problems: string[],
-  key: string,
-  place: string,
-): unknown {
-  try {
-    return (node as ParsedNode | null)?.toJS(document) ?? null;
-  } catch (error) {
-    // An alias bomb or an undefined alias.
-    problems.push(`${key}: expected a value, got ${errorMessageOf(error)} (${place})`);
-    return null;
-  }
-}
-
-function lineOf(node: ParsedNode | null, lines: LineCounter): number {
-  return node === null ? 1 : lines.linePos(node.range[0]).line;
 }

@@ -3,8 +3,7 @@
 import { MIN_NODE } from "../../../platform/node-version.ts";
 import { readStore } from "../../../supervisors/conflicts/store/store-plan.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
-import type { FrontEnd } from "../../command/front-end.ts";
-import { dataFolder } from "../../command/front-end.ts";
+import { dataFolder, type FrontEnd } from "../../command/front-end.ts";
 import { countOption, directoryOption, textOption } from "../../command/parameters.ts";
 import { type CheckLine, checkLine, renderLines } from "../../terminal/check-line.ts";
 import { EXIT } from "../../terminal/exit.ts";
@@ -73,21 +72,9 @@ export const doctorCommand: FrontEndCommand = frontEndCommand({
 
 /** Grades the facts about a machine. */
 export function diagnose(machine: Machine, ofServers: Diagnosis["checks"] = []): Diagnosis {
-  const checks = [
-    cores(machine),
-    memory(machine),
-    node(machine),
-    files(machine),
-    clock(machine),
-    sharing(machine),
-    codec(machine),
-    sqlite(machine),
-    folder(machine),
-    disk(machine),
-    port(machine),
-    socket(machine),
-    ...ofServers,
-  ];
+  const runtime = [cores, memory, node, files, clock, sharing, codec, sqlite];
+  const place = [folder, disk, port, socket];
+  const checks = [...[...runtime, ...place].map((grade) => grade(machine)), ...ofServers];
   const worst = (["fail", "warn"] as const).find((grade) =>
     checks.some((check) => check.grade === grade),
   );
@@ -106,24 +93,15 @@ async function servers(
   const { checkNats, checkPostgres } = await import("./server-checks.ts");
   const { settings } = readConfig({ flags: join ? { join } : {}, env, cwd, file: undefined });
   const plan = url ? readStore(url, env) : undefined;
-  const checks = {
-    postgres: plan && (await checkPostgres(plan)),
-    nats: join && (await checkNats(nodeOptions(settings, join), plan !== undefined, monitor)),
-  };
-  return Object.entries(checks).flatMap(([name, check]) =>
-    check ? checkLine(name, check.grade, check.found, check.fix) : [],
-  );
+  return [
+    ...(plan ? [await checkPostgres(plan)] : []),
+    ...(join ? [await checkNats(nodeOptions(settings, join), plan !== undefined, monitor)] : []),
+  ];
 }
 
 function cores({ cores: count }: Machine): Check {
-  const grade = count >= 2 ? "ok" : "warn";
-  const found = formatCount(count, "core");
-  return checkLine(
-    "cores",
-    grade,
-    found,
-    "agents and the runtime share one core: use at least two",
-  );
+  const fix = "agents and the runtime share one core: use at least two";
+  return checkLine("cores", count >= 2 ? "ok" : "warn", formatCount(count, "core"), fix);
 }
 
 function memory({ memoryBytes, freeBytes }: Machine): Check {
@@ -151,12 +129,8 @@ function clock({ clockStepMs }: Machine): Check {
   const found = Number.isFinite(clockStepMs)
     ? `steps of ${(clockStepMs * 1_000).toFixed(2)} µs`
     : "does not advance";
-  return checkLine(
-    "clock",
-    grade,
-    found,
-    "arrival times are only as precise as the clock: use another clock source",
-  );
+  const fix = "arrival times are only as precise as the clock: use another clock source";
+  return checkLine("clock", grade, found, fix);
 }
 
 function sharing({ sharedMemory, waitAsync }: Machine): Check {
@@ -207,12 +181,8 @@ function port({ port: { number, trouble } }: Machine): Check {
 function socket({ socket: found }: Machine): Check {
   if ("path" in found)
     return checkLine("socket", "ok", `${found.path} (${Buffer.byteLength(found.path)} bytes)`);
-  return checkLine(
-    "socket",
-    "fail",
-    found.trouble,
-    "choose a directory with a shorter path: --data DIR",
-  );
+  const fix = "choose a directory with a shorter path: --data DIR";
+  return checkLine("socket", "fail", found.trouble, fix);
 }
 
 function renderDiagnosis({ verdict, checks }: Diagnosis, style: Style): string {

@@ -30,10 +30,10 @@ import { kindsOf } from "../../reports/kind-counts.ts";
 import { type StatusDocument, statusDocument } from "../../reports/status.ts";
 import { ConsoleError, EXIT } from "../../terminal/exit.ts";
 import {
+  formatContents,
   formatCount,
   formatDuration,
   formatMoment,
-  formatNamed,
   formatNumber,
 } from "../../terminal/format.ts";
 import { Progress } from "../../terminal/progress.ts";
@@ -113,11 +113,8 @@ export class RunningMesh {
     let clients: ClientServer | undefined;
     try {
       // Only now does this process hold the lock on the data directory.
-      const audit = {
-        dataDir: this.#settings.data,
-        env: this.#frontEnd.env,
-        nowMs: authorizer.wallMs,
-      };
+      const { env } = this.#frontEnd;
+      const audit = { dataDir: this.#settings.data, env, nowMs: authorizer.wallMs };
       const openLog = (): void => authorizer.open(AuditLog.open(audit));
       await whenFree(openLog, "MESH_DATA_IN_USE", waitMs, stops.signal);
       http = await this.#openHttp(ready.promise, authorizer);
@@ -404,12 +401,7 @@ function restoredLine({ journal }: Mesh): string | undefined {
 function thawMessage(cut: Cut): string {
   const { takenMs, messages, operations } = cut;
   const { snapshots, withoutSnapshot: stateless } = countStates(cut);
-  const named = countNamed(cut);
-  const parts = [
-    ...(named === undefined ? [] : [formatNamed(named)]),
-    ...(named === undefined || snapshots > 0 ? [`${formatNumber(snapshots)} states`] : []),
-    `${formatNumber(messages.length)} messages`,
-  ];
+  const parts = [formatContents(countNamed(cut), snapshots, messages.length)];
   if (stateless > 0)
     parts.push(`${formatNumber(stateless)} agents without a snapshot start from scratch`);
   if (operations.length > 0)

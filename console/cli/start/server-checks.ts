@@ -9,34 +9,29 @@ import {
   storeError,
 } from "../../../supervisors/conflicts/store/postgres-connections.ts";
 import type { StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
+import { type CheckLine, checkLine } from "../../terminal/check-line.ts";
 
 const TIMEOUT_MS = 5_000;
 
 /** What a server is, and unless it is safe, what to do about it. */
-export interface ServerCheck {
-  readonly grade: "ok" | "warn" | "fail";
-  readonly found: string;
-  readonly fix?: string;
-}
+type Check = CheckLine<"ok" | "warn" | "fail">;
 
 /** Never rejects. */
-export async function checkPostgres(plan: StorePlan): Promise<ServerCheck> {
+export async function checkPostgres(plan: StorePlan): Promise<Check> {
   let client: PgClient | undefined;
   try {
     client = await PgClient.open(connectionConfig(plan, "doctor", TIMEOUT_MS));
     const { rows } = await client.query(
       "SELECT name FROM pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off' ORDER BY name",
     );
-    if (rows.length === 0) return { grade: "ok", found: "it syncs its commits" };
+    if (rows.length === 0) return checkLine("postgres", "ok", "it syncs its commits");
     const names = rows.map(({ name }) => name).join(" and ");
     const grade = rows[0].name === "fsync" ? "fail" : "warn";
-    return { grade, found: `${names} off: a power cut can lose commits`, fix: `turn ${names} on` };
+    const found = `${names} off: a power cut can lose commits`;
+    return checkLine("postgres", grade, found, `turn ${names} on`);
   } catch (error) {
-    return {
-      grade: "fail",
-      found: storeError(plan, error).message,
-      fix: "check --store or MESH_STORE",
-    };
+    const { message } = storeError(plan, error);
+    return checkLine("postgres", "fail", message, "check --store or MESH_STORE");
   } finally {
     await client?.end();
   }
@@ -47,7 +42,7 @@ export async function checkNats(
   options: NodeOptions,
   hasStore: boolean,
   monitor?: string,
-): Promise<ServerCheck> {
+): Promise<Check> {
   try {
     const servers = String(options.join).split(",");
     const nats = await connectNats("join", "@nats-io/transport-node", servers, options, {
@@ -60,49 +55,35 @@ export async function checkNats(
     );
     await nats.close();
     if (hasStore && replicas === undefined)
-      return { grade: "ok", found: `${version}, which only carries messages` };
-    if (jetstream !== true)
-      return {
-        grade: "fail",
-        found: `${version} without JetStream`,
-        fix: "give the mesh a PostgreSQL store, or run nats-server -js",
-      };
-    if (cluster && replicas === 1)
-      return {
-        grade: "fail",
-        found: "the mesh's streams have one replica in a cluster",
-        fix: "nats stream edit --replicas 3",
-      };
+      return checkLine("nats", "ok", `${version}, which only carries messages`);
+    const fix = "give the mesh a PostgreSQL store, or run nats-server -js";
+    if (jetstream !== true) return natsFails(`${version} without JetStream`, fix);
+    const single = "the mesh's streams have one replica in a cluster";
+    if (cluster && replicas === 1) return natsFails(single, "nats stream edit --replicas 3");
     return await checkSync(version, monitor);
   } catch (error) {
-    return {
-      grade: "fail",
-      found: errorText(error),
-      fix: "check --join, its login, and --nats-monitor",
-    };
+    return natsFails(errorText(error), "check --join, its login, and --nats-monitor");
   }
 }
 
-async function checkSync(version: string, monitor: string | undefined): Promise<ServerCheck> {
+function natsFails(found: string, fix: string): Check {
+  return checkLine("nats", "fail", found, fix);
+}
+
+async function checkSync(version: string, monitor: string | undefined): Promise<Check> {
   const fix =
     "move the mesh to PostgreSQL, or run nats-server 2.10 or later with sync_interval: always";
-  const unsafe = {
-    grade: "fail",
-    found: `JetStream ${version} acknowledges writes before it syncs them`,
-    fix,
-  } as const;
+  const unsafe = natsFails(`JetStream ${version} acknowledges writes before it syncs them`, fix);
   if (version.localeCompare("2.10", "en", { numeric: true }) < 0) return unsafe;
-  if (monitor === undefined)
-    return {
-      grade: "warn",
-      found: `JetStream ${version} is safe only with sync_interval: always`,
-      fix: "check it with --nats-monitor URL",
-    };
+  if (monitor === undefined) {
+    const found = `JetStream ${version} is safe only with sync_interval: always`;
+    return checkLine("nats", "warn", found, "check it with --nats-monitor URL");
+  }
   const response = await fetch(new URL("/jsz", monitor), {
     signal: AbortSignal.timeout(TIMEOUT_MS),
   });
   const { config } = (await response.json()) as { config?: { sync_always?: boolean } };
   return config?.sync_always === true
-    ? { grade: "ok", found: `JetStream ${version} syncs every write` }
+    ? checkLine("nats", "ok", `JetStream ${version} syncs every write`)
     : unsafe;
 }

@@ -12,7 +12,7 @@ import {
   SETTINGS,
   type Settings,
 } from "../../command/settings.ts";
-import { flag, lines, text } from "../../command/values.ts";
+import { lines, text } from "../../command/values.ts";
 import { readTls, type TlsFiles } from "../../http/tls-files.ts";
 import type { HttpPlan } from "../../http-front-end.ts";
 import { isLoopback, type ListenAddress, writeAddress } from "../../process/listen-address.ts";
@@ -208,12 +208,9 @@ function startParameters(): Record<string, Parameter> {
   parameters.fresh = flagOption(
     "set aside the states and messages in the data directory, and start empty",
   );
-  parameters.beside = {
-    schema: flag().optional(),
-    help:
-      "run alongside a mesh with the same variables and config file, ignoring its " +
-      NOT_SHARED.map(flagOf).join(", "),
-  };
+  parameters.beside = flagOption(
+    `run alongside a mesh with the same variables and config file, ignoring its ${NOT_SHARED.map(flagOf).join(", ")}`,
+  );
   for (const key of ["httpPlain", "requireLogin", "watch", "logBodies"] as const)
     parameters[key] = flagOption(SETTINGS[key].help);
   parameters.noRepl = flagOption("do not read commands from stdin");
