@@ -70,7 +70,8 @@ export function readHead(bytes: Uint8Array): RecordHead {
   return {
     name: record.toString("utf8", HEADER_BYTES, bodyAt),
     version: record.readUInt32LE(VERSION_AT),
-    revision: record.readDoubleLE(REVISION_AT),
+    // As a small integer: the first double in an agent's field would discard the compiled code of every call.
+    revision: Math.trunc(record.readDoubleLE(REVISION_AT)),
     dueMs: record.readDoubleLE(DUE_AT),
     isDestroyed: (record[FLAGS_AT] & DESTROYED) !== 0,
     isBodyInStore: (record[FLAGS_AT] & BODY_IN_STORE) !== 0,

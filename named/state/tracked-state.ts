@@ -1,5 +1,5 @@
 import { joinPatches, patchedState } from "./patches.ts";
-import { isPatched, MAX_STATE_BYTES, stateAt } from "./record.ts";
+import { isPatched, MAX_STATE_BYTES, ownCopy, stateAt } from "./record.ts";
 import type { StateCodec } from "./state-codec.ts";
 import { diffTree } from "./state-diff.ts";
 import { copyTree, frozenTree, isObject, type StateNode, treeOf } from "./state-tree.ts";
@@ -31,7 +31,7 @@ export class TrackedState implements CachedTree {
   #storedRevision: number;
   readonly #codec: StateCodec;
   readonly #cache: TreeCache;
-  #base: Uint8Array;
+  #base: Buffer;
   #baseRevision: number;
   /** The encoded patches of all changes after the revision `#since`, with the revision and end of each. */
   #patches: Uint8Array = NOTHING;
@@ -125,7 +125,7 @@ export class TrackedState implements CachedTree {
   /** The encoding of the committed state, which does not change. */
   get bytes(): Uint8Array {
     if (this.#isBaseCurrent) return this.#base;
-    this.#base = this.#codec.copyOf(this.decode(), "state");
+    this.#base = ownCopy(this.#codec.view(this.#codec.encode(this.decode(), "state")));
     this.#baseRevision = this.#revisions.at(-1) as number;
     return this.#base;
   }
