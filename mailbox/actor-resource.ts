@@ -1,15 +1,6 @@
 import type { Custody } from "./custody.ts";
-import {
-  FRAME_BYTES,
-  FRAME_DATA,
-  FRAME_DEADLINE_F64,
-  FRAME_HASH,
-  FRAME_PAYLOAD,
-  FRAME_RELEASE_F64,
-  FRAME_SOURCE,
-  FRAME_TARGET,
-  FRAME_TYPE,
-} from "./frame.ts";
+import { FRAME_BYTES } from "./frame.ts";
+import * as Frame from "./frame-fields.ts";
 import { SLOT_FRAME, SlotState } from "./layout.ts";
 import { FULL } from "./ring.ts";
 
@@ -139,14 +130,14 @@ export function keepResource(custody: Custody, resource: ActorResource, cycle: n
   if (slot === FULL) return FULL;
   const at = slot + SLOT_FRAME;
   const { words, doubles } = custody;
-  words[at + FRAME_TYPE] = kind;
-  words[at + FRAME_TARGET] = owner;
-  words[at + FRAME_SOURCE] = peer;
-  words[at + FRAME_PAYLOAD] = bytes.length;
-  words[at + FRAME_HASH] = module;
-  doubles[(at >>> 1) + FRAME_RELEASE_F64] = leftMs;
-  doubles[(at >>> 1) + FRAME_DEADLINE_F64] = periodMs;
-  custody.bytes.set(bytes, (at + FRAME_DATA) * 4);
+  Frame.setType(words, at, kind);
+  Frame.setTarget(words, at, owner);
+  Frame.setSource(words, at, peer);
+  Frame.setPayload(words, at, bytes.length);
+  Frame.setHash(words, at, module);
+  Frame.setRelease(doubles, at, leftMs);
+  Frame.setDeadlineMs(doubles, at, periodMs);
+  custody.bytes.set(bytes, Frame.dataByte(at));
   custody.describe(slot, owner, -1, 0);
   custody.stamp(slot, SlotState.RESOURCE, cycle);
   return slot;
@@ -155,18 +146,18 @@ export function keepResource(custody: Custody, resource: ActorResource, cycle: n
 /** Reads the resource that {@link keepResource} stored in a slot. Throws if the slot holds none. */
 export function resourceIn({ words, doubles, bytes }: Custody, slot: number): ActorResource {
   const at = slot + SLOT_FRAME;
-  const from = (at + FRAME_DATA) * 4;
+  const from = Frame.dataByte(at);
   const resource = resourceOf({
-    kind: words[at + FRAME_TYPE],
-    owner: words[at + FRAME_TARGET],
-    peer: words[at + FRAME_SOURCE],
-    module: words[at + FRAME_HASH],
-    leftMs: doubles[(at >>> 1) + FRAME_RELEASE_F64],
-    periodMs: doubles[(at >>> 1) + FRAME_DEADLINE_F64],
-    bytes: bytes.slice(from, from + words[at + FRAME_PAYLOAD]),
+    kind: Frame.type(words, at),
+    owner: Frame.target(words, at),
+    peer: Frame.source(words, at),
+    module: Frame.hash(words, at),
+    leftMs: Frame.release(doubles, at),
+    periodMs: Frame.deadlineMs(doubles, at),
+    bytes: bytes.slice(from, from + Frame.payload(words, at)),
   });
   if (resource === undefined)
-    throw new Error(`slot ${slot} holds no actor resource: kind ${words[at + FRAME_TYPE]}`);
+    throw new Error(`slot ${slot} holds no actor resource: kind ${Frame.type(words, at)}`);
   return resource;
 }
 

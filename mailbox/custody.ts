@@ -199,12 +199,12 @@ export class Custody {
    * ones, with messages in order of acceptance.
    */
   recover(committedCycle: number): RecoveredSlots {
-    const found = nothingFound();
     this.#slabs.inherit();
-    this.#slabs.forEach((slot) => {
-      if (!this.#recoverSlot(slot, committedCycle, found)) this.free(slot);
-    });
-    this.#sort(found);
+    const found = this.#collect(committedCycle, (slot) => this.free(slot));
+    for (const slot of found.messages)
+      if (this.state(slot) === SlotState.DONE) this.stamp(slot, SlotState.QUEUED, 0);
+    for (const slot of found.outgoing)
+      if (this.state(slot) === SlotState.GONE) this.stamp(slot, SlotState.OUTGOING, 0);
     for (const slot of [found.messages.at(-1), found.outgoing.at(-1)])
       if (slot !== undefined) this.nextRank = this.rankOf(slot) + 1;
     return found;
@@ -215,51 +215,27 @@ export class Custody {
    * payloads that are still referenced.
    */
   survey(committedCycle: number): RecoveredSlots {
-    const found = nothingFound();
+    return this.#collect(committedCycle, () => {});
+  }
+
+  /** Sorts all slots by their state. `onUnused` gets those that are free, were never committed, or are superseded. */
+  #collect(committed: number, onUnused: (slot: number) => void): RecoveredSlots {
+    const [messages, payloads, belongings, outgoing]: number[][] = [[], [], [], []];
+    const checkpoints = new Map<number, number>();
     this.#slabs.forEach((slot) => {
-      const state = this.#survivesAs(slot, committedCycle);
-      if (state === SlotState.QUEUED) found.messages.push(slot);
-      else if (state === SlotState.PAYLOAD) found.payloads.push(slot);
-      else if (state === SlotState.RESOURCE) found.belongings.push(slot);
-      else if (state === SlotState.OUTGOING) found.outgoing.push(slot);
-      else if (state === SlotState.CHECKPOINT) this.#keepNewest(slot, found.checkpoints);
-    });
-    this.#sort(found);
-    return found;
-  }
-
-  #sort({ messages, belongings, outgoing }: FoundSlots): void {
-    outgoing.sort((a, b) => this.rankOf(a) - this.rankOf(b));
-    messages.sort((a, b) => this.rankOf(a) - this.rankOf(b));
-    belongings.sort((a, b) => this.rankOf(a) - this.rankOf(b));
-  }
-
-  /** False when the slot is free, or was never committed. */
-  #recoverSlot(slot: number, committed: number, found: FoundSlots): boolean {
-    switch (this.#survivesAs(slot, committed)) {
-      case SlotState.QUEUED:
-        if (this.state(slot) === SlotState.DONE) this.stamp(slot, SlotState.QUEUED, 0);
-        found.messages.push(slot);
-        return true;
-      case SlotState.PAYLOAD:
-        found.payloads.push(slot);
-        return true;
-      case SlotState.RESOURCE:
-        found.belongings.push(slot);
-        return true;
-      case SlotState.OUTGOING:
-        if (this.state(slot) === SlotState.GONE) this.stamp(slot, SlotState.OUTGOING, 0);
-        found.outgoing.push(slot);
-        return true;
-      case SlotState.CHECKPOINT: {
-        const older = this.#keepNewest(slot, found.checkpoints);
-        if (older === slot) return false;
-        if (older !== undefined) this.free(older);
-        return true;
+      const state = this.#survivesAs(slot, committed);
+      if (state === SlotState.QUEUED) messages.push(slot);
+      else if (state === SlotState.PAYLOAD) payloads.push(slot);
+      else if (state === SlotState.RESOURCE) belongings.push(slot);
+      else if (state === SlotState.OUTGOING) outgoing.push(slot);
+      else {
+        const unused = state === SlotState.CHECKPOINT ? this.#keepNewest(slot, checkpoints) : slot;
+        if (unused !== undefined) onUnused(unused);
       }
-      default:
-        return false;
-    }
+    });
+    for (const slots of [messages, belongings, outgoing])
+      slots.sort((a, b) => this.rankOf(a) - this.rankOf(b));
+    return { messages, payloads, checkpoints, belongings, outgoing };
   }
 
   /** A slot's state as of the last committed cycle; FREE if it does not survive. */
@@ -314,20 +290,8 @@ export interface RecoveredSlots {
   readonly outgoing: readonly number[];
 }
 
-interface FoundSlots extends RecoveredSlots {
-  readonly messages: number[];
-  readonly payloads: number[];
-  readonly checkpoints: Map<number, number>;
-  readonly belongings: number[];
-  readonly outgoing: number[];
-}
-
 function tooLong(frameBytes: number): RangeError {
   return new RangeError(
     `no slot is as long as this frame: frameBytes=${frameBytes}, at most ${MAX_CUSTODY_FRAME_BYTES}`,
   );
-}
-
-function nothingFound(): FoundSlots {
-  return { messages: [], payloads: [], checkpoints: new Map(), belongings: [], outgoing: [] };
 }

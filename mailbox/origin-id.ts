@@ -8,15 +8,9 @@
  *
  * It may be preceded by digests of what the message's turn already sent: see `sent-digests.ts`.
  */
-import {
-  FRAME_CREATED_F64,
-  FRAME_LENGTH,
-  FRAME_SEQUENCE_F64,
-  FRAME_SOURCE,
-  FRAME_TYPE,
-  FrameFlag,
-  frameFlags,
-} from "./frame.ts";
+
+import { FrameFlag } from "./frame.ts";
+import * as Frame from "./frame-fields.ts";
 import type { FrameMemory } from "./ring.ts";
 
 /** A message's sender, sequence number and creation time at its origin. The same on every node. */
@@ -37,10 +31,9 @@ export function bytesOfFirstName([source, sequence, createdMs]: OriginId): Uint8
 
 /** Like {@link bytesOfFirstName}, for a locally created message in the frame at `word`. */
 export function bytesOfOwnName({ words, doubles }: FrameMemory, word: number): Uint8Array {
-  const at = word >>> 1;
-  written[0] = words[word + FRAME_SOURCE];
-  written[1] = doubles[at + FRAME_SEQUENCE_F64];
-  written[2] = doubles[at + FRAME_CREATED_F64];
+  written[0] = Frame.source(words, word);
+  written[1] = Frame.sequence(doubles, word);
+  written[2] = Frame.createdMs(doubles, word);
   return writtenBytes;
 }
 
@@ -52,20 +45,19 @@ export function firstNameOf(bytes: Uint8Array): OriginId {
 
 /** The origin id stored in the frame at `word`; undefined for a locally created message. */
 export function broughtNameAt({ words, bytes }: FrameMemory, word: number): OriginId | undefined {
-  if ((frameFlags(words[word + FRAME_TYPE]) & FrameFlag.NAMED) === 0) return undefined;
-  const end = word * 4 + words[word + FRAME_LENGTH];
+  if (!Frame.has(words, word, FrameFlag.NAMED)) return undefined;
+  const end = word * 4 + Frame.length(words, word);
   return firstNameOf(bytes.subarray(end - FIRST_NAME_BYTES, end));
 }
 
 /** The origin id of the message in the frame at `word`, whether local or remote. */
 export function firstNameAt(memory: FrameMemory, word: number): OriginId {
   const { words, doubles } = memory;
-  const at = word >>> 1;
   return (
     broughtNameAt(memory, word) ?? [
-      words[word + FRAME_SOURCE],
-      doubles[at + FRAME_SEQUENCE_F64],
-      doubles[at + FRAME_CREATED_F64],
+      Frame.source(words, word),
+      Frame.sequence(doubles, word),
+      Frame.createdMs(doubles, word),
     ]
   );
 }

@@ -3,18 +3,10 @@
  * They are stored in the frame between the payload and the origin id (`origin-id.ts`), so that the repeated turn does
  * not send those messages again.
  */
+
 import type { SentResource } from "./actor-resource.ts";
-import {
-  FRAME_CREATED_F64,
-  FRAME_DATA,
-  FRAME_LENGTH,
-  FRAME_PAYLOAD,
-  FRAME_SEQUENCE_F64,
-  FRAME_TARGET,
-  FRAME_TYPE,
-  FrameFlag,
-  frameFlags,
-} from "./frame.ts";
+import { FrameFlag } from "./frame.ts";
+import * as Frame from "./frame-fields.ts";
 import { FIRST_NAME_BYTES } from "./origin-id.ts";
 import type { FrameMemory } from "./ring.ts";
 
@@ -32,18 +24,18 @@ export function bytesOfSends(sends: readonly number[], room: number): Uint8Array
 
 /** Reads the digests of the message in the frame at `word`. */
 export function broughtSendsAt({ words, bytes }: FrameMemory, word: number): readonly number[] {
-  if ((frameFlags(words[word + FRAME_TYPE]) & FrameFlag.NAMED) === 0) return NONE;
-  const from = (word + FRAME_DATA) * 4 + words[word + FRAME_PAYLOAD];
-  const end = word * 4 + words[word + FRAME_LENGTH] - FIRST_NAME_BYTES;
+  if (!Frame.has(words, word, FrameFlag.NAMED)) return NONE;
+  const from = Frame.dataByte(word) + Frame.payload(words, word);
+  const end = word * 4 + Frame.length(words, word) - FIRST_NAME_BYTES;
   return from === end ? NONE : [...new Float64Array(bytes.slice(from, end).buffer)];
 }
 
 /** Reads the digests as the records that a thread keeps of its own turns' sends. */
 export function broughtNotesAt(memory: FrameMemory, word: number): SentResource[] {
   const { words, doubles } = memory;
-  const agent = words[word + FRAME_TARGET];
-  const sequence = doubles[(word >>> 1) + FRAME_SEQUENCE_F64];
-  const createdMs = doubles[(word >>> 1) + FRAME_CREATED_F64];
+  const agent = Frame.target(words, word);
+  const sequence = Frame.sequence(doubles, word);
+  const createdMs = Frame.createdMs(doubles, word);
   return broughtSendsAt(memory, word).map((digest, place) => {
     return { kind: "sent", agent, place, sequence, createdMs, digest };
   });
