@@ -1,33 +1,23 @@
 import type { DeadLetterHost } from "../actors/inspection/dead-letters.ts";
-import type { Incidents } from "../actors/inspection/incidents.ts";
 import { MAX_STORED_BYTES, MAX_STORED_LETTERS } from "../actors/inspection/stored-letters.ts";
 import { coordinatorOfName, isName } from "../actors/thread/addresses.ts";
 import type { NameTable } from "../actors/thread/name-table.ts";
 import { HEADER_VERB } from "../actors/thread/names.ts";
-import type { Priority, TellOptions } from "../api/actor/context.ts";
+import type { Priority } from "../api/actor/context.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { CutDeadLetter } from "../api/mesh/cut.ts";
 import type { DeadLetter } from "../api/mesh/mesh-api.ts";
-import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
 import { frameOfLetter, markOfLetter } from "../storage/journal/letter-entries.ts";
-import type { Dispatcher } from "./dispatch/dispatcher.ts";
-
-/** The main-thread services that the dead-letter store uses. */
-export interface DeadLetterPorts {
-  readonly dispatcher: Dispatcher;
-  readonly incidents: Incidents;
-  readonly listeners: MeshListeners;
-  tell(target: string | number, message: unknown, options?: TellOptions): Receipt;
-}
+import type { MainServices } from "./main-services.ts";
 
 /** Connects the dead letters to main's outbox, journal, log and listeners. */
 export class MainDeadLetterHost implements DeadLetterHost {
   readonly topology: Topology;
   readonly names: NameTable | undefined;
-  readonly #main: DeadLetterPorts;
+  readonly #main: MainServices;
 
-  constructor(main: DeadLetterPorts) {
+  constructor(main: MainServices) {
     this.#main = main;
     this.topology = main.dispatcher.view.topology;
     this.names = main.dispatcher.view.names;

@@ -111,14 +111,6 @@ export class MainOperations {
     const { taskTable } = this.delegations;
     const openTasksOf = (agent: number): number => this.delegations.openTasksOf(agent);
     const outlook = new TaskForecaster({ view, selector, forecasts, capabilities, openTasksOf });
-    this.tasks = new MeshTasks({
-      peers,
-      thread,
-      taskTable,
-      outlook,
-      capabilities,
-      requests,
-      later,
-    });
+    this.tasks = new MeshTasks({ ...ports, peers, taskTable, outlook, capabilities, requests });
   }
 }

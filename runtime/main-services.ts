@@ -103,18 +103,9 @@ export class MainServices {
     const main = { clock, random, log, warn, sink: this.#sink(), ...(session && { session }) };
     const dispatcher = new Dispatcher(plan, view, main);
     this.dispatcher = dispatcher;
-    this.requests = new ControlSender(
-      dispatcher.thread,
-      dispatcher.outbox,
-      dispatcher.asks,
-      () => this.halted,
-    );
-    this.gathers = new ScatterGather(
-      dispatcher.thread,
-      dispatcher.cells,
-      dispatcher.outbox,
-      () => this.nodes?.operations,
-    );
+    const { thread, cells, outbox, asks, spans } = dispatcher;
+    this.requests = new ControlSender(thread, outbox, asks, () => this.halted);
+    this.gathers = new ScatterGather(thread, cells, outbox, () => this.nodes?.operations);
     this.nodes = this.#openEndpoint(outside);
     const routes = new RouteTable(view.routes, view.topology);
     this.route = new MeshRoutes(routes, capabilities, () => clock.nowMs());
@@ -140,14 +131,14 @@ export class MainServices {
     if (!isShared) this.deadLetterStore.restore(from?.deadLetters ?? [], false);
     this.statusReader = new StatusReader(plan, view, workers, clock, this.#peers);
     this.workerSupervisor = new WorkerSupervisor({
-      thread: dispatcher.thread,
-      outbox: dispatcher.outbox,
+      thread,
+      outbox,
       incidents: this.incidents,
       listeners: this.listeners,
       redelivered: (thread) => this.statusReader.redelivered(thread),
       replace: (thread, reason) => workers.replace(thread, reason),
     });
-    this.reader = new MeshReader(view, capabilities, selector, this.statusReader);
+    this.reader = new MeshReader(this, capabilities);
     this.adminActions = this.#createAdminActions(outside);
     this.freezer = this.#createFreezer(outside);
     this.scale = this.#createScaling(outside, routes);
@@ -155,23 +146,12 @@ export class MainServices {
     this.guards = this.#createSafeguards(outside, routes);
     if (from?.guards !== undefined && !isShared) this.guards.adopt(from.guards);
     const { modes } = this.guards;
-    this.ingress = new Ingress({
-      modes,
-      spans: dispatcher.spans,
-      selector,
-      orchestrator,
-      delegations,
-    });
-    this.#monitor = new StatusMonitor(this, this.operations.scores);
+    this.ingress = new Ingress({ modes, spans, selector, orchestrator, delegations });
+    this.#monitor = new StatusMonitor(this);
   }
 
-  #openEndpoint({
-    openEndpoint,
-    later,
-    journal,
-    from,
-    named,
-  }: MainServicesPorts): NodeEndpoint | undefined {
+  #openEndpoint(outside: MainServicesPorts): NodeEndpoint | undefined {
+    const { openEndpoint, later, journal, from, named } = outside;
     return openEndpoint?.({
       ...this.dispatcher,
       later,
@@ -408,18 +388,12 @@ export class MainServices {
     if (!this.isRunning || !this.guards.modes.admits(options?.priority ?? 1)) return REJECTED;
     const { dispatcher } = this;
     dispatcher.thread.refreshClock();
-    const { orchestrator } = dispatcher.view.topology;
+    const { topology } = dispatcher.view;
     const index = resolve(dispatcher.thread, target);
+    const tag = tagOf(topology, target);
     const way = isEnclosing(options) ? dispatcher.capabilityGuard : dispatcher.outbox;
     const receipt = dispatcher.spans.telling(index, () =>
-      way.tell(
-        orchestrator,
-        index,
-        message,
-        options as TellOptions,
-        undefined,
-        tagOf(dispatcher.view.topology, target),
-      ),
+      way.tell(topology.orchestrator, index, message, options as TellOptions, undefined, tag),
     );
     dispatcher.thread.nudge();
     return receipt;

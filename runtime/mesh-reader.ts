@@ -1,5 +1,4 @@
-import type { StatusReader } from "../actors/inspection/status.ts";
-import { type Selector, selectAgents } from "../actors/operations/orchestrator/selection.ts";
+import { selectAgents } from "../actors/operations/orchestrator/selection.ts";
 import type { ThreadView } from "../actors/thread/memory.ts";
 import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
 import type { AgentFilter } from "../api/mesh/mesh-api.ts";
@@ -17,24 +16,18 @@ import {
 import { findBestAgents } from "../coordination/routing/routing.ts";
 import { addressOf, indexOfAddress } from "../coordination/topology/address.ts";
 import { sectorOf } from "../coordination/topology/topology.ts";
+import type { MainServices } from "./main-services.ts";
 
 /** Read-only registry queries on main. They use shared memory only, so they do not slow the agents. */
 export class MeshReader {
   readonly #view: ThreadView;
   readonly #capabilities: CapabilityTable;
-  readonly #selector: Selector;
-  readonly #status: StatusReader;
+  readonly #main: MainServices;
 
-  constructor(
-    view: ThreadView,
-    capabilities: CapabilityTable,
-    selector: Selector,
-    status: StatusReader,
-  ) {
-    this.#view = view;
+  constructor(main: MainServices, capabilities: CapabilityTable) {
+    this.#view = main.thread.view;
     this.#capabilities = capabilities;
-    this.#selector = selector;
-    this.#status = status;
+    this.#main = main;
   }
 
   stats(nowMs: number): GlobalStats {
@@ -42,7 +35,7 @@ export class MeshReader {
   }
 
   agents(filter: AgentFilter = {}): readonly AgentImpedance[] {
-    return this.#status.agents(
+    return this.#main.statusReader.agents(
       filter,
       this.#capabilities,
       this.#rowsOf(filter.within ?? filter.capability ?? filter.class),
@@ -53,7 +46,8 @@ export class MeshReader {
   /** Unlike an operation's selection, a list of a sector or of all agents includes the active named ones. */
   #rowsOf(selection: string | undefined): Iterable<number> {
     const { topology, registry, names } = this.#view;
-    if (names === undefined || selection?.includes(":")) return this.#selector.named(selection);
+    if (names === undefined || selection?.includes(":"))
+      return this.#main.operations.selector.named(selection);
     const rows = [...selectAgents({ topology, registry }, this.#capabilities, selection)];
     return rows.filter((row) => registry.state[row] !== VACANT_SLOT);
   }

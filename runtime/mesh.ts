@@ -139,7 +139,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#adapterServices = new AdapterServices(modules, settings.moduleOptions, log, systemClock);
     const seam = multiNode?.createSeam();
     const capabilityTable = createCapabilityTable(capabilities);
-    this.#mainServices = new MainServices({
+    const main = new MainServices({
       plan: this.#plan,
       capabilities: capabilityTable,
       clock: systemClock,
@@ -162,13 +162,13 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
         revive: (thread) => this.#pool.revive(thread),
       },
     });
-    trust?.nodes.revoked.lead(this.#mainServices.dispatcher.view.routes);
-    const { workerSupervisor, conflicts, nodes: endpoint } = this.#mainServices;
+    this.#mainServices = main;
+    trust?.nodes.revoked.lead(main.dispatcher.view.routes);
+    const { workerSupervisor, conflicts, nodes: endpoint } = main;
     this.audits = conflicts.audits;
-    const client = named?.connect(this.#mainServices);
+    const client = named?.connect(main);
     const parts = named?.devices;
-    const { devices, aborts } =
-      (client && parts?.connect(this.#mainServices, client, capabilityTable)) ?? {};
+    const { devices, aborts } = (client && parts?.connect(main, client, capabilityTable)) ?? {};
     this.#deviceParts = parts;
     this.named = client;
     this.#localDevices = devices;
@@ -180,7 +180,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       {
         rows: this.topology.agents,
         namedRows: this.topology.named,
-        freeNamedRows: () => countFreeNamedRows(this.#mainServices.dispatcher.view),
+        freeNamedRows: () => countFreeNamedRows(main.dispatcher.view),
       },
       systemClock,
       logOptions,
@@ -201,15 +201,15 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
         log,
         workers: this.#pool,
         failures: {
-          onIncident: (listener) => this.#mainServices.listeners.on("incident", listener),
+          onIncident: (listener) => main.listeners.on("incident", listener),
           onLost: (listener) => this.#pool.onLost(listener),
         },
-        onResult: (result) => this.#mainServices.listeners.emit("reload", result),
-        assertNotFrozen: (what) => this.#mainServices.freezer.assertNotFrozen(what),
+        onResult: (result) => main.listeners.emit("reload", result),
+        assertNotFrozen: (what) => main.freezer.assertNotFrozen(what),
       },
       versions,
     );
-    const local = { ...localServices(this.#mainServices, client, devices), reloads: this.#reloads };
+    const local = { ...localServices(main, client, devices), reloads: this.#reloads };
     if (multiNode && seam && endpoint && options.nodes !== undefined)
       this.nodes = new multiNode.NodeLayer({
         options: options.nodes,
@@ -231,19 +231,10 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#services = this.nodes?.services ?? local;
     const hub = this.nodes?.devices ?? devices;
     this.devices = hub && parts?.open(hub, log);
-    this.connect(this.#mainServices, this.#services);
-    this.#watchdog = this.#newWatchdog(settings.watchdogMs);
-  }
-
-  #newWatchdog(limitMs: number): Watchdog {
-    const { workerSupervisor } = this.#mainServices;
-    return new Watchdog(
-      this.#plan,
-      systemClock,
-      limitMs,
-      (hang) => workerSupervisor.onHang(hang),
-      systemDebugger,
-    );
+    this.connect(main, this.#services);
+    const onHang = workerSupervisor.onHang.bind(workerSupervisor);
+    const { watchdogMs } = settings;
+    this.#watchdog = new Watchdog(this.#plan, systemClock, watchdogMs, onHang, systemDebugger);
   }
 
   #trustService(
@@ -278,37 +269,34 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   }
 
   async #start(onProgress: MeshOptions["onProgress"]): Promise<void> {
+    const main = this.#mainServices;
+    const { incidents, dispatcher } = main;
+    const { log } = dispatcher.ports;
     await this.nodes?.open();
-    const logOpen = this.#mainServices.conflicts.open();
+    const logOpen = main.conflicts.open();
     // `logOpen` is awaited below; the catch avoids an unhandled rejection until then.
-    logOpen.then(() => withdrawConsents(this.#mainServices.conflicts.inbox)).catch(() => {});
-    this.#duty = runDuty(this.#mainServices.dispatcher, () => this.#mainServices.halted);
-    const { incidents, dispatcher } = this.#mainServices;
-    await this.journal?.begin(this.#plan, dispatcher.ports.log, (incident) =>
-      incidents.add(incident),
-    );
+    logOpen.then(() => withdrawConsents(main.conflicts.inbox)).catch(() => {});
+    this.#duty = runDuty(dispatcher, () => main.halted);
+    await this.journal?.begin(this.#plan, log, (incident) => incidents.add(incident));
     this.#pool.start();
     this.#watchdog.start();
-    const total = this.#mainServices.scale.status().agents;
+    const total = main.scale.status().agents;
     await untilBooted(this.#pool, total, onProgress, {
       signal: this.#signal,
-      startFailure: () => this.#mainServices.workerSupervisor.startFailure,
+      startFailure: () => main.workerSupervisor.startFailure,
     });
     await logOpen;
     await this.nodes?.join(this.#signal);
-    await checkRestored(
-      this.#mainServices.dispatcher.thread,
-      this.#snapshotAgents.splice(0),
-      (agent) => this.#mainServices.incidents.of(addressOf(this.topology, agent)),
+    await checkRestored(dispatcher.thread, this.#snapshotAgents.splice(0), (agent) =>
+      incidents.of(addressOf(this.topology, agent)),
     );
     await checkStarted(dispatcher, () => incidents.list(), this.#signal);
-    const { log } = dispatcher.ports;
     this.#stopListening = await this.#deviceParts?.listen(log);
     onProgress?.({ ready: total, total });
     this.#stopTicker = startTicker(
       () => TICK_MS,
       () => {
-        this.#mainServices.tick();
+        main.tick();
         this.nodes?.tick();
       },
       // Rates are computed between two ticks.
@@ -318,8 +306,8 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#signal?.addEventListener("abort", this.#abort, { once: true });
     this.#adapterServices.open(this);
     if (this.#watch !== undefined) this.#reloads.watch(this.#watch);
-    this.#mainServices.setState("running");
-    this.#mainServices.resumePending();
+    main.setState("running");
+    main.resumePending();
     await this.nodes?.matchFrozenState();
     await this.#deviceParts?.connectBrokers();
   }

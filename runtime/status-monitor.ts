@@ -1,44 +1,20 @@
 import { countFreeNamedRows, countIsolated } from "../actors/inspection/agent-counts.ts";
-import type { DeadLetterStore } from "../actors/inspection/dead-letters.ts";
-import type { Incidents } from "../actors/inspection/incidents.ts";
-import type { StatusReader } from "../actors/inspection/status.ts";
 import type { KpiRecorder } from "../actors/operations/orchestrator/kpi-recorder.ts";
-import type { ThreadContext } from "../actors/thread/context.ts";
 import type { Clock } from "../api/actor/ports.ts";
 import type { MeshStatus } from "../api/mesh/mesh-api.ts";
-import type { GlobalStats } from "../coordination/registry/summary.ts";
-import type { NodeEndpoint } from "../network/nodes/node-layer.ts";
-import type { Freezer } from "../storage/freeze/freezer.ts";
-import type { ConflictFacade } from "../supervisors/conflicts/conflict-facade.ts";
-import type { AdminActions } from "../supervisors/healing/admin-actions.ts";
-import type { Safeguards } from "../supervisors/safeguards/safeguards.ts";
 import { StallMonitor } from "../supervisors/stall-monitor.ts";
-
-/** The services of main that {@link StatusMonitor} uses. */
-export interface MonitoredServices {
-  readonly state: MeshStatus["state"];
-  readonly thread: ThreadContext;
-  readonly statusReader: Pick<StatusReader, "read" | "sampleScores">;
-  readonly incidents: Pick<Incidents, "add">;
-  readonly adminActions: Pick<AdminActions, "requestReport">;
-  readonly deadLetterStore: Pick<DeadLetterStore, "summary">;
-  readonly conflicts: Pick<ConflictFacade, "storeStatus">;
-  readonly freezer: Pick<Freezer, "frozen">;
-  readonly guards: Pick<Safeguards, "modes" | "threats" | "tick">;
-  readonly nodes: Pick<NodeEndpoint, "inTransit" | "confirmsAnswers" | "isCopied"> | undefined;
-  stats(): GlobalStats;
-}
+import type { MainServices } from "./main-services.ts";
 
 /** Reports this node's status, and samples it for the KPIs, the stall monitor and the safeguards. */
 export class StatusMonitor {
-  readonly #main: MonitoredServices;
+  readonly #main: MainServices;
   readonly #scores: KpiRecorder;
   readonly #clock: Clock;
   readonly #stalls: StallMonitor;
 
-  constructor(main: MonitoredServices, scores: KpiRecorder) {
+  constructor(main: MainServices) {
     this.#main = main;
-    this.#scores = scores;
+    this.#scores = main.operations.scores;
     this.#clock = main.thread.ports.clock;
     this.#stalls = new StallMonitor({
       view: main.thread.view,

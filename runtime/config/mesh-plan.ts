@@ -32,8 +32,16 @@ export function planMesh(
   const children = options.from?.belongings.flatMap((each) =>
     each.kind === "child" ? [{ child: each.child, parent: each.parent }] : [],
   );
-  const { spawnCapacity, classOf } = settings.topology;
-  const overflowsToDisk = journal?.overflowFiles !== undefined;
+  const { topology, predictor } = settings;
+  const { spawnCapacity, classOf } = topology;
+  const overflow = { limitBytes: settings.overflowBytes, files: journal?.overflowFiles };
+  const custodyBytes = custodyBytesFor(
+    settings,
+    options.custodyBytes !== undefined,
+    options.from,
+    children,
+    overflow.files !== undefined,
+  );
   const plan: MeshPlan = {
     // Classes are assigned once, here, so that a replacement worker does not spend time on it.
     topology: { ...topologyFrom(options), spawnCapacity, classOf },
@@ -54,26 +62,12 @@ export function planMesh(
     seed: settings.seed,
     values: settings.values,
     hasNodes: options.nodes !== undefined,
-    predictor: settings.predictor,
+    predictor,
     ...(journal !== undefined && { journal }),
     ...(trust !== undefined && { trust }),
-    memory: createMemory(
-      settings.topology,
-      threads,
-      lanes,
-      custodyBytesFor(
-        settings,
-        options.custodyBytes !== undefined,
-        options.from,
-        children,
-        overflowsToDisk,
-      ),
-      settings.predictor,
-      children,
-      { limitBytes: settings.overflowBytes, files: journal?.overflowFiles },
-    ),
+    memory: createMemory(topology, threads, lanes, custodyBytes, predictor, children, overflow),
   };
-  const registry = createRegistry(plan.memory.registry, settings.topology.rows);
+  const registry = createRegistry(plan.memory.registry, topology.rows);
   markPrograms(registry, settings, options.agent, topologyFrom(options));
   return plan;
 }

@@ -1,6 +1,6 @@
 import { availableParallelism } from "node:os";
 import { resolve as resolvePath } from "node:path";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { RestartType, Supervision } from "../../api/mesh/supervision.ts";
@@ -64,6 +64,7 @@ export interface Settings extends AgentModules {
   readonly seed: number;
 }
 
+const MIB = 1024 * 1024;
 const RESTART_TYPES: readonly RestartType[] = ["permanent", "transient", "temporary"];
 type LogLevel = NonNullable<MeshOptions["log"]>;
 const LOG_LEVELS: readonly LogLevel[] = ["debug", "info", "warn", "error", "silent"];
@@ -77,10 +78,12 @@ export function readOptions(options: MeshOptions): Settings {
   const shape = named("topology", options.topology, () =>
     createTopology(topologyFrom(withNamedRows(options))),
   );
-  const wanted = options.workers ?? Math.min(availableParallelism(), shape.sectors);
+  const whole = (field: keyof MeshOptions, usual: number, min: number, max: number): number =>
+    checkWholeNumber(field, options[field] ?? usual, min, max);
+  const wanted = whole("workers", Math.min(availableParallelism(), shape.sectors), 1, 254);
   // The user chooses the sectors only of a fixed topology.
   const most = shape.startingClusters === 0 ? shape.sectors : Number.POSITIVE_INFINITY;
-  const workers = Math.min(number("workers", wanted, 1, 254), most);
+  const workers = Math.min(wanted, most);
   const topology = withSpawnCapacity(shape, spawnCapacityOf(options, workers));
   if (workers > topology.sectors) {
     throw new InvalidOptionError(
@@ -91,35 +94,23 @@ export function readOptions(options: MeshOptions): Settings {
   }
   if (options.nodes !== undefined) checkNodes(options);
   const modules = readModules(options, topology, workers + 1);
-  const maxPayloadBytes = number(
-    "maxPayloadBytes",
-    options.maxPayloadBytes ?? defaultPayloadBytes(modules, options.nodes !== undefined),
-    1024,
-    MAX_PAYLOAD_BYTES,
-  );
+  const usualPayloadBytes = defaultPayloadBytes(modules, options.nodes !== undefined);
+  const maxPayloadBytes = whole("maxPayloadBytes", usualPayloadBytes, 1024, MAX_PAYLOAD_BYTES);
+  const maxOverflowBytes =
+    options.dataDir === undefined ? MAX_MEMORY_OVERFLOW_BYTES : MAX_DISK_OVERFLOW_BYTES;
   return {
     topology,
     workers,
     bounds: readBounds(options.mailbox),
     maxPayloadBytes,
-    maxDeliveries: number("maxDeliveries", options.maxDeliveries ?? 3, 1, 100),
-    heartbeatMs: number("heartbeatMs", options.heartbeatMs ?? 5000, 50, 3_600_000),
-    watchdogMs: number("watchdogMs", options.watchdogMs ?? 2000, 50, 3_600_000),
-    custodyBytes: number(
-      "custodyBytes",
-      options.custodyBytes ?? 64 * 1024 * 1024,
-      1024 * 1024,
-      MAX_CUSTODY_BYTES,
-    ),
+    maxDeliveries: whole("maxDeliveries", 3, 1, 100),
+    heartbeatMs: whole("heartbeatMs", 5000, 50, 3_600_000),
+    watchdogMs: whole("watchdogMs", 2000, 50, 3_600_000),
+    custodyBytes: whole("custodyBytes", 64 * MIB, MIB, MAX_CUSTODY_BYTES),
     overflowBytes:
       options.overflowBytes === undefined
         ? undefined
-        : number(
-            "overflowBytes",
-            options.overflowBytes,
-            1024 * 1024,
-            options.dataDir === undefined ? MAX_MEMORY_OVERFLOW_BYTES : MAX_DISK_OVERFLOW_BYTES,
-          ),
+        : checkWholeNumber("overflowBytes", options.overflowBytes, MIB, maxOverflowBytes),
     supervision: named("supervision", options.supervision, () =>
       completeSupervision(options.supervision),
     ),
@@ -128,9 +119,9 @@ export function readOptions(options: MeshOptions): Settings {
     dataDir: readFolder("dataDir", options.dataDir),
     store: readStore(options.store, process.env),
     breakers: readBreakers(options.breakers),
-    dataWaitMs: number("dataWaitMs", options.dataWaitMs ?? defaultDataWaitMs(), 0, 86_400_000),
+    dataWaitMs: whole("dataWaitMs", defaultDataWaitMs(), 0, 86_400_000),
     fresh: oneOf("fresh", options.fresh ?? false, [true, false]),
-    checkpointMs: number("checkpointMs", options.checkpointMs ?? 1000, 10, 3_600_000),
+    checkpointMs: whole("checkpointMs", 1000, 10, 3_600_000),
     watch: readWatch(options.watch),
     trust: oneOf("trust", options.trust ?? "nodes", TRUST_LEVELS),
     values: oneOf(
@@ -140,7 +131,7 @@ export function readOptions(options: MeshOptions): Settings {
     ),
     log: oneOf("log", options.log ?? "info", LOG_LEVELS),
     logBodies: oneOf("logBodies", options.logBodies ?? false, [true, false]),
-    seed: number("seed", options.seed ?? systemSeed(), 0, Number.MAX_SAFE_INTEGER),
+    seed: whole("seed", systemSeed(), 0, Number.MAX_SAFE_INTEGER),
     ...modules,
   };
 }
@@ -179,7 +170,7 @@ function readBreakers(breakers: MeshOptions["breakers"] = {}): Partial<BreakerSe
         `one of ${Object.keys(BREAKER_SETTINGS).join(", ")}`,
       );
     if (name !== "share")
-      number(`breakers.${name}`, value, 1, name.endsWith("Ms") ? 86_400_000 : 10_000);
+      checkWholeNumber(`breakers.${name}`, value, 1, name.endsWith("Ms") ? 86_400_000 : 10_000);
     else if (!(value > 0 && value <= 1))
       throw new InvalidOptionError("breakers.share", value, "a share above 0, up to 1");
   }
@@ -236,25 +227,11 @@ function readBounds(mailbox: MeshOptions["mailbox"]): MailboxBounds {
   }
   for (const policy of overflow as readonly OverflowPolicy[])
     oneOf("mailbox.overflow", policy, POLICIES);
+  const limit = (field: "maxMessages" | "maxBytes", min: number, max: number): number =>
+    checkWholeNumber(`mailbox.${field}`, mailbox?.[field] ?? DEFAULT_BOUNDS[field], min, max);
   return {
-    maxMessages: number(
-      "mailbox.maxMessages",
-      mailbox?.maxMessages ?? DEFAULT_BOUNDS.maxMessages,
-      1,
-      1_000_000,
-    ),
-    maxBytes: number(
-      "mailbox.maxBytes",
-      mailbox?.maxBytes ?? DEFAULT_BOUNDS.maxBytes,
-      1024,
-      2 ** 30,
-    ),
+    maxMessages: limit("maxMessages", 1, 1_000_000),
+    maxBytes: limit("maxBytes", 1024, 2 ** 30),
     overflow: overflow as MailboxBounds["overflow"],
   };
-}
-
-function number(field: string, value: unknown, least: number, most: number): number {
-  if (typeof value === "number" && Number.isInteger(value) && value >= least && value <= most)
-    return value;
-  throw new InvalidOptionError(field, value, `a whole number from ${least} to ${most}`);
 }

@@ -4,6 +4,7 @@ import { isKindName, MAX_KIND_BYTES } from "../../actors/thread/names.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { RemoteKind, RemoteKindOptions } from "../../api/named/devices.ts";
+import { isRecord } from "../../coordination/primitives/values.ts";
 import {
   IMPEDANCE_CLASSES,
   impedanceClassIndex,
@@ -74,7 +75,7 @@ function readKind(name: string, options: RemoteKindOptions, hasNodes: boolean): 
     );
   const at = `remoteKinds.${name}`;
   // Types instead of values, which could be tokens.
-  if (!isRecord(options))
+  if (!isRecord(options as unknown))
     throw new InvalidOptionError(at, typeof options, `an object with ${FIELDS.join(", ")}`);
   const unknown = Object.keys(options).find((field) => !FIELDS.some((known) => known === field));
   if (unknown !== undefined)
@@ -101,8 +102,4 @@ function readKind(name: string, options: RemoteKindOptions, hasNodes: boolean): 
       throw new InvalidOptionError(`${at}.${field}`, names, "a list of names");
   }
   return { ...options, name, idleMs };
-}
-
-function isRecord(value: unknown): boolean {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }

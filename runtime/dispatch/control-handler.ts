@@ -11,8 +11,12 @@ import { BY_OPERATOR } from "../../api/services/incident-api.ts";
 import { OFFLINE, staysDown } from "../../coordination/registry/agent-state.ts";
 import { rowOfRef } from "../../coordination/registry/child-ref.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { clusterOf, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
+import {
+  clusterOf,
+  kindOf,
+  sectorOf,
+  type Topology,
+} from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
@@ -51,10 +55,7 @@ export class ControlHandler {
     const id = Frame.operation(ring.doubles, word);
     try {
       const request = payloadReader.decodeAt(ring.words, ring.bytes, word) as Request;
-      if (
-        asker !== view.topology.orchestrator &&
-        !isOwnBusiness(request, asker, this.#dispatcher.view.topology)
-      )
+      if (asker !== view.topology.orchestrator && !isOwnBusiness(request, asker, view.topology))
         throw new Error(`the agent at ${asker} may not request ${request.verb}`);
       const answer = this.#execute(target, request, asker);
       if (id === 0) return;
@@ -76,6 +77,7 @@ export class ControlHandler {
 
   #execute(target: number, request: Request, asker: number): unknown {
     const { deathWatch, lifecycle, checkpoints, supervisionTree, turnRunner } = this.#dispatcher;
+    const { hooks, view, sectorCoordinator } = this.#dispatcher;
     switch (request.verb) {
       case "watch":
         deathWatch.watch(request.watcher, request.watched);
@@ -87,25 +89,25 @@ export class ControlHandler {
         this.#dispatcher.aborts.receive(asker, target, request);
         return undefined;
       case "list-named":
-        return this.#dispatcher.hooks.named?.list(request);
+        return hooks.named?.list(request);
       case "load-devices":
-        return this.#dispatcher.sectorCoordinator.devices?.load(request) ?? {};
+        return sectorCoordinator.devices?.load(request) ?? {};
       case "list-unreached":
-        return this.#dispatcher.sectorCoordinator.devices?.listUnreached(request);
+        return sectorCoordinator.devices?.listUnreached(request);
       case "sync-index":
-        return this.#dispatcher.hooks.named?.syncIndex(request);
+        return hooks.named?.syncIndex(request);
       case "check-access":
-        return this.#dispatcher.hooks.named?.checkAccess(request);
+        return hooks.named?.checkAccess(request);
       case "watch-reads":
-        return this.#dispatcher.hooks.named?.watchReads(request);
+        return hooks.named?.watchReads(request);
       case "result-part":
-        return this.#dispatcher.hooks.named?.resultPart(request);
+        return hooks.named?.resultPart(request);
       case "inspect-named":
-        return this.#dispatcher.hooks.named?.details(request.name);
+        return hooks.named?.details(request.name);
       case "count-calls":
-        return this.#dispatcher.hooks.named?.countCalls();
+        return hooks.named?.countCalls();
       case "flush-named":
-        return this.#dispatcher.hooks.named?.flush(request.isFinal);
+        return hooks.named?.flush(request.isFinal);
       case "renew":
         deathWatch.renew(request.thread);
         return undefined;
@@ -132,13 +134,9 @@ export class ControlHandler {
       case "move-in":
         return this.#adoptAgents(request);
       case "move-out":
-        this.#dispatcher.sectorCoordinator.leave(
-          sectorOf(this.#dispatcher.view.topology, request.from),
-        );
+        sectorCoordinator.leave(sectorOf(view.topology, request.from));
         for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent, OFFLINE);
-        this.#dispatcher.hooks.named?.release(
-          sectorOf(this.#dispatcher.view.topology, request.from),
-        );
+        hooks.named?.release(sectorOf(view.topology, request.from));
         return {};
       case "states":
         for (let agent = request.from; request.isLast && agent < request.to; agent++)
@@ -146,12 +144,10 @@ export class ControlHandler {
         return {
           states: checkpoints.statesOf(request.from, request.to),
           ...(request.isLast &&
-            this.#dispatcher.hooks.named && {
-              names: this.#dispatcher.hooks.named.namesIn(request.from, request.to),
-            }),
+            hooks.named && { names: hooks.named.namesIn(request.from, request.to) }),
         };
       case "adopt":
-        this.#dispatcher.hooks.named?.expect(request.from, request.to, request.names ?? []);
+        hooks.named?.expect(request.from, request.to, request.names ?? []);
         return checkpoints.adoptStates(request.from, request.to, request.states);
       case "withdraw":
         return this.#withdraw(target, new Set(request.asks));
@@ -164,12 +160,10 @@ export class ControlHandler {
         return this.#callReadOnlyHook(target, request.look);
       case "clock":
         return { reading: this.#dispatcher.thread.remotes.clocks.reading(target) ?? null };
-      case "disable": {
-        const { registry } = this.#dispatcher.view;
-        registry.capabilitiesLow[target] &= ~request.low;
-        registry.capabilitiesHigh[target] &= ~request.high;
+      case "disable":
+        view.registry.capabilitiesLow[target] &= ~request.low;
+        view.registry.capabilitiesHigh[target] &= ~request.high;
         return { disabled: true };
-      }
       case "kill":
         return this.#kill(target);
       case "quarantine":

@@ -190,10 +190,10 @@ function redeliver(
     .filter((slot) => !poison.has(slot) && words[slot + SLOT_DEATHS] >= plan.maxDeliveries - 1)
     .map((slot) => Frame.target(words, slot + SLOT_FRAME));
   if (isLastAttempt.length > 1) new SuspectReplay(dispatcher, isLastAttempt).start();
-  const overflowed = new OverflowedRedelivery(dispatcher);
+  const receivers = new Set<number>();
   for (const slot of messages) {
     if (isOverflowed(slot)) {
-      overflowed.redeliver(slot);
+      redeliverOverflowed(dispatcher, slot, receivers);
       continue;
     }
     const at = slot + SLOT_FRAME;
@@ -228,43 +228,35 @@ function redeliver(
   dispatcher.thread.touch();
 }
 
-/** Redelivers overflowed messages. Only the first for each agent is read: where that one goes, the others follow. */
-class OverflowedRedelivery {
-  readonly #dispatcher: Dispatcher;
-  /** The agents whose first message has reached their mailbox. */
-  readonly #receivers = new Set<number>();
-
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
+/**
+ * Only the first overflowed message for each agent is read: where that one goes, the others follow. `receivers` has the
+ * agents whose first message has reached their mailbox.
+ */
+function redeliverOverflowed(dispatcher: Dispatcher, ref: number, receivers: Set<number>): void {
+  const { view, inbox, lifecycle, hooks, thread } = dispatcher;
+  const { overflow, topology, registry } = view;
+  const target = overflow.targetOf(ref);
+  if ((frameFlags(overflow.typeOf(ref)) & FrameFlag.VOLATILE) !== 0) {
+    inbox.closed.deadLetter(ref, DeadLetterCode.VOLATILE);
+    return;
   }
-
-  redeliver(ref: number): void {
-    const { view, inbox, lifecycle, hooks, thread } = this.#dispatcher;
-    const { overflow, topology, registry } = view;
-    const target = overflow.targetOf(ref);
-    if ((frameFlags(overflow.typeOf(ref)) & FrameFlag.VOLATILE) !== 0) {
-      inbox.closed.deadLetter(ref, DeadLetterCode.VOLATILE);
-      return;
-    }
-    overflow.addFlags(ref, FrameFlag.REDELIVERED);
-    thread.counters.counts[Count.REDELIVERED]++;
-    if (lifecycle.holdForRestore(ref)) return;
-    if (this.#receivers.has(target)) {
-      inbox.deliverOverflowed(target, ref);
-      return;
-    }
-    // A long backlog takes a while, which is no hang.
-    view.control[CONTROL_CYCLES]++;
-    const slot = inbox.overflow.load(ref);
-    if (slot === FULL) {
-      inbox.closed.forward(ref);
-      return;
-    }
-    const depth = registry.queueDepth[target];
-    // A named agent may have another row now.
-    hooks.named?.readdress(slot);
-    inbox.deliver(slot);
-    if (target < topology.agents && registry.queueDepth[target] > depth)
-      this.#receivers.add(target);
+  overflow.addFlags(ref, FrameFlag.REDELIVERED);
+  thread.counters.counts[Count.REDELIVERED]++;
+  if (lifecycle.holdForRestore(ref)) return;
+  if (receivers.has(target)) {
+    inbox.deliverOverflowed(target, ref);
+    return;
   }
+  // A long backlog takes a while, which is no hang.
+  view.control[CONTROL_CYCLES]++;
+  const slot = inbox.overflow.load(ref);
+  if (slot === FULL) {
+    inbox.closed.forward(ref);
+    return;
+  }
+  const depth = registry.queueDepth[target];
+  // A named agent may have another row now.
+  hooks.named?.readdress(slot);
+  inbox.deliver(slot);
+  if (target < topology.agents && registry.queueDepth[target] > depth) receivers.add(target);
 }

@@ -112,202 +112,68 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
   /** The last cycle left frames, timers or turns for the next. */
   #isBehind = false;
 
-  /** Builds the thread's parts from the bottom up, and then connects the hooks through which they call upwards. */
+  /**
+   * Builds the thread's parts from the bottom up, and then connects the hooks through which they call upwards. A part
+   * picks what it needs from `this`, so it must come after those.
+   */
   constructor(plan: MeshPlan, view: ThreadView, ports: ThreadPorts) {
     const thread = new ThreadContext(plan, view, ports);
     const hooks = new Hooks();
-    const cells = new CellTable();
-    const capabilities = createCapabilityTable(plan.capabilities);
-    const payloads = new SharedPayloads(thread);
-    const payloadReader = new PayloadReader(thread, payloads);
-    const spans = new Spans(thread, payloads);
-    const deduplicator = new SendDeduplicator(thread, hooks);
-    const checkpoints = new Checkpoints(thread, hooks);
+    this.thread = thread;
+    this.hooks = hooks;
+    this.cells = new CellTable();
+    this.capabilities = createCapabilityTable(plan.capabilities);
+    this.payloads = new SharedPayloads(thread);
+    this.payloadReader = new PayloadReader(thread, this.payloads);
+    this.spans = new Spans(thread, this.payloads);
+    this.deduplicator = new SendDeduplicator(thread, hooks);
+    this.checkpoints = new Checkpoints(thread, hooks);
+    const { cells, deduplicator, checkpoints } = this;
     const overflow = new MailboxOverflow(thread, checkpoints, deduplicator);
-    const outbox = new Outbox({ thread, hooks, cells, spans, deduplicator, overflow });
-    const replyRouter = new ReplyRouter({ thread, hooks, payloadReader, spans, outbox });
-    const asks = replyRouter.asks;
-    const deadLetterRouter = new DeadLetterRouter({
-      thread,
-      hooks,
-      payloadReader,
-      outbox,
-      replyRouter,
-    });
-    const aborts = new Aborts({ thread, hooks, cells, outbox, deadLetterRouter });
-    const inbox = new Inbox({
-      thread,
-      hooks,
-      cells,
-      deduplicator,
-      overflow,
-      deadLetterRouter,
-      aborts,
-    });
-    const ackBatcher = new AckBatcher(thread, outbox);
-    const capabilityGuard = new CapabilityGuard({
-      thread,
-      hooks,
-      cells,
-      capabilities,
-      payloadReader,
-      outbox,
-    });
-    const askSender = new AskSender({ thread, outbox, asks, aborts, capabilityGuard });
-    const stashes = new Stashes(thread);
-    const stopHooks = new StopHooks(thread);
-    const deathWatch = new DeathWatch(thread, outbox);
-    const contextIntegrity = new ContextIntegrity(thread, hooks);
-    const behaviorSwap = new BehaviorSwap({
-      thread,
-      hooks,
-      cells,
-      capabilities,
-      checkpoints,
-      stopHooks,
-    });
-    const resourceSnapshots = new ResourceSnapshots(thread, cells, deduplicator, deathWatch);
-    const lifecycle = new ActorLifecycle({
-      thread,
-      hooks,
-      cells,
-      capabilities,
-      checkpoints,
-      outbox,
-      inbox,
-      stashes,
-      stopHooks,
-      deathWatch,
-      contextIntegrity,
-      behaviorSwap,
-      resourceSnapshots,
-    });
-    const turnRunner = new TurnRunner({
-      thread,
-      hooks,
-      cells,
-      payloadReader,
-      spans,
-      deduplicator,
-      checkpoints,
-      outbox,
-      replyRouter,
-      deadLetterRouter,
-      capabilityGuard,
-      deathWatch,
-      behaviorSwap,
-      lifecycle,
-    });
-    const arrivalPlanner = new ArrivalPlanner({
-      thread,
-      cells,
-      payloads,
-      payloadReader,
-      turnRunner,
-    });
-    const supervisionTree = new SupervisionTree({
-      thread,
-      hooks,
-      cells,
-      checkpoints,
-      outbox,
-      lifecycle,
-    });
-    const roles = new Roles(thread, lifecycle, supervisionTree);
-    const heartbeats = new Heartbeats({
-      thread,
-      hooks,
-      cells,
-      contextIntegrity,
-      arrivalPlanner,
-      supervisionTree,
-    });
-    const sectorCoordinator = new SectorCoordinator({
-      thread,
-      hooks,
-      cells,
-      payloads,
-      deduplicator,
-      outbox,
-      turnRunner,
-      arrivalPlanner,
-      probes: heartbeats,
-    });
-    const conflictReporter = new ConflictReporter({
-      thread,
-      payloads,
-      payloadReader,
-      outbox,
-      sectorCoordinator,
-    });
-    const backupCoordinator = new BackupCoordinator(thread, hooks, cells, outbox);
-    const freezeBarrier = new FreezeBarrier(thread, hooks, outbox, resourceSnapshots);
-    const journal =
+    this.outbox = new Outbox({ ...this, overflow });
+    this.replyRouter = new ReplyRouter(this);
+    this.asks = this.replyRouter.asks;
+    this.deadLetterRouter = new DeadLetterRouter(this);
+    this.aborts = new Aborts(this);
+    this.inbox = new Inbox({ ...this, overflow });
+    this.ackBatcher = new AckBatcher(thread, this.outbox);
+    this.capabilityGuard = new CapabilityGuard(this);
+    this.askSender = new AskSender(this);
+    this.stashes = new Stashes(thread);
+    this.stopHooks = new StopHooks(thread);
+    this.deathWatch = new DeathWatch(thread, this.outbox);
+    this.contextIntegrity = new ContextIntegrity(thread, hooks);
+    this.behaviorSwap = new BehaviorSwap(this);
+    this.resourceSnapshots = new ResourceSnapshots(thread, cells, deduplicator, this.deathWatch);
+    this.lifecycle = new ActorLifecycle(this);
+    this.turnRunner = new TurnRunner(this);
+    this.arrivalPlanner = new ArrivalPlanner(this);
+    this.supervisionTree = new SupervisionTree(this);
+    this.roles = new Roles(thread, this.lifecycle, this.supervisionTree);
+    this.heartbeats = new Heartbeats(this);
+    this.sectorCoordinator = new SectorCoordinator({ ...this, probes: this.heartbeats });
+    this.conflictReporter = new ConflictReporter(this);
+    this.backupCoordinator = new BackupCoordinator(thread, hooks, cells, this.outbox);
+    this.freezeBarrier = new FreezeBarrier(thread, hooks, this.outbox, this.resourceSnapshots);
+    this.journal =
       plan.journal && new ThreadJournal(thread, hooks, deduplicator, checkpoints, plan.journal);
 
     hooks.bind({
       cycle: this,
-      asks,
-      deadLetters: deadLetterRouter,
-      inbox,
-      cellHost: new ActorHost({
-        thread,
-        hooks,
-        cells,
-        outbox,
-        replyRouter,
-        capabilityGuard,
-        askSender,
-        stashes,
-        deathWatch,
-        lifecycle,
-      }),
-      lifecycle,
-      turns: turnRunner,
-      timings: arrivalPlanner,
-      operations: sectorCoordinator,
-      conflicts: conflictReporter,
-      supervisor: supervisionTree,
-      roles,
-      freezeGate: freezeBarrier,
-      journal,
+      asks: this.asks,
+      deadLetters: this.deadLetterRouter,
+      inbox: this.inbox,
+      cellHost: new ActorHost(this),
+      lifecycle: this.lifecycle,
+      turns: this.turnRunner,
+      timings: this.arrivalPlanner,
+      operations: this.sectorCoordinator,
+      conflicts: this.conflictReporter,
+      supervisor: this.supervisionTree,
+      roles: this.roles,
+      freezeGate: this.freezeBarrier,
+      journal: this.journal,
     });
-
-    this.thread = thread;
-    this.hooks = hooks;
-    this.cells = cells;
-    this.capabilities = capabilities;
-    this.payloads = payloads;
-    this.payloadReader = payloadReader;
-    this.spans = spans;
-    this.deduplicator = deduplicator;
-    this.checkpoints = checkpoints;
-    this.outbox = outbox;
-    this.replyRouter = replyRouter;
-    this.asks = asks;
-    this.deadLetterRouter = deadLetterRouter;
-    this.aborts = aborts;
-    this.inbox = inbox;
-    this.ackBatcher = ackBatcher;
-    this.capabilityGuard = capabilityGuard;
-    this.askSender = askSender;
-    this.stashes = stashes;
-    this.stopHooks = stopHooks;
-    this.deathWatch = deathWatch;
-    this.contextIntegrity = contextIntegrity;
-    this.behaviorSwap = behaviorSwap;
-    this.resourceSnapshots = resourceSnapshots;
-    this.lifecycle = lifecycle;
-    this.turnRunner = turnRunner;
-    this.arrivalPlanner = arrivalPlanner;
-    this.sectorCoordinator = sectorCoordinator;
-    this.conflictReporter = conflictReporter;
-    this.supervisionTree = supervisionTree;
-    this.roles = roles;
-    this.heartbeats = heartbeats;
-    this.backupCoordinator = backupCoordinator;
-    this.freezeBarrier = freezeBarrier;
-    this.journal = journal;
     this.#controlHandler = new ControlHandler(this);
   }
 

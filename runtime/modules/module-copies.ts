@@ -3,6 +3,7 @@ import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { mirrorFile } from "../../platform/files/mirrored-file.ts";
 
 /** Maximum number of modules whose original source is kept for rollback. The others fall back to their file. */
@@ -44,11 +45,7 @@ export class ModuleCopies {
   /** Whether the file is known to have changed or disappeared since the mesh was created. */
   hasChanged(url: string): boolean {
     const text = this.#first.get(url);
-    try {
-      return text !== undefined && text !== readFileSync(fileURLToPath(url), "utf8");
-    } catch {
-      return true;
-    }
+    return text !== undefined && text !== attempt(() => readFileSync(fileURLToPath(url), "utf8"));
   }
 
   /** Deletes a copy that is no longer needed. A module's own file is never deleted. */

@@ -8,6 +8,7 @@ import { realpathSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { MeshError } from "../../api/actor/errors.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import type { Topology, TopologyOptions } from "../../coordination/topology/topology.ts";
 import { MAIN_BEHAVIOR, type NamedModuleOptions, namedBytes } from "../../named/module-options.ts";
 import { withDeadline } from "../../platform/promises.ts";
@@ -77,12 +78,8 @@ function placeholderModule({ settings, hooks, sharedBytes }: ModuleOutline): Mai
 }
 
 function isProgramFile(url: string): boolean {
-  try {
-    return realpathSync(fileURLToPath(url)) === realpathSync(process.argv[1]);
-  } catch {
-    // The module or the program is not a file.
-    return false;
-  }
+  // The module or the program may not be a file.
+  return attempt(() => realpathSync(fileURLToPath(url)) === realpathSync(process.argv[1]), false);
 }
 
 function unlessAwaiting(

@@ -5,7 +5,7 @@ import type { Incident } from "../../api/services/incident-api.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { sectorsOfShard } from "../../coordination/topology/placement.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
-import { withinMs } from "../../platform/promises.ts";
+import { Deferred, withinMs } from "../../platform/promises.ts";
 
 /** Subscriptions to a mesh's failures; each returns an unsubscribe function. */
 export interface Failures {
@@ -21,7 +21,7 @@ export class VersionWatch {
   readonly #topology: Topology;
   /** Threads that run the new version. */
   readonly #changed = new Set<number>();
-  readonly #failed: Promise<string>;
+  readonly #failed = new Deferred<string>();
   readonly #ends: readonly (() => void)[];
 
   /** `onFailure` is called synchronously, before a lost worker has a successor. */
@@ -36,13 +36,10 @@ export class VersionWatch {
     this.#place = place;
     this.#plan = plan;
     this.#topology = topology;
-    let fail = (_why: string): void => {};
-    this.#failed = new Promise((resolve) => {
-      fail = (why) => {
-        onFailure();
-        resolve(why);
-      };
-    });
+    const fail = (why: string): void => {
+      onFailure();
+      this.#failed.resolve(why);
+    };
     this.#ends = [
       onIncident((incident) => {
         if (this.#isCausedByVersion(incident) || isStrayIn(url, incident))
@@ -64,7 +61,7 @@ export class VersionWatch {
 
   /** The first failure within `windowMs` from now; undefined when there is none. */
   first(windowMs: number): Promise<string | undefined> {
-    return withinMs(this.#failed, windowMs);
+    return withinMs(this.#failed.promise, windowMs);
   }
 
   close(): void {
