@@ -5,6 +5,7 @@ import { isGenerator, isKind, type Kind } from "../api/named/kind.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { SchemaResult, StandardSchema } from "../api/named/standard-schema.ts";
+import { attempt } from "../coordination/primitives/values.ts";
 import { impedanceClassName } from "../coordination/topology/impedance-class.ts";
 import { ActionCounters } from "./action-counters.ts";
 import { streamNeedsReader } from "./calls/stream-reader.ts";
@@ -131,7 +132,7 @@ function entryOf(
     const { input, act } = parts;
     const first = (parts.run ?? parts.prepare ?? parts.read) as ActionFunction;
     const bound = first.bind(isPlain ? given : value);
-    const run = input === undefined ? bound : withValidation(label, { input, run: bound });
+    const run = input === undefined ? bound : withValidation(label, input, bound);
     const stream = isGenerator(first);
     outline.actions[action] = {
       stream,
@@ -204,37 +205,28 @@ function phasesOf(label: string, prepare: ActionFunction, act: ActionFunction): 
 function sampleState({ state }: Kind, codec: StateCodec): Uint8Array | undefined {
   // A function that takes the key is not called with an invented one.
   if (state.length > 0) return undefined;
-  try {
-    return codec.copyOf((state as () => unknown)(), "state");
-  } catch {
-    // The first call of an agent reports it.
-    return undefined;
-  }
+  // The first call of an agent reports an error.
+  return attempt(() => codec.copyOf((state as () => unknown)(), "state"));
 }
 
 function sampleFields(kind: Kind, state: unknown): string[] {
-  try {
-    return Object.keys(kind.index?.(state ?? {}) as object);
-  } catch {
-    return [];
-  }
+  return attempt(() => Object.keys(kind.index?.(state ?? {}) as object)) ?? [];
 }
 
-interface Validated {
-  readonly input: StandardSchema;
-  readonly run: ActionFunction;
-}
-
-function withValidation(label: string, action: Validated): ActionFunction {
+function withValidation(
+  label: string,
+  schema: StandardSchema,
+  action: ActionFunction,
+): ActionFunction {
   const run = (ctx: KindContext, result: SchemaResult<unknown>): unknown => {
-    if (result.issues === undefined) return action.run(ctx, result.value);
+    if (result.issues === undefined) return action(ctx, result.value);
     const text = `${label}: ${issuesText("input", result.issues)}`;
     throw new RefusalError("MESH_INVALID_INPUT", text, undefined, {
       issues: plainIssues(result.issues),
     });
   };
   return (ctx, input) => {
-    const result = action.input["~standard"].validate(input);
+    const result = schema["~standard"].validate(input);
     return result instanceof Promise ? result.then((each) => run(ctx, each)) : run(ctx, result);
   };
 }

@@ -29,7 +29,14 @@ import { ResultFetcher } from "./calls/large-results.ts";
 import { OneWayCalls } from "./calls/one-way-calls.ts";
 import { Verb } from "./calls/protocol.ts";
 import { callIds, streamNeedsReader } from "./calls/stream-reader.ts";
-import { type Caller, type GetOptions, Stubs, unknownAction, unknownKind } from "./calls/stubs.ts";
+import {
+  type Caller,
+  type GetOptions,
+  outlineIn,
+  Stubs,
+  unknownAction,
+  unknownKind,
+} from "./calls/stubs.ts";
 import { type MainEvents, openEvents } from "./events/main-events.ts";
 import { type GroupCall, groupHandle } from "./groups/group-calls.ts";
 import { GroupServer } from "./groups/group-rpc.ts";
@@ -37,7 +44,7 @@ import { GroupRunner } from "./groups/group-runner.ts";
 import { type EnrolmentSource, KindSelections } from "./groups/kind-selections.ts";
 import { everyHandle } from "./groups/ticker.ts";
 import { ActivityReader } from "./kind-activity.ts";
-import type { NamedMain } from "./main.ts";
+import type { MainParts, NamedMain } from "./main.ts";
 import { completeAnswer } from "./main-answers.ts";
 import type { ClientRequest } from "./main-requests.ts";
 import { RUNS_FIELD } from "./queries/fields.ts";
@@ -96,56 +103,40 @@ export class NamedClient implements NamedAgents {
   #onFeature: (request: FeatureRequest) => boolean = () => false;
 
   constructor(options: NamedClientOptions) {
-    const {
-      main,
-      table,
-      store,
-      enrolments,
-      confirm = (result) => result,
-      soon = afterMicrotasks,
-    } = options;
+    const { main, store, confirm = (result) => result, soon = afterMicrotasks } = options;
     const { view, plan, ports, wheel } = main.thread;
-    this.table = new NameTable(table, view.topology);
-    this.store = store;
-    this.#main = main;
-    const newId = callIds(ports);
-    const selections = new KindSelections(main, this.table, () => this.kinds, enrolments);
-    this.selections = selections;
-    this.#finder = new Finder(main, store);
-    const groups = new GroupRunner(main, store, selections, newId, this.#finder, (kind) =>
-      this.#outlineOf(kind),
-    );
-    // T may be far away: a takeover counts from the start, but the time to confirm only from the result.
-    const confirmed = (result: unknown): Promise<unknown> =>
-      confirm(Promise.resolve(result), CALL_TIMEOUT_MS);
-    this.#groups = { run: (call) => confirm(groups.run(call).then(confirmed), CALL_TIMEOUT_MS) };
-    const oneWay = new OneWayCalls(main);
-    this.#activity = new ActivityReader(main, this.table);
+    const table = new NameTable(options.table, view.topology);
     const codec = new StateCodec();
-    // The wheel pauses with a frozen mesh, and ends with the mesh.
+    const newId = callIds(ports);
     const later: Scheduler = (delayMs, onTimer) => {
       const timer = wheel.schedule(ports.clock.nowMs() + delayMs, { onTimer }, 0);
       main.thread.nudge();
       return () => void wheel.cancel(timer);
     };
+    const parts: MainParts = { main, store, table, codec, later, newId, kinds: () => this.kinds };
+    this.table = table;
+    this.store = store;
+    this.#main = main;
+    this.selections = new KindSelections(parts, options.enrolments);
+    this.#finder = new Finder(main, store);
+    const groups = new GroupRunner(parts, this.selections, this.#finder);
+    // T may be far away: a takeover counts from the start, but the time to confirm only from the result.
+    const confirmed = (result: unknown): Promise<unknown> =>
+      confirm(Promise.resolve(result), CALL_TIMEOUT_MS);
+    this.#groups = { run: (call) => confirm(groups.run(call).then(confirmed), CALL_TIMEOUT_MS) };
+    const oneWay = new OneWayCalls(main);
+    this.#activity = new ActivityReader(main, table);
     const send: Caller["ask"] = (target, call, given) =>
       main.ingress.ask(target, call, given) as ReturnType<Caller["ask"]>;
     const askInAnyOrder: Caller["ask"] = (target, call, given) =>
       confirm(send(target, call, given), given.timeoutMs ?? CALL_TIMEOUT_MS);
     const fetcher = new ResultFetcher(main.requests, plan.maxPayloadBytes);
-    const watches = new WatchHub({
-      main,
-      codec,
-      fetcher,
-      later,
-      hubId: () => this.events.relay.id,
-    });
+    const watches = new WatchHub({ ...parts, fetcher, hubId: () => this.events.relay.id });
     this.#fetcher = fetcher;
     this.watches = watches;
     this.#localWatches = new LocalWatches(() => this.port, later);
     this.events = openEvents({
-      ...{ main, caller: { ask: askInAnyOrder, newId }, codec, later, soon },
-      outlineOf: (kind) => this.#outlineOf(kind),
+      ...{ ...parts, ask: askInAnyOrder, soon },
       onWatchNotice: (agent, notice) => watches.take(agent, notice),
     });
     const answers = { topology: view.topology, codec, fetcher, order: this.events.order, watches };
@@ -174,11 +165,8 @@ export class NamedClient implements NamedAgents {
       oneWay: (target, call, options) =>
         confirm(oneWay.send(target, call, options), CALL_TIMEOUT_MS),
     };
-    this.runs = new RunAdmin({
-      ...{ main, store, caller: this.#caller, kinds: () => this.kinds },
-      outlineOf: (kind) => this.#outlineOf(kind),
-      sync: () => this.#finder.sync({ name: RUNS_FIELD, index: [] }, {}),
-    });
+    const sync = (): Promise<void> => this.#finder.sync({ name: RUNS_FIELD, index: [] }, {});
+    this.runs = new RunAdmin({ ...parts, caller: this.#caller, sync });
     this.#confirm = confirm;
     this.port = this.#openPort();
   }
@@ -192,12 +180,8 @@ export class NamedClient implements NamedAgents {
       all: async (kind, action, args, options, origin) => {
         const run = (call: GroupCall): unknown =>
           this.#groups.run({ ...call, origin: markAnonymous(origin) });
-        return this.#invoke(
-          kind,
-          groupHandle("all", this.#outlineOf(kind), options, run),
-          action,
-          args,
-        );
+        const handle = groupHandle("all", this.#outlineOf(kind), options, run);
+        return this.#invoke(kind, handle, action, args);
       },
       find: (kind, where, options, origin) =>
         this.#finder.find(this.#outlineOf(kind), where, options, markAnonymous(origin)),
@@ -250,12 +234,7 @@ export class NamedClient implements NamedAgents {
   }
 
   #outlineOf(kind: string): KindOutline {
-    const outline = this.kinds.find(({ name }) => name === kind);
-    if (outline !== undefined) return outline;
-    throw unknownKind(
-      kind,
-      this.kinds.map(({ name }) => name),
-    );
+    return outlineIn(this.kinds, kind);
   }
 
   async subscribe(
@@ -315,27 +294,18 @@ export class NamedClient implements NamedAgents {
   ): Promise<unknown> {
     const outline = this.kinds.find((kind) => name.startsWith(`${kind.name}:`));
     if (outline === undefined)
-      throw unknownKind(
-        name.includes(":") ? kindOfName(name) : `${name}:`,
-        this.kinds.map((kind) => kind.name),
-      );
+      throw unknownKind(name.includes(":") ? kindOfName(name) : `${name}:`, this.kinds);
     if (outline.actions[action]?.stream) throw streamNeedsReader(outline.name, action);
-    return this.#invoke(
-      outline.name,
-      this.get(outline.name, keyOfName(name), options),
-      action,
-      args,
-    );
+    const handle = this.get(outline.name, keyOfName(name), options);
+    return this.#invoke(outline.name, handle, action, args);
   }
 
   /** Of an active agent. Empty if its worker does not answer. */
   async details(name: string): Promise<AgentDetails> {
     const { requests, thread } = this.#main;
     const target = coordinatorOfName(thread.view.topology, name);
-    return (
-      (await requests.ask(target, { verb: "inspect-named", name }, DETAILS_MS).catch(() => {})) ??
-      {}
-    );
+    const reply = requests.ask(target, { verb: "inspect-named", name }, DETAILS_MS);
+    return (await reply.catch(() => {})) ?? {};
   }
 
   rowOf(name: string): number {
@@ -412,14 +382,10 @@ export class NamedClient implements NamedAgents {
 
   async #flush(isFinal: boolean, timeoutMs: number): Promise<void> {
     const workers = Array.from(this.#workerTargets(), async ([worker, target]) => {
-      if (
-        (await this.#main.requests.ask(target, { verb: "flush-named", isFinal }, timeoutMs)) ===
-        undefined
-      )
-        throw new MeshError(
-          "MESH_TIMEOUT",
-          `worker-${worker} did not store its agents within ${timeoutMs} ms`,
-        );
+      const request = { verb: "flush-named", isFinal } as const;
+      if ((await this.#main.requests.ask(target, request, timeoutMs)) !== undefined) return;
+      const text = `worker-${worker} did not store its agents within ${timeoutMs} ms`;
+      throw new MeshError("MESH_TIMEOUT", text);
     });
     await Promise.all(workers);
   }

@@ -11,11 +11,9 @@ import type {
   WatchRequest,
 } from "../actors/thread/control-requests.ts";
 import { NameTable } from "../actors/thread/name-table.ts";
-import { sectorOfName } from "../actors/thread/names.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import { thrownMessage } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
-import { kindOfName } from "../api/named/name.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology/topology.ts";
 import type { Activation } from "./activation.ts";
@@ -23,7 +21,7 @@ import { detailsOf } from "./admin/agent-details.ts";
 import { LargeResults } from "./calls/large-results.ts";
 import { callIds } from "./calls/stream-reader.ts";
 import { Stubs } from "./calls/stubs.ts";
-import { Catalog } from "./catalog.ts";
+import { Catalog, type KindEntry } from "./catalog.ts";
 import { Directory } from "./directory.ts";
 import { EventHost } from "./events/event-host.ts";
 import { SubscriptionActions } from "./events/subscription-actions.ts";
@@ -40,7 +38,7 @@ import { IndexBuilder } from "./queries/index-builder.ts";
 import { checkKeys } from "./queries/key-checks.ts";
 import { ConcurrentReads } from "./reads/concurrent-reads.ts";
 import { DeviceHost } from "./remote/device-host.ts";
-import type { DeviceRequest, RemoteKindSettings } from "./remote/protocol.ts";
+import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { Interrupts } from "./runs/interrupts.ts";
 import type { Run } from "./runs/run.ts";
 import { StoredErrors } from "./runs/stored-errors.ts";
@@ -55,6 +53,7 @@ import { ActionRunner } from "./turns/action-runner.ts";
 import { Committer } from "./turns/committer.ts";
 import { StreamHost } from "./turns/stream-host.ts";
 import { WatchHost } from "./watches/watch-host.ts";
+import type { WorkerParts } from "./worker-parts.ts";
 import { WriteBehind } from "./write-behind.ts";
 
 /** What one worker needs to run named agents. */
@@ -85,32 +84,91 @@ async function noMain(): Promise<never> {
   );
 }
 
-/** Assembles the parts that run named agents on one incarnation of a worker. */
+/** Builds the components of one worker. They reach those after them only through callbacks. */
+function assemble(
+  options: NamedHostOptions,
+  thread: NamedThread,
+  catalog: Catalog,
+  codec: StateCodec,
+) {
+  const { plan, view, ports } = thread;
+  const { store, model, inspectState, remoteKinds = [], callMain = noMain } = options;
+  const outline = catalog.entries.map((kind) => kind.outline);
+  const table = new NameTable(options.table, view.topology);
+  table.publish(outline);
+  const profiles = new Profiles(plan, view);
+  const directory: Directory = new Directory({
+    ...{ thread, catalog, table, codec, profiles, trees: new TreeCache(thread.context) },
+    onDemand: (isWaiting) => unloader.watch(isWaiting),
+    onEnd: (activation) => loadHooks.unload(activation),
+    offer: (slot, activation) => reads.take(slot, activation),
+  });
+  const base: WorkerParts = { thread, codec, store, catalog, table, directory, callMain };
+  const loadHooks = new LoadHooks(base);
+  const loader = new Loader(base, profiles);
+  const wakeups = new Wakeups(base);
+  const contents = new StoredContents(base);
+  const onSaved = (saved: readonly Activation[]): void => unloader.onSaved(saved);
+  const writeBehind = new WriteBehind({ ...base, profiles, contents, onSaved });
+  const indexes = new Map<string, IndexBuilder>();
+  for (const kind of catalog.entries)
+    if (kind.fields !== undefined)
+      indexes.set(kind.name, new IndexBuilder({ ...base, contents, writeBehind }, kind));
+  const events = new EventHost(base);
+  const newId = callIds(ports);
+  const results = new LargeResults(thread.context, newId);
+  const watches: WatchHost = new WatchHost({
+    ...{ ...base, events, results },
+    isReady: (it) =>
+      it.isLoaded && it.kind !== undefined && (!it.kind.hasLoadHooks || loadHooks.has(it)),
+    isOnDisk: (activation) => committer.isOnDisk(activation),
+  });
+  const onChange = (agent: string): void => watches.onCommit(agent);
+  const committer = new Committer({ ...base, writeBehind, wakeups, events, onChange });
+  const interrupts = new Interrupts(base);
+  const subscriptions = new SubscriptionActions({ ...base, committer }, events);
+  const reads = new ConcurrentReads({ ...base, committer, interrupts, results, subscriptions });
+  const errors = new StoredErrors(codec, options.kinds, (className) =>
+    ports.log.warn(
+      { className },
+      `a run has caught a ${className}, which after a crash keeps its fields but not its class; export the class from the kinds' module`,
+    ),
+  );
+  const stubs = new Stubs(outline, view.topology, table);
+  const onRun = (run: Run): void => interrupts.onRun(run);
+  const contextParts = { ...base, stubs, events, committer, model, errors, onRun, newId };
+  const streams = new StreamHost(contextParts);
+  const leases = new KindLeases(thread, table);
+  // An operation addresses rows, so an agent that changed its row meanwhile could run it twice.
+  const isNeeded = (activation: Activation): boolean =>
+    streams.has(activation) ||
+    leases.has(activation) ||
+    devices?.isOnline(activation) === true ||
+    thread.sectorCoordinator.isAddressed(activation.row);
+  const unloader = new Unloader({ ...base, writeBehind, wakeups, isNeeded });
+  const devices =
+    remoteKinds.length > 0
+      ? new DeviceHost({ ...base, unloader, shared: options.table })
+      : undefined;
+  return {
+    ...contextParts,
+    ...{ loader, loadHooks, reads, wakeups, streams, devices, results, subscriptions },
+    ...{ inspectState, unloader, writeBehind, indexes, leases, watches },
+  };
+}
+
+/** Runs named agents on one incarnation of a worker. */
 export class NamedHost implements NamedRouter {
   readonly behavior: NamedBehavior;
-  readonly #options: NamedHostOptions;
-  readonly #codec = new StateCodec((warning) => this.#options.callMain?.(warning).catch(() => {}));
-  readonly #catalog: Catalog;
-  readonly #indexes = new Map<string, IndexBuilder>();
-  #thread!: NamedThread;
+  #parts!: ReturnType<typeof assemble>;
   #directory!: Directory;
-  #loadHooks!: LoadHooks;
-  #loader!: Loader;
-  #wakeups!: Wakeups;
-  #writeBehind!: WriteBehind;
-  #unloader!: Unloader;
-  #committer!: Committer;
   #runner!: ActionRunner;
-  #leases!: KindLeases;
-  #results!: LargeResults;
-  #watches!: WatchHost;
-  #devices: DeviceHost | undefined;
 
   /** Throws MESH_KINDS_MODULE if `kinds` has no usable kind. */
   constructor(options: NamedHostOptions) {
-    this.#options = options;
     const { kinds, remoteKinds, model } = options;
-    this.#catalog = new Catalog(kinds, this.#codec, remoteKinds, model?.callTimeoutMs);
+    const codec = new StateCodec((warning) => options.callMain?.(warning).catch(() => {}));
+    const catalog = new Catalog(kinds, codec, remoteKinds, model?.callTimeoutMs);
     this.behavior = {
       init: ({ self }) => this.#init(self),
       restore: (snapshot, { self }) => this.#restore(self, snapshot as Uint8Array),
@@ -119,131 +177,22 @@ export class NamedHost implements NamedRouter {
         this.#runner.receive(state as Activation, message, ctx as AgentCell) as undefined,
       act: (state, message, ctx) =>
         this.#runner.act(state as Activation, message, ctx as AgentCell) as undefined,
-      attach: (parts) => this.#attach(parts),
+      attach: (parts) => {
+        this.#parts = assemble(options, namedThread(parts), catalog, codec);
+        this.#attach(parts.hooks);
+      },
     };
   }
 
-  #attach(parts: ThreadParts): void {
-    const thread = namedThread(parts);
+  #attach(hooks: ThreadParts["hooks"]): void {
+    const { thread, directory } = this.#parts;
     const { plan, view } = thread;
     const { topology } = view;
-    const { store, model, inspectState, callMain = noMain } = this.#options;
     // Only now: a module that is loaded with it must have `snapshot`, which here comes with a turn's commit.
     Object.assign(this.behavior, { onFailure: "restore" } as const);
-    const [catalog, codec] = [this.#catalog, this.#codec];
-    const outline = catalog.entries.map((kind) => kind.outline);
-    const table = new NameTable(this.#options.table, topology);
-    table.publish(outline);
-    const profiles = new Profiles(plan, view);
-    const onDemand = (isWaiting: boolean): void => this.#unloader.watch(isWaiting);
-    const onSaved = (saved: readonly Activation[]): void => this.#unloader.onSaved(saved);
-    const loadHooks = new LoadHooks({ thread, codec, store });
-    const onEnd = (activation: Activation): void => loadHooks.unload(activation);
-    const offer = (slot: number, activation: Activation): boolean => reads.take(slot, activation);
-    const directory = new Directory({
-      thread,
-      catalog,
-      table,
-      codec,
-      trees: new TreeCache(thread.context),
-      profiles,
-      onDemand,
-      onEnd,
-      offer,
-    });
-    const loader = new Loader(store, codec, profiles);
-    const onUnknownKind = (name: string): void => {
-      const sector = sectorOfName(name, topology.sectors);
-      if (plan.hasNodes)
-        callMain({ type: "missing feature", sector, feature: kindOfName(name) }).catch(() => {});
-    };
-    const wakeups = new Wakeups({ thread, store, catalog, directory, onUnknownKind });
-    const contents = new StoredContents(store, codec, thread.ports.log);
-    const writeBehind = new WriteBehind({ thread, store, directory, profiles, contents, onSaved });
-    for (const kind of catalog.entries)
-      if (kind.fields !== undefined)
-        this.#indexes.set(
-          kind.name,
-          new IndexBuilder({ thread, store, directory, contents, writeBehind }, kind),
-        );
-    const events = new EventHost({ thread, codec, store, callMain });
-    const newId = callIds(thread.ports);
-    const results = new LargeResults(thread.context, newId);
-    const watches: WatchHost = new WatchHost({
-      ...{ thread, codec, store, callMain, directory, events, results },
-      isReady: (it) =>
-        it.isLoaded && it.kind !== undefined && (!it.kind.hasLoadHooks || loadHooks.has(it)),
-      isOnDisk: (activation) => committer.isOnDisk(activation),
-    });
-    const onChange = (agent: string): void => watches.onCommit(agent);
-    const committer = new Committer({
-      thread,
-      codec,
-      store,
-      writeBehind,
-      wakeups,
-      events,
-      onChange,
-    });
-    const interrupts = new Interrupts({ thread, codec, store });
-    const subscriptions = new SubscriptionActions(
-      { thread, codec, store, callMain, committer },
-      events,
-    );
-    const reads = new ConcurrentReads({
-      thread,
-      codec,
-      store,
-      committer,
-      interrupts,
-      results,
-      subscriptions,
-    });
-    const errors = new StoredErrors(codec, this.#options.kinds, (className) =>
-      thread.ports.log.warn(
-        { className },
-        `a run has caught a ${className}, which after a crash keeps its fields but not its class; export the class from the kinds' module`,
-      ),
-    );
-    const stubs = new Stubs(outline, topology, table);
-    const shared = {
-      thread,
-      catalog,
-      stubs,
-      codec,
-      store,
-      events,
-      committer,
-      callMain,
-      model,
-      errors,
-      onRun: (run: Run) => interrupts.onRun(run),
-      newId,
-    };
-    const streams = new StreamHost(shared);
-    const leases = new KindLeases(thread, table);
-    // An operation addresses rows, so an agent that changed its row meanwhile could run it twice.
-    const isNeeded = (activation: Activation): boolean =>
-      streams.has(activation) ||
-      leases.has(activation) ||
-      this.#devices?.isOnline(activation) === true ||
-      thread.sectorCoordinator.isAddressed(activation.row);
-    this.#leases = leases;
-    this.#results = results;
-    this.#watches = watches;
-    this.#thread = thread;
     this.#directory = directory;
-    this.#loader = loader;
-    this.#loadHooks = loadHooks;
-    this.#wakeups = wakeups;
-    this.#writeBehind = writeBehind;
-    this.#committer = committer;
-    this.#unloader = new Unloader({ thread, catalog, directory, writeBehind, wakeups, isNeeded });
-    const devices = this.#openDevices(table, callMain);
-    this.#devices = devices;
-    const runnerParts = { ...shared, loader, loadHooks, reads, wakeups, streams, table, devices };
-    this.#runner = new ActionRunner({ ...runnerParts, results, subscriptions, inspectState });
-    parts.hooks.bind({ named: this });
+    this.#runner = new ActionRunner(this.#parts);
+    hooks.bind({ named: this });
     const { from, to } = sectorsOfShard(topology.sectors, plan.threads - 1, view.thread);
     for (let sector = from; sector < to; sector++)
       if (view.placement[coordinatorOf(topology, sector)] === view.thread)
@@ -252,37 +201,27 @@ export class NamedHost implements NamedRouter {
     this.#begin(Array.from(directory.sectors, ({ sector }) => sector));
   }
 
-  #openDevices(
-    table: NameTable,
-    callMain: (request: DeviceRequest) => Promise<unknown>,
-  ): DeviceHost | undefined {
-    const { remoteKinds = [], table: shared } = this.#options;
-    if (remoteKinds.length === 0) return undefined;
-    const [thread, directory, unloader] = [this.#thread, this.#directory, this.#unloader];
-    return new DeviceHost({ thread, directory, unloader, table, shared, callMain });
-  }
-
   /** `sectors` have just been opened. */
   #begin(sectors: readonly number[]): void {
     // A hub that misses this finds out when it renews its watches.
-    if (sectors.length > 0 && this.#catalog.entries.some(({ reads }) => reads !== undefined))
-      this.#options.callMain?.({ type: "restarted", sectors }).catch(() => {});
-    this.#unloader.watch(false);
-    this.#wakeups.rescan();
-    for (const index of this.#indexes.values()) index.start();
+    if (sectors.length > 0 && this.#parts.catalog.entries.some(({ reads }) => reads !== undefined))
+      this.#parts.callMain({ type: "restarted", sectors }).catch(() => {});
+    this.#parts.unloader.watch(false);
+    this.#parts.wakeups.rescan();
+    for (const index of this.#parts.indexes.values()) index.start();
   }
 
   #init(row: number): Activation {
     const activation = this.#directory.begin(row);
-    this.#devices?.begin(activation);
+    this.#parts.devices?.begin(activation);
     return activation;
   }
 
   #restore(row: number, snapshot: Uint8Array): Activation {
     const activation = this.#init(row);
-    this.#loader.restore(activation, snapshot);
-    this.#committer.watchDisk(activation);
-    this.#wakeups.arm(activation);
+    this.#parts.loader.restore(activation, snapshot);
+    this.#parts.committer.watchDisk(activation);
+    this.#parts.wakeups.arm(activation);
     return activation;
   }
 
@@ -291,7 +230,7 @@ export class NamedHost implements NamedRouter {
   }
 
   *rowsBehind(target: number): Iterable<number> {
-    const { topology } = this.#thread.view;
+    const { topology } = this.#parts.thread.view;
     if (target < topology.coordinatorBase || target >= topology.orchestrator) {
       yield target;
       return;
@@ -301,18 +240,22 @@ export class NamedHost implements NamedRouter {
   }
 
   checkClock(): void {
-    this.#wakeups.checkClock();
+    this.#parts.wakeups.checkClock();
   }
 
   list(request: ListNamedRequest): object {
-    const kind = this.#catalog.find(request.kind);
-    if (kind === undefined) throw new Error(`this node has no kind ${request.kind}`);
-    return this.#leases.list(request, kind.index);
+    return this.#parts.leases.list(request, this.#kindOf(request).index);
+  }
+
+  #kindOf({ kind }: { readonly kind: string }): KindEntry {
+    const entry = this.#parts.catalog.find(kind);
+    if (entry === undefined) throw new Error(`this node has no kind ${kind}`);
+    return entry;
   }
 
   syncIndex(request: SyncIndexRequest): Promise<IndexProgress> {
     if (request.kind === RUNS_FIELD) return this.#syncRuns(request);
-    const index = this.#indexes.get(request.kind);
+    const index = this.#parts.indexes.get(request.kind);
     if (index === undefined) throw new Error(`${request.kind} has no index on this node`);
     return index.sync(request);
   }
@@ -324,10 +267,10 @@ export class NamedHost implements NamedRouter {
       ({ runs, rows, isLoaded, boundMs }) => runs ?? (!isLoaded || (rows && boundMs === 0)),
     );
     const isOpen = this.#directory.isOpen(sector);
-    if (!isOpen) await pause(this.#thread, waitMs);
+    if (!isOpen) await pause(this.#parts.thread, waitMs);
     try {
       await Promise.all(agents.map(({ awaiting }) => (awaiting?.run as Run)?.flushSoon()));
-      await this.#writeBehind.flush(agents);
+      await this.#parts.writeBehind.flush(agents);
       return { isComplete: isOpen, checked: agents.length };
     } catch (error) {
       return { isComplete: false, checked: 0, storeError: thrownMessage(error, 500) };
@@ -335,32 +278,25 @@ export class NamedHost implements NamedRouter {
   }
 
   async checkAccess(request: CheckAccessRequest): Promise<AllowedKeys> {
-    const kind = this.#catalog.find(request.kind);
-    if (kind === undefined) throw new Error(`this node has no kind ${request.kind}`);
-    const [thread, codec, directory] = [this.#thread, this.#codec, this.#directory];
-    return checkKeys({ thread, codec, directory, store: this.#options.store }, kind, request);
+    return checkKeys(this.#parts, this.#kindOf(request), request);
   }
 
   watchReads(request: WatchRequest): Promise<object> {
-    return this.#watches.answer(request);
+    return this.#parts.watches.answer(request);
   }
 
   resultPart(request: ResultPartRequest): object {
-    return this.#results.part(request);
+    return this.#parts.results.part(request);
   }
 
   async details(name: string): Promise<object> {
     const activation = this.#directory.find(name);
     if (activation?.kind === undefined) return {};
-    return detailsOf(
-      { store: this.#options.store, codec: this.#codec },
-      activation.kind.outline,
-      activation,
-    );
+    return detailsOf(this.#parts, activation.kind.outline, activation);
   }
 
   countCalls(): WorkerReport {
-    const kinds = this.#catalog.entries.map(({ counters }) =>
+    const kinds = this.#parts.catalog.entries.map(({ counters }) =>
       [...counters]
         .filter(([, { calls, errors }]) => calls + errors > 0)
         .map(([action, each]) => each.report(action)),
@@ -369,9 +305,9 @@ export class NamedHost implements NamedRouter {
   }
 
   async flush(isFinal: boolean): Promise<void> {
-    if (isFinal) this.#wakeups.stop();
-    if (isFinal) for (const index of this.#indexes.values()) index.stop();
-    await Promise.all([this.#writeBehind.flush(), isFinal && this.#loadHooks.unloadAll()]);
+    const { wakeups, indexes, writeBehind, loadHooks } = this.#parts;
+    if (isFinal) for (const each of [wakeups, ...indexes.values()]) each.stop();
+    await Promise.all([writeBehind.flush(), isFinal && loadHooks.unloadAll()]);
   }
 
   readdress(slot: number): void {
@@ -380,8 +316,8 @@ export class NamedHost implements NamedRouter {
 
   adopt(sector: number, hasStates: boolean): void {
     if (this.#directory.isOpen(sector)) return;
-    const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
-    for (let row = from; !hasStates && row < to; row++) this.#thread.checkpoints.forget(row);
+    const { from, to } = namedRowsOf(this.#parts.thread.view.topology, sector);
+    for (let row = from; !hasStates && row < to; row++) this.#parts.thread.checkpoints.forget(row);
     this.#directory.open(sector, false);
     this.#begin([sector]);
   }
@@ -396,6 +332,6 @@ export class NamedHost implements NamedRouter {
 
   release(sector: number): void {
     this.#directory.close(sector);
-    this.#watches.release(sector);
+    this.#parts.watches.release(sector);
   }
 }

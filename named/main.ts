@@ -4,10 +4,15 @@ import type { Orchestrator } from "../actors/operations/orchestrator/orchestrato
 import type { TaskOptions } from "../actors/operations/tasks/delegations.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
+import type { NameTable } from "../actors/thread/name-table.ts";
 import type { AskOptions, TellOptions } from "../api/actor/context.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import type { DelegationResult, GatherResult, Operation } from "../api/mesh/operation-api.ts";
+import type { KindOutline } from "../api/named/named-agents.ts";
+import type { Scheduler } from "../platform/scheduler.ts";
+import type { StateCodec } from "./state/state-codec.ts";
+import type { AgentStore } from "./stores/store.ts";
 
 /** The main thread's services that named calls go through. */
 export interface NamedMain {
@@ -23,4 +28,17 @@ export interface NamedMain {
   readonly requests: Pick<ControlSender, "ask">;
   readonly dispatcher: { readonly outbox: Pick<Outbox, "unsent">; cycle(): boolean };
   tell(target: number, message: unknown, options?: TellOptions): Receipt;
+}
+
+/** What the components of named agents on main share. */
+export interface MainParts {
+  readonly main: NamedMain;
+  readonly store: AgentStore;
+  readonly table: NameTable;
+  readonly codec: StateCodec;
+  /** Schedules on main's timer wheel, which pauses with a frozen mesh and ends with the mesh. */
+  readonly later: Scheduler;
+  /** An id that no other stream, lease or subscription has. */
+  newId(): string;
+  kinds(): readonly KindOutline[];
 }

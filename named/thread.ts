@@ -15,6 +15,8 @@ import type { TurnRunner } from "../actors/turns/turn-runner.ts";
 import type { GrowingCapabilityTable } from "../coordination/registry/capability.ts";
 import { backOffMs } from "../platform/back-off.ts";
 import { wallOffsetMs } from "../platform/clock.ts";
+import { pauseOn } from "../platform/promises.ts";
+import type { Scheduler } from "../platform/scheduler.ts";
 import type { FreezeBarrier } from "../storage/freeze/freeze-barrier.ts";
 import type { ThreadJournal } from "../storage/journal/thread-journal.ts";
 import type { ScheduleClock } from "./schedules/schedule-table.ts";
@@ -47,24 +49,23 @@ export interface NamedThread
   readonly context: ThreadContext;
   readonly cycle: Cycle;
   readonly supervisor: SupervisorHooks;
+  /** Schedules on the thread's timer wheel, which is paused while the mesh is frozen. Call it from anywhere. */
+  readonly later: Scheduler;
 }
 
 /** Collects the parts of a thread that has been built. */
 export function namedThread(parts: ThreadParts): NamedThread {
-  const { thread: context, hooks, inbox, payloadReader, checkpoints, outbox, replyRouter } = parts;
-  const { deadLetterRouter, lifecycle, turnRunner, journal, freezeBarrier, sectorCoordinator } =
-    parts;
+  const { thread: context, hooks } = parts;
   const { plan, view, ports, codec, wheel, counters, mailboxes } = context;
+  const later: Scheduler = (delayMs, onTimer) => {
+    const timer = wheel.schedule(ports.clock.nowMs() + delayMs, { onTimer }, 0);
+    context.nudge();
+    return () => void wheel.cancel(timer);
+  };
   return {
-    ...{ context, cycle: hooks.cycle, plan, view, ports, codec, wheel, counters, mailboxes },
-    ...{ inbox, payloadReader, checkpoints, outbox, replyRouter, deadLetterRouter },
-    ...{ lifecycle, turnRunner, journal, freezeBarrier, sectorCoordinator },
-    ...{
-      arrivalPlanner: parts.arrivalPlanner,
-      capabilities: parts.capabilities,
-      spans: parts.spans,
-    },
-    cells: parts.cells,
+    ...parts,
+    ...{ context, plan, view, ports, codec, wheel, counters, mailboxes, later },
+    cycle: hooks.cycle,
     supervisor: hooks.supervisor,
   };
 }
@@ -79,10 +80,7 @@ export function scheduleClock(
 
 /** Resolves after `delayMs` on the thread's timer wheel, which is paused while the mesh is frozen. */
 export function pause(thread: NamedThread, delayMs: number): Promise<void> {
-  return new Promise((resolve) => {
-    thread.wheel.schedule(thread.ports.clock.nowMs() + delayMs, { onTimer: () => resolve() }, 0);
-    thread.context.nudge();
-  });
+  return pauseOn(thread.later, delayMs);
 }
 
 /** Resolves when the thread is not frozen. */
@@ -102,24 +100,5 @@ export function committed(thread: NamedThread): Promise<void> {
     else thread.journal.onDisk(resolve, reject);
     thread.cycle.commitBetweenCycles();
     thread.context.nudge();
-  });
-}
-
-/** Settles like `work`, or rejects with the result of `late` after `limitMs`. */
-export function within<T>(
-  { wheel, ports, context }: NamedThread,
-  limitMs: number,
-  work: Promise<T>,
-  late: () => Error,
-): Promise<T> {
-  if (limitMs === Number.POSITIVE_INFINITY) return work;
-  return new Promise((resolve, reject) => {
-    const onTimer = (): void => {
-      timer = 0;
-      reject(late());
-    };
-    let timer = wheel.schedule(ports.clock.nowMs() + limitMs, { onTimer }, 0);
-    context.nudge();
-    work.then(resolve, reject).finally(() => timer !== 0 && wheel.cancel(timer));
   });
 }

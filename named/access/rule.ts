@@ -9,20 +9,14 @@ import type { AccessRequest, CallOrigin, RuleContext } from "../../api/named/kin
 import type { Activation } from "../activation.ts";
 import type { CallHeader } from "../calls/call-header.ts";
 import { Verb } from "../calls/protocol.ts";
-import type { StateCodec } from "../state/state-codec.ts";
 import type { NamedThread } from "../thread.ts";
 import { forbidden, hasUser } from "../users.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 import { ErrorLog } from "./error-log.ts";
 import { ReadOnlyView } from "./read-only-view.ts";
 
 /** The request of a subscription, and of a match of `find`. */
 export const NO_ACTION: AccessRequest = Object.freeze({});
-
-/** What the rule needs of a worker. */
-export interface RuleParts {
-  readonly thread: NamedThread;
-  readonly codec: StateCodec;
-}
 
 const errorLogs = new WeakMap<NamedThread, ErrorLog>();
 
@@ -45,7 +39,7 @@ export class RuleScope implements RuleContext {
   }
 
   /** For the holder of the agent's turn: the state that its action would see, or has made. Needs a `record`. */
-  static live({ thread, codec }: RuleParts, activation: Activation): RuleScope {
+  static live({ thread, codec }: WorkerParts, activation: Activation): RuleScope {
     return new RuleScope(thread, activation, new ReadOnlyView(codec).of(activation.state));
   }
 
@@ -90,7 +84,7 @@ export class RuleScope implements RuleContext {
  * agent's turn, it must pass the `committed` state, because a running action may have changed the live state.
  */
 export function admits(
-  parts: RuleParts,
+  parts: WorkerParts,
   activation: Activation,
   header: CallHeader | undefined,
   call: Call,

@@ -11,7 +11,7 @@ import { agentOf, type Call, isCall, resultOf } from "../../api/named/call.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import { withName } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
-import { unknownAction, unknownKind } from "../calls/stubs.ts";
+import { outlineIn, unknownAction } from "../calls/stubs.ts";
 import { NamedAdmin, type NamedAdminParts } from "./named-admin.ts";
 
 /**
@@ -23,12 +23,7 @@ export function withNames(parts: NamedAdminParts): ActorAccess {
   const admin = new NamedAdmin(parts);
 
   const callOf = (name: string, message: unknown): Call => {
-    const kind = client.kinds.find((each) => each.name === kindOfName(name));
-    if (kind === undefined)
-      throw unknownKind(
-        kindOfName(name),
-        client.kinds.map((each) => each.name),
-      );
+    const kind = outlineIn(client.kinds, kindOfName(name));
     checkKey(keyOfName(name));
     if (kind.remote === true)
       return isCall(message) ? [name, ...message] : [name, Verb.MESSAGE, message];

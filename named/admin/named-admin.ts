@@ -22,7 +22,7 @@ import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts
 import { restartOrder } from "../../supervisors/healing/admin-actions.ts";
 import { NOT_LOADED } from "../activation.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
-import { unknownKind } from "../calls/stubs.ts";
+import { outlineIn } from "../calls/stubs.ts";
 import type { NamedClient } from "../client.ts";
 import { readHead, withBody } from "../state/record.ts";
 import { StateCodec } from "../state/state-codec.ts";
@@ -152,10 +152,9 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
   /** The active agents of `kind:*`, or the one agent of a name. */
   async #selected(name: string): Promise<readonly string[]> {
     const { table, kinds } = this.#parts.client;
-    const known = kinds.map((kind) => kind.name);
-    if (!known.includes(kindOfName(name))) throw unknownKind(kindOfName(name), known);
+    const { name: kind } = outlineIn(kinds, kindOfName(name));
     if (keyOfName(name) === "*")
-      return (table.rowsOfKind(kindOfName(name)) ?? []).flatMap((row) => table.nameOf(row) ?? []);
+      return (table.rowsOfKind(kind) ?? []).flatMap((row) => table.nameOf(row) ?? []);
     if (table.rowOf(name) < 0) await this.#mustExist(name);
     return [name];
   }
@@ -199,7 +198,7 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
   /** An agent without a row has no measurements. */
   #unloaded(name: string): Inspection {
     const { view, status } = this.#parts;
-    const sector = this.#sectorOf(name);
+    const sector = sectorOfName(name, view.topology.sectors);
     const { from } = namedRowsOf(view.topology, sector);
     return {
       ...{ address: name, kind: "agent", worker: status.workerOf(from) },
@@ -251,12 +250,12 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
     if (stored?.record === undefined) throw this.#missing(name);
   }
 
+  /** Throws MESH_UNKNOWN_KIND. */
   #missing(name: string): MeshError {
-    const known = this.#parts.client.kinds.map((kind) => kind.name);
-    if (!known.includes(kindOfName(name))) return unknownKind(kindOfName(name), known);
+    const { remote } = outlineIn(this.#parts.client.kinds, kindOfName(name));
     if (keyOfName(name) === "*")
       return new InvalidOptionError("address", name, "one agent; `agents` lists those of a kind");
-    if (this.#isRemote(name))
+    if (remote)
       return new UnknownActorError(
         name,
         "a device that has joined, and has not been away for idleMs",
@@ -269,10 +268,6 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
 
   #isRemote(name: string): boolean {
     return this.#parts.client.kinds.some((kind) => kind.remote && kind.name === kindOfName(name));
-  }
-
-  #sectorOf(name: string): number {
-    return sectorOfName(name, this.#parts.view.topology.sectors);
   }
 }
 

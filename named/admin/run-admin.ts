@@ -2,21 +2,19 @@ import { printed } from "../../actors/inspection/printed.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
-import type { KindOutline } from "../../api/named/named-agents.ts";
 import type { RunDetails, RunEntry, RunQuery, RunSummary, Runs } from "../../api/named/runs.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { callOf, fieldsOf } from "../calls/call-header.ts";
 import type { Caller } from "../calls/stubs.ts";
-import type { NamedMain } from "../main.ts";
+import { outlineIn } from "../calls/stubs.ts";
+import type { MainParts } from "../main.ts";
 import { anyValueOf, rangesOf } from "../queries/conditions.ts";
 import { RUNS_FIELD } from "../queries/fields.ts";
 import { CANCEL, type Entry, RESUME, type RunRecord } from "../runs/records.ts";
 import { RunRows } from "../runs/run-rows.ts";
 import { StoredErrors } from "../runs/stored-errors.ts";
-import { StateCodec } from "../state/state-codec.ts";
 import { rangeAfter } from "../stores/ordered-keys.ts";
 import { KEEP_ROWS } from "../stores/row-writes.ts";
-import type { AgentStore } from "../stores/store.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 
 const STATUSES: readonly unknown[] = ["open", "retrying", "failed", "cancelled"];
@@ -26,13 +24,8 @@ const MAX_SHOWN = 1000;
 const TEXT = 200;
 
 /** The dependencies of {@link RunAdmin}. */
-export interface RunAdminParts {
-  readonly main: NamedMain;
-  readonly store: AgentStore;
+export interface RunAdminParts extends MainParts {
   readonly caller: Pick<Caller, "oneWay">;
-  kinds(): readonly KindOutline[];
-  /** Throws MESH_UNKNOWN_KIND. */
-  outlineOf(kind: string): KindOutline;
   /** Resolves when the store has the runs of every worker. */
   sync(): Promise<void>;
 }
@@ -40,11 +33,11 @@ export interface RunAdminParts {
 /** Reads runs from the store, so that looking at them needs no turn of their agents, and sends those agents commands. */
 export class RunAdmin implements Runs {
   readonly #parts: RunAdminParts;
-  readonly #codec = new StateCodec();
-  readonly #errors = new StoredErrors(this.#codec, undefined, () => {});
+  readonly #errors: StoredErrors;
 
   constructor(parts: RunAdminParts) {
     this.#parts = parts;
+    this.#errors = new StoredErrors(parts.codec, undefined, () => {});
   }
 
   async list({ agent, status, limit = 100 }: RunQuery = {}): Promise<RunSummary[]> {
@@ -65,12 +58,14 @@ export class RunAdmin implements Runs {
 
   /** Pages of the agents that may have runs. */
   async *#agents(agent: string | undefined): AsyncGenerator<readonly string[]> {
-    const { store, kinds, outlineOf, sync } = this.#parts;
+    const { store, kinds, sync } = this.#parts;
     if (agent !== undefined && (typeof agent !== "string" || agent === ""))
       throw new InvalidOptionError("agent", agent, "a kind, or kind:key");
     const isOne = agent?.includes(":") === true && agent !== `${kindOfName(agent)}:*`;
     const outlines =
-      agent === undefined ? kinds() : [outlineOf(agent.includes(":") ? kindOfName(agent) : agent)];
+      agent === undefined
+        ? kinds()
+        : [outlineIn(kinds(), agent.includes(":") ? kindOfName(agent) : agent)];
     await sync();
     if (isOne) return yield [agent];
     for (const { name } of outlines) {
@@ -93,13 +88,13 @@ export class RunAdmin implements Runs {
 
   #rowsOf(name: string): RunRows {
     const activation = { name, rows: new PendingRows(KEEP_ROWS, 0) };
-    return new RunRows({ store: this.#parts.store, codec: this.#codec }, { activation });
+    return new RunRows(this.#parts, { activation });
   }
 
   async #find(agent: string, id: string): Promise<RunRecord> {
     if (typeof agent !== "string" || !agent.includes(":"))
       throw new InvalidOptionError("agent", agent, "kind:key");
-    this.#parts.outlineOf(kindOfName(agent));
+    outlineIn(this.#parts.kinds(), kindOfName(agent));
     await this.#parts.sync();
     const record = (await this.#recordsOf(agent)).find((each) => each.id === id);
     if (record !== undefined) return record;
@@ -125,7 +120,7 @@ export class RunAdmin implements Runs {
   #entryOf(entry: Entry, depth: number): RunEntry {
     const { type, name, id, startedMs, endedMs, attempts, order, error, bytes, value } = entry;
     const thrown = error && this.#errors.decode(error);
-    let result = bytes === undefined ? value : this.#codec.decode(bytes);
+    let result = bytes === undefined ? value : this.#parts.codec.decode(bytes);
     // The reply of a call wraps its result.
     if (bytes !== undefined && (type === "call" || type === "read")) result = Object(result).result;
     const text =

@@ -1,12 +1,15 @@
 /** Results that do not fit a message. The worker keeps their bytes, and the caller's main thread fetches them in parts. */
+
 import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ResultPartRequest } from "../../actors/thread/control-requests.ts";
 import { MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { LargeReply } from "../../api/named/call.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { SerialTasks } from "../../platform/promises.ts";
 import { MAX_STATE_BYTES } from "../state/record.ts";
-import type { StateCodec } from "../state/state-codec.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 
 /** What a reply may have besides a result or a part, bytes. */
 export const ENVELOPE_BYTES = 256;
@@ -41,10 +44,7 @@ export function largeReplyOf(answer: Answer): LargeReply | undefined {
 
 /** For an action: the answer that a {@link LargeReply} from the coordinator `target` stands for. */
 export async function fetchedAnswer(
-  {
-    callMain,
-    codec,
-  }: { callMain(request: FetchRequest): Promise<unknown>; readonly codec: StateCodec },
+  { callMain, codec }: WorkerParts,
   target: number,
   reply: LargeReply,
 ): Promise<Answer> {
@@ -135,8 +135,8 @@ export class LargeResults {
 export class ResultFetcher {
   readonly #requests: Pick<ControlSender, "ask">;
   readonly #partBytes: number;
-  /** By coordinator, its latest fetch. They take turns, which limits the parts that are on their way. */
-  readonly #latest = new Map<number, Promise<unknown>>();
+  /** By coordinator. Its fetches take turns, which limits the parts that are on their way. */
+  readonly #fetches = new Map<number, SerialTasks>();
 
   constructor(requests: Pick<ControlSender, "ask">, maxPayloadBytes: number) {
     this.#requests = requests;
@@ -145,12 +145,8 @@ export class ResultFetcher {
 
   /** The encoded reply, from the worker of the coordinator `target`. Rejects with MESH_CALL_UNCERTAIN. */
   fetch(target: number, reply: LargeReply): Promise<Uint8Array> {
-    const fetched = Promise.resolve(this.#latest.get(target)).then(() =>
-      this.#fetch(target, reply),
-    );
-    const ignore = (): void => {};
-    this.#latest.set(target, fetched.then(ignore, ignore));
-    return fetched;
+    const fetches = getOrCreate(this.#fetches, target, () => new SerialTasks());
+    return fetches.run(() => this.#fetch(target, reply));
   }
 
   async #fetch(target: number, { large: id, length }: LargeReply): Promise<Uint8Array> {

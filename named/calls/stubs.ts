@@ -200,10 +200,12 @@ interface StubKind {
 /** Makes the handles of one thread. */
 export class Stubs {
   readonly #kinds = new Map<string, StubKind>();
+  readonly #outline: readonly KindOutline[];
   readonly #topology: Topology;
   readonly #table: NameTable;
 
   constructor(outline: readonly KindOutline[], topology: Topology, table: NameTable) {
+    this.#outline = outline;
     this.#table = table;
     this.#topology = topology;
     for (const kind of outline) {
@@ -227,7 +229,7 @@ export class Stubs {
     origin?: CallHeader,
   ): object {
     const found = this.#kinds.get(kind);
-    if (found === undefined) throw unknownKind(kind, this.#kinds.keys());
+    if (found === undefined) throw unknownKind(kind, this.#outline);
     checkKey(key);
     const { coordinatorBase, sectors } = this.#topology;
     const target = coordinatorBase + sectorOfHash(hashOf(key, found.prefixHash), sectors);
@@ -245,10 +247,17 @@ export class Stubs {
   }
 }
 
+/** The kind with this name. Throws MESH_UNKNOWN_KIND. */
+export function outlineIn(kinds: readonly KindOutline[], kind: string): KindOutline {
+  const outline = kinds.find(({ name }) => name === kind);
+  if (outline === undefined) throw unknownKind(kind, kinds);
+  return outline;
+}
+
 /** The error for a kind that the module does not export. */
-export function unknownKind(kind: unknown, known: Iterable<string>): MeshError {
+export function unknownKind(kind: unknown, known: readonly { readonly name: string }[]): MeshError {
   const got = typeof kind === "string" ? JSON.stringify(kind) : "a kind that it does not export";
-  const text = `kind: expected one that the kinds' module exports (${[...known].join(", ")}), got ${got}`;
+  const text = `kind: expected one that the kinds' module exports (${known.map(({ name }) => name).join(", ")}), got ${got}`;
   return new MeshError("MESH_UNKNOWN_KIND", text);
 }
 

@@ -6,20 +6,13 @@ import { wallNowMs } from "../../platform/clock.ts";
 import { NO_ACTION, RuleScope } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import { unknownEvent } from "../calls/stubs.ts";
-import { AgentTable, type TableParts } from "../tables/agent-table.ts";
-import { committed, type NamedThread } from "../thread.ts";
+import { AgentTable } from "../tables/agent-table.ts";
+import { committed } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 import { hasUser } from "../users.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 import { NoticeQueue } from "./notice-queue.ts";
-import {
-  type EventNotice,
-  type EventRequest,
-  type Notice,
-  type Posted,
-  REVOKED,
-  SWEEP,
-  sizeOf,
-} from "./notices.ts";
+import { type EventNotice, type Notice, type Posted, REVOKED, SWEEP, sizeOf } from "./notices.ts";
 import { RecentEvents } from "./recent-events.ts";
 import { type EventChanges, type Subscriber, Subscribers } from "./subscribers.ts";
 
@@ -34,21 +27,15 @@ const BATCH_BYTES = 4 * 1024 * 1024;
 const MAX_RECIPIENTS = 1000;
 const EMIT_OPTIONS: readonly string[] = ["to", "at", "volatile"];
 
-/** The dependencies of {@link EventHost}. */
-export interface EventParts extends TableParts {
-  readonly thread: NamedThread;
-  readonly callMain: (request: EventRequest) => Promise<unknown>;
-}
-
 /** Makes events and subscriptions part of transactions, and sends their notices once no crash can undo them. */
 export class EventHost {
   readonly recent: RecentEvents = new RecentEvents();
-  readonly #parts: EventParts;
+  readonly #parts: WorkerParts;
   readonly #queue: NoticeQueue;
   /** The events, as `kind.name`, whose undefined `to` has been reported. */
   readonly #warned = new Set<string>();
 
-  constructor(parts: EventParts) {
+  constructor(parts: WorkerParts) {
     this.#parts = parts;
     this.#queue = new NoticeQueue(BATCH_BYTES, async (notices) => {
       await committed(parts.thread);

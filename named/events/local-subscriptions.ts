@@ -1,34 +1,26 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { AgentEvent, ClientPort } from "../../api/named/client-port.ts";
 import type { SubscribeOptions, Subscription } from "../../api/named/events.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import { unknownEvent } from "../calls/stubs.ts";
+import type { MainParts } from "../main.ts";
 
 /** A wait for T reads the wall clock this often, because it may step, ms. */
 const CLOCK_CHECK_MS = 1000;
 
 type Handlers = Readonly<Record<string, ((value: unknown) => unknown) | undefined>>;
 
-/** The dependencies of {@link LocalSubscriptions}. */
-export interface LocalPorts extends Pick<ClientPort, "listen"> {
-  readonly clock: Clock;
-  readonly log: Log;
-  readonly later: Scheduler;
-  newId(): string;
-  copy(value: unknown): unknown;
-}
-
 /** `mesh.subscribe`: subscriptions whose handlers run in this process. */
 export class LocalSubscriptions {
-  readonly #ports: LocalPorts;
+  readonly #parts: MainParts;
+  readonly #listen: ClientPort["listen"];
   readonly #open = new Set<Subscription>();
 
-  constructor(ports: LocalPorts) {
-    this.#ports = ports;
+  constructor(parts: MainParts, listen: ClientPort["listen"]) {
+    this.#parts = parts;
+    this.#listen = listen;
   }
 
   async subscribe(
@@ -38,7 +30,8 @@ export class LocalSubscriptions {
     options: SubscribeOptions = {},
   ): Promise<Subscription> {
     check(kind, handlers, options);
-    const { clock, log, later, listen, newId, copy } = this.#ports;
+    const { main, codec, later, newId } = this.#parts;
+    const { clock, log } = main.thread.ports;
     const timers = new Set<() => void>();
     const run = async (handler: () => unknown): Promise<void> => {
       try {
@@ -53,7 +46,7 @@ export class LocalSubscriptions {
     const onEvent = (event: AgentEvent): void => {
       if (!Object.hasOwn(handlers, event.name)) return;
       const leftMs = event.atMs === undefined ? 0 : event.atMs - wallNowMs(clock);
-      if (leftMs <= 0) return void run(() => handlers[event.name]?.(copy(event.value)));
+      if (leftMs <= 0) return void run(() => handlers[event.name]?.(codec.clone(event.value)));
       const cancel = later(Math.min(leftMs, CLOCK_CHECK_MS), () => {
         timers.delete(cancel);
         onEvent(event);
@@ -72,7 +65,7 @@ export class LocalSubscriptions {
       void run(() => options.onError?.(error));
     };
     const onGap = (): unknown => run(() => options.onGap?.());
-    const listening = await listen(
+    const listening = await this.#listen(
       kind.name,
       key,
       { id: newId(), ...("user" in options && { user: options.user }) },

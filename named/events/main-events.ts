@@ -3,14 +3,12 @@ import { checkKey } from "../../actors/thread/names.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { resultOf } from "../../api/named/call.ts";
 import type { ClientPort } from "../../api/named/client-port.ts";
-import type { KindOutline } from "../../api/named/named-agents.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import { callOf } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { Caller } from "../calls/stubs.ts";
-import type { NamedMain } from "../main.ts";
-import type { StateCodec } from "../state/state-codec.ts";
+import { outlineIn } from "../calls/stubs.ts";
+import type { MainParts } from "../main.ts";
 import { AnswerOrder } from "./answer-order.ts";
 import { EventHub } from "./hub.ts";
 import { LocalSubscriptions } from "./local-subscriptions.ts";
@@ -26,23 +24,18 @@ export interface MainEvents extends Pick<ClientPort, "listen"> {
 }
 
 /** The dependencies of {@link openEvents}. */
-export interface MainEventParts {
-  readonly main: NamedMain;
-  readonly caller: Pick<Caller, "ask" | "newId">;
-  readonly codec: StateCodec;
-  readonly later: Scheduler;
+export interface MainEventParts extends MainParts {
+  readonly ask: Caller["ask"];
   /** Calls a function once all promise callbacks have run. */
   readonly soon: (run: () => void) => void;
-  /** Throws for an unknown kind. */
-  outlineOf(kind: string): KindOutline;
   onWatchNotice(agent: string, notice: WatchNotice): void;
 }
 
 /** Assembles it. */
 export function openEvents(parts: MainEventParts): MainEvents {
-  const { main, caller, codec, later, soon, outlineOf, onWatchNotice } = parts;
+  const { main, ask, codec, later, soon, kinds, onWatchNotice } = parts;
   const { view, ports, plan } = main.thread;
-  const { clock, log } = ports;
+  const { clock } = ports;
   const relay = new EventRelay(`${plan.journal?.run} ${clock.nowMs()}`, clock, (notices) => {
     for (const { agent, notice } of notices) if (isForWatches(notice)) onWatchNotice(agent, notice);
     const rest = notices.filter(({ notice }) => !isForWatches(notice));
@@ -58,7 +51,7 @@ export function openEvents(parts: MainEventParts): MainEvents {
       plan.journal === undefined && !plan.hasNodes ? Math.floor(wallNowMs(clock) * 1000) : 0,
     async call(agent, header, action, args) {
       const call = callOf(agent, header, action, args);
-      const answer = await caller.ask(coordinatorOfName(view.topology, agent), call, {
+      const answer = await ask(coordinatorOfName(view.topology, agent), call, {
         timeoutMs: CALL_TIMEOUT_MS,
       });
       return resultOf(answer, [agent, action.slice(1)]);
@@ -66,12 +59,10 @@ export function openEvents(parts: MainEventParts): MainEvents {
   });
   const order = new AnswerOrder({ hub, later, soon });
   const listen: ClientPort["listen"] = async (kind, key, request, listener) => {
-    if (outlineOf(kind).remote === true)
+    if (outlineIn(kinds(), kind).remote === true)
       throw new InvalidOptionError("kind", kind, "one that is not remote: devices have no events");
     checkKey(key);
     return hub.listen(`${kind}:${key}`, request, listener);
   };
-  const copy = (value: unknown): unknown => codec.clone(value);
-  const local = new LocalSubscriptions({ clock, log, later, listen, copy, newId: caller.newId });
-  return { hub, order, relay, local, listen };
+  return { hub, order, relay, local: new LocalSubscriptions(parts, listen), listen };
 }

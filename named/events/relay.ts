@@ -1,4 +1,5 @@
 import type { Clock } from "../../api/actor/ports.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { NoticeQueue } from "./notice-queue.ts";
 import type { EventRequest, Posted } from "./notices.ts";
 
@@ -74,10 +75,7 @@ export class EventRelay {
   }
 
   #queueOf(hub: string): NoticeQueue {
-    const queue =
-      this.#queues.get(hub) ??
-      new NoticeQueue(BATCH_BYTES, (batch) => this.#network.send(hub, batch));
-    this.#queues.set(hub, queue);
-    return queue;
+    const send = (batch: readonly Posted[]): Promise<unknown> => this.#network.send(hub, batch);
+    return getOrCreate(this.#queues, hub, () => new NoticeQueue(BATCH_BYTES, send));
   }
 }

@@ -1,4 +1,5 @@
 import { encodeValue } from "../../api/protocol/json-values.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
 import { hasUser } from "../users.ts";
 import type { EventNotice, Notice, Posted } from "./notices.ts";
@@ -58,7 +59,8 @@ export class Subscribers {
   #group(subscriber: Subscriber, isMember: boolean): void {
     if (this.#byUser === undefined || !hasUser(subscriber)) return;
     const { id, user } = subscriber;
-    const key = textOf(user) ?? id;
+    // JSON cannot hold every user, such as one with a cycle.
+    const key = attempt(() => encodeValue(user, MAX_DEPTH)) ?? id;
     const group = this.#byUser.get(key) ?? { user, ids: new Set() };
     if (isMember) group.ids.add(id);
     else group.ids.delete(id);
@@ -104,13 +106,4 @@ export interface EventChanges {
 export interface VolatileEvents {
   readonly events: EventNotice[];
   bytes: number;
-}
-
-/** Undefined for a user that JSON cannot hold, such as one with a cycle. */
-function textOf(user: unknown): string | undefined {
-  try {
-    return encodeValue(user, MAX_DEPTH);
-  } catch {
-    return undefined;
-  }
 }

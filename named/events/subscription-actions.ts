@@ -7,7 +7,8 @@ import type { ActionFunction } from "../catalog.ts";
 import { withCall } from "../schedules/schedule-table.ts";
 import type { SideCommitter, Transaction } from "../transaction.ts";
 import { forbidden } from "../users.ts";
-import { type EventHost, type EventParts, subscribersOf } from "./event-host.ts";
+import type { WorkerParts } from "../worker-parts.ts";
+import { type EventHost, subscribersOf } from "./event-host.ts";
 import { type JoinRequest, SUBSCRIBE, SWEEP, SWEEP_MS, UNSUBSCRIBE } from "./notices.ts";
 
 /** Subscriptions of one agent, and the size of a subscriber's user, bytes. */
@@ -18,7 +19,7 @@ const SWEPT_AT_ONCE = 1000;
 /** The id of the scheduled sweep. Those of the user's calls begin at 1. */
 const SWEEP_ID = -1;
 
-type Parts = EventParts & { readonly committer: SideCommitter };
+type Parts = WorkerParts & { readonly committer: SideCommitter };
 
 /** The built-in actions that begin and end subscriptions. Each runs the kind's hook in its own transaction. */
 export class SubscriptionActions {

@@ -12,16 +12,15 @@ import type { Forecast, GatherOptions, Operation } from "../../api/mesh/operatio
 import type { AllForecastOptions, AllOptions, AllResult } from "../../api/named/all.ts";
 import { type Call, resultOf } from "../../api/named/call.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
-import type { KindOutline } from "../../api/named/named-agents.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { allowedKeys } from "../access/allowed-keys.ts";
 import { callOf } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
-import type { NamedMain } from "../main.ts";
+import { outlineIn } from "../calls/stubs.ts";
+import type { MainParts, NamedMain } from "../main.ts";
 import type { Finder } from "../queries/finder.ts";
-import type { AgentStore } from "../stores/store.ts";
 import { hasUser } from "../users.ts";
 import { allResult, failedOutcome, type Outcomes, RowOutcomes } from "./all-result.ts";
 import { type GroupCall, groupHeader, type TaskCall, type TickCall } from "./group-calls.ts";
@@ -44,27 +43,16 @@ const OVERRUN = Object.freeze({ status: "skipped", reason: "overrun" } as const)
 
 /** Carries out `all` as a scatter-gather and `delegate` as a delegation, on main. */
 export class GroupRunner {
+  readonly #parts: MainParts;
   readonly #main: NamedMain;
-  readonly #store: AgentStore;
   readonly #selections: KindSelections;
   readonly #finder: Finder;
-  readonly #outlineOf: (kind: string) => KindOutline;
-  readonly #newId: () => string;
 
-  constructor(
-    main: NamedMain,
-    store: AgentStore,
-    selections: KindSelections,
-    newId: () => string,
-    finder: Finder,
-    outlineOf: (kind: string) => KindOutline,
-  ) {
-    this.#finder = finder;
-    this.#outlineOf = outlineOf;
-    this.#main = main;
-    this.#store = store;
+  constructor(parts: MainParts, selections: KindSelections, finder: Finder) {
+    this.#parts = parts;
+    this.#main = parts.main;
     this.#selections = selections;
-    this.#newId = newId;
+    this.#finder = finder;
   }
 
   run(call: GroupCall | TaskCall): Promise<unknown> {
@@ -96,7 +84,7 @@ export class GroupRunner {
         new Map(),
         options,
       );
-    const lease = loads ? { id: this.#newId(), ms: LEASE_MS } : undefined;
+    const lease = loads ? { id: this.#parts.newId(), ms: LEASE_MS } : undefined;
     const outcomes: Outcomes = new Map();
     try {
       // With the lease first, every agent is in this roster or already in the store.
@@ -122,27 +110,17 @@ export class GroupRunner {
   }
 
   /** The keys that `where` and the caller's permissions leave; undefined if the call is for all agents. */
-  async #keysOf({
-    kind,
-    action,
-    args,
-    options,
-    origin,
-  }: GroupCall): Promise<Set<string> | undefined> {
+  async #keysOf(call: GroupCall): Promise<Set<string> | undefined> {
+    const { kind, action, args, options, origin } = call;
     const { where, stored, signal } = options as AllOptions;
-    const outline = this.#outlineOf(kind);
+    const outline = outlineIn(this.#parts.kinds(), kind);
     const isRestricted = hasUser(origin) && (outline.hasRule || origin.admits !== undefined);
     if (where === undefined && !isRestricted) return undefined;
     const keys = new Set<string>();
     if (where !== undefined) {
       // As the user, or the filter would reveal fields that `find` does not show.
-      for await (const { key } of this.#finder.find(
-        outline,
-        where,
-        signal ? { signal } : {},
-        origin,
-      ))
-        keys.add(key);
+      const matches = this.#finder.find(outline, where, signal ? { signal } : {}, origin);
+      for await (const { key } of matches) keys.add(key);
     } else {
       const { roster, offline } = outline.remote
         ? await this.#selections.devices(kind, () => false)
@@ -159,7 +137,7 @@ export class GroupRunner {
   async *#storedNames(kind: string): AsyncGenerator<string> {
     let page: readonly string[] = [];
     do {
-      page = await this.#store.names(kind, page.at(-1), PAGE);
+      page = await this.#parts.store.names(kind, page.at(-1), PAGE);
       yield* page;
     } while (page.length === PAGE);
   }

@@ -3,7 +3,6 @@ import type {
   ListNamedRequest,
   ListUnreachedRequest,
 } from "../../actors/thread/control-requests.ts";
-import type { NameTable } from "../../actors/thread/name-table.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { MqttDeviceStatus } from "../../api/named/device-access.ts";
@@ -12,7 +11,7 @@ import type { KindOutline } from "../../api/named/named-agents.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { fittingNames } from "../calls/name-batches.ts";
-import type { NamedMain } from "../main.ts";
+import type { MainParts, NamedMain } from "../main.ts";
 import { KindRows, type Listed, type Listing } from "./listing.ts";
 import { Roster } from "./roster.ts";
 
@@ -56,12 +55,7 @@ export class KindSelections implements NamedSelections {
   readonly #offline = new WeakMap<Enrolment, { roster: Roster; names: string[] }>();
   readonly #enrolments: EnrolmentSource | undefined;
 
-  constructor(
-    main: NamedMain,
-    table: NameTable,
-    kinds: () => readonly KindOutline[],
-    enrolments: EnrolmentSource | undefined,
-  ) {
+  constructor({ main, table, kinds }: MainParts, enrolments: EnrolmentSource | undefined) {
     this.#enrolments = enrolments;
     this.#main = main;
     this.#rows = new KindRows(table, main.thread.view.topology, main.thread.ports.clock);

@@ -4,6 +4,7 @@ import type { ListNamedRequest } from "../../actors/thread/control-requests.ts";
 import type { NameTable } from "../../actors/thread/name-table.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import { keyOfName } from "../../api/named/name.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { namedRowsOf, type Topology } from "../../coordination/topology/topology.ts";
 import type { Activation } from "../activation.ts";
 import { fittingNames } from "../calls/name-batches.ts";
@@ -52,7 +53,11 @@ export class KindRows {
   list(sector: number, kind: number): Listed {
     const table = this.#table;
     const { from, to } = namedRowsOf(this.#topology, sector);
-    const { versions, keys, byKind } = this.#known(sector, to - from);
+    const { versions, keys, byKind } = getOrCreate(this.#sectors, sector, () => ({
+      versions: new Int32Array(to - from),
+      keys: new Array(to - from),
+      byKind: new Map(),
+    }));
     const checkedMs = this.#clock.nowMs();
     table.readVersions(sector, versions, (place) => {
       keys[place] = undefined;
@@ -79,16 +84,6 @@ export class KindRows {
   #keyOf(row: number): string | undefined {
     const name = this.#table.nameOf(row);
     return name === undefined ? undefined : keyOfName(name);
-  }
-
-  #known(sector: number, rows: number): KnownSector {
-    const known = this.#sectors.get(sector) ?? {
-      versions: new Int32Array(rows),
-      keys: new Array(rows),
-      byKind: new Map(),
-    };
-    this.#sectors.set(sector, known);
-    return known;
   }
 }
 

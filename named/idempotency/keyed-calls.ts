@@ -1,4 +1,5 @@
 /** Calls with an `idempotencyKey`. Their results are rows of the agent, so they commit with the call and move with it. */
+
 import { createHash } from "node:crypto";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
@@ -8,9 +9,9 @@ import type { HeaderFields } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { ActionScope } from "../tables/action-scope.ts";
-import { AgentTable, type TableParts } from "../tables/agent-table.ts";
-import type { NamedThread } from "../thread.ts";
+import { AgentTable } from "../tables/agent-table.ts";
 import type { Transaction } from "../transaction.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 
 const TABLE = "#results";
 const DAY_MS = 86_400_000;
@@ -18,8 +19,6 @@ const DAY_MS = 86_400_000;
 const PURGED = 8;
 /** What a stored result takes besides its value, bytes. */
 const ROW_BYTES = 100;
-
-type Parts = TableParts & { readonly thread: NamedThread };
 
 interface StoredResult {
   /** A hash of the arguments. */
@@ -47,7 +46,7 @@ async function lookUp(
 
 /** Whether a call with this key has finished. Rejects with MESH_STORE. */
 export async function hasResult(
-  parts: Parts,
+  parts: WorkerParts,
   activation: Activation,
   action: string,
   key: string,
@@ -59,7 +58,7 @@ export async function hasResult(
 
 /** An action that returns the stored result of its key, or else runs and stores its own. Rejects with MESH_KEY_REUSED and MESH_CLIENT_LIMIT. */
 export function onceByKey(
-  parts: Parts,
+  parts: WorkerParts,
   transaction: Transaction,
   { idempotencyKey, isRunCall, quota }: HeaderFields,
   action: ActionFunction,

@@ -1,4 +1,5 @@
 /** Calls that a client may send again after a reconnect. Their results are rows of the agent until the client has them. */
+
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
@@ -8,9 +9,9 @@ import { wallNowMs } from "../../platform/clock.ts";
 import type { ActionFunction } from "../catalog.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { ActionScope } from "../tables/action-scope.ts";
-import { AgentTable, type TableParts } from "../tables/agent-table.ts";
-import type { NamedThread } from "../thread.ts";
+import { AgentTable } from "../tables/agent-table.ts";
 import type { Transaction } from "../transaction.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 import { MAX_PACKED_LENGTH, TicketBook, type TimedTicket } from "./ticket-book.ts";
 
 interface TicketRow extends CallTicket {
@@ -55,7 +56,7 @@ function refuseIfLate(book: TicketBook, ticket: TimedTicket, isOneWay: boolean):
 
 /** An action that returns the stored result of `ticket`, or else runs and stores its own. */
 export function onceByTicket(
-  parts: TableParts & { readonly thread: NamedThread },
+  parts: WorkerParts,
   transaction: Transaction,
   ticket: CallTicket,
   isOneWay: boolean,

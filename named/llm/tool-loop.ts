@@ -5,6 +5,7 @@ import type { LlmAnswer, LlmChatMessage, LlmMessage } from "../../api/mesh/llm-a
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { LlmEvent, LlmRequest, LlmResult } from "../../api/named/llm.ts";
 import type { ModelCall, ModelClient } from "../../platform/llm/model-client.ts";
+import { Deferred } from "../../platform/promises.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import type { Wait } from "../runs/history.ts";
 import { digestOf } from "../runs/records.ts";
@@ -104,8 +105,7 @@ async function* askOnce(
 ): AsyncGenerator<LlmEvent, Answer, void> {
   const { run, call, isStreamed } = parts;
   if (run === undefined) return yield* askModel(parts, message);
-  let started!: (wait: Wait) => void;
-  const live = new Promise<Wait>((resolve) => (started = resolve));
+  const { promise: live, resolve: started } = new Deferred<Wait>();
   const recorded = perform(run, {
     type: "model",
     name: "",

@@ -2,24 +2,26 @@ import type { AgentCell } from "../../actors/cell.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
+import { withDeadline } from "../../platform/promises.ts";
 import type { Activation } from "../activation.ts";
 import { unknownAction } from "../calls/stubs.ts";
 import type { ActionFunction, KindEntry } from "../catalog.ts";
-import { CommittedContext, type ReadParts, runRead } from "../reads/read-context.ts";
-import { thawed, within } from "../thread.ts";
+import { CommittedContext, runRead } from "../reads/read-context.ts";
+import { thawed } from "../thread.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 
 /** The longest that a hook is awaited, ms. */
 const HOOK_MS = 30_000;
 
 /** Runs `onLoad` and `onUnload`. */
 export class LoadHooks {
-  readonly #parts: ReadParts;
+  readonly #parts: WorkerParts;
   /** The agents whose `onLoad` has succeeded. */
   readonly #loaded = new Set<Activation>();
   /** By name. The agent's next `onLoad` waits for it. */
   readonly #unloading = new Map<string, Promise<void>>();
 
-  constructor(parts: ReadParts) {
+  constructor(parts: WorkerParts) {
     this.#parts = parts;
   }
 
@@ -79,6 +81,6 @@ export class LoadHooks {
     );
     const late = (): Error =>
       new MeshError("MESH_TIMEOUT", `${which} of ${activation.name} took more than ${HOOK_MS} ms`);
-    await within(this.#parts.thread, HOOK_MS, Promise.resolve(result), late);
+    await withDeadline(Promise.resolve(result), HOOK_MS, late, this.#parts.thread.later);
   }
 }

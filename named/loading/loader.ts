@@ -18,6 +18,7 @@ import type { StateCodec } from "../state/state-codec.ts";
 import { NameFilter } from "../stores/name-filter.ts";
 import type { StoreAccess, StoredAgent } from "../stores/store.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 import type { Profiles } from "./profiles.ts";
 import { completed } from "./whole-record.ts";
 
@@ -35,16 +36,16 @@ interface Wanted {
 
 /** Gives activations their records: from the row's snapshot, the store, a migration, or the kind's `state`. */
 export class Loader {
-  readonly #store: StoreAccess;
+  readonly #parts: WorkerParts;
   readonly #codec: StateCodec;
   readonly #profiles: Profiles;
   #wanted: Wanted[] = [];
   #filter: NameFilter | undefined;
   #misses = 0;
 
-  constructor(store: StoreAccess, codec: StateCodec, profiles: Profiles) {
-    this.#store = store;
-    this.#codec = codec;
+  constructor(parts: WorkerParts, profiles: Profiles) {
+    this.#parts = parts;
+    this.#codec = parts.codec;
     this.#profiles = profiles;
   }
 
@@ -92,13 +93,10 @@ export class Loader {
     const { snapshot } = activation;
     const head = snapshot && readHead(snapshot);
     if (snapshot !== undefined && head?.isDestroyed === false) {
-      const whole = await completed(this.#store, this.#codec, snapshot).catch(failed);
+      const whole = await completed(this.#parts, snapshot).catch(failed);
       const record = readable(name, whole);
       if (readable(name, () => hasLongSchedule(this.#codec, record)))
-        activation.longSchedule = await readSchedule(
-          { store: this.#store, codec: this.#codec },
-          record,
-        );
+        activation.longSchedule = await readSchedule(this.#parts, record);
       readable(name, () => this.#open(activation, kind, head, record));
       if (isStored && !activation.mustCommit) activation.storedRevision = head.revision;
       if (isStored) activation.rows?.trim(head.revision);
@@ -148,7 +146,7 @@ export class Loader {
 
   async #getFilter(): Promise<void> {
     try {
-      const memory = await this.#store.nameFilter?.();
+      const memory = await this.#parts.store.nameFilter?.();
       this.#filter = memory && new NameFilter(memory);
     } catch {
       // Loads report the store's error. It is asked again after as many more misses.
@@ -169,7 +167,7 @@ export class Loader {
     for (let from = 0; from < wanted.length; from += BATCH) {
       const batch = wanted.slice(from, from + BATCH);
       const request = async (): ReturnType<StoreAccess["load"]> =>
-        this.#store.load(batch.map(({ name }) => name));
+        this.#parts.store.load(batch.map(({ name }) => name));
       request().then(
         (found) => {
           for (const [i, { resolve }] of batch.entries()) resolve(found[i]);

@@ -2,10 +2,10 @@ import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { ACTIVE, DEGRADED, STOPPED } from "../../coordination/registry/agent-state.ts";
 import { namedRowsOf, sectorOf } from "../../coordination/topology/topology.ts";
 import type { Activation } from "../activation.ts";
-import type { Catalog } from "../catalog.ts";
-import type { Directory, SectorRows } from "../directory.ts";
+import type { SectorRows } from "../directory.ts";
 import { HORIZON_MS, type Wakeups } from "../schedules/wakeups.ts";
 import type { NamedThread } from "../thread.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
 
 /** One timer visits all agents, a few times per idle period: a timer for each would keep the thread awake. */
@@ -28,10 +28,7 @@ interface Evictions {
 }
 
 /** The dependencies of {@link Unloader}. */
-export interface UnloaderParts {
-  readonly thread: NamedThread;
-  readonly catalog: Catalog;
-  readonly directory: Directory;
+export interface UnloaderParts extends WorkerParts {
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
   /** Whether a stream, an operation or a device needs the agent to stay in its row. */

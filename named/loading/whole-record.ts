@@ -1,15 +1,14 @@
 import { patchedState, withState } from "../state/patches.ts";
 import { isPatched, readHead, withBody } from "../state/record.ts";
-import type { StateCodec } from "../state/state-codec.ts";
 import type { StoreAccess } from "../stores/store.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 
 /**
  * Reads what the store has of a record: its body, or the state that its patches are for. Rejects with the store's
  * error. Resolves to a function that gives the whole record, and throws if the store has too little.
  */
 export async function completed(
-  store: StoreAccess,
-  codec: StateCodec,
+  { store, codec }: WorkerParts,
   record: Uint8Array,
 ): Promise<() => Buffer> {
   const { name, revision, isBodyInStore, stateAt } = readHead(record);

@@ -2,11 +2,11 @@ import type { IndexProgress, SyncIndexRequest } from "../../actors/thread/contro
 import { sectorOfName } from "../../actors/thread/names.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { KindEntry } from "../catalog.ts";
-import type { Directory } from "../directory.ts";
 import { isKnownFormat } from "../state/record.ts";
 import type { StoredContents } from "../stored-contents.ts";
-import type { StoreAccess, StoredAgent } from "../stores/store.ts";
-import { type NamedThread, pause, retryDelayMs, thawed } from "../thread.ts";
+import type { StoredAgent } from "../stores/store.ts";
+import { pause, retryDelayMs, thawed } from "../thread.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
 import { conditionOf, rangesOf } from "./conditions.ts";
 import { SIGNATURE } from "./fields.ts";
@@ -15,10 +15,7 @@ import { SIGNATURE } from "./fields.ts";
 const PAGE = 512;
 
 /** The dependencies of {@link IndexBuilder}. */
-export interface IndexBuilderParts {
-  readonly thread: NamedThread;
-  readonly store: StoreAccess;
-  readonly directory: Directory;
+export interface IndexBuilderParts extends WorkerParts {
   readonly contents: StoredContents;
   readonly writeBehind: WriteBehind;
 }

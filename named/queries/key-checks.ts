@@ -1,19 +1,17 @@
 /** A worker's answer to `check-access`: asks the rule about many agents, without activating them or taking their turns. */
+
 import type { AllowedKeys, CheckAccessRequest } from "../../actors/thread/control-requests.ts";
 import { RuleScope } from "../access/rule.ts";
 import { fittingNames } from "../calls/name-batches.ts";
 import type { KindEntry } from "../catalog.ts";
-import type { Directory } from "../directory.ts";
 import { currentState } from "../loading/loader.ts";
 import { completed } from "../loading/whole-record.ts";
-import type { ReadParts } from "../reads/read-context.ts";
 import { readHead } from "../state/record.ts";
-
-type Parts = ReadParts & { readonly directory: Directory };
+import type { WorkerParts } from "../worker-parts.ts";
 
 /** Checks as many keys as one reply can answer. Rejects with the store's error, and if the sector is not here. */
 export async function checkKeys(
-  parts: Parts,
+  parts: WorkerParts,
   kind: KindEntry,
   { sector, keys, user, request }: CheckAccessRequest,
 ): Promise<AllowedKeys> {
@@ -52,9 +50,10 @@ export async function checkKeys(
 
 /** The whole records of agents that are not loaded, by name. One that does not exist has none. */
 async function recordsOf(
-  { store, codec, directory }: Parts,
+  parts: WorkerParts,
   names: readonly string[],
 ): Promise<Map<string, () => Buffer>> {
+  const { store, directory } = parts;
   const snapshots: (Uint8Array | undefined)[] = [];
   const stored: string[] = [];
   for (const name of names) {
@@ -68,7 +67,7 @@ async function recordsOf(
   for (const snapshot of snapshots) {
     if (snapshot === undefined) continue;
     const { name, isDestroyed } = readHead(snapshot);
-    if (!isDestroyed) records.set(name, await completed(store, codec, snapshot));
+    if (!isDestroyed) records.set(name, await completed(parts, snapshot));
   }
   return records;
 }

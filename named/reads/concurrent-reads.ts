@@ -6,6 +6,7 @@ import { actionOf, argumentsOf, type Call, isCall } from "../../api/named/call.t
 import { FrameKind } from "../../mailbox/frame.ts";
 import { Count, SLOT_DEATHS, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
+import { withDeadline } from "../../platform/promises.ts";
 import { admits, forbiddenCall } from "../access/rule.ts";
 import type { ActionCounters } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
@@ -16,9 +17,10 @@ import type { ActionFunction } from "../catalog.ts";
 import { type JoinRequest, SUBSCRIBE, UNSUBSCRIBE } from "../events/notices.ts";
 import type { SubscriptionActions } from "../events/subscription-actions.ts";
 import type { Interrupts } from "../runs/interrupts.ts";
-import { thawed, within } from "../thread.ts";
+import { thawed } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
-import { CommittedContext, type ReadParts, runRead } from "./read-context.ts";
+import type { WorkerParts } from "../worker-parts.ts";
+import { CommittedContext, runRead } from "./read-context.ts";
 
 /** Reads of one agent that are tracked at once. Further ones wait in its mailbox. */
 const MAX_READS = 1024;
@@ -33,7 +35,7 @@ interface AgentReads {
   readonly leaving: Set<unknown>;
 }
 
-type Parts = ReadParts & {
+type Parts = WorkerParts & {
   readonly committer: { isOnDisk(activation: Activation): boolean };
   readonly interrupts: Interrupts;
   readonly results: LargeResults;
@@ -138,7 +140,7 @@ export class ConcurrentReads {
 
   async #answer(slot: number, activation: Activation, reads: AgentReads): Promise<void> {
     const { thread, committer } = this.#parts;
-    const { replyRouter, counters, cycle, plan } = thread;
+    const { replyRouter, counters, cycle, plan, later } = thread;
     const late = (): Error =>
       new MeshError(
         "MESH_TIMEOUT",
@@ -153,7 +155,9 @@ export class ConcurrentReads {
       // A read that awaits nothing is answered at once, ahead of the next commit.
       reply = this.#run(slot, activation, during);
       if (reply instanceof Promise)
-        reply = await within(thread, CALL_TIMEOUT_MS, reply, late).finally(() => thawed(thread));
+        reply = await withDeadline(reply, CALL_TIMEOUT_MS, late, later).finally(() =>
+          thawed(thread),
+        );
     } catch (error) {
       reply = errorReply(error, plan.maxPayloadBytes);
     }

@@ -6,28 +6,23 @@ import { freeze } from "../../api/protocol/edits.ts";
 import type { Activation } from "../activation.ts";
 import { type CallHeader, fieldsOf } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
-import { openTables, type TableParts, type TableScope } from "../tables/agent-table.ts";
-import type { NamedThread } from "../thread.ts";
+import { openTables, type TableScope } from "../tables/agent-table.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 
 /** V8's errors for a change of a frozen object. */
 const FROZEN = /read only property|not extensible|Cannot delete property/;
-
-/** What the contexts of a thread share. */
-export interface ReadParts extends TableParts {
-  readonly thread: NamedThread;
-}
 
 /** Frozen states, so that a read costs what it touches. */
 const frozenStates = new WeakMap<Buffer, { readonly revision: number; readonly state: unknown }>();
 
 /** The `ctx` of a `read` action or a hook: what the agent has committed. */
 export class CommittedContext implements ReadContext {
-  readonly #parts: ReadParts;
+  readonly #parts: WorkerParts;
   readonly #activation: Activation;
   readonly #header: CallHeader | undefined;
   #state: unknown;
 
-  constructor(parts: ReadParts, activation: Activation, header?: CallHeader) {
+  constructor(parts: WorkerParts, activation: Activation, header?: CallHeader) {
     this.#parts = parts;
     this.#activation = activation;
     this.#header = header;

@@ -1,12 +1,11 @@
 import type { AgentCell } from "../../actors/cell.ts";
-import type { NameTable } from "../../actors/thread/name-table.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { Delivery, DeviceError } from "../../api/named/devices.ts";
 import { seedProfile } from "../../coordination/registry/profile.ts";
 import type { Activation } from "../activation.ts";
-import type { Directory } from "../directory.ts";
 import type { Unloader } from "../loading/unloader.ts";
-import { type NamedThread, thawed } from "../thread.ts";
+import { thawed } from "../thread.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 import { buffersIn, restoreBuffers } from "./buffers.ts";
 import { ConnectionTable } from "./connection-table.ts";
 import { DeviceRows } from "./device-rows.ts";
@@ -15,7 +14,6 @@ import { HeartbeatReader } from "./heartbeat-ring.ts";
 import { OpenMessages } from "./open-messages.ts";
 import { OperationDeliveries } from "./operation-deliveries.ts";
 import {
-  type DeviceRequest,
   OUTGOING_ITEMS,
   type Outgoing,
   REPORT_ITEMS,
@@ -25,15 +23,10 @@ import {
 } from "./protocol.ts";
 
 /** The dependencies of {@link DeviceHost}. */
-export interface DeviceHostParts {
-  readonly thread: NamedThread;
-  readonly directory: Directory;
+export interface DeviceHostParts extends WorkerParts {
   readonly unloader: Pick<Unloader, "makeRoom">;
-  readonly table: NameTable;
   /** The named rows' shared memory. */
   readonly shared: SharedArrayBuffer;
-  /** Reaches the hub. */
-  readonly callMain: (request: DeviceRequest) => Promise<unknown>;
 }
 
 /** A worker's side of joined agents: polls the hub on main, and applies its updates to rows and turns. */

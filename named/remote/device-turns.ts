@@ -150,7 +150,7 @@ export class DeviceTurns implements TimerTarget {
       else refused.noteFailed(error);
       return refused;
     }
-    if (part === undefined) return messages.add(row, known?.delivery ?? delivery, undefined);
+    if (part === undefined) return messages.add(row, known?.delivery ?? delivery);
     return messages.add(row, delivery, part.holds && !part.closed ? part : undefined);
   }
 

@@ -57,7 +57,7 @@ export class Lookahead {
       if (known?.isEnded || known?.connection === this.#rows.connectionOf(row)) continue;
       const delivery = known === undefined ? this.#oneWayCall(activation, entry) : undefined;
       if (delivery === undefined) break;
-      const message = this.#messages.add(row, delivery, undefined);
+      const message = this.#messages.add(row, delivery);
       message.rank = rank;
       ahead.set(rank, message);
     }

@@ -133,11 +133,6 @@ export class OpenMessages {
     return actions?.includes(action ?? (Array.isArray(payload) ? payload[0] : payload)) === true;
   }
 
-  /** A turn begins: opens its message, or updates the one with its id, and sends it unless the device has it. */
-  add(row: number, delivery: Delivery, part: SectorOperation | undefined): OpenMessage {
-    return this.#put(row, delivery, part, undefined);
-  }
-
   /** Opens an operation's message ahead of its turn, unless the device has too many. `leadMs` includes `latencyMs`. */
   announce(
     row: number,
@@ -150,15 +145,14 @@ export class OpenMessages {
     for (let each = this.#open[row]; each !== undefined; each = each.next) count++;
     if (count >= MAX_ANNOUNCED) return;
     // This message has the way to the device behind it by then.
-    this.#put(row, delivery, part, Math.max(leadMs / 2, leadMs - latencyMs)).latencyMs = latencyMs;
+    this.add(row, delivery, part, Math.max(leadMs / 2, leadMs - latencyMs)).latencyMs = latencyMs;
   }
 
-  #put(
-    row: number,
-    delivery: Delivery,
-    part: SectorOperation | undefined,
-    leadMs: number | undefined,
-  ): OpenMessage {
+  /**
+   * Opens a message, or updates the one with its id, and sends it unless the device has it. `leadMs` is undefined when
+   * its turn begins.
+   */
+  add(row: number, delivery: Delivery, part?: SectorOperation, leadMs?: number): OpenMessage {
     const message = this.find(row, delivery.id) ?? this.#append(row, new OpenMessage(delivery));
     const offline = this.#rows.connectionOf(row) === 0 ? this.#directory.at(row) : undefined;
     if (offline?.kind?.remote?.joinsWhenCalled) this.#queue(row, offline.name, 0);

@@ -7,7 +7,6 @@ import { kindOfName } from "../../api/named/name.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { callOf, fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
 import { fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
-import type { Catalog } from "../catalog.ts";
 import { linked } from "../linked-signal.ts";
 import type { Operation, Wait } from "./history.ts";
 import { digestOf, type Entry } from "./records.ts";
@@ -58,7 +57,7 @@ export function requesting(
  * called agent stores the result in the same commit as the effect. Nothing else may refer to `call`.
  */
 export function calling(
-  parts: RunParts & Parameters<typeof fetchedAnswer>[0] & { readonly catalog: Catalog },
+  parts: RunParts,
   run: Run,
   target: number,
   call: Call,

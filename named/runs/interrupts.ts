@@ -7,25 +7,23 @@ import { admits } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import { fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
 import { hasResult } from "../idempotency/keyed-calls.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 import { keyOf, originOf } from "./kept-runs.ts";
 import { CANCEL } from "./records.ts";
 import type { Run } from "./run.ts";
-import type { LogParts } from "./run-log.ts";
 
 /** Interrupting calls of one agent that are remembered as used. */
 const MAX_USED = 1024;
 
-type Parts = Pick<LogParts, "thread" | "codec" | "store">;
-
 /** Each such call cancels at most one run: the one that is open when it arrives, or else the next one ahead of it. */
 export class Interrupts {
-  readonly #parts: Parts;
+  readonly #parts: WorkerParts;
   /** Agents whose mailbox may have such a call that has cancelled nothing. */
   readonly #waiting = new WeakSet<Activation>();
   /** The ranks of the calls that have. */
   readonly #used = new WeakMap<Activation, Set<number>>();
 
-  constructor(parts: Parts) {
+  constructor(parts: WorkerParts) {
     this.#parts = parts;
   }
 

@@ -1,20 +1,17 @@
-import { coordinatorOf, sectorOf } from "../../coordination/topology/topology.ts";
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import type { EventRequest } from "../events/notices.ts";
 import type { ScheduleTable } from "../schedules/schedule-table.ts";
 import { ActionScope } from "../tables/action-scope.ts";
-import type { TableParts } from "../tables/agent-table.ts";
-import { committed, type NamedThread, pause, retryDelayMs } from "../thread.ts";
+import { committed, pause, retryDelayMs } from "../thread.ts";
 import type { SideCommitter, Transaction } from "../transaction.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 import { KeptRuns } from "./kept-runs.ts";
 import { LegacySteps } from "./legacy-steps.ts";
 import { type Entry, type RunCall, type RunRecord, withRuns } from "./records.ts";
 import { RunRows } from "./run-rows.ts";
 
 /** The dependencies of {@link RunLog}. */
-export interface LogParts extends TableParts {
-  readonly thread: NamedThread;
-  readonly callMain: (request: EventRequest) => Promise<unknown>;
+export interface LogParts extends WorkerParts {
   readonly committer: SideCommitter;
 }
 
@@ -107,10 +104,7 @@ export class RunLog {
     await callMain({ type: "confirm" });
     // The last states of a sector that is leaving may have been read already.
     const { placement, topology } = thread.view;
-    const coordinator = coordinatorOf(
-      topology,
-      sectorOf(topology, this.#transaction.activation.row),
-    );
+    const coordinator = coordinatorOfName(topology, this.#transaction.activation.name);
     return placement[coordinator] === thread.view.thread;
   }
 

@@ -21,24 +21,20 @@ export class RunRows {
     return { record, call: call as RunCall, entries: entries as Entry[] };
   }
 
-  write(record?: RunRecord, call?: RunCall): void {
-    if (record !== undefined) this.#records.set(record.id, record);
-    if (record !== undefined && call !== undefined) this.#history.set(record.id, call);
+  write(record: RunRecord, call: RunCall | undefined): void {
+    this.#records.set(record.id, record);
+    if (call !== undefined) this.#history.set(record.id, call);
   }
 
   writeEntry(id: string, entry: Entry): void {
     this.#history.set(entryKey(id, entry.position), entry);
   }
 
-  deleteEntries(id: string, count: number): void {
-    for (let position = 0; position < count; position++)
-      this.#history.delete(entryKey(id, position));
-  }
-
   delete({ id, entries }: Pick<RunRecord, "id" | "entries">): void {
     this.#records.delete(id);
     this.#history.delete(id);
-    this.deleteEntries(id, entries);
+    for (let position = 0; position < entries; position++)
+      this.#history.delete(entryKey(id, position));
   }
 }
 

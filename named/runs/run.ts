@@ -378,10 +378,7 @@ export class Run implements Recorder {
   }
 
   later(delayMs: number, onTimer: () => void): () => void {
-    const { wheel, ports, context } = this.#parts.thread;
-    const timer = wheel.schedule(ports.clock.nowMs() + delayMs, { onTimer }, 0);
-    context.nudge();
-    return () => wheel.cancel(timer);
+    return this.#parts.thread.later(delayMs, onTimer);
   }
 
   nudge(): void {

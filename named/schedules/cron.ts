@@ -1,6 +1,7 @@
 import { createRequire } from "node:module";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 
 /** When a cron call runs. */
 export interface CronTimes {
@@ -28,7 +29,7 @@ export function nextCronMs(
 /** Like {@link nextCronMs}, for a user's input. Throws InvalidOptionError, also if no time matches. */
 export function firstCronMs(times: CronTimes, afterMs: number): number {
   const { expression, timeZone } = times;
-  if (!isTimeZone(timeZone))
+  if (typeof timeZone !== "string" || !attempt(() => new Intl.DateTimeFormat("en", { timeZone })))
     throw new InvalidOptionError(
       "schedule.cron: timeZone",
       timeZone,
@@ -51,13 +52,4 @@ export function firstCronMs(times: CronTimes, afterMs: number): number {
   }
   if (firstMs === undefined) throw invalid("one that matches a future date");
   return firstMs;
-}
-
-function isTimeZone(timeZone: unknown): boolean {
-  try {
-    new Intl.DateTimeFormat("en", { timeZone: timeZone as string });
-    return typeof timeZone === "string";
-  } catch {
-    return false;
-  }
 }

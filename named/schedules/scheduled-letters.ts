@@ -1,16 +1,13 @@
 import { DeadLetterCode } from "../../actors/sending/dead-letter-code.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { agentOf, type Call } from "../../api/named/call.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import type { NamedThread } from "../thread.ts";
 
 /** Whether a call can be a dead letter. A schedule takes larger arguments than a message does. */
 export function fitsDeadLetter({ codec, plan }: NamedThread, call: Call): boolean {
-  try {
-    return codec.encodeKeyed(call, "arguments") <= plan.maxPayloadBytes;
-  } catch {
-    return false;
-  }
+  return attempt(() => codec.encodeKeyed(call, "arguments") <= plan.maxPayloadBytes, false);
 }
 
 /** Lists a scheduled call or a run of the agent in `row` as a dead letter, as if it had been a one-way call that failed. */

@@ -1,12 +1,12 @@
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
+import { sectorOfName } from "../../actors/thread/names.ts";
 import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { wallNowMs, wallOffsetMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
-import type { Catalog } from "../catalog.ts";
-import type { Directory } from "../directory.ts";
-import type { DueAgent, StoreAccess } from "../stores/store.ts";
+import type { DueAgent } from "../stores/store.ts";
 import { type NamedThread, scheduleClock } from "../thread.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 import { DueScan } from "./due-scan.ts";
 import { hasOutdatedDelays, OFFSET_TOLERANCE_MS } from "./schedule-table.ts";
 
@@ -19,16 +19,6 @@ const REPEAT_MS = 30_000;
 /** With more calls than this waiting for rows, no more agents are woken. */
 const MAX_WAITING = 1024;
 
-/** The dependencies of {@link Wakeups}. */
-export interface WakeupParts {
-  readonly thread: NamedThread;
-  readonly store: StoreAccess;
-  readonly catalog: Catalog;
-  readonly directory: Directory;
-  /** Called for a due agent whose kind this node lacks. Its call stays in the store. */
-  readonly onUnknownKind: (name: string) => void;
-}
-
 /**
  * Wakes agents whose scheduled calls are due: active ones by a timer, unloaded ones by the store's index. A wake is
  * only a hint. The agent's record says what is due, so a repeated wake runs nothing twice.
@@ -39,7 +29,7 @@ export interface WakeupParts {
 export class Wakeups implements TimerTarget {
   /** When this thread last took over agents, ms since the epoch. A call that was due by then may have run elsewhere. */
   takenOverMs = 0;
-  readonly #parts: WakeupParts;
+  readonly #parts: WorkerParts;
   readonly #thread: NamedThread;
   readonly #scan: DueScan;
   /** After a step back: reads the index by the clock as it was before, which is when the stored delays end. */
@@ -52,28 +42,21 @@ export class Wakeups implements TimerTarget {
   #hasStepped = false;
   #isStopped = false;
 
-  constructor(parts: WakeupParts) {
-    const { thread, store, directory, catalog } = parts;
+  constructor(parts: WorkerParts) {
+    const { thread, store } = parts;
     this.#parts = parts;
     this.#thread = thread;
     const isCrowded = (): boolean => this.#isCrowded();
-    const onDue = ({ name }: DueAgent): void => {
-      // A loaded agent has its own timer, and its entry may be out of date.
-      if (catalog.find(kindOfName(name)) === undefined) parts.onUnknownKind(name);
-      else if (directory.find(name)?.isLoaded !== true) this.#wake(name);
-    };
-    const scanOf = (repeatMs: number, offsetMs: () => number): DueScan =>
+    const wake = (entry: DueAgent): void => this.#onDue(entry);
+    const scanOf = (repeatMs: number, offsetMs: () => number, onDue = wake): DueScan =>
       new DueScan({ thread, store, isCrowded, onDue, repeatMs, offsetMs });
     this.#scan = scanOf(REPEAT_MS, () => wallOffsetMs(thread.ports.clock));
     this.#delayScan = scanOf(Number.POSITIVE_INFINITY, () => this.#maxOffsetMs);
-    this.#preloadScan = new DueScan({
-      thread,
-      store,
-      isCrowded,
-      onDue: (entry) => this.#preload(entry),
-      repeatMs: Number.POSITIVE_INFINITY,
-      offsetMs: () => wallOffsetMs(thread.ports.clock) + PRELOAD_MS,
-    });
+    this.#preloadScan = scanOf(
+      Number.POSITIVE_INFINITY,
+      () => wallOffsetMs(thread.ports.clock) + PRELOAD_MS,
+      (entry) => this.#preload(entry),
+    );
   }
 
   /** Reads the store's index from its start: at the thread's start, and when a sector has arrived. */
@@ -141,6 +124,19 @@ export class Wakeups implements TimerTarget {
     // Otherwise an agent that has to give up its row would be loaded again at once.
     if (dueMs > wallNowMs(this.#thread.ports.clock) + PRELOAD_MS)
       this.#preloadScan.noteEntry(dueMs);
+  }
+
+  /** The call of an agent whose kind this node lacks stays in the store, for a node that has it. */
+  #onDue({ name }: DueAgent): void {
+    const { thread, catalog, directory, callMain } = this.#parts;
+    const feature = kindOfName(name);
+    if (catalog.find(feature) !== undefined) {
+      // A loaded agent has its own timer, and its entry may be out of date.
+      if (directory.find(name)?.isLoaded !== true) this.#wake(name);
+    } else if (thread.plan.hasNodes) {
+      const sector = sectorOfName(name, thread.view.topology.sectors);
+      callMain({ type: "missing feature", sector, feature }).catch(() => {});
+    }
   }
 
   #preload({ name, dueMs }: DueAgent): void {

@@ -1,5 +1,4 @@
 import type { AgentCell } from "../../actors/cell.ts";
-import type { NameTable } from "../../actors/thread/name-table.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
@@ -38,13 +37,11 @@ import type { TurnAnswer, TurnResult, TurnSteps } from "./turn-result.ts";
 export type StateInspector = (name: string, kind: string, state: unknown) => string | undefined;
 
 /** The dependencies of {@link ActionOutcomes}. */
-export interface OutcomeParts
-  extends Pick<ContextParts, "thread" | "codec" | "store" | "callMain" | "events"> {
+export interface OutcomeParts extends ContextParts {
   readonly reads: ConcurrentReads;
   readonly results: LargeResults;
   readonly committer: Committer;
   readonly streams: StreamHost;
-  readonly table: NameTable;
   /** Only in a test. */
   readonly inspectState: StateInspector | undefined;
 }

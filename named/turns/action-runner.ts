@@ -32,7 +32,7 @@ import { fromStore } from "../stores/store-outages.ts";
 import type { NamedThread } from "../thread.ts";
 import { Transaction } from "../transaction.ts";
 import { ActionOutcomes, type OutcomeParts } from "./action-outcomes.ts";
-import { ActionContext, type ContextParts } from "./context.ts";
+import { ActionContext } from "./context.ts";
 import { OperationTurns } from "./operation-turns.ts";
 import { hasUnloadedRuns, loadRuns, NO_RUN, RunTurns } from "./run-turns.ts";
 import { StateResets } from "./state-resets.ts";
@@ -43,7 +43,7 @@ import { UpgradeWaits } from "./upgrade-waits.ts";
 const LOGGED_LOADS = 10;
 
 /** The dependencies of {@link ActionRunner}. */
-export interface RunnerParts extends Omit<ContextParts, "committer">, OutcomeParts {
+export interface RunnerParts extends OutcomeParts {
   readonly loader: Loader;
   readonly loadHooks: LoadHooks;
   readonly wakeups: Wakeups;
@@ -73,7 +73,7 @@ export class ActionRunner implements TurnSteps {
     this.#thread = parts.thread;
     this.#resets = new StateResets(parts.codec);
     this.#operations = new OperationTurns(parts);
-    this.#upgrades = new UpgradeWaits(parts.thread, parts.callMain);
+    this.#upgrades = new UpgradeWaits(parts);
     this.#outcomes = new ActionOutcomes(parts, this);
     this.#runs = new RunTurns(parts, this.#outcomes, this);
   }
@@ -230,13 +230,13 @@ export class ActionRunner implements TurnSteps {
       );
     const onDisk = this.#waitForOrigin(transaction, actionOf(call) as string);
     return onDisk === undefined
-      ? this.#runAction(transaction, call, call)
+      ? this.runAction(transaction, call)
       : this.#runAfter(onDisk, transaction, call);
   }
 
   /** Apart from {@link #run}, where its closure would cost every turn an allocation. */
   #runAfter(onDisk: Promise<void>, transaction: Transaction, call: Call): TurnEnd {
-    const run = (): TurnResult => this.#runAction(transaction, call, call);
+    const run = (): TurnResult => this.runAction(transaction, call);
     return this.#outcomes.after(transaction.cell, onDisk, run, run);
   }
 
@@ -289,19 +289,15 @@ export class ActionRunner implements TurnSteps {
     );
   }
 
-  runAction(transaction: Transaction, call: Call): TurnResult {
-    return this.#runAction(transaction, call, call);
-  }
-
   runAgain(transaction: Transaction, call: Call, message: Call): TurnResult {
     const { view, plan } = this.#thread;
     const { cell } = transaction;
     // Otherwise a call that kills its worker would stay due, and do so without end.
     if (view.custody.words[cell.slot + SLOT_DEATHS] >= Math.max(1, plan.maxDeliveries - 1))
       return this.#outcomes.fail(transaction, message, new Error("its worker died while it ran"));
-    if (!isWake(message)) return this.#runAction(transaction, call, message);
+    if (!isWake(message)) return this.runAction(transaction, call, message);
     return this.#thread.spans.rootTurn(cell, () =>
-      this.#runAction(transaction, call, message),
+      this.runAction(transaction, call, message),
     ) as TurnResult;
   }
 
@@ -364,7 +360,7 @@ export class ActionRunner implements TurnSteps {
   }
 
   /** `message` is what the turn received: `call`, or the wake that made it run. */
-  #runAction(transaction: Transaction, call: Call, message: Call): TurnResult {
+  runAction(transaction: Transaction, call: Call, message: Call = call): TurnResult {
     const { activation, kind } = transaction;
     let result: unknown;
     try {

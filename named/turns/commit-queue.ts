@@ -1,4 +1,3 @@
-import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
 import type { NamedThread } from "../thread.ts";
 
@@ -6,7 +5,7 @@ import type { NamedThread } from "../thread.ts";
  * The commits that wait for the disk, in order, so that small ones do not keep a large one out. The journal drains
  * without any turn, so this wait cannot be part of a deadlock.
  */
-export class CommitQueue implements TimerTarget {
+export class CommitQueue {
   readonly #thread: NamedThread;
   #attempts = new Fifo<() => boolean>();
 
@@ -18,10 +17,10 @@ export class CommitQueue implements TimerTarget {
   add(attempt: () => boolean): void {
     if (attempt()) return;
     this.#attempts.push(attempt);
-    if (this.#attempts.length === 1) this.#pollLater();
+    if (this.#attempts.length === 1) this.#thread.later(1, () => this.#poll());
   }
 
-  onTimer(): void {
+  #poll(): void {
     const attempts = this.#attempts;
     while (attempts.at(0)?.() === true) attempts.shift();
     // Callers learn of a failing disk at once, wherever they are in the line.
@@ -29,12 +28,6 @@ export class CommitQueue implements TimerTarget {
       this.#attempts = new Fifo();
       for (const attempt of attempts.toArray()) if (!attempt()) this.#attempts.push(attempt);
     }
-    if (this.#attempts.length > 0) this.#pollLater();
-  }
-
-  #pollLater(): void {
-    const { wheel, ports, context } = this.#thread;
-    wheel.schedule(ports.clock.nowMs() + 1, this, 0);
-    context.nudge();
+    if (this.#attempts.length > 0) this.#thread.later(1, () => this.#poll());
   }
 }

@@ -22,11 +22,11 @@ import {
   withoutBody,
 } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
-import type { StoreAccess } from "../stores/store.ts";
 import { fromStore, waitsOutOutages } from "../stores/store-outages.ts";
 import { adoptWrites, nextRows } from "../tables/row-commits.ts";
 import { type NamedThread, pause } from "../thread.ts";
 import { Transaction } from "../transaction.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
 import type { TurnAnswer } from "./turn-result.ts";
 
@@ -56,10 +56,7 @@ export class PendingCommit {
 export type CommitResult = TurnAnswer | Commit | PendingCommit;
 
 /** The dependencies of {@link Committer}. */
-export interface CommitterParts {
-  readonly thread: NamedThread;
-  readonly codec: StateCodec;
-  readonly store: StoreAccess;
+export interface CommitterParts extends WorkerParts {
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
   readonly events: EventHost;

@@ -15,14 +15,12 @@ import type { Llm } from "../../api/named/llm.ts";
 import type { StepContext, StepOptions } from "../../api/named/steps.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
-import type { FeatureRequest } from "../calls/code-features.ts";
-import { type FetchRequest, fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
+import { fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
 import { type Caller, type GetOptions, type Stubs, unknownKind } from "../calls/stubs.ts";
-import type { Catalog, KindEntry } from "../catalog.ts";
+import type { KindEntry } from "../catalog.ts";
 import type { EventHost } from "../events/event-host.ts";
-import type { EventRequest } from "../events/notices.ts";
 import { type GroupCall, groupHandle, type TaskCall } from "../groups/group-calls.ts";
-import { callMain, type GroupRequest } from "../groups/group-rpc.ts";
+import { callMain } from "../groups/group-rpc.ts";
 import { actionLlm } from "../llm/action-llm.ts";
 import type { ThreadModel } from "../llm/thread-model.ts";
 import { calling, requesting } from "../runs/calls.ts";
@@ -32,8 +30,6 @@ import { type RunParts, runOf } from "../runs/run.ts";
 import { sleepFor, sleeping } from "../runs/sleeps.ts";
 import { perform, step } from "../runs/steps.ts";
 import { Scheduler } from "../schedules/scheduler.ts";
-import type { StateCodec } from "../state/state-codec.ts";
-import type { StoreAccess } from "../stores/store.ts";
 import { ActionScope } from "../tables/action-scope.ts";
 import { openTables } from "../tables/agent-table.ts";
 import type { NamedThread } from "../thread.ts";
@@ -41,16 +37,8 @@ import type { Transaction } from "../transaction.ts";
 
 /** What all contexts of a thread share. */
 export interface ContextParts extends RunParts {
-  readonly thread: NamedThread;
-  readonly catalog: Catalog;
   readonly stubs: Stubs;
-  readonly codec: StateCodec;
-  readonly store: StoreAccess;
   readonly events: EventHost;
-  /** See `NamedHostOptions.callMain`. */
-  readonly callMain: (
-    request: GroupRequest | EventRequest | FeatureRequest | FetchRequest,
-  ) => Promise<unknown>;
   readonly newId: () => string;
   readonly model: ThreadModel | undefined;
 }
@@ -231,10 +219,7 @@ export class ActionContext implements KindContext {
     const { catalog } = this.#parts;
     const entry = catalog.find(kind);
     if (entry !== undefined) return entry;
-    throw unknownKind(
-      kind,
-      catalog.entries.map(({ name }) => name),
-    );
+    throw unknownKind(kind, catalog.entries);
   }
 
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>> {

@@ -119,16 +119,8 @@ export class StreamHost {
       return steps.reject(transaction, call, new MeshError("MESH_STREAM_LIMIT", text));
     }
     const controller = new AbortController();
-    const flags = { timer: 0, isExpired: false, isStale: false };
-    const stream: Stream = {
-      id,
-      call,
-      transaction,
-      controller,
-      idleMs,
-      generator: undefined,
-      ...flags,
-    };
+    const flags = { generator: undefined, timer: 0, isExpired: false, isStale: false };
+    const stream: Stream = { id, call, transaction, controller, idleMs, ...flags };
     transaction.signal = controller.signal;
     transaction.action = action;
     return steps.runStep(transaction, call, () => {
@@ -221,13 +213,12 @@ export class StreamHost {
 
   /** Passes the abort or the deadline of this turn on to the generator, and stops waiting for one that ignores it. */
   #untilGivenUp(stream: Stream, work: () => Promise<StreamReply>): Promise<StreamReply> {
-    const { wheel, ports, context } = this.#thread;
+    const { later, ports } = this.#thread;
     const { cell, activation } = stream.transaction;
     const { signal } = cell;
     return new Promise((resolve, reject) => {
-      let timer: TimerId = 0;
+      let cancelTimer: (() => void) | undefined;
       const onTimer = (): void => {
-        timer = 0;
         const text = `a stream of ${activation.name} ignored ctx.signal for ${GRACE_MS} ms, and was given up`;
         ports.log.warn({ actor: activation.name }, text);
         stream.transaction.isAbandoned = true;
@@ -235,12 +226,11 @@ export class StreamHost {
       };
       const cancel = (): void => {
         stream.controller.abort(signal.reason);
-        timer = wheel.schedule(ports.clock.nowMs() + GRACE_MS, { onTimer }, 0);
-        context.nudge();
+        cancelTimer = later(GRACE_MS, onTimer);
       };
       const end = (): void => {
         signal.removeEventListener("abort", cancel);
-        if (timer !== 0) wheel.cancel(timer);
+        cancelTimer?.();
       };
       if (signal.aborted) cancel();
       else signal.addEventListener("abort", cancel, { once: true });

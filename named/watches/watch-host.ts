@@ -4,15 +4,16 @@ import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { actionOf, argumentsOf, type Call } from "../../api/named/call.ts";
 import type { CallOrigin } from "../../api/named/client-port.ts";
+import { withDeadline } from "../../platform/promises.ts";
 import { admits } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import { ENVELOPE_BYTES, type LargeResults } from "../calls/large-results.ts";
 import { unknownAction } from "../calls/stubs.ts";
 import type { KindEntry } from "../catalog.ts";
-import type { Directory } from "../directory.ts";
-import type { EventHost, EventParts } from "../events/event-host.ts";
+import type { EventHost } from "../events/event-host.ts";
 import { CommittedContext, runRead } from "../reads/read-context.ts";
-import { committed, pause, thawed, within } from "../thread.ts";
+import { committed, pause, thawed } from "../thread.ts";
+import type { WorkerParts } from "../worker-parts.ts";
 import {
   READ_MS,
   RENEW_MS,
@@ -28,8 +29,7 @@ const EXPIRY_MS = 4 * RENEW_MS;
 const SLICE_MS = 20;
 
 /** The dependencies of {@link WatchHost}. */
-export interface WatchParts extends EventParts {
-  readonly directory: Directory;
+export interface WatchParts extends WorkerParts {
   readonly events: EventHost;
   readonly results: LargeResults;
   /** Whether the agent can be read without a turn: it is loaded, and its `onLoad` has run. */
@@ -227,7 +227,7 @@ export class WatchHost {
       if (read === undefined) throw unknownAction(outline, actionOf(call));
       const result = runRead(read, ctx, codec.clone(argumentsOf(call)) as unknown[]);
       if (!isThenable(result)) return { result };
-      return within(thread, READ_MS, Promise.resolve(result), late).then(
+      return withDeadline(Promise.resolve(result), READ_MS, late, thread.later).then(
         (value) => ({ result: value }),
         (error) => ({ error }),
       );

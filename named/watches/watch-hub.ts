@@ -4,14 +4,12 @@ import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { type Call, resultOf } from "../../api/named/call.ts";
 import type { WatchListener, WatchOrigin } from "../../api/named/client-port.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { ResultFetcher } from "../calls/large-results.ts";
 import { Verb } from "../calls/protocol.ts";
 import { unknownAction } from "../calls/stubs.ts";
 import type { WatchNotice } from "../events/notices.ts";
-import type { NamedMain } from "../main.ts";
-import type { StateCodec } from "../state/state-codec.ts";
+import type { MainParts } from "../main.ts";
 import { userOf } from "../users.ts";
 import { READ_MS, type WatchReply } from "./protocol.ts";
 import { WatchedAgent, type WatchMember, type WatchPorts } from "./watched-agent.ts";
@@ -23,11 +21,8 @@ const REQUEST_BYTES = 768;
 const REQUEST_MS = READ_MS + 2000;
 
 /** The dependencies of {@link WatchHub}. */
-export interface WatchHubParts {
-  readonly main: NamedMain;
-  readonly codec: StateCodec;
+export interface WatchHubParts extends MainParts {
   readonly fetcher: ResultFetcher;
-  readonly later: Scheduler;
   /** The id by which workers know this hub. */
   hubId(): string;
 }
