@@ -20,7 +20,7 @@ import { PRESENT } from "../coordination/registry/presence.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
 import { threadTelemetry } from "../platform/logging/telemetry.ts";
-import { afterMicrotasks, type Scheduler } from "../platform/scheduler.ts";
+import { afterMicrotasks } from "../platform/scheduler.ts";
 import { RunAdmin } from "./admin/run-admin.ts";
 import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
@@ -51,6 +51,7 @@ import { RUNS_FIELD } from "./queries/fields.ts";
 import { Finder } from "./queries/finder.ts";
 import { StateCodec } from "./state/state-codec.ts";
 import { type AgentStore, RESERVED_PREFIX } from "./stores/store.ts";
+import { wheelScheduler } from "./thread.ts";
 import { markAnonymous } from "./users.ts";
 import { LocalWatches } from "./watches/local-watches.ts";
 import { WatchHub } from "./watches/watch-hub.ts";
@@ -104,15 +105,11 @@ export class NamedClient implements NamedAgents {
 
   constructor(options: NamedClientOptions) {
     const { main, store, confirm = (result) => result, soon = afterMicrotasks } = options;
-    const { view, plan, ports, wheel } = main.thread;
+    const { view, plan, ports } = main.thread;
     const table = new NameTable(options.table, view.topology);
     const codec = new StateCodec();
     const newId = callIds(ports);
-    const later: Scheduler = (delayMs, onTimer) => {
-      const timer = wheel.schedule(ports.clock.nowMs() + delayMs, { onTimer }, 0);
-      main.thread.nudge();
-      return () => void wheel.cancel(timer);
-    };
+    const later = wheelScheduler(main.thread);
     const parts: MainParts = { main, store, table, codec, later, newId, kinds: () => this.kinds };
     this.table = table;
     this.store = store;

@@ -49,7 +49,7 @@ export interface NamedThread
   readonly context: ThreadContext;
   readonly cycle: Cycle;
   readonly supervisor: SupervisorHooks;
-  /** Schedules on the thread's timer wheel, which is paused while the mesh is frozen. Call it from anywhere. */
+  /** See {@link wheelScheduler}. */
   readonly later: Scheduler;
 }
 
@@ -57,16 +57,23 @@ export interface NamedThread
 export function namedThread(parts: ThreadParts): NamedThread {
   const { thread: context, hooks } = parts;
   const { plan, view, ports, codec, wheel, counters, mailboxes } = context;
-  const later: Scheduler = (delayMs, onTimer) => {
-    const timer = wheel.schedule(ports.clock.nowMs() + delayMs, { onTimer }, 0);
-    context.nudge();
-    return () => void wheel.cancel(timer);
-  };
+  const later = wheelScheduler(context);
   return {
     ...parts,
     ...{ context, plan, view, ports, codec, wheel, counters, mailboxes, later },
     cycle: hooks.cycle,
     supervisor: hooks.supervisor,
+  };
+}
+
+/** Schedules on a thread's timer wheel, which pauses with a frozen mesh and ends with the mesh. */
+export function wheelScheduler(
+  thread: Pick<ThreadContext, "wheel" | "ports" | "nudge">,
+): Scheduler {
+  return (delayMs, onTimer) => {
+    const timer = thread.wheel.schedule(thread.ports.clock.nowMs() + delayMs, { onTimer }, 0);
+    thread.nudge();
+    return () => void thread.wheel.cancel(timer);
   };
 }
 

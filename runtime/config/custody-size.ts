@@ -1,11 +1,11 @@
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import { type PlacedChild, placeIndices } from "../../coordination/topology/placement.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
 import { rowOf } from "../../mailbox/actor-resource.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
 import { CUSTODY_CHUNK_BYTES, SLOT_HEADER_BYTES } from "../../mailbox/layout.ts";
 import { FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
+import type { Settings } from "./options.ts";
 
 /** Maximum custody size of one thread, bytes. */
 export const MAX_CUSTODY_BYTES: number = 1024 ** 3;
@@ -17,20 +17,13 @@ const HEADROOM = 2;
  */
 const MAX_RESTORED = 3 / 4;
 
-/** The settings that determine how much of a cut each worker restores. */
-interface Workers {
-  readonly topology: Topology;
-  readonly workers: number;
-  readonly custodyBytes: number;
-}
-
 /**
  * Bytes of custody for each thread of a mesh that starts from `cut`: `custodyBytes`, or more where the restored states
  * would leave too little room for new messages. Restored messages count too, unless the mesh `overflowsToDisk`.
  * InvalidOptionError when the states exceed a `custodyBytes` that the user chose (`isChosen`), or the largest custody.
  */
 export function custodyBytesFor(
-  { topology, workers, custodyBytes }: Workers,
+  { topology, workers, custodyBytes }: Pick<Settings, "topology" | "workers" | "custodyBytes">,
   isChosen: boolean,
   cut: Cut | undefined,
   children: readonly PlacedChild[] | undefined,
