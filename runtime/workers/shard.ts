@@ -248,6 +248,8 @@ async function changeVersion(
       ? behaviorSwap.back(own, behavior, order.unreadable)
       : behaviorSwap.forward(own, behavior),
   );
+  // Main forgets the earlier states when it gets the reply, so a successor must find the snapshots taken here.
+  dispatcher.commitBetweenCycles();
   const { unreadable } = behaviorSwap;
   sources[module] = url;
   // Live children keep the version that spawned them.

@@ -232,6 +232,24 @@ describe("a module whose file has changed", () => {
     },
   );
 
+  test("stays rolled back if a worker dies as soon as it has confirmed that", async () => {
+    const before = await total(LAST);
+    const restore = 'typeof total === "number" ? { total } : { total: (total as any).sum }';
+    const text = counter("v2", 'if (message.add === 13) throw new Error("unlucky");', restore);
+    // After the promises that send the confirmation, and before the next cycle.
+    const exit = 'reason === "reloaded" && process.nextTick(() => process.exit(3))';
+    const hooks = `=> ({ sum: state.total }), cleanup: (_: State, { reason }: any) => void (${exit}),`;
+    writeFileSync(file, text.replace("=> state.total,", hooks));
+    const reloading = mesh.reload("counter.ts", { windowMs: 20_000 });
+    await until("the new version", async () => /^v2/.test(String(await call(mesh, LAST, {}))));
+    const back = new Set<string>();
+    const off = mesh.on("workerBack", ({ worker }) => back.add(worker));
+    mesh.tell(ONE, { add: 13 });
+    assert.equal((await reloading)[0].outcome, "reverted");
+    await until("both workers are back", () => back.size === 2).finally(off);
+    assert.equal(await call(mesh, LAST, {}), `v1 ${before}`);
+  });
+
   test("is rolled back after an open turn on a worker that started with the new version", async () => {
     writeFileSync(file, counter("v2", 'if (message.add === 13) throw new Error("unlucky");'));
     const reloading = mesh.reload("counter.ts", { windowMs: 20_000 });
