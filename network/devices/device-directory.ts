@@ -6,7 +6,7 @@ import type { Enrolment } from "../../named/groups/kind-selections.ts";
 import { openFileLimit } from "../../platform/files/open-files.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { JoinEndpoint } from "./endpoint.ts";
-import { Enrolments } from "./enrolments.ts";
+import { cachedEnrolments } from "./enrolments.ts";
 import type { LocalDevices } from "./hub/hub.ts";
 import type { KeyStore } from "./key-records.ts";
 import { KeyRegistry } from "./key-registry.ts";
@@ -29,7 +29,7 @@ export interface DevicesPorts {
 export class DeviceDirectory {
   readonly #ports: DevicesPorts;
   readonly #keys: KeyRegistry;
-  readonly #enrolments: Enrolments;
+  readonly #enrolled: (kind: string) => Promise<Enrolment>;
   /** By kind. */
   readonly #bridges = new Map<string, MqttBridge>();
 
@@ -41,12 +41,12 @@ export class DeviceDirectory {
       async (address) =>
         this.#bridges.get(kindOfName(address))?.enrolment.valid.has(address) === true,
     );
-    this.#enrolments = new Enrolments({ ...ports, keys: this.#keys });
+    this.#enrolled = cachedEnrolments({ ...ports, keys: this.#keys });
   }
 
   /** The enrolled devices of a remote kind. Rejects with MESH_STORE. */
   async enrolmentOf(kind: string): Promise<Enrolment> {
-    return this.#bridges.get(kind)?.enrolment ?? this.#enrolments.of(kind);
+    return this.#bridges.get(kind)?.enrolment ?? this.#enrolled(kind);
   }
 
   /** Adds the keys and a join endpoint to a hub. */

@@ -23,7 +23,7 @@ interface Listed extends Enrolment {
   readonly atMs: number;
 }
 
-/** The dependencies of {@link Enrolments}. */
+/** The dependencies of {@link cachedEnrolments}. */
 export interface EnrolmentsPorts {
   readonly keys: KeyRegistry;
   /** Whether other nodes enrol devices too. */
@@ -33,30 +33,16 @@ export interface EnrolmentsPorts {
 }
 
 /** The enrolled devices of each kind, for selections. They are cached, so that an operation reads only one record. */
-export class Enrolments {
-  readonly #ports: EnrolmentsPorts;
-  readonly #listed = new Map<string, Listed>();
-  readonly #reading = new Map<string, Promise<Listed>>();
+export function cachedEnrolments({
+  keys,
+  isShared,
+  clock,
+  later,
+}: EnrolmentsPorts): (kind: string) => Promise<Enrolment> {
+  const lists = new Map<string, Listed>();
+  const reads = new Map<string, Promise<Listed>>();
 
-  constructor(ports: EnrolmentsPorts) {
-    this.#ports = ports;
-  }
-
-  /** Rejects with MESH_STORE, unless the kind has been read before: a slow or failed store then delays no operation. */
-  of(kind: string): Promise<Enrolment> {
-    const known = this.#listed.get(kind);
-    const reading =
-      this.#reading.get(kind) ?? this.#read(kind, known).finally(() => this.#reading.delete(kind));
-    this.#reading.set(kind, reading);
-    if (known === undefined) return reading;
-    return withinMs(reading, PATIENCE_MS, this.#ports.later).then(
-      (read) => read ?? known,
-      () => known,
-    );
-  }
-
-  async #read(kind: string, known: Listed | undefined): Promise<Listed> {
-    const { keys, clock, isShared } = this.#ports;
+  async function read(kind: string, known: Listed | undefined): Promise<Listed> {
     const [enrolments, atMs] = [keys.enrolments, clock.nowMs()];
     const mark = await keys.changeMark();
     // Only an operator changes the state of a key, and that changes the mark.
@@ -80,7 +66,19 @@ export class Enrolments {
       if (!valid.has(name) && !revoked.has(name)) evictOldest(forgotten.add(name), MAX_FORGOTTEN);
     const removed = new Set([...revoked, ...forgotten]);
     const listed = { valid, revoked, forgotten, removed, mark, enrolments, atMs };
-    this.#listed.set(kind, listed);
+    lists.set(kind, listed);
     return listed;
   }
+
+  /** Rejects with MESH_STORE, unless the kind has been read before: a slow or failed store then delays no operation. */
+  return function enrolmentOf(kind: string): Promise<Enrolment> {
+    const known = lists.get(kind);
+    const reading = reads.get(kind) ?? read(kind, known).finally(() => reads.delete(kind));
+    reads.set(kind, reading);
+    if (known === undefined) return reading;
+    return withinMs(reading, PATIENCE_MS, later).then(
+      (read) => read ?? known,
+      () => known,
+    );
+  };
 }

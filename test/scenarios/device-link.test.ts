@@ -43,6 +43,24 @@ test("a backlog of one-way calls takes few round trips, also from the overflow",
   expect(got.map(({ args }) => args[0])).toEqual(numbers(400));
 });
 
+test("a connection that joined earlier does not take a name from a later one, until that has left", async () => {
+  const { mesh } = await served();
+  const replaced = [];
+  const attach = (joinedMs) =>
+    mesh.devices.attach(
+      "lamp",
+      "a",
+      [],
+      { replaced: () => replaced.push(joinedMs), clock() {} },
+      joinedMs,
+    );
+  const link = await attach(2000);
+  await expect(attach(1000)).rejects.toThrow("joined again");
+  link.detach();
+  await attach(1000);
+  expect(replaced).toEqual([1000]);
+});
+
 test("urgent calls reach a fleet during a long action, which still answers or is aborted", async () => {
   const { mesh, join } = await served();
   const moves = [];

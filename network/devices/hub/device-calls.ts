@@ -17,7 +17,7 @@ const MAX_HOPS = 64;
 /** The named agents, as devices reach them. */
 export type Callees = Pick<NamedAgents, "kinds" | "rowOf"> & { readonly port: ClientPort };
 
-/** The dependencies of {@link DeviceCalls}. */
+/** The dependencies of {@link deviceCalls}. */
 export interface DeviceCallsPorts {
   readonly kinds: ReadonlyMap<string, RemoteKind>;
   readonly named: Callees;
@@ -25,27 +25,59 @@ export interface DeviceCallsPorts {
   readonly later: Scheduler;
 }
 
+/** {@link DeviceLink.call} for the device at `address`. */
+export type DeviceCall = (
+  address: string,
+  ...call: Parameters<DeviceLink["call"]>
+) => Promise<unknown>;
+
 interface HandlerWait {
   readonly callee: string;
   isWaiting(): boolean;
 }
 
 /** Calls named agents for devices, and refuses a handler's call whose agent waits for that handler. */
-export class DeviceCalls {
-  readonly #ports: DeviceCallsPorts;
+export function deviceCalls({ kinds, named, view, later }: DeviceCallsPorts): DeviceCall {
   /** By the device's row, its handler's latest call. Only a row's worker can add to the wait graph. */
-  readonly #waits = new Map<number, HandlerWait>();
+  const waits = new Map<number, HandlerWait>();
 
-  constructor(ports: DeviceCallsPorts) {
-    this.#ports = ports;
+  async function unlessCycle(
+    row: number,
+    wait: HandlerWait,
+    call: (signal: AbortSignal) => unknown,
+  ): Promise<unknown> {
+    const abort = new AbortController();
+    const searchAfter = (delayMs: number): (() => void) =>
+      later(delayMs, () => {
+        if (!wait.isWaiting()) return;
+        const cycle = findCycle(row, wait.callee);
+        if (cycle === undefined) cancel = searchAfter(Math.min(2 * delayMs, LAST_SEARCH_MS));
+        else abort.abort(new AskCycleError(cycle.map((each) => addressIn(view, each))));
+      });
+    let cancel = searchAfter(FIRST_SEARCH_MS);
+    waits.set(row, wait);
+    try {
+      return await call(abort.signal);
+    } finally {
+      cancel();
+      if (waits.get(row) === wait) waits.delete(row);
+    }
   }
 
-  /** See {@link DeviceLink.call}. */
-  async call(
-    address: string,
-    ...[kind, key, action, args, options = {}]: Parameters<DeviceLink["call"]>
-  ): Promise<unknown> {
-    const { kinds, named } = this.#ports;
+  /** The rows from `device` back to it. The wait graph lacks other devices' calls, so the search also follows those. */
+  function findCycle(device: number, callee: string): number[] | undefined {
+    const path = [device];
+    for (let row = named.rowOf(callee); row >= 0 && path.length < MAX_HOPS; ) {
+      const rest = view.waits.findCycle(device, row);
+      if (rest !== undefined) return [...path, ...rest.slice(1), device];
+      path.push(row);
+      const wait = waits.get(row);
+      row = wait?.isWaiting() ? named.rowOf(wait.callee) : view.registry.waitsOn[row];
+    }
+    return undefined;
+  }
+
+  return async function callFor(address, kind, key, action, args, options = {}) {
     const { timeoutMs, oneWay, ticket, isHandlerWaiting } = options;
     checkCall(kinds.get(kindOfName(address)) as RemoteKind, kindOfName(kind), kinds);
     const outline = named.kinds.find(({ name }) => name === kind)?.actions[action];
@@ -64,44 +96,6 @@ export class DeviceCalls {
     const row = isHandlerWaiting === undefined ? -1 : named.rowOf(address);
     // A `read` action does not wait for the agent's turn.
     if (isHandlerWaiting === undefined || row < 0 || outline?.reads) return call();
-    return this.#unlessCycle(row, { callee: `${kind}:${key}`, isWaiting: isHandlerWaiting }, call);
-  }
-
-  async #unlessCycle(
-    row: number,
-    wait: HandlerWait,
-    call: (signal: AbortSignal) => unknown,
-  ): Promise<unknown> {
-    const { later, view } = this.#ports;
-    const abort = new AbortController();
-    const searchAfter = (delayMs: number): (() => void) =>
-      later(delayMs, () => {
-        if (!wait.isWaiting()) return;
-        const cycle = this.#findCycle(row, wait.callee);
-        if (cycle === undefined) cancel = searchAfter(Math.min(2 * delayMs, LAST_SEARCH_MS));
-        else abort.abort(new AskCycleError(cycle.map((each) => addressIn(view, each))));
-      });
-    let cancel = searchAfter(FIRST_SEARCH_MS);
-    this.#waits.set(row, wait);
-    try {
-      return await call(abort.signal);
-    } finally {
-      cancel();
-      if (this.#waits.get(row) === wait) this.#waits.delete(row);
-    }
-  }
-
-  /** The rows from `device` back to it. The wait graph lacks other devices' calls, so the search also follows those. */
-  #findCycle(device: number, callee: string): number[] | undefined {
-    const { named, view } = this.#ports;
-    const path = [device];
-    for (let row = named.rowOf(callee); row >= 0 && path.length < MAX_HOPS; ) {
-      const rest = view.waits.findCycle(device, row);
-      if (rest !== undefined) return [...path, ...rest.slice(1), device];
-      path.push(row);
-      const wait = this.#waits.get(row);
-      row = wait?.isWaiting() ? named.rowOf(wait.callee) : view.registry.waitsOn[row];
-    }
-    return undefined;
-  }
+    return unlessCycle(row, { callee: `${kind}:${key}`, isWaiting: isHandlerWaiting }, call);
+  };
 }

@@ -19,9 +19,9 @@ import { type DeviceRequest, OUTGOING_ITEMS } from "../../../named/remote/protoc
 import { backOffMs } from "../../../platform/back-off.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
-import { type Callees, DeviceCalls } from "./device-calls.ts";
+import { type Callees, type DeviceCall, deviceCalls } from "./device-calls.ts";
 import { CapabilityGrants } from "./grants.ts";
-import { Link, type LinkOwner } from "./link.ts";
+import { Link } from "./link.ts";
 import { Twins } from "./twins.ts";
 import { limitedWarnings, type Warn } from "./warnings.ts";
 import { WorkerChannel } from "./worker-channel.ts";
@@ -57,7 +57,7 @@ export class LocalDevices implements DeviceHub {
   readonly warn: Warn;
   /** Gets the name of an offline device that has a message, if its kind `joinsWhenCalled`. */
   onCalled: (name: string) => void = () => {};
-  readonly #calls: DeviceCalls;
+  readonly #call: DeviceCall;
   readonly #parts: HubParts;
   readonly #names: NameTable;
   readonly #connections: ConnectionTable;
@@ -68,12 +68,6 @@ export class LocalDevices implements DeviceHub {
   readonly #links = new Map<string, Link>();
   readonly #linkOfRow: (Link | undefined)[];
   readonly #stopListeners = new Set<() => void>();
-  readonly #owner: LinkOwner = {
-    revive: (link) => this.#revive(link),
-    renew: (link) => this.#goOnline(link, link.row),
-    detach: (link) => this.#detach(link),
-    call: (link, ...call) => this.call(link.isDetached ? undefined : link.name, ...call),
-  };
   #lastConnection = 0;
   #cancelCheck: (() => void) | undefined;
   #state: "running" | "stopping" | "stopped" = "running";
@@ -86,7 +80,7 @@ export class LocalDevices implements DeviceHub {
     this.kinds = parts.kinds;
     this.warn = limitedWarnings(thread.ports);
     this.twins = new Twins(parts.named, this.warn);
-    this.#calls = new DeviceCalls({ ...parts, view: thread.view });
+    this.#call = deviceCalls({ ...parts, view: thread.view });
     this.heartbeatMs = heartbeatMs;
     this.#linkOfRow = new Array(topology.agents).fill(undefined);
     this.#names = new NameTable(shared, topology);
@@ -125,18 +119,26 @@ export class LocalDevices implements DeviceHub {
     return [found, this.#grants.grant(found, claimed, this.warn)];
   }
 
+  /**
+   * `joinedMs` is when the device joined, by this node's clock. After a sector has moved, every node attaches its
+   * connections again, in any order, including one that its device has abandoned. So the one that joined last gets the name.
+   */
   async attach(
     kindName: string,
     key: string,
     claimed: readonly string[],
     session: DeviceSession,
+    joinedMs = 0,
   ): Promise<DeviceLink> {
-    const [kind, capabilities] = this.admit(kindName, key, claimed);
     const name = `${kindName}:${key}`;
-    const channel = this.#channelOfSector[this.#sectorOf(name)];
-    const facts = { name, kind, capabilities, session, channel };
-    const link = new Link(this.#owner, facts);
     const previous = this.#links.get(name);
+    if (previous !== undefined && joinedMs < previous.joinedMs) {
+      session.replaced();
+      throw unavailable(name, "it has joined again");
+    }
+    const [kind, capabilities] = this.admit(kindName, key, claimed);
+    const channel = this.#channelOfSector[this.#sectorOf(name)];
+    const link = new Link(this, { name, kind, capabilities, session, channel, joinedMs });
     this.#links.set(name, link);
     previous?.outbox.replace();
     previous?.detach();
@@ -161,7 +163,7 @@ export class LocalDevices implements DeviceHub {
         if (!this.isHere(name)) return "its sector does not run on this node now";
         const row = this.#names.rowOf(name);
         if (row < 0) channel.join(name);
-        else this.#goOnline(link, row);
+        else this.goOnline(link, row);
         if (!(await channel.applied())) return "its worker is frozen or does not answer";
         if (this.#hasRow(link)) return void this.twins.online(link.kind, name);
         this.#goOffline(link);
@@ -173,11 +175,13 @@ export class LocalDevices implements DeviceHub {
     }
   }
 
-  #revive(link: Link): void {
+  /** Puts a link that has lost its row online again. */
+  revive(link: Link): void {
     if (!link.isBinding && !link.isDetached) void this.#bind(link);
   }
 
-  #goOnline(link: Link, row: number): void {
+  /** Gives a link a new connection number, which makes the worker send its open messages again. */
+  goOnline(link: Link, row: number): void {
     if (link.row !== row) this.#goOffline(link);
     this.#lastConnection = (this.#lastConnection % 0x7fffffff) + 1;
     link.connection = this.#lastConnection;
@@ -196,7 +200,7 @@ export class LocalDevices implements DeviceHub {
     link.row = -1;
   }
 
-  #detach(link: Link): void {
+  detach(link: Link): void {
     if (link.isDetached) return;
     link.isDetached = true;
     link.outbox.close();
@@ -228,7 +232,7 @@ export class LocalDevices implements DeviceHub {
       this.twins.offline(link.name, !this.isHere(link.name));
     } else if (!this.#hasRow(link)) {
       this.#goOffline(link);
-      this.#revive(link);
+      this.revive(link);
     }
   }
 
@@ -238,7 +242,7 @@ export class LocalDevices implements DeviceHub {
     ...call: Parameters<DeviceLink["call"]>
   ): Promise<unknown> {
     if (caller === undefined) throw unavailable("the caller", "it is no longer joined");
-    return this.#calls.call(caller, ...call);
+    return this.#call(caller, ...call);
   }
 
   /** Carries out a worker's request. */

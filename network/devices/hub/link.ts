@@ -7,18 +7,9 @@ import type {
 } from "../../../api/named/devices.ts";
 import type { Connection } from "../../../named/remote/connection-table.ts";
 import { ReportType } from "../../../named/remote/protocol.ts";
+import type { LocalDevices } from "./hub.ts";
 import { SessionOutbox } from "./session-outbox.ts";
 import type { WorkerChannel } from "./worker-channel.ts";
-
-/** What a link asks of its hub. */
-export interface LinkOwner {
-  /** Puts a link online under a new connection number, which makes the worker send its open messages again. */
-  revive(link: Link): void;
-  /** Gives a link that is online a new connection number. */
-  renew(link: Link): void;
-  detach(link: Link): void;
-  call(link: Link, ...call: Parameters<DeviceLink["call"]>): Promise<unknown>;
-}
 
 /** Who a link is for. */
 export interface LinkFacts {
@@ -28,6 +19,8 @@ export interface LinkFacts {
   readonly session: DeviceSession;
   /** The worker that has the agent's sector. */
   readonly channel: WorkerChannel;
+  /** See {@link LocalDevices.attach}. */
+  readonly joinedMs: number;
 }
 
 /** One attached session, on the node that has its agent's sector. */
@@ -38,11 +31,12 @@ export class Link implements DeviceLink, Connection {
   readonly capabilities: readonly string[];
   readonly session: DeviceSession;
   readonly channel: WorkerChannel;
+  readonly joinedMs: number;
   readonly outbox: SessionOutbox;
   readonly schedules: boolean;
   readonly queues: boolean;
   readonly instance: number;
-  readonly #owner: LinkOwner;
+  readonly #owner: LocalDevices;
   /** Its agent's row; −1 while the device is offline. */
   row = -1;
   connection = 0;
@@ -54,7 +48,7 @@ export class Link implements DeviceLink, Connection {
   /** The connection that has had its first heartbeat. */
   #measuredConnection = 0;
 
-  constructor(owner: LinkOwner, facts: LinkFacts) {
+  constructor(owner: LocalDevices, facts: LinkFacts) {
     this.#owner = owner;
     this.name = facts.name;
     this.hash = hashOf(facts.name) | 0;
@@ -65,6 +59,7 @@ export class Link implements DeviceLink, Connection {
     this.queues = facts.session.queues === true;
     this.instance = hashOf(facts.session.instance ?? "") | 0 || 1;
     this.channel = facts.channel;
+    this.joinedMs = facts.joinedMs;
     this.outbox = new SessionOutbox(facts.session, this);
   }
 
@@ -98,7 +93,7 @@ export class Link implements DeviceLink, Connection {
   }
 
   resend(): void {
-    if (this.row >= 0) this.#owner.renew(this);
+    if (this.row >= 0) this.#owner.goOnline(this, this.row);
   }
 
   /** A report that cannot be passed on is not lost: the worker sends its message again, and the device repeats it. */
@@ -109,7 +104,7 @@ export class Link implements DeviceLink, Connection {
   }
 
   call(...call: Parameters<DeviceLink["call"]>): Promise<unknown> {
-    return this.#owner.call(this, ...call);
+    return this.#owner.call(this.isDetached ? undefined : this.name, ...call);
   }
 
   detach(): void {

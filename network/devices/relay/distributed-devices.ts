@@ -13,7 +13,6 @@ import type { NodeEndpoint } from "../../nodes/gateway/node-endpoint.ts";
 import type { NodeClient } from "../../nodes/services/node-client.ts";
 import { nameOf } from "../../nodes/transport/node-message.ts";
 import { type LocalDevices, unavailable } from "../hub/hub.ts";
-import { LatestJoins } from "./latest-joins.ts";
 import { RelayedLinks, type RelayedSession, type Uplink } from "./relayed-links.ts";
 import { RelayedSessions } from "./relayed-sessions.ts";
 import { RoutedLink, type Router } from "./routed-link.ts";
@@ -48,7 +47,6 @@ export class DistributedDevices implements DeviceHub {
   /** By link key. */
   readonly #peers = new Map<string, Peer>();
   readonly #router: Router;
-  readonly #joins: LatestJoins;
   #lastId = 0;
 
   constructor(ports: DistributedDevicesPorts) {
@@ -56,7 +54,6 @@ export class DistributedDevices implements DeviceHub {
     this.#ports = ports;
     this.kinds = local.kinds;
     this.heartbeatMs = local.heartbeatMs;
-    this.#joins = new LatestJoins(local);
     this.#router = {
       connect: (link, host, session) => this.#connect(link, host, session),
       call: (caller, ...call) => local.call(caller, ...call),
@@ -145,16 +142,16 @@ export class DistributedDevices implements DeviceHub {
   }
 
   async #connect(link: RoutedLink, host: string, session: RelayedSession): Promise<Uplink> {
-    const { nodes } = this.#ports;
+    const { nodes, local } = this.#ports;
     const { kind, key, capabilities, joinedMs } = link.facts;
-    const hub = host === nodes.joined.key ? this.#joins : this.#peerOf(host).links;
-    return hub.attach(kind.name, key, capabilities, joinedMs, session);
+    const hub = host === nodes.joined.key ? local : this.#peerOf(host).links;
+    return hub.attach(kind.name, key, capabilities, session, joinedMs);
   }
 
   #peerOf(key: string): Peer {
     const known = this.#peers.get(key);
     if (known !== undefined) return known;
-    const { nodes } = this.#ports;
+    const { nodes, local } = this.#ports;
     const node = nameOf(key);
     const own = nodes.joined.key;
     const peer = {
@@ -163,9 +160,7 @@ export class DistributedDevices implements DeviceHub {
         attach: (...attach) => nodes.ask(node, "devices.attach", [own, ...attach], ATTACH_MS),
         send: (items) => nodes.ask(node, "devices.from", [own, items]),
       }),
-      sessions: new RelayedSessions(this.#joins, (items) =>
-        nodes.ask(node, "devices.to", [own, items]),
-      ),
+      sessions: new RelayedSessions(local, (items) => nodes.ask(node, "devices.to", [own, items])),
     };
     this.#peers.set(key, peer);
     return peer;

@@ -49,8 +49,8 @@ export class RelayedLinks {
     kind: string,
     key: string,
     claimed: readonly string[],
-    joinedMs: number,
     session: RelayedSession,
+    joinedMs: number,
   ): Promise<Uplink> {
     const id = this.#calls.newId();
     const link = this.#linkOf(id, session);

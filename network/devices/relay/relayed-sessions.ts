@@ -1,7 +1,7 @@
 import type { DeviceClock, DeviceSession } from "../../../api/named/devices.ts";
 import type { BatchQueue } from "../../../platform/batch-queue.ts";
 import type { FromDevice, SessionFacts, ToDevice } from "../../nodes/transport/device-relay.ts";
-import type { LatestJoins } from "./latest-joins.ts";
+import type { LocalDevices } from "../hub/hub.ts";
 import { relayQueue } from "./relay-queue.ts";
 import type { Uplink } from "./relayed-links.ts";
 
@@ -12,11 +12,11 @@ interface Relayed {
 
 /** The sector's end of a relay: the devices that are connected to one other node, as sessions of the local hub. */
 export class RelayedSessions {
-  readonly #hub: LatestJoins;
+  readonly #hub: LocalDevices;
   readonly #queue: BatchQueue<ToDevice>;
   readonly #devices = new Map<number, Relayed>();
 
-  constructor(hub: LatestJoins, send: (items: readonly ToDevice[]) => Promise<unknown>) {
+  constructor(hub: LocalDevices, send: (items: readonly ToDevice[]) => Promise<unknown>) {
     this.#hub = hub;
     this.#queue = relayQueue({
       send,
@@ -49,7 +49,7 @@ export class RelayedSessions {
     };
     this.#devices.set(id, device);
     try {
-      device.link = await this.#hub.attach(kind, key, claimed, joinedMs, session);
+      device.link = await this.#hub.attach(kind, key, claimed, session, joinedMs);
     } catch (error) {
       this.#devices.delete(id);
       throw error;
