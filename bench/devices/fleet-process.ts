@@ -12,7 +12,7 @@ import {
 } from "../../api/protocol/frames.ts";
 import { encodeHeartbeat } from "../../api/protocol/heartbeat.ts";
 import { systemClock } from "../../platform/clock.ts";
-import { nativeSignatures } from "../../platform/trust/crypto/native-signatures.ts";
+import { seedSigner } from "../../platform/trust/crypto/signatures.ts";
 import { question } from "../harness/processes.ts";
 
 /** What the fleet does. */
@@ -125,7 +125,7 @@ class Gateway {
     const joins = records.map(({ agent }) => {
       const key = `${this.#id}-${agent}`;
       // Not `generateKeyPairSync`: Node 20 deadlocks if it collects garbage while it exports such a key.
-      const signer = nativeSignatures.signer(randomBytes(32));
+      const signer = seedSigner(randomBytes(32));
       const signature = signer.sign(Buffer.from(proofText(challenge, "lamp", key)));
       const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
       return {

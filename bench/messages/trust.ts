@@ -11,13 +11,7 @@ import {
 } from "../../platform/trust/authority/session-issuer.ts";
 import { KeyStore } from "../../platform/trust/keys/key-store.ts";
 import { EvidenceTap } from "../../platform/trust/lanes/evidence-tap.ts";
-import {
-  COUNT_SIGNED,
-  COUNT_VERIFIED,
-  TRUST_COUNT_WORDS,
-  TrustMemory,
-  type TrustPlan,
-} from "../../platform/trust/lanes/trust-plan.ts";
+import { TrustMemory, type TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
 import { type Bench, type Measured, parameter } from "../harness/harness.ts";
 import { nowMs } from "../harness/threads.ts";
 import { coresOf, usedBy } from "../harness/used.ts";
@@ -112,10 +106,10 @@ function trustOf({ level, from }: Way): NonNullable<TrustData["trust"]> {
 
 /** Every batch that was signed was verified; `boundary` signs those of main alone. */
 function verifyCounts({ memory }: TrustPlan, { level, from }: Way): void {
-  const { counts } = new TrustMemory(memory, THREADS, ROWS);
-  const signed = counts[from * TRUST_COUNT_WORDS + COUNT_SIGNED];
+  const counts = new TrustMemory(memory, THREADS, ROWS);
+  const signed = counts.of(from, "signed");
   assert.equal(signed > 0, level === "all" || from === MAIN);
-  assert.equal(counts[CONSUMER * TRUST_COUNT_WORDS + COUNT_VERIFIED], signed);
+  assert.equal(counts.of(CONSUMER, "verified"), signed);
 }
 
 async function measure(measured: Measured): Promise<void> {

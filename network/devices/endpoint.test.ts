@@ -4,7 +4,7 @@ import { proofText } from "../../api/protocol/frames.ts";
 import { encodeHeartbeat } from "../../api/protocol/heartbeat.ts";
 import { MemoryStore } from "../../named/stores/memory-store.ts";
 import { seededRandom } from "../../platform/clock.ts";
-import { nativeSignatures } from "../../platform/trust/crypto/native-signatures.ts";
+import { seedSigner } from "../../platform/trust/crypto/signatures.ts";
 import { JoinEndpoint } from "./endpoint.ts";
 import { KeyRegistry } from "./key-registry.ts";
 
@@ -84,7 +84,7 @@ function createNode({ store = new MemoryStore(), maxConnections = 100 } = {}) {
     device.join = async (key, agent = 0, features = {}) => {
       if (agent === 0) device.send({ type: "hello", version: 1, instance: key, ...features });
       while (!device.find("welcome")) await advance(10);
-      const signer = nativeSignatures.signer(Buffer.alloc(32, key));
+      const signer = seedSigner(Buffer.alloc(32, key));
       const signature = signer.sign(
         Buffer.from(proofText(device.find("welcome").challenge, "bulb", key)),
       );

@@ -1,6 +1,6 @@
 /** Checks the secrets and signatures of devices. */
-import { createHash, createPublicKey, timingSafeEqual, verify } from "node:crypto";
-import { isWeakKey } from "../../platform/trust/crypto/signatures.ts";
+import { createHash, timingSafeEqual, verify } from "node:crypto";
+import { importPublicKey, isWeakKey } from "../../platform/trust/crypto/signatures.ts";
 
 /** Whether a value is an Ed25519 public key, as lowercase hex, whose signatures prove something. */
 export function isPublicKey(value: unknown): value is string {
@@ -17,8 +17,7 @@ export function isPublicKey(value: unknown): value is string {
  */
 export function isSigned(text: string, publicKey: string, signature: string): Promise<boolean> {
   if (!isPublicKey(publicKey)) return Promise.resolve(false);
-  const x = Buffer.from(publicKey, "hex").toString("base64url");
-  const key = createPublicKey({ key: { kty: "OKP", crv: "Ed25519", x }, format: "jwk" });
+  const key = importPublicKey(Buffer.from(publicKey, "hex"));
   return new Promise((resolve) =>
     verify(null, Buffer.from(text), key, Buffer.from(signature, "hex"), (error, isValid) =>
       resolve(!error && isValid),

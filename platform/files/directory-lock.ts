@@ -48,6 +48,18 @@ export function lockFolder(path: string): FolderLock {
   throw inUse(path, 0);
 }
 
+/** Runs `act` under the lock, which is held until a promise that it returns has settled. Throws like {@link lockFolder}. */
+export function whileLocked<T>(path: string, act: () => T): T {
+  const { release } = lockFolder(path);
+  let result: T | undefined;
+  try {
+    result = act();
+    return result instanceof Promise ? (result.finally(release) as T) : result;
+  } finally {
+    if (!(result instanceof Promise)) release();
+  }
+}
+
 /** The file stays open while the lock is held, which distinguishes its holder from a process with the same id. */
 function hold(path: string, file: number): FolderLock {
   let isHeld = true;

@@ -1,7 +1,6 @@
 // The default trust level signs nothing between threads, and still gives evidence on request.
 import { expect, test } from "vitest";
 import { verifyEvidence } from "../../platform/trust/crypto/evidence.ts";
-import { nativeSignatures } from "../../platform/trust/crypto/native-signatures.ts";
 import { call, settled, startMesh } from "../support/mesh.ts";
 
 const NEAR = "sector-1/cluster-1/agent-1";
@@ -12,7 +11,7 @@ const message = { do: "nothing" };
 test("only the message that evidence waits for is signed, also by a replaced worker", async () => {
   await using mesh = await startMesh("puppet");
   const { trust } = mesh;
-  const check = { signatures: nativeSignatures, root: trust.status().root };
+  const check = { root: trust.status().root };
   await call(mesh, NEAR, { do: "tell", to: FAR, message });
   await settled(mesh);
   expect(trust.status()).toMatchObject({ level: "nodes", signed: 0, verified: 0 });

@@ -27,8 +27,7 @@ import {
 import { AuditLog } from "../../console/cli/audit/audit-log.ts";
 import { EMPTY_CHAIN, extendChain } from "../../coordination/conflicts/log-chain.ts";
 import { seededRandom, systemSeed } from "../../platform/clock.ts";
-import { nativeSignatures } from "../../platform/trust/crypto/native-signatures.ts";
-import type { Signer } from "../../platform/trust/crypto/signatures.ts";
+import { type Signer, seedSigner } from "../../platform/trust/crypto/signatures.ts";
 import { logSigner } from "../../platform/trust/keys/log-signer.ts";
 import { ChainAnchor } from "../../platform/trust/logs/chain-anchor.ts";
 import { until } from "../support/mesh.ts";
@@ -210,7 +209,7 @@ describe("a log with unsigned anchors", () => {
 
   test("counts as tampered when its checkpoints are by another signer", async () => {
     logSigner(dataDir, {});
-    writeEarlier(nativeSignatures.signer(new Uint8Array(32).fill(7)));
+    writeEarlier(seedSigner(new Uint8Array(32).fill(7)));
     open().close();
     assert.isNotNull(await faultOf());
   });
@@ -220,7 +219,7 @@ test("a foreign key placed next to the signer's is not trusted", async () => {
   const log = open();
   write(log, 2, true);
   log.close();
-  const mallory = nativeSignatures.signer(new Uint8Array(32).fill(7));
+  const mallory = seedSigner(new Uint8Array(32).fill(7));
   const { folder, anchor } = auditPaths(dataDir);
   const key = readFileSync(join(folder, "signer.pub"));
   writeFileSync(join(folder, "signer.pub"), mallory.publicKey);

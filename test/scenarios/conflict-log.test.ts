@@ -11,7 +11,7 @@ import {
 import { EMPTY_CHAIN, extendChain } from "../../coordination/conflicts/log-chain.ts";
 import { openSqlite } from "../../platform/databases/sqlite.ts";
 import { logFiles } from "../../platform/files/data-paths.ts";
-import { nativeSignatures } from "../../platform/trust/crypto/native-signatures.ts";
+import { seedSigner } from "../../platform/trust/crypto/signatures.ts";
 import { signHead } from "../../platform/trust/crypto/signed-head.ts";
 import { ChainAnchor } from "../../platform/trust/logs/chain-anchor.ts";
 import { MemoryLog } from "../../supervisors/conflicts/store/memory-log.ts";
@@ -164,7 +164,7 @@ describe("a log in an SQLite file", () => {
   }
 
   describe("an attacker who recomputes all hashes but cannot sign", () => {
-    const mallory = nativeSignatures.signer(new Uint8Array(32).fill(7));
+    const mallory = seedSigner(new Uint8Array(32).fill(7));
 
     /**
      * Rewrites the log as if `change` had been recorded, either signed by the attacker or with the original signatures.

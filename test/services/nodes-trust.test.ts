@@ -6,7 +6,6 @@ import { NatsServer } from "../../bench/harness/nats-server.ts";
 import type { Answer, Incident, MeshStatus } from "../../index.ts";
 import { ephemeralConductor } from "../../platform/trust/authority/session-issuer.ts";
 import { verifyEvidence } from "../../platform/trust/crypto/evidence.ts";
-import { nativeSignatures } from "../../platform/trust/crypto/native-signatures.ts";
 import { signWord } from "../../platform/trust/crypto/signed-message.ts";
 import { RevokedNodes } from "../proofs/revoked-nodes.ts";
 import { until } from "../support/mesh.ts";
@@ -97,7 +96,7 @@ describe("two nodes and an intruder on their server", () => {
     const evidence = b.do("evidence", inB);
     await a.do("ask", inA, { tell: inB, add: 0 });
     const { trust } = await a.do<MeshStatus>("status");
-    const check = { signatures: nativeSignatures, root: trust?.root };
+    const check = { root: trust?.root };
     const proven = verifyEvidence(await evidence, check);
     const [, sector] = /^sector-(\d+)/.exec(inA) as unknown as string[];
     // A sector has two clusters of five, and room for a third.

@@ -23,8 +23,7 @@ import { readTokenLink } from "../../platform/trust/crypto/capability-token.ts";
 import { readCertificate } from "../../platform/trust/crypto/certificate.ts";
 import { checkChain } from "../../platform/trust/crypto/certificate-chain.ts";
 import { verifyEvidence } from "../../platform/trust/crypto/evidence.ts";
-import { issueAgent, issueRoot, issueSector } from "../../platform/trust/crypto/identity.ts";
-import { nativeSignatures } from "../../platform/trust/crypto/native-signatures.ts";
+import { issueIdentity, issueRoot } from "../../platform/trust/crypto/identity.ts";
 import {
   NOTHING_REVOKED,
   readRevocations,
@@ -32,6 +31,7 @@ import {
   writeRevocations,
 } from "../../platform/trust/crypto/revocation.ts";
 import type { Signer, Verifier } from "../../platform/trust/crypto/signatures.ts";
+import { seedSigner, verifierOf } from "../../platform/trust/crypto/signatures.ts";
 import { checkToken, issueToken } from "../../platform/trust/crypto/token-chain.ts";
 import { readIdentities, writeIdentities } from "../../platform/trust/keys/identity-file.ts";
 import { seal, unseal } from "../../platform/trust/keys/sealed-file.ts";
@@ -61,14 +61,13 @@ export interface Target {
 const NOW_MS = 1_800_000_000_000;
 const MESH = new Uint8Array(16).fill(7);
 const signerOf = (name: string): Signer =>
-  nativeSignatures.signer(new Uint8Array(createHash("sha256").update(name).digest()));
+  seedSigner(new Uint8Array(createHash("sha256").update(name).digest()));
 const [ROOT, SECTOR, AGENT] = ["root", "sector", "agent"].map(signerOf);
 const issue = { meshId: MESH, serial: 1, nowMs: NOW_MS - 1_000 };
 const root = issueRoot(ROOT, issue);
-const sector = issueSector(SECTOR.publicKey, ROOT, 0, 10, issue);
-const agent = issueAgent(AGENT.publicKey, SECTOR, 3, issue);
+const sector = issueIdentity("sector", SECTOR.publicKey, ROOT, { from: 0, to: 10 }, issue);
+const agent = issueIdentity("agent", AGENT.publicKey, SECTOR, { from: 3, to: 4 }, issue);
 const policy = {
-  signatures: nativeSignatures,
   meshId: MESH,
   root,
   rootKey: ROOT.publicKey,
@@ -114,7 +113,7 @@ function trustTargets(): readonly Target[] {
     atMs: 6,
   });
   const revocations = writeRevocations(list, MESH, ROOT);
-  const verifier = nativeSignatures.verifier(ROOT.publicKey) as Verifier;
+  const verifier = verifierOf(ROOT.publicKey) as Verifier;
   const token = issueToken(grant, SECTOR, [sector]);
   const link = issueToken(grant, ROOT).slice(10);
   const chain = Buffer.concat([root, sector, agent]);
@@ -150,8 +149,7 @@ function trustTargets(): readonly Target[] {
       share: 60,
       make: (pick) => bentValue(evidence, pick),
       anything: fc.anything(),
-      read: (given: unknown) =>
-        typeof verifyEvidence(given, { signatures: nativeSignatures }) !== "string",
+      read: (given: unknown) => typeof verifyEvidence(given, {}) !== "string",
       isRefusal: never,
     },
     ofBytes(

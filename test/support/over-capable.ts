@@ -2,10 +2,9 @@
 // messages that need a capability their token lacks.
 import { createHash } from "node:crypto";
 import { TOKEN_LIFETIME_MS } from "../../api/services/trust-types.ts";
-import { issueRoot, issueSector } from "../../platform/trust/crypto/identity.ts";
-import { nativeSignatures } from "../../platform/trust/crypto/native-signatures.ts";
+import { issueIdentity, issueRoot } from "../../platform/trust/crypto/identity.ts";
 import { NOTHING_REVOKED } from "../../platform/trust/crypto/revocation.ts";
-import type { Signer } from "../../platform/trust/crypto/signatures.ts";
+import { type Signer, seedSigner } from "../../platform/trust/crypto/signatures.ts";
 import {
   attenuateToken,
   checkToken,
@@ -48,9 +47,14 @@ export class OverCapable {
     this.#pick = pick;
     const issue = { meshId: MESH, serial: 1, nowMs: NOW_MS - 1_000 };
     const { from, to } = ROWS;
-    this.#sectorCertificate = issueSector(this.#sector.publicKey, this.#root, from, to, issue);
+    this.#sectorCertificate = issueIdentity(
+      "sector",
+      this.#sector.publicKey,
+      this.#root,
+      { from, to },
+      issue,
+    );
     this.#policy = {
-      signatures: nativeSignatures,
       meshId: MESH,
       root: issueRoot(this.#root, issue),
       rootKey: this.#root.publicKey,
@@ -202,5 +206,5 @@ export class OverCapable {
 }
 
 function signerOf(name: string): Signer {
-  return nativeSignatures.signer(new Uint8Array(createHash("sha256").update(name).digest()));
+  return seedSigner(new Uint8Array(createHash("sha256").update(name).digest()));
 }

@@ -3,14 +3,20 @@ import {
   checkSeed,
   isWeakKey,
   SIGNATURE_BYTES,
-  type Signatures,
   type Signer,
   type Verifier,
 } from "../../platform/trust/crypto/signatures.ts";
 
+/** One implementation of Ed25519. */
+export interface Signatures {
+  readonly name: "native" | "portable";
+  signer(seed: Uint8Array): Signer;
+  verifier(publicKey: Uint8Array): Verifier | undefined;
+}
+
 /**
- * Ed25519 in JavaScript, for environments without `node:crypto` (a browser, a remote agent) and as a cross-check in
- * tests. `sha512` is the platform's implementation and must be synchronous.
+ * Ed25519 in JavaScript, as browsers and remote agents use it, for a cross-check in tests.
+ * `sha512` is the platform's implementation and must be synchronous.
  *
  * The two implementations may disagree on keys with a small-order component, because this one multiplies by the
  * cofactor. Keys derived from seeds never have one, and a mesh verifies everything with a single implementation.

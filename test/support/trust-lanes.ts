@@ -19,7 +19,7 @@ import {
   SessionIssuer,
   type SessionSigner,
 } from "../../platform/trust/authority/session-issuer.ts";
-import { issueConductor, issueRoot } from "../../platform/trust/crypto/identity.ts";
+import { EVERY_ROW, issueIdentity, issueRoot } from "../../platform/trust/crypto/identity.ts";
 import type { Signer } from "../../platform/trust/crypto/signatures.ts";
 import { EvidenceTap } from "../../platform/trust/lanes/evidence-tap.ts";
 import { LaneGuard } from "../../platform/trust/lanes/lane-guard.ts";
@@ -148,7 +148,10 @@ function conductorOf({
   root: Signer;
 }): SessionSigner {
   const issue = { meshId, serial: 1, nowMs: NOW_MS - 1_000 };
-  const chain = [issueRoot(root, issue), issueConductor(signer.publicKey, root, issue)];
+  const chain = [
+    issueRoot(root, issue),
+    issueIdentity("conductor", signer.publicKey, root, EVERY_ROW, issue),
+  ];
   return { meshId, signer, chain };
 }
 

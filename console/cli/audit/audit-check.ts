@@ -8,7 +8,6 @@ import {
   EMPTY_CHAIN,
 } from "../../../coordination/conflicts/log-chain.ts";
 import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
-import { nativeSignatures } from "../../../platform/trust/crypto/native-signatures.ts";
 import { headSigner } from "../../../platform/trust/crypto/signed-head.ts";
 import { logSignerKey } from "../../../platform/trust/keys/log-signer.ts";
 import { readAnchor } from "../../../platform/trust/logs/chain-anchor.ts";
@@ -194,7 +193,7 @@ class AuditRun {
   /** Fingerprint of the key that signed a checkpoint. */
   #signerOf(entry: AuditEntry, before: ChainHead): string | undefined {
     const name = signedName(this.#log);
-    const signer = headSigner(nativeSignatures, name, before, entry.more?.signature);
+    const signer = headSigner(name, before, entry.more?.signature);
     const key = this.#key;
     if (signer !== undefined || key === undefined) return signer;
     return isEarlyCheckpoint(this.#log, before, entry, key) ? fingerprintOf(key) : undefined;

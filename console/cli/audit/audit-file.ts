@@ -14,7 +14,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { ChainHead } from "../../../coordination/conflicts/log-chain.ts";
 import { isRecord, parseJson } from "../../../coordination/primitives/values.ts";
-import { nativeSignatures } from "../../../platform/trust/crypto/native-signatures.ts";
+import { verifierOf } from "../../../platform/trust/crypto/signatures.ts";
 import type { AuditEntry } from "../../operator/audit-entry.ts";
 
 /** The log name used in anchor signatures. It is fixed, because the anchor is read before the log's id is known. */
@@ -37,7 +37,7 @@ export function isEarlyCheckpoint(
 ): boolean {
   const statement = `mesh30k/audit/1\n${log}\n${head.count}\n${head.hash}\n${atMs}`;
   const signature = Buffer.from(String(more?.signature), "base64");
-  const verifier = nativeSignatures.verifier(key);
+  const verifier = verifierOf(key);
   return verifier?.verify(new TextEncoder().encode(statement), signature) === true;
 }
 

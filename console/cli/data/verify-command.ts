@@ -9,7 +9,6 @@ import { addressOf } from "../../../coordination/topology/address.ts";
 import { type Certificate, readCertificate } from "../../../platform/trust/crypto/certificate.ts";
 import { type Proven, verifyEvidence } from "../../../platform/trust/crypto/evidence.ts";
 import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
-import { nativeSignatures } from "../../../platform/trust/crypto/native-signatures.ts";
 import type { RevocationList } from "../../../platform/trust/crypto/revocation.ts";
 import { readIdentities } from "../../../platform/trust/keys/identity-file.ts";
 import { hasKeys, keyPaths, readKeys } from "../../../platform/trust/keys/key-files.ts";
@@ -120,7 +119,6 @@ export const verifyCommand: FrontEndCommand = frontEndCommand({
     const trusted = root ?? known?.root;
     const own = known?.root === trusted ? known : undefined;
     const found = verifyEvidence(readEvidence(resolve(frontEnd.cwd, file)), {
-      signatures: nativeSignatures,
       root: trusted,
       revoked: own?.revoked,
     });

@@ -7,7 +7,6 @@ import type { NodeOptions } from "../../../api/mesh/node-api.ts";
 import { makeFile } from "../../files/atomic-write.ts";
 import { MESH_ID_BYTES } from "../crypto/certificate.ts";
 import { signerOf } from "../crypto/identity.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { SEED_BYTES } from "../crypto/signatures.ts";
 import type { KeyEnvironment } from "../keys/key-files.ts";
 import { randomSecret, readOwnFile } from "../keys/sealed-file.ts";
@@ -37,7 +36,7 @@ export function joinedRoot(nodes: NodeOptions, env: KeyEnvironment): PassingRoot
     new Uint8Array(hkdfSync("sha256", secret, nodes.mesh ?? "mesh", purpose, bytes));
   return {
     meshId: derive("mesh30k/join/mesh/1", MESH_ID_BYTES),
-    signer: signerOf(nativeSignatures, derive("mesh30k/join/root/1", SEED_BYTES)),
+    signer: signerOf(derive("mesh30k/join/root/1", SEED_BYTES)),
   };
 }
 

@@ -9,6 +9,7 @@ import {
 import type { Topology } from "../../../coordination/topology/topology.ts";
 import { FRAME_BYTES } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
+import { realPause } from "../../scheduler.ts";
 import { type Certificate, readCertificate } from "../crypto/certificate.ts";
 import { LIFETIME_MS } from "../crypto/certificate-chain.ts";
 import { fingerprintOf, issueSession } from "../crypto/identity.ts";
@@ -21,13 +22,9 @@ import { SealKeys } from "../keys/seal-keys.ts";
 import { type EvidenceRecord, EvidenceTap } from "../lanes/evidence-tap.ts";
 import { TokenChecks } from "../lanes/token-checks.ts";
 import {
-  COUNT_REFUSED,
-  COUNT_SIGNED,
-  COUNT_VERIFIED,
   REFUSALS,
   type Refusal,
   type Session,
-  TRUST_COUNT_WORDS,
   TrustMemory,
   type TrustPlan,
 } from "../lanes/trust-plan.ts";
@@ -297,7 +294,7 @@ export class MeshTrust {
         const evidenceRecord = this.#tap.take();
         if (evidenceRecord !== undefined) return this.#write(evidenceRecord);
         if (nowMs() >= endMs) return undefined;
-        await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+        await realPause(POLL_MS);
       }
     } finally {
       this.#tap.cancel();
@@ -342,7 +339,7 @@ export class MeshTrust {
 
   status(): TrustStatus {
     const { level, meshId, root } = this.plan;
-    const refused = REFUSALS.map((reason, i) => [reason, this.#sum(COUNT_REFUSED + i)] as const);
+    const refused = REFUSALS.map((reason) => [reason, this.#memory.total(reason)] as const);
     return {
       level,
       meshId: toHex(meshId),
@@ -351,18 +348,10 @@ export class MeshTrust {
       ...(this.#kept && { nextRotationMs: this.#nextRotationMs, endMs: this.#endMs }),
       ...(this.#rotationError && { rotationError: this.#rotationError }),
       ...(this.#rotation && { rotation: this.#rotation }),
-      signed: this.#sum(COUNT_SIGNED),
-      verified: this.#sum(COUNT_VERIFIED),
+      signed: this.#memory.total("signed"),
+      verified: this.#memory.total("verified"),
       refused: Object.fromEntries(refused) as Record<Refusal, number>,
     };
-  }
-
-  #sum(place: number): number {
-    const { counts } = this.#memory;
-    let sum = 0;
-    // The counters are Int32 and turn negative at 2^31, so read them as unsigned.
-    for (let at = place; at < counts.length; at += TRUST_COUNT_WORDS) sum += counts[at] >>> 0;
-    return sum;
   }
 
   #mark({ states, endMs, orders }: KeyStore, nowMs: number): void {
@@ -373,12 +362,8 @@ export class MeshTrust {
   }
 
   #store(): KeyStore {
-    const { dataDir, env, topology } = this.#options;
-    const store = (this.#options.openKeys as typeof KeyStore.open)(
-      dataDir as string,
-      env,
-      this.#sealKeys,
-    );
+    const { dataDir, env, topology, openKeys } = this.#options;
+    const store = (openKeys as typeof KeyStore.open)(dataDir as string, env, this.#sealKeys);
     const { sectors, clustersPerSector, agentsPerCluster } = store.identities.shape;
     const [has, wants] = [
       [sectors, clustersPerSector, agentsPerCluster],

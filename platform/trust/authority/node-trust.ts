@@ -1,19 +1,10 @@
 import { readCertificate } from "../crypto/certificate.ts";
 import { checkUnderRoot } from "../crypto/certificate-chain.ts";
-import { ALL_ROWS, issueSession, signerOf } from "../crypto/identity.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
+import { EVERY_ROW, issueSession, signerOf } from "../crypto/identity.ts";
 import type { Verifier } from "../crypto/signatures.ts";
 import type { WordKey } from "../crypto/signed-message.ts";
 import { randomSecret } from "../keys/sealed-file.ts";
-import {
-  COUNT_REFUSED,
-  COUNT_SIGNED,
-  COUNT_VERIFIED,
-  REFUSALS,
-  type Refusal,
-  type TrustMemory,
-  type TrustPlan,
-} from "../lanes/trust-plan.ts";
+import type { Counter, Refusal, TrustMemory, TrustPlan } from "../lanes/trust-plan.ts";
 import type { RevokedRows } from "./revoked-rows.ts";
 import { RENEW_SESSION_MS, type SessionSigner } from "./session-issuer.ts";
 
@@ -60,9 +51,15 @@ export class NodeTrust {
     if (this.#session !== undefined && this.#sessionOf === conductor && !isOld)
       return this.#session;
     const { meshId, signer: issuer, chain } = conductor;
-    const signer = signerOf(nativeSignatures, randomSecret());
-    const rows = { from: 0, to: ALL_ROWS };
-    const issue = { meshId, serial: ++this.#epoch, nowMs, thread: 0, epoch: this.#epoch, ...rows };
+    const signer = signerOf(randomSecret());
+    const issue = {
+      meshId,
+      serial: ++this.#epoch,
+      nowMs,
+      thread: 0,
+      epoch: this.#epoch,
+      ...EVERY_ROW,
+    };
     const certificates = [chain[1], issueSession(signer.publicKey, issuer, issue)];
     this.#session = { signer, certificates };
     this.#sessionOf = conductor;
@@ -94,13 +91,7 @@ export class NodeTrust {
   }
 
   /** Counts a node message as signed, verified or rejected. The counters are shared with main's lanes. */
-  count(what: "signed" | "verified" | Refusal): void {
-    const place =
-      what === "signed"
-        ? COUNT_SIGNED
-        : what === "verified"
-          ? COUNT_VERIFIED
-          : COUNT_REFUSED + REFUSALS.indexOf(what);
-    this.#memory.counts[place]++;
+  count(counter: Counter): void {
+    this.#memory.count(0, counter);
   }
 }

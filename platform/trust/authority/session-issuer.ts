@@ -1,9 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { MESH_ID_BYTES } from "../crypto/certificate.ts";
 import { LIFETIME_MS } from "../crypto/certificate-chain.ts";
-import { ALL_ROWS, issueConductor, issueRoot, issueSession, signerOf } from "../crypto/identity.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
-import type { Signer } from "../crypto/signatures.ts";
+import { EVERY_ROW, issueIdentity, issueRoot, issueSession, signerOf } from "../crypto/identity.ts";
+import { type Signer, seedSigner } from "../crypto/signatures.ts";
 import { randomSecret } from "../keys/sealed-file.ts";
 import {
   SESSION_NUMBERS,
@@ -29,7 +28,7 @@ export interface PassingRoot {
 /** Creates an ephemeral root that lasts as long as the process. */
 export function passingRoot(): PassingRoot {
   const meshId = new Uint8Array(randomBytes(MESH_ID_BYTES));
-  return { meshId, signer: signerOf(nativeSignatures, randomSecret()) };
+  return { meshId, signer: signerOf(randomSecret()) };
 }
 
 /** Creates a conductor for a mesh without a key store. */
@@ -37,9 +36,12 @@ export function ephemeralConductor(
   nowMs: number,
   { meshId, signer: root }: PassingRoot = passingRoot(),
 ): SessionSigner {
-  const signer = signerOf(nativeSignatures, randomSecret());
+  const signer = signerOf(randomSecret());
   const issue = { meshId, serial: 1, nowMs };
-  const chain = [issueRoot(root, issue), issueConductor(signer.publicKey, root, issue)];
+  const chain = [
+    issueRoot(root, issue),
+    issueIdentity("conductor", signer.publicKey, root, EVERY_ROW, issue),
+  ];
   return { meshId, signer, chain };
 }
 
@@ -81,9 +83,8 @@ export class SessionIssuer {
     this.#numbers.set(thread, number);
     this.#endsOf(thread)[number % SESSION_SLOTS] = nowMs + LIFETIME_MS.session;
     const seed = randomSecret();
-    const { publicKey } = nativeSignatures.signer(seed);
-    const rows = { from: 0, to: ALL_ROWS };
-    const issue = { meshId, serial: ++this.#serial, nowMs, thread, epoch, ...rows };
+    const { publicKey } = seedSigner(seed);
+    const issue = { meshId, serial: ++this.#serial, nowMs, thread, epoch, ...EVERY_ROW };
     this.#memory.post(thread, number, chain[1], issueSession(publicKey, signer, issue));
     return { number, seed };
   }

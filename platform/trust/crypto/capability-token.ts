@@ -94,12 +94,9 @@ export function writeTokenLink(body: TokenBody, issuer: Signer): Uint8Array {
   view.setUint32(76, wholeNumber("from", body.from, 0, 0xfffffffe));
   view.setUint32(80, wholeNumber("to", body.to, body.from + 1, 0xffffffff));
   const latest = Number.MAX_SAFE_INTEGER;
-  const { notBeforeMs } = body;
+  const { notBeforeMs, notAfterMs } = body;
   view.setBigUint64(88, BigInt(wholeNumber("notBeforeMs", notBeforeMs, 0, latest)));
-  view.setBigUint64(
-    96,
-    BigInt(wholeNumber("notAfterMs", body.notAfterMs, notBeforeMs + 1, latest)),
-  );
+  view.setBigUint64(96, BigInt(wholeNumber("notAfterMs", notAfterMs, notBeforeMs + 1, latest)));
   bytes.set(sized("parent", body.parent ?? NO_PARENT, PARENT_BYTES), 104);
   let at = HEAD_BYTES;
   for (const name of names) {

@@ -5,9 +5,8 @@ import {
   keyIdOf,
   readCertificate,
 } from "./certificate.ts";
-import { nativeSignatures } from "./native-signatures.ts";
 import { isRevoked, NOTHING_REVOKED, type RevocationList } from "./revocation.ts";
-import type { Signatures, Verifier } from "./signatures.ts";
+import { type Verifier, verifierOf } from "./signatures.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -42,7 +41,6 @@ export type ChainFault =
   | "lifetime"
   | "not-yet"
   | "expired"
-  | "epoch"
   | "revoked"
   | "root"
   | "issuer"
@@ -51,14 +49,11 @@ export type ChainFault =
 
 /** What a chain is checked against. */
 export interface ChainPolicy {
-  readonly signatures: Signatures;
   readonly meshId: Uint8Array;
   /** The trust anchor: the root's public key. */
   readonly rootKey: Uint8Array;
   readonly nowMs: number;
   readonly revoked: RevocationList;
-  /** Lowest epoch accepted for a session of this thread. If absent, every epoch is accepted. */
-  readonly epochFloor?: (thread: number) => number;
 }
 
 /** A verified chain: its certificates, root first, and a verifier for the last certificate's key. */
@@ -83,17 +78,15 @@ export function checkChain(
     if (typeof certificate === "string") return certificate;
     certificates.push(certificate);
   }
+  const issuerAt = (place: number): Certificate => certificates[Math.max(0, place - 1)];
   for (const [place, certificate] of certificates.entries()) {
-    const issuer = place === 0 ? certificate : certificates[place - 1];
-    const fault = relationFault(certificate, issuer, place, policy);
+    const fault = relationFault(certificate, issuerAt(place), place, policy);
     if (fault !== undefined) return fault;
   }
   if (Buffer.compare(certificates[0].publicKey, policy.rootKey) !== 0) return "root";
-  for (const [place, certificate] of certificates.entries()) {
-    const issuer = certificates[Math.max(0, place - 1)];
-    if (Buffer.compare(certificate.issuerId, keyIdOf(issuer.publicKey)) !== 0) return "issuer";
-  }
-  return verifyChain(certificates, policy.signatures);
+  for (const [place, { issuerId }] of certificates.entries())
+    if (Buffer.compare(issuerId, keyIdOf(issuerAt(place).publicKey)) !== 0) return "issuer";
+  return verifyChain(certificates);
 }
 
 /** {@link checkChain} for certificates under this mesh's own root, whose revocations are tracked by row instead. */
@@ -103,19 +96,15 @@ export function checkUnderRoot(
   nowMs: number,
 ): TrustedChain | ChainFault {
   const rootKey = (readCertificate(root) as Certificate).publicKey;
-  const policy = { signatures: nativeSignatures, meshId, rootKey, nowMs, revoked: NOTHING_REVOKED };
-  return checkChain([root, ...certificates], policy);
+  return checkChain([root, ...certificates], { meshId, rootKey, nowMs, revoked: NOTHING_REVOKED });
 }
 
-function verifyChain(
-  certificates: readonly Certificate[],
-  { verifier }: Signatures,
-): TrustedChain | ChainFault {
-  let issuer = verifier(certificates[0].publicKey);
+function verifyChain(certificates: readonly Certificate[]): TrustedChain | ChainFault {
+  let issuer = verifierOf(certificates[0].publicKey);
   for (const certificate of certificates) {
     if (issuer === undefined) return "weak-key";
     if (!issuer.verify(certificate.signedBytes, certificate.signature)) return "signature";
-    issuer = verifier(certificate.publicKey);
+    issuer = verifierOf(certificate.publicKey);
   }
   if (issuer === undefined) return "weak-key";
   return { certificates, last: certificates[certificates.length - 1], verifier: issuer };
@@ -125,7 +114,7 @@ function relationFault(
   certificate: Certificate,
   issuer: Certificate,
   place: number,
-  { meshId, nowMs, revoked, epochFloor }: ChainPolicy,
+  { meshId, nowMs, revoked }: ChainPolicy,
 ): ChainFault | undefined {
   const { kind, notBeforeMs, notAfterMs } = certificate;
   if (Buffer.compare(certificate.meshId, meshId) !== 0) return "mesh";
@@ -135,8 +124,6 @@ function relationFault(
   if (notAfterMs - notBeforeMs > LIFETIME_MS[kind]) return "lifetime";
   if (nowMs < notBeforeMs) return "not-yet";
   if (nowMs >= notAfterMs) return "expired";
-  if (kind === "session" && certificate.epoch < (epochFloor?.(certificate.thread) ?? 0))
-    return "epoch";
   // Session serials do not come from the key store. A revocation is detected at the delegating certificate.
   if (kind !== "session" && isRevoked(revoked, certificate)) return "revoked";
   return undefined;

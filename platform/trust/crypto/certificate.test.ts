@@ -11,7 +11,6 @@ import {
   readCertificate,
 } from "./certificate.ts";
 import { type ChainFault, type ChainPolicy, checkChain, LIFETIME_MS } from "./certificate-chain.ts";
-import { nativeSignatures } from "./native-signatures.ts";
 import {
   NOTHING_REVOKED,
   narrowerThan,
@@ -20,13 +19,13 @@ import {
   revokedByRow,
   writeRevocations,
 } from "./revocation.ts";
-import type { Signer } from "./signatures.ts";
+import { type Signer, seedSigner, verifierOf } from "./signatures.ts";
 
 const NOW_MS = 1_800_000_000_000;
 const HOUR_MS = 3_600_000;
 const MESH = new Uint8Array(16).fill(7);
 const signerOf = (name: string): Signer =>
-  nativeSignatures.signer(new Uint8Array(createHash("sha256").update(name).digest()));
+  seedSigner(new Uint8Array(createHash("sha256").update(name).digest()));
 const ROOT = signerOf("root");
 const SECTOR = signerOf("sector");
 const AGENT = signerOf("agent");
@@ -63,7 +62,6 @@ function check(
   changes: Partial<ChainPolicy> = {},
 ): ChainFault | "holds" {
   const policy: ChainPolicy = {
-    signatures: nativeSignatures,
     meshId: MESH,
     rootKey: ROOT.publicKey,
     nowMs: NOW_MS,
@@ -91,7 +89,6 @@ describe("a certificate chain", () => {
     assert.equal(check(CHAIN.slice(0, 1)), "holds");
     assert.equal(check(CHAIN.slice(0, 3)), "holds");
     const outcome = checkChain(CHAIN, {
-      signatures: nativeSignatures,
       meshId: MESH,
       rootKey: ROOT.publicKey,
       nowMs: NOW_MS,
@@ -123,8 +120,6 @@ describe("a certificate chain", () => {
       [check(withLink(3, { notAfterMs: NOW_MS + HOUR_MS })), "lifetime"],
       [check(withLink(3, { notBeforeMs: NOW_MS + 1 })), "not-yet"],
       [check(CHAIN, { nowMs: NOW_MS + HOUR_MS }), "expired"],
-      [check(CHAIN, { epochFloor: () => 3 }), "epoch"],
-      [check(CHAIN, { epochFloor: () => 2 }), "holds"],
       [check(CHAIN, { revoked }), "revoked"],
       // Its session's serial number is counted for another row.
       [check(withLink(2, { serial: 10 }), { revoked }), "holds"],
@@ -226,7 +221,7 @@ describe("the revocation list", () => {
   test("round-trips, and is rejected when any bit is flipped", () => {
     let list = revoke(NOTHING_REVOKED, { from: 30, to: 60, before: 4, atMs: NOW_MS });
     list = revoke(list, { from: 0, to: 1, before: 9, atMs: NOW_MS + 1 });
-    const verifier = nativeSignatures.verifier(ROOT.publicKey);
+    const verifier = verifierOf(ROOT.publicKey);
     if (verifier === undefined) return assert.fail("the root's key is weak");
     const bytes = writeRevocations(list, MESH, ROOT);
     assert.deepEqual(readRevocations(bytes, MESH, verifier), list);

@@ -92,11 +92,8 @@ export function issueCertificate(
   view.setUint32(36, wholeNumber("to", body.to, body.from + 1, 0xffffffff));
   view.setUint32(40, wholeNumber("epoch", body.epoch, 0, 0xffffffff));
   const { notBeforeMs, notAfterMs } = body;
-  view.setBigUint64(
-    48,
-    BigInt(wholeNumber("notBeforeMs", notBeforeMs, 0, Number.MAX_SAFE_INTEGER)),
-  );
   const latest = Number.MAX_SAFE_INTEGER;
+  view.setBigUint64(48, BigInt(wholeNumber("notBeforeMs", notBeforeMs, 0, latest)));
   view.setBigUint64(56, BigInt(wholeNumber("notAfterMs", notAfterMs, notBeforeMs + 1, latest)));
   bytes.set(sized("publicKey", body.publicKey, PUBLIC_KEY_BYTES), 64);
   bytes.set(sized("issuerId", issuerId, KEY_ID_BYTES), 96);

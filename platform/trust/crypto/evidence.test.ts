@@ -4,14 +4,13 @@ import { EVIDENCE_FORMAT, type Evidence } from "../../../api/services/trust-type
 import { EvidenceTap, NOW_MS, TrustLanes } from "../../../test/support/trust-lanes.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { verifyEvidence } from "./evidence.ts";
-import { fingerprintOf, issueAgent, issueRoot, issueSector, issueSession } from "./identity.ts";
-import { nativeSignatures } from "./native-signatures.ts";
+import { fingerprintOf, issueIdentity, issueRoot, issueSession } from "./identity.ts";
 import { NOTHING_REVOKED, revoke, writeRevocations } from "./revocation.ts";
+import { seedSigner } from "./signatures.ts";
 
-const check = { signatures: nativeSignatures };
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
-const key = (byte: number): ReturnType<typeof nativeSignatures.signer> =>
-  nativeSignatures.signer(new Uint8Array(32).fill(byte));
+const key = (byte: number): ReturnType<typeof seedSigner> =>
+  seedSigner(new Uint8Array(32).fill(byte));
 
 let lanes: TrustLanes;
 let honest: Evidence;
@@ -40,13 +39,13 @@ beforeAll(() => {
 });
 
 function fault(evidence: unknown, root?: string): string {
-  const found = verifyEvidence(evidence, { ...check, root });
+  const found = verifyEvidence(evidence, { root });
   return typeof found === "string" ? found : "holds";
 }
 
 describe("evidence", () => {
   test("for a row's next message proves the sender, the content and the thread", () => {
-    const found = verifyEvidence(JSON.parse(JSON.stringify(honest)), check);
+    const found = verifyEvidence(JSON.parse(JSON.stringify(honest)), {});
     if (typeof found === "string") return assert.fail(found);
     assert.equal(Buffer.from(found.payload ?? "", "hex").toString(), "another");
     assert.deepInclude(found, { sender: 5, target: 12, thread: 1, epoch: 1, agentProven: false });
@@ -109,9 +108,15 @@ describe("evidence", () => {
     if (found === undefined || posted === undefined) return assert.fail("nothing was left");
     const session = readCertificate(posted[1]) as Certificate;
     const rootBytes = issueRoot(root, { ...issue, serial: 1 });
-    const sector = issueSector(key(3).publicKey, root, 0, 10, issue);
+    const sector = issueIdentity("sector", key(3).publicKey, root, { from: 0, to: 10 }, issue);
     const chainOf = (row: number, to = session.publicKey, epoch = 1, serial = 3): string[] => {
-      const agent = issueAgent(key(40 + row).publicKey, key(3), row, { ...issue, serial });
+      const agent = issueIdentity(
+        "agent",
+        key(40 + row).publicKey,
+        key(3),
+        { from: row, to: row + 1 },
+        { ...issue, serial },
+      );
       const rows = { from: row, to: row + 1 };
       const { notBeforeMs: nowMs, notAfterMs } = session;
       const about = { ...issue, ...rows, nowMs, notAfterMs, thread: 1, epoch };
@@ -127,7 +132,7 @@ describe("evidence", () => {
       identity,
       revoked,
     });
-    const held = verifyEvidence(evidence(chainOf(5)), check);
+    const held = verifyEvidence(evidence(chainOf(5)), {});
     assert.isTrue(typeof held !== "string" && held.agentProven, String(held));
     if (typeof held !== "string") assert.equal(held.root, fingerprintOf(root.publicKey));
     assert.equal(fault(evidence(chainOf(6))), "sender");
@@ -148,7 +153,7 @@ describe("evidence", () => {
       NOTHING_REVOKED,
     );
     const byOthers = evidence(chainOf(5), hex(writeRevocations(others, meshId, root)));
-    assert.equal(verifyEvidence(byOthers, { ...check, revoked: list }), "identity: revoked");
+    assert.equal(verifyEvidence(byOthers, { revoked: list }), "identity: revoked");
     const forged = hex(writeRevocations(list, meshId, key(7)));
     assert.equal(fault(evidence(chainOf(5), forged)), "revoked: signature");
   });

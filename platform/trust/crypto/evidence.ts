@@ -8,8 +8,7 @@
  */
 
 import { createHash } from "node:crypto";
-import type { Evidence } from "../../../api/services/trust-types.ts";
-import { EVIDENCE_FORMAT } from "../../../api/services/trust-types.ts";
+import { EVIDENCE_FORMAT, type Evidence } from "../../../api/services/trust-types.ts";
 import {
   BATCH_BYTES,
   BATCH_COUNT,
@@ -23,8 +22,7 @@ import {
 } from "../../../mailbox/batch.ts";
 import { FRAME_BYTES, FrameFlag, FrameKind } from "../../../mailbox/frame.ts";
 import * as Frame from "../../../mailbox/frame-fields.ts";
-import type { EntryMemory } from "../../../mailbox/journal-entry.ts";
-import { entryMemory } from "../../../mailbox/journal-entry.ts";
+import { type EntryMemory, entryMemory } from "../../../mailbox/journal-entry.ts";
 import { type Certificate, readCertificate } from "./certificate.ts";
 import { type ChainFault, checkChain, type TrustedChain } from "./certificate-chain.ts";
 import { leafHash, rootOfProof } from "./hash-tree.ts";
@@ -37,9 +35,9 @@ import {
   type RevocationList,
   readRevocations,
 } from "./revocation.ts";
-import type { Signatures } from "./signatures.ts";
+import { verifierOf } from "./signatures.ts";
 import { SignedBatch } from "./signed-batch.ts";
-import { fromHex } from "./signed-head.ts";
+import { fromHex, toHex } from "./signed-head.ts";
 
 /** Most hexadecimal digits in one field. Evidence with a longer field is rejected. */
 const MAX_DIGITS = 4 * 1024 * 1024;
@@ -83,7 +81,6 @@ export interface Proven {
 
 /** What the verifying party supplies. */
 export interface EvidenceCheck {
-  readonly signatures: Signatures;
   /** Fingerprint of the trusted root. If absent, the root in the evidence is used. */
   readonly root?: string | undefined;
   /** The verifier's own copy of the revocation list, because the supplier of the evidence could omit a newer one. */
@@ -120,7 +117,7 @@ export function verifyEvidence(given: unknown, check: EvidenceCheck): Proven | E
   if (identity !== undefined && !speaksFor(identity.last, session.last, sender)) return "sender";
   return {
     root: fingerprintOf(anchor.publicKey),
-    meshId: Buffer.from(anchor.meshId).toString("hex"),
+    meshId: toHex(anchor.meshId),
     kind: kind === FrameKind.TELL ? "tell" : "ask",
     sender,
     target: Frame.target(message.words, 0),
@@ -143,9 +140,9 @@ function checkChains(
   evidence: Evidence,
   anchor: Certificate,
   { createdMs, sender }: Pick<Proven, "createdMs" | "sender">,
-  { signatures, revoked: known = NOTHING_REVOKED }: EvidenceCheck,
+  { revoked: known = NOTHING_REVOKED }: EvidenceCheck,
 ): Chains | EvidenceFault {
-  const root = signatures.verifier(anchor.publicKey);
+  const root = verifierOf(anchor.publicKey);
   if (root === undefined) return "session: weak-key";
   const list =
     evidence.revoked === ""
@@ -158,10 +155,8 @@ function checkChains(
   if (last.kind !== "session") return "thread";
   // The message was signed during the session, but may have been created earlier and waited for it.
   const nowMs = Math.max(createdMs, last.notBeforeMs);
-  const policy = { signatures, meshId: anchor.meshId, rootKey: anchor.publicKey, nowMs };
-  const check = (chain: readonly string[]): TrustedChain | ChainFault =>
-    checkChain(chain.map(fromHex), { ...policy, revoked });
-  const session = check(evidence.session);
+  const policy = { meshId: anchor.meshId, rootKey: anchor.publicKey, nowMs, revoked };
+  const session = checkChain(evidence.session.map(fromHex), policy);
   if (typeof session === "string") return `session: ${session}`;
   if (evidence.identity.length === 0) {
     // Only the identity chain shows whether the sender used revoked keys or newer ones, and the supplier of the
@@ -169,7 +164,7 @@ function checkChains(
     const wasRevoked = isRevoked(revoked, { from: sender, to: sender + 1, serial: 0 });
     return wasRevoked ? "identity: revoked" : { session, identity: undefined };
   }
-  const identity = check(evidence.identity);
+  const identity = checkChain(evidence.identity.map(fromHex), policy);
   return typeof identity === "string" ? `identity: ${identity}` : { session, identity };
 }
 
@@ -210,7 +205,7 @@ function contentOf(
     return { number: Frame.release(doubles, 0), payloadSha256: sha(new Uint8Array(0)) };
   if ((flags & FrameFlag.NOTHING) !== 0) return { payloadSha256: sha(new Uint8Array(0)) };
   const payload = frame.subarray(FRAME_BYTES, FRAME_BYTES + Frame.payload(words, 0));
-  return { payload: Buffer.from(payload).toString("hex"), payloadSha256: sha(payload) };
+  return { payload: toHex(payload), payloadSha256: sha(payload) };
 }
 
 function wordsOf(bytes: Uint8Array): EntryMemory {

@@ -9,12 +9,13 @@
  * derives the keys of that sector's agents only.
  */
 import { createHash, hkdfSync } from "node:crypto";
-import { issueCertificate, NO_THREAD } from "./certificate.ts";
+import type { IndexRange } from "../../../coordination/topology/placement.ts";
+import { type CertificateKind, issueCertificate, NO_THREAD } from "./certificate.ts";
 import { LIFETIME_MS } from "./certificate-chain.ts";
-import { SEED_BYTES, type Signatures, type Signer } from "./signatures.ts";
+import { SEED_BYTES, type Signer, seedSigner } from "./signatures.ts";
 
-/** Exclusive end of the widest row range, which the root and the conductor act for. */
-export const ALL_ROWS = 0xffffffff;
+/** The widest range, which the root and the conductor act for. */
+export const EVERY_ROW: IndexRange = { from: 0, to: 0xffffffff };
 /** Hexadecimal digits of a fingerprint. */
 const FINGERPRINT_DIGITS = 32;
 
@@ -61,54 +62,28 @@ export interface Issue {
 
 /** Issues the root's self-signed certificate. */
 export function issueRoot(root: Signer, issue: Issue): Uint8Array {
-  return issueLong("root", root.publicKey, root, 0, ALL_ROWS, issue);
+  return issueIdentity("root", root.publicKey, root, EVERY_ROW, issue);
 }
 
-/** Certifies a key to issue the sessions of threads. */
-export function issueConductor(publicKey: Uint8Array, root: Signer, issue: Issue): Uint8Array {
-  return issueLong("conductor", publicKey, root, 0, ALL_ROWS, issue);
-}
-
-/** Certifies a key to issue the certificates of the agents in rows `from` to `to` (exclusive). */
-export function issueSector(
-  publicKey: Uint8Array,
-  root: Signer,
-  from: number,
-  to: number,
-  issue: Issue,
-): Uint8Array {
-  return issueLong("sector", publicKey, root, from, to, issue);
-}
-
-/** Certifies a key as that of the agent at `row`. */
-export function issueAgent(
-  publicKey: Uint8Array,
-  sector: Signer,
-  row: number,
-  issue: Issue,
-): Uint8Array {
-  return issueLong("agent", publicKey, sector, row, row + 1, issue);
-}
-
-function issueLong(
-  kind: "root" | "conductor" | "sector" | "agent",
+/**
+ * Certifies a key for the longest lifetime of its kind. A conductor issues the sessions of threads, a sector the
+ * certificates of the agents in `rows`, and an agent has one row.
+ */
+export function issueIdentity(
+  kind: Exclude<CertificateKind, "session">,
   publicKey: Uint8Array,
   issuer: Signer,
-  from: number,
-  to: number,
+  { from, to }: IndexRange,
   { meshId, serial, nowMs }: Issue,
 ): Uint8Array {
   const notBeforeMs = Math.floor(nowMs);
-  const notAfterMs = notBeforeMs + LIFETIME_MS[kind];
-  const times = { notBeforeMs, notAfterMs };
+  const times = { notBeforeMs, notAfterMs: notBeforeMs + LIFETIME_MS[kind] };
   const subject = { kind, meshId, serial, from, to, publicKey };
   return issueCertificate({ ...subject, ...times, thread: NO_THREAD, epoch: 0 }, issuer);
 }
 
 /** The scope of a session: a thread's incarnation, or a single agent on that thread. */
-export interface SessionIssue extends Issue {
-  readonly from: number;
-  readonly to: number;
+export interface SessionIssue extends Issue, IndexRange {
   readonly thread: number;
   readonly epoch: number;
   /** Default: the longest session lifetime from `nowMs`. */
@@ -128,8 +103,8 @@ export function issueSession(
 }
 
 /** Creates the signer for a seed, then zeroes the seed. */
-export function signerOf(signatures: Signatures, seed: Uint8Array): Signer {
-  const signer = signatures.signer(seed);
+export function signerOf(seed: Uint8Array): Signer {
+  const signer = seedSigner(seed);
   seed.fill(0);
   return signer;
 }

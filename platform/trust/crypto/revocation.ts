@@ -1,5 +1,4 @@
-import type { CertificateBody } from "./certificate.ts";
-import { MESH_ID_BYTES } from "./certificate.ts";
+import { type CertificateBody, MESH_ID_BYTES } from "./certificate.ts";
 import { SIGNATURE_BYTES, type Signer, type Verifier } from "./signatures.ts";
 
 /**

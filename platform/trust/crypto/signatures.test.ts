@@ -1,11 +1,13 @@
 import { createHash } from "node:crypto";
 import { assert, describe, test } from "vitest";
-import { portableSignatures } from "../../../test/support/portable-signatures.ts";
-import { nativeSignatures } from "./native-signatures.ts";
-import { isWeakKey, type Signatures } from "./signatures.ts";
+import { portableSignatures, type Signatures } from "../../../test/support/portable-signatures.ts";
+import { isWeakKey, seedSigner, verifierOf } from "./signatures.ts";
 
 const portable = portableSignatures((message) => createHash("sha512").update(message).digest());
-const both: readonly Signatures[] = [nativeSignatures, portable];
+const both: readonly Signatures[] = [
+  { name: "native", signer: seedSigner, verifier: verifierOf },
+  portable,
+];
 const bytes = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, "hex"));
 const hex = (data: Uint8Array): string => Buffer.from(data).toString("hex");
 
@@ -91,7 +93,7 @@ describe("Ed25519", () => {
 
   test("an invalid signature gives false, and never throws", () => {
     const seed = Number(process.env.SEED ?? 1);
-    const { publicKey } = nativeSignatures.signer(drawn(seed, 0, 32));
+    const { publicKey } = seedSigner(drawn(seed, 0, 32));
     for (const { verifier } of both) {
       for (const length of [0, 1, 63, 64, 65, 128]) {
         assert.isFalse(verifier(publicKey)?.verify(new Uint8Array(3), drawn(seed, 1, length)));
@@ -110,7 +112,7 @@ describe("Ed25519", () => {
 
   test("the non-canonical form of a signature (S plus the group order) is refused", () => {
     const order = bytes("edd3f55c1a631258d69cf7a2def9de1400000000000000000000000000000010");
-    const signer = nativeSignatures.signer(drawn(7, 0, 32));
+    const signer = seedSigner(drawn(7, 0, 32));
     const message = drawn(7, 1, 40);
     const signature = signer.sign(message);
     for (let i = 0, carry = 0; i < 32; i++) {

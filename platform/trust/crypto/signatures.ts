@@ -1,7 +1,6 @@
-/**
- * A port for Ed25519 (RFC 8032), so that the hot path can use Node's implementation and a browser a portable one. Both
- * produce the same key and the same signatures from the same seed.
- */
+/** Ed25519 (RFC 8032) keys and signatures. */
+import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from "node:crypto";
+import { attempt } from "../../../coordination/primitives/values.ts";
 
 /** Bytes in a seed, which is the entire private key. */
 export const SEED_BYTES = 32;
@@ -22,15 +21,6 @@ export interface Verifier {
   verify(message: Uint8Array, signature: Uint8Array): boolean;
 }
 
-/** One implementation of Ed25519. */
-export interface Signatures {
-  readonly name: "native" | "portable";
-  /** `seed` is 32 cryptographically random bytes. Throws RangeError for any other length. */
-  signer(seed: Uint8Array): Signer;
-  /** Returns undefined for a weak key, whose signatures prove nothing: see {@link isWeakKey}. */
-  verifier(publicKey: Uint8Array): Verifier | undefined;
-}
-
 /** Canonical y coordinates of the small-order points, little-endian, without the sign bit of x. */
 const SMALL_ORDER: ReadonlySet<string> = new Set([
   "0000000000000000000000000000000000000000000000000000000000000000",
@@ -46,20 +36,61 @@ const SMALL_ORDER: ReadonlySet<string> = new Set([
  */
 export function isWeakKey(publicKey: Uint8Array): boolean {
   if (publicKey.length !== PUBLIC_KEY_BYTES) return true;
-  const last = publicKey[31] & 0x7f;
-  if (last === 0x7f && publicKey[0] >= 0xed) {
-    let full = true;
-    for (let i = 1; i < 31; i++) full &&= publicKey[i] === 0xff;
-    if (full) return true;
-  }
-  let text = "";
-  for (let i = 0; i < 32; i++)
-    text += (i === 31 ? last : publicKey[i]).toString(16).padStart(2, "0");
-  return SMALL_ORDER.has(text);
+  const y = Buffer.from(publicKey);
+  y[31] &= 0x7f;
+  const digits = y.toString("hex");
+  return SMALL_ORDER.has(digits) || (y[0] >= 0xed && /^..(ff){30}7f$/.test(digits));
 }
 
 /** Checks a seed's length. The RangeError reports the length, never the seed. */
 export function checkSeed(seed: Uint8Array): Uint8Array {
   if (seed.length === SEED_BYTES) return seed;
   throw new RangeError(`seed: expected ${SEED_BYTES} bytes, got ${seed.length}`);
+}
+
+/** The bytes that precede the seed in an Ed25519 PKCS #8 document. */
+const PKCS8_HEAD = Buffer.from("302e020100300506032b657004220420", "hex");
+
+const keyOfDocument = (seed: Uint8Array): KeyObject =>
+  createPrivateKey({ key: Buffer.concat([PKCS8_HEAD, seed]), format: "der", type: "pkcs8" });
+
+/** Imports a JWK without the public half, which Node 20 ignores and derives from `d`. */
+const keyOfHalf = (seed: Uint8Array): KeyObject => {
+  const d = Buffer.from(seed).toString("base64url");
+  return createPrivateKey({ key: { kty: "OKP", crv: "Ed25519", x: "", d }, format: "jwk" });
+};
+
+/** Node 20 imports a JWK ten times faster than PKCS #8. Newer versions reject a partial JWK but read PKCS #8 fast. */
+const importSeed = attempt(() => keyOfHalf(new Uint8Array(32))) ? keyOfHalf : keyOfDocument;
+
+/** The private key of a seed. Throws RangeError unless that has 32 bytes. */
+export function privateKeyOf(seed: Uint8Array): KeyObject {
+  return importSeed(checkSeed(seed));
+}
+
+/** Imports a public key as a JWK, which takes a tenth of the time of a DER document. */
+export function importPublicKey(publicKey: Uint8Array): KeyObject {
+  const x = Buffer.from(publicKey).toString("base64url");
+  return createPublicKey({ key: { kty: "OKP", crv: "Ed25519", x }, format: "jwk" });
+}
+
+/** `seed` is 32 cryptographically random bytes. Throws RangeError for any other length. */
+export function seedSigner(seed: Uint8Array): Signer {
+  const key = privateKeyOf(seed);
+  const { x } = createPublicKey(key).export({ format: "jwk" });
+  return {
+    publicKey: new Uint8Array(Buffer.from(x as string, "base64url")),
+    sign: (message) => new Uint8Array(sign(null, message, key)),
+  };
+}
+
+/** Returns undefined for a weak key, whose signatures prove nothing: see {@link isWeakKey}. */
+export function verifierOf(publicKey: Uint8Array): Verifier | undefined {
+  if (isWeakKey(publicKey)) return undefined;
+  const key = importPublicKey(publicKey);
+  return {
+    publicKey: new Uint8Array(publicKey),
+    verify: (message, signature) =>
+      signature.length === SIGNATURE_BYTES && verify(null, message, key, signature),
+  };
 }

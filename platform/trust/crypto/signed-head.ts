@@ -6,7 +6,7 @@
  */
 import type { ChainHead } from "../../../coordination/conflicts/log-chain.ts";
 import { fingerprintOf } from "./identity.ts";
-import type { Signatures, Signer } from "./signatures.ts";
+import { type Signer, verifierOf } from "./signatures.ts";
 
 /** Characters in an encoded signature. */
 export const HEAD_SIGNATURE_LENGTH = 193;
@@ -17,16 +17,11 @@ export function signHead(signer: Signer, log: string, head: ChainHead): string {
 }
 
 /** Fingerprint of the key that signed this head of this log; undefined if the signature is invalid. */
-export function headSigner(
-  signatures: Signatures,
-  log: string,
-  head: ChainHead,
-  signature: unknown,
-): string | undefined {
+export function headSigner(log: string, head: ChainHead, signature: unknown): string | undefined {
   const match = /^([0-9a-f]{64}):([0-9a-f]{128})$/.exec(String(signature));
   if (match === null) return undefined;
   const key = fromHex(match[1]);
-  const holds = signatures.verifier(key)?.verify(statementOf(log, head), fromHex(match[2]));
+  const holds = verifierOf(key)?.verify(statementOf(log, head), fromHex(match[2]));
   return holds === true ? fingerprintOf(key) : undefined;
 }
 

@@ -2,12 +2,10 @@ import { createHash } from "node:crypto";
 import fc from "fast-check";
 import { assert, describe, test } from "vitest";
 import { TOKEN_LIFETIME_MS } from "../../../api/services/trust-types.ts";
-import { portableSignatures } from "../../../test/support/portable-signatures.ts";
 import { MAX_TOKEN_LINKS } from "./capability-token.ts";
-import { issueRoot, issueSector } from "./identity.ts";
-import { nativeSignatures } from "./native-signatures.ts";
+import { issueIdentity, issueRoot } from "./identity.ts";
 import { NOTHING_REVOKED, revoke } from "./revocation.ts";
-import type { Signer } from "./signatures.ts";
+import { type Signer, seedSigner } from "./signatures.ts";
 import {
   attenuateToken,
   checkToken,
@@ -19,22 +17,18 @@ import {
 } from "./token-chain.ts";
 
 const NOW_MS = 1_800_000_000_000;
-const portable = portableSignatures(
-  (message) => new Uint8Array(createHash("sha512").update(message).digest()),
-);
 const MESH = new Uint8Array(16).fill(7);
 const signerOf = (name: string): Signer =>
-  nativeSignatures.signer(new Uint8Array(createHash("sha256").update(name).digest()));
+  seedSigner(new Uint8Array(createHash("sha256").update(name).digest()));
 const ROOT = signerOf("root");
 const SECTOR = signerOf("sector");
 const HOLDERS = [0, 1, 2, 3].map((place) => signerOf(`holder ${place}`));
 const issue = { meshId: MESH, serial: 1, nowMs: NOW_MS - 1_000 };
 const root = issueRoot(ROOT, issue);
-const sector = issueSector(SECTOR.publicKey, ROOT, 300, 600, issue);
+const sector = issueIdentity("sector", SECTOR.publicKey, ROOT, { from: 300, to: 600 }, issue);
 
 function policy(changes: Partial<TokenPolicy> = {}): TokenPolicy {
   return {
-    signatures: nativeSignatures,
     meshId: MESH,
     root,
     rootKey: ROOT.publicKey,
@@ -80,13 +74,11 @@ function faultOf(token: Uint8Array, changes: Partial<TokenPolicy> = {}): TokenFa
 }
 
 describe("a capability token", () => {
-  test("granted by the root or a sector verifies in both implementations, with names in canonical order", () => {
+  test("granted by the root or a sector verifies, with names in canonical order", () => {
     for (const token of [issueToken(grant(0), ROOT), bySector()]) {
-      for (const signatures of [nativeSignatures, portable]) {
-        const trusted = checkToken(token, policy({ signatures })) as TrustedToken;
-        assert.deepEqual(trusted.capabilities, ["pay", "read", "refund"]);
-        assert.deepEqual([trusted.holderRow, trusted.from, trusted.to], [310, 300, 600]);
-      }
+      const trusted = checkToken(token, policy()) as TrustedToken;
+      assert.deepEqual(trusted.capabilities, ["pay", "read", "refund"]);
+      assert.deepEqual([trusted.holderRow, trusted.from, trusted.to], [310, 300, 600]);
     }
   });
 

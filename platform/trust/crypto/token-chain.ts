@@ -8,15 +8,9 @@ import {
   tokenHash,
   writeTokenLink,
 } from "./capability-token.ts";
-import {
-  CERTIFICATE_BYTES,
-  type Certificate,
-  type FormFault,
-  keyIdOf,
-  readCertificate,
-} from "./certificate.ts";
+import { CERTIFICATE_BYTES, type Certificate, keyIdOf, readCertificate } from "./certificate.ts";
 import { type ChainFault, type ChainPolicy, checkChain } from "./certificate-chain.ts";
-import type { Signer } from "./signatures.ts";
+import { type Signer, verifierOf } from "./signatures.ts";
 
 /**
  * A capability token: the root or a sector grants it, and each holder may delegate part of it.
@@ -41,7 +35,7 @@ export const MAX_TOKEN_BYTES: number = HEAD_BYTES + CERTIFICATE_BYTES + 4 * (2 +
 /** Why a token is rejected, in the order of the checks. */
 export type TokenFault =
   | TokenFormFault
-  | `issuer: ${ChainFault | FormFault}`
+  | `issuer: ${ChainFault}`
   | "issuer-kind"
   | "mesh"
   | "depth"
@@ -62,15 +56,8 @@ export interface TokenPolicy extends ChainPolicy {
   readonly isVoid: (row: number, givenMs: number) => boolean;
 }
 
-/** A verified token. */
-export interface TrustedToken {
-  readonly capabilities: readonly string[];
-  readonly holderRow: number;
-  readonly holderKey: Uint8Array;
-  readonly from: number;
-  readonly to: number;
-  readonly notBeforeMs: number;
-  readonly notAfterMs: number;
+/** A verified token, with what its last link grants. */
+export interface TrustedToken extends Omit<TokenGrant, "meshId" | "serial"> {
   /** Rows of all its holders, in delegation order. */
   readonly holders: readonly number[];
   /** Rows of the root or sector that granted it. */
@@ -188,7 +175,7 @@ export function checkToken(token: Uint8Array, policy: TokenPolicy): TrustedToken
   if (issuer.kind === "sector" && isVoidSector(issuer, links[0], policy)) return "issuer: revoked";
   const chain = checkChain([policy.root, ...parts.certificates], policy);
   if (typeof chain === "string") return `issuer: ${chain}`;
-  return verified(links, chain.last, policy);
+  return verified(links, chain.last);
 }
 
 /** A sector counts as revoked, with everything it issued, only if all its rows are void. */
@@ -235,14 +222,10 @@ function relationFault(
   return Buffer.compare(link.issuerId, keyIdOf(key)) === 0 ? undefined : "issuer";
 }
 
-function verified(
-  links: readonly TokenLink[],
-  granter: Certificate,
-  { signatures }: TokenPolicy,
-): TrustedToken | TokenFault {
+function verified(links: readonly TokenLink[], granter: Certificate): TrustedToken | TokenFault {
   let key = granter.publicKey;
   for (const { signedBytes, signature, holderKey } of links) {
-    const verifier = signatures.verifier(key);
+    const verifier = verifierOf(key);
     if (verifier === undefined) return "weak-key";
     if (!verifier.verify(signedBytes, signature)) return "signature";
     key = holderKey;

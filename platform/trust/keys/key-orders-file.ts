@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { KeyOrder } from "../../../api/services/trust-types.ts";
 import { replaceFile } from "../../files/atomic-write.ts";
-import { lockFolder } from "../../files/directory-lock.ts";
+import { whileLocked } from "../../files/directory-lock.ts";
 import { readCertificate } from "../crypto/certificate.ts";
 import { checkUnderRoot } from "../crypto/certificate-chain.ts";
 import { joinKeyOrders } from "../crypto/key-orders.ts";
@@ -31,14 +31,11 @@ export function addKeyOrders(
   conductor: WordKey,
   orders: readonly KeyOrder[],
 ): void {
-  const lock = lockFolder(paths.ordersLock);
-  try {
+  whileLocked(paths.ordersLock, () => {
     const joined = joinKeyOrders(readKeyOrders(paths, mesh), orders);
     const word = { about: ABOUT, number: 1, bytes: Buffer.from(JSON.stringify(joined)) };
     replaceFile(paths.orders, signWord(conductor, mesh.meshId, word));
-  } finally {
-    lock.release();
-  }
+  });
 }
 
 function signedBytes(signed: Uint8Array, { meshId, root }: OfMesh): Uint8Array | undefined {

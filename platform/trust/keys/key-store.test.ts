@@ -16,7 +16,6 @@ import { systemClock } from "../../clock.ts";
 import { MeshTrust } from "../authority/mesh-trust.ts";
 import { CERTIFICATE_BYTES } from "../crypto/certificate.ts";
 import { checkChain } from "../crypto/certificate-chain.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { keyPaths } from "./key-files.ts";
 import { KeyStore } from "./key-store.ts";
 import { SealKeys } from "./seal-keys.ts";
@@ -150,7 +149,7 @@ describe("a key store", () => {
     }
     assert.notDeepEqual(oldChain[1], again.chainOf(9)[1]);
     const { checkChain } = await import("../crypto/certificate-chain.ts");
-    const policy = { signatures: nativeSignatures, revoked: again.revoked, nowMs: now() };
+    const policy = { revoked: again.revoked, nowMs: now() };
     const mesh = { meshId: again.identities.meshId, rootKey: again.rootKey };
     assert.isNotString(checkChain(oldChain, { ...policy, ...mesh }));
     await again.rotate({ from: 0, to: 24 });
@@ -341,7 +340,6 @@ describe("a key store", () => {
     assert.deepEqual(trust.nodes.lastingKey().certificates[0], after.conductor().chain[1]);
     const held = checkChain(chain, {
       ...policy,
-      signatures: nativeSignatures,
       nowMs: dueMs + 9 * DAY_MS,
     });
     assert.notTypeOf(held, "string");

@@ -5,29 +5,27 @@ import type { KeyOrder } from "../../../api/services/trust-types.ts";
 import type { IndexRange } from "../../../coordination/topology/placement.ts";
 import { systemClock } from "../../clock.ts";
 import { replaceFile } from "../../files/atomic-write.ts";
-import { lockFolder } from "../../files/directory-lock.ts";
+import { whileLocked } from "../../files/directory-lock.ts";
 import { turnOfEventLoop } from "../../scheduler.ts";
 import { type Certificate, MESH_ID_BYTES } from "../crypto/certificate.ts";
 import { checkChain } from "../crypto/certificate-chain.ts";
 import {
   agentSeed,
   conductorSeed,
-  issueAgent,
-  issueConductor,
+  EVERY_ROW,
+  issueIdentity,
   issueRoot,
-  issueSector,
   sectorSeed,
   signerOf,
 } from "../crypto/identity.ts";
 import { hasKeyOrders, joinKeyOrders, nextOrderMs } from "../crypto/key-orders.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
 import {
   narrowerThan,
   type RevocationList,
   revoke,
   writeRevocations,
 } from "../crypto/revocation.ts";
-import type { Signer } from "../crypto/signatures.ts";
+import { type Signer, seedSigner } from "../crypto/signatures.ts";
 import type { TokenGranter } from "../crypto/token-chain.ts";
 import {
   agentsOf,
@@ -105,8 +103,7 @@ export class KeyStore {
   ): Promise<KeyStore> {
     const paths = keyPaths(dataDir);
     refuseExisting(paths);
-    const lock = lockFolder(paths.lock);
-    try {
+    return whileLocked(paths.lock, async () => {
       refuseExisting(paths);
       const secret = newSealSecret(paths.folder, env);
       const seed = randomSecret();
@@ -116,7 +113,7 @@ export class KeyStore {
         seal(issuersBytes([{ from: 1, seed: randomSecret() }]), secret, ISSUERS),
       );
       const meshId = new Uint8Array(randomBytes(MESH_ID_BYTES));
-      const root = signerOf(nativeSignatures, seed);
+      const root = signerOf(seed);
       const issue = { meshId, serial: 1, nowMs: systemClock.nowMs() };
       const store = new KeyStore(paths, env, {
         meshId,
@@ -129,9 +126,7 @@ export class KeyStore {
       });
       await store.#issue(root, allOf(shape), 2, progress);
       return store;
-    } finally {
-      lock.release();
-    }
+    });
   }
 
   /**
@@ -174,7 +169,7 @@ export class KeyStore {
     return (row) => {
       const seed = this.#sectorSeed(issuers, this.#sectorOf(row));
       const { serial } = certificateOf(this.identities.agents[row]);
-      return signerOf(nativeSignatures, agentSeed(seed, this.identities.meshId, row, serial));
+      return signerOf(agentSeed(seed, this.identities.meshId, row, serial));
     };
   }
 
@@ -182,8 +177,7 @@ export class KeyStore {
   granter(rows: IndexRange): TokenGranter {
     const sector = this.#sectorOf(rows.from);
     if (this.#sectorOf(rows.to - 1) !== sector) return { signer: this.#root(), certificates: [] };
-    const seed = this.#sectorSeed(this.#issuers(), sector);
-    const signer = signerOf(nativeSignatures, seed);
+    const signer = signerOf(this.#sectorSeed(this.#issuers(), sector));
     return { signer, certificates: [this.identities.sectors[sector]] };
   }
 
@@ -193,7 +187,7 @@ export class KeyStore {
     const { serial } = certificateOf(conductor);
     const issuers = this.#issuers();
     const seed = conductorSeed(issuerOf(issuers, serial), meshId, serial);
-    return { signer: signerOf(nativeSignatures, seed), chain: [root, conductor] };
+    return { signer: signerOf(seed), chain: [root, conductor] };
   }
 
   /** The current status of all identities. */
@@ -216,9 +210,8 @@ export class KeyStore {
 
   /** Rows due for renewal: all rows if the conductor is due, otherwise the first sector with a due identity. */
   due(nowMs: number): IndexRange | undefined {
-    const { conductor, agents, shape } = this.identities;
-    if (nowMs >= certificateOf(conductor).notAfterMs - RENEW_MS)
-      return { from: 0, to: agents.length };
+    const { agents, shape } = this.identities;
+    if (nowMs >= this.endMs - RENEW_MS) return allOf(shape);
     const perSector = agentsPerSector(shape);
     for (let row = 0; row < agents.length; row++) {
       const worth = this.states.worthOf(row, nowMs);
@@ -231,9 +224,9 @@ export class KeyStore {
 
   /** True if the stored chain of `row` is valid, by the same check that an outsider would make. */
   holds(row: number, nowMs: number): boolean {
-    const policy = { meshId: this.identities.meshId, rootKey: this.rootKey, nowMs };
-    const ways = { signatures: nativeSignatures, revoked: this.revoked };
-    return typeof checkChain(this.chainOf(row), { ...policy, ...ways }) !== "string";
+    const { identities, rootKey, revoked } = this;
+    const policy = { meshId: identities.meshId, rootKey, nowMs, revoked };
+    return typeof checkChain(this.chainOf(row), policy) !== "string";
   }
 
   /**
@@ -293,8 +286,7 @@ export class KeyStore {
     nowMs: number,
     staying: () => IdentityStates,
   ): Promise<void> {
-    const lock = lockFolder(this.#paths.lock);
-    try {
+    return whileLocked(this.#paths.lock, async () => {
       this.#reload();
       this.revoked = this.#readRevoked();
       const perSector = agentsPerSector(this.identities.shape);
@@ -307,9 +299,7 @@ export class KeyStore {
       replaceFile(this.#paths.identities, writeIdentities(this.identities));
       await this.#issue(root, rows, serial, progress, nowMs, staying());
       this.revoked = this.#readRevoked();
-    } finally {
-      lock.release();
-    }
+    });
   }
 
   /**
@@ -317,8 +307,7 @@ export class KeyStore {
    * list.
    */
   revoke(rows: IndexRange): RevocationList {
-    const lock = lockFolder(this.#paths.revokedLock);
-    try {
+    return whileLocked(this.#paths.revokedLock, () => {
       const { from, to } = rows;
       let before: number;
       do {
@@ -333,9 +322,7 @@ export class KeyStore {
         // Retry if another process started a rotation meanwhile.
       } while (this.identities.nextSerial !== before);
       return this.revoked;
-    } finally {
-      lock.release();
-    }
+    });
   }
 
   /**
@@ -359,40 +346,36 @@ export class KeyStore {
       agents: [...identities.agents],
     };
     const perSector = agentsPerSector(shape);
-    if (root !== undefined && rows.to - rows.from === agentsOf(shape)) {
-      const serial = nextSerial++;
-      const key = signerOf(
-        nativeSignatures,
-        conductorSeed(issuerOf(issuers, serial), meshId, serial),
-      );
-      next.conductor = issueConductor(key.publicKey, root, { meshId, serial, nowMs });
-    }
+    const certify = (
+      kind: "conductor" | "sector" | "agent",
+      seed: Uint8Array,
+      issuer: Signer,
+      range: IndexRange,
+    ): Uint8Array =>
+      issueIdentity(kind, signerOf(seed).publicKey, issuer, range, {
+        meshId,
+        serial: nextSerial++,
+        nowMs,
+      });
     const total = rows.to - rows.from;
+    if (root !== undefined && total === agentsOf(shape)) {
+      const seed = conductorSeed(issuerOf(issuers, nextSerial), meshId, nextSerial);
+      next.conductor = certify("conductor", seed, root, EVERY_ROW);
+    }
     const first = Math.floor(rows.from / perSector);
     for (let sector = first; sector * perSector < rows.to; sector++) {
       const from = Math.max(rows.from, sector * perSector);
       const to = Math.min(rows.to, (sector + 1) * perSector);
-      let serial: number;
-      const staysRevoked = staying?.isSectorRevoked(sector) === true;
-      if (to - from === perSector && root !== undefined && !staysRevoked) {
-        serial = nextSerial++;
-        const seed = sectorSeed(issuerOf(issuers, serial), meshId, sector, serial);
-        const { publicKey } = signerOf(nativeSignatures, seed);
-        next.sectors[sector] = issueSector(publicKey, root, from, to, { meshId, serial, nowMs });
-      }
-      ({ serial } = certificateOf(next.sectors[sector]));
-      const seed = sectorSeed(issuerOf(issuers, serial), meshId, sector, serial);
-      const signer = nativeSignatures.signer(seed);
+      const seedOf = (serial: number): Uint8Array =>
+        sectorSeed(issuerOf(issuers, serial), meshId, sector, serial);
+      if (to - from === perSector && root !== undefined && !staying?.isSectorRevoked(sector))
+        next.sectors[sector] = certify("sector", seedOf(nextSerial), root, { from, to });
+      const seed = seedOf(certificateOf(next.sectors[sector]).serial);
+      const signer = seedSigner(seed);
       for (let row = from; row < to; row++) {
         if (staying?.isRevoked(row) === true) continue;
-        const issue = { meshId, serial: nextSerial++, nowMs };
-        const own = agentSeed(seed, meshId, row, issue.serial);
-        next.agents[row] = issueAgent(
-          signerOf(nativeSignatures, own).publicKey,
-          signer,
-          row,
-          issue,
-        );
+        const own = agentSeed(seed, meshId, row, nextSerial);
+        next.agents[row] = certify("agent", own, signer, { from: row, to: row + 1 });
         if ((row - rows.from) % KEYS_PER_TURN !== KEYS_PER_TURN - 1) continue;
         progress?.(row + 1 - rows.from, total);
         await turnOfEventLoop();
@@ -419,7 +402,7 @@ export class KeyStore {
   }
 
   #root(): Signer {
-    return signerOf(nativeSignatures, this.#unseal(ROOT, this.#paths.root));
+    return signerOf(this.#unseal(ROOT, this.#paths.root));
   }
 
   #sectorSeed(issuers: readonly Issuer[], sector: number): Uint8Array {

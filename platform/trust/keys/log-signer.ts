@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { makeFile, replaceFile } from "../../files/atomic-write.ts";
 import { fingerprintOf, signerOf } from "../crypto/identity.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { PUBLIC_KEY_BYTES, type Signer } from "../crypto/signatures.ts";
 import {
   AUDIT_ALONE,
@@ -49,7 +48,7 @@ export function openLogSigner(dataDir: string, env: KeyEnvironment): OpenedSigne
   makeLogSigner(dataDir, env);
   const paths = pathsIn(dataDir);
   const { plain, purpose } = openSeed(paths, env);
-  const signer = signerOf(nativeSignatures, plain);
+  const signer = signerOf(plain);
   // Restore the public key: an attacker with write access to the directory could have replaced it.
   if (logSignerName(dataDir) !== fingerprintOf(signer.publicKey))
     replaceFile(paths.publicKey, signer.publicKey);

@@ -1,8 +1,8 @@
 import { existsSync } from "node:fs";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { type Certificate, readCertificate } from "../crypto/certificate.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { NOTHING_REVOKED, type RevocationList, readRevocations } from "../crypto/revocation.ts";
+import { verifierOf } from "../crypto/signatures.ts";
 import type { Identities } from "./identity-file.ts";
 import { readKeys } from "./key-files.ts";
 
@@ -12,7 +12,7 @@ export function readRevokedFile(
   { meshId, root }: Pick<Identities, "meshId" | "root">,
 ): RevocationList {
   if (!existsSync(path)) return NOTHING_REVOKED;
-  const verifier = nativeSignatures.verifier((readCertificate(root) as Certificate).publicKey);
+  const verifier = verifierOf((readCertificate(root) as Certificate).publicKey);
   const list =
     verifier === undefined ? "signature" : readRevocations(readKeys(path), meshId, verifier);
   if (typeof list !== "string") return list;

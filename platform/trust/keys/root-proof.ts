@@ -1,6 +1,5 @@
 import { attempt } from "../../../coordination/primitives/values.ts";
 import { signerOf } from "../crypto/identity.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { certificateOf, readIdentities } from "./identity-file.ts";
 import { keyPaths, readKeys } from "./key-files.ts";
 import { ROOT } from "./key-store.ts";
@@ -25,7 +24,7 @@ function opensRoot(dataDir: string, shown: Uint8Array): boolean {
   if (seed === undefined) return false;
   // An attacker with write access to the directory could have substituted a different sealed root.
   const { root } = readIdentities(readKeys(paths.identities), paths.identities);
-  const { publicKey } = signerOf(nativeSignatures, seed);
+  const { publicKey } = signerOf(seed);
   return Buffer.compare(publicKey, certificateOf(root).publicKey) === 0;
 }
 

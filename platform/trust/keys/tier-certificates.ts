@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { checkWholeNumber, InvalidOptionError, MeshError } from "../../../api/actor/errors.ts";
 import { systemClock } from "../../clock.ts";
 import { replaceFile } from "../../files/atomic-write.ts";
-import { lockFolder } from "../../files/directory-lock.ts";
+import { whileLocked } from "../../files/directory-lock.ts";
 import { type KeyEnvironment, newSealSecret, openingSecret, readKeys } from "./key-files.ts";
 import { seal, unseal } from "./sealed-file.ts";
-import { issueCertificate, type KeyPair, makeAuthority } from "./x509-issuer.ts";
+import { issueCertificate, type KeyPair, type Lifetime, makeAuthority } from "./x509-issuer.ts";
 
 /** The roles of a TLS certificate: a server that accepts connections, the orchestrator, or a node hosting sectors. */
 export const TIERS = ["server", "orchestrator", "node"] as const;
@@ -163,10 +163,8 @@ export class TierCertificates {
     const { name, tier, hosts, days } = request;
     const lifetime = lifetimeOf(days);
     // A certificate must not outlive its CA.
-    const notAfterMs = Math.min(
-      lifetime.notAfterMs,
-      endOf(parsed(AUTHORITY, authority.certificate)),
-    );
+    const authorityEndMs = endOf(parsed(AUTHORITY, authority.certificate));
+    const notAfterMs = Math.min(lifetime.notAfterMs, authorityEndMs);
     const { certificate, key } = await issueCertificate(authority, {
       name,
       uri: `${URI}${tier}/${name}`,
@@ -229,13 +227,8 @@ export class TierCertificates {
       .sort();
   }
 
-  async #locked<T>(act: () => Promise<T>): Promise<T> {
-    const lock = lockFolder(join(this.folder, "lock"));
-    try {
-      return await act();
-    } finally {
-      lock.release();
-    }
+  #locked<T>(act: () => Promise<T>): Promise<T> {
+    return whileLocked(join(this.folder, "lock"), act);
   }
 
   #write(name: string, text: string): void {
@@ -279,7 +272,7 @@ function mustBe({ name, hosts, tier, days }: TierRequest): void {
 }
 
 /** A validity period starting now, in whole seconds, which is the resolution of X.509. */
-function lifetimeOf(days: number): { readonly notBeforeMs: number; readonly notAfterMs: number } {
+function lifetimeOf(days: number): Lifetime {
   const nowMs = Math.floor(systemClock.nowMs() / 1000) * 1000;
   return { notBeforeMs: nowMs - SKEW_MS, notAfterMs: nowMs + days * DAY_MS };
 }

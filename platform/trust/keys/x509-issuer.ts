@@ -26,40 +26,7 @@ export interface TierSubject extends Lifetime {
   readonly isServer: boolean;
 }
 
-interface Extension {
-  readonly value: unknown;
-}
-interface Made {
-  toString(format: "pem"): string;
-}
-/** The part of `@peculiar/x509` that is used. */
-interface X509Package {
-  readonly cryptoProvider: { set(crypto: unknown): void };
-  readonly X509CertificateGenerator: {
-    createSelfSigned(about: object): Promise<Made>;
-    create(about: object): Promise<Made>;
-  };
-  readonly X509Certificate: new (
-    pem: string,
-  ) => { readonly subject: string; readonly publicKey: unknown };
-  readonly BasicConstraintsExtension: new (
-    ca: boolean,
-    path?: number,
-    critical?: boolean,
-  ) => Extension;
-  readonly KeyUsagesExtension: new (usages: number, critical?: boolean) => Extension;
-  readonly KeyUsageFlags: Readonly<Record<"digitalSignature" | "keyCertSign" | "cRLSign", number>>;
-  readonly ExtendedKeyUsage: Readonly<Record<"serverAuth" | "clientAuth", string>>;
-  readonly ExtendedKeyUsageExtension: new (
-    usages: readonly string[],
-    critical?: boolean,
-  ) => Extension;
-  readonly SubjectAlternativeNameExtension: new (
-    names: readonly { readonly type: "dns" | "ip" | "url"; readonly value: string }[],
-  ) => Extension;
-  readonly SubjectKeyIdentifierExtension: { create(key: unknown): Promise<Extension> };
-  readonly AuthorityKeyIdentifierExtension: { create(key: unknown): Promise<Extension> };
-}
+type X509Package = typeof import("@peculiar/x509");
 
 /** Supported by all current TLS libraries, including those of nats-server and PostgreSQL. */
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;

@@ -13,13 +13,7 @@ import {
 import { seededRandom } from "../../clock.ts";
 import { ephemeralConductor, SessionIssuer } from "../authority/session-issuer.ts";
 import { LaneSigner } from "./lane-signer.ts";
-import {
-  COUNT_REFUSED,
-  COUNT_VERIFIED,
-  REFUSALS,
-  type Session,
-  TRUST_COUNT_WORDS,
-} from "./trust-plan.ts";
+import { REFUSALS, type Session } from "./trust-plan.ts";
 
 const HOUR_MS = 3_600_000;
 const words = (count: number, seed: number): string[] =>
@@ -43,7 +37,7 @@ describe("a guarded lane", () => {
       assert.deepEqual([refused, gaps], [[], 0]);
       assert.deepEqual(lanes.drain(true).frames, ["urgent"]);
     }
-    assert.equal(lanes.memory.counts[2 * TRUST_COUNT_WORDS + COUNT_VERIFIED], 400);
+    assert.equal(lanes.memory.of(2, "verified"), 400);
   });
 
   test("delivers what was written, whatever others write to the ring before it is signed", () => {
@@ -194,9 +188,7 @@ describe("a guarded lane", () => {
     lanes.sender.signer = undefined;
     lanes.send(["unsigned"]);
     assert.deepEqual(lanes.drain().refused, ["unknown-key"]);
-    const refused = REFUSALS.map(
-      (_, i) => lanes.memory.counts[2 * TRUST_COUNT_WORDS + COUNT_REFUSED + i],
-    );
+    const refused = REFUSALS.map((reason) => lanes.memory.of(2, reason));
     assert.equal(
       refused.reduce((sum, count) => sum + count),
       5,

@@ -28,15 +28,7 @@ import { SignedBatch } from "../crypto/signed-batch.ts";
 import { VerificationBudget } from "../crypto/verification-budget.ts";
 import { EvidenceTap, isMessageOf } from "./evidence-tap.ts";
 import { SessionKeys } from "./session-keys.ts";
-import {
-  COUNT_REFUSED,
-  COUNT_VERIFIED,
-  REFUSALS,
-  type Refusal,
-  TRUST_COUNT_WORDS,
-  type TrustMemory,
-  type TrustPlan,
-} from "./trust-plan.ts";
+import type { Refusal, TrustMemory, TrustPlan } from "./trust-plan.ts";
 
 const BATCH_CELLS = BATCH_BYTES / CELL_BYTES;
 /** Rejections that an honest peer with intact keys and memory never causes. The other rejections can happen to it. */
@@ -245,7 +237,7 @@ export class LaneGuard {
     ring.hold(position);
     const wanted = this.#tap.wanted;
     if (wanted >= 0 && !this.#isInRuns) this.#recordEvidence(wanted);
-    this.#memory.counts[this.#self * TRUST_COUNT_WORDS + COUNT_VERIFIED]++;
+    this.#memory.count(this.#self, "verified");
   }
 
   /** Gives the evidence tap the batch's first message from or to `row`, with its proof. */
@@ -412,8 +404,7 @@ export class LaneGuard {
 
   #report(refusal: Refusal, frames: number, reader: GuardedReader): void {
     if (FAILURES.has(refusal)) this.#memory.accuse(this.#source);
-    const place = COUNT_REFUSED + REFUSALS.indexOf(refusal);
-    this.#memory.counts[this.#self * TRUST_COUNT_WORDS + place]++;
+    this.#memory.count(this.#self, refusal);
     reader.onRefused(refusal, frames);
   }
 }

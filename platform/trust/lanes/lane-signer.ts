@@ -11,17 +11,10 @@ import type { BatchObserver, BatchSigner } from "../../../mailbox/lanes.ts";
 import { CELL_BYTES, CELL_WORDS, inCells, RING_CELLS } from "../../../mailbox/layout.ts";
 import type { DraftMemory } from "../../../mailbox/ring.ts";
 import { HashTree } from "../crypto/hash-tree.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
-import type { Signer } from "../crypto/signatures.ts";
+import { type Signer, seedSigner } from "../crypto/signatures.ts";
 import { SignedBatch } from "../crypto/signed-batch.ts";
 import { EvidenceTap, isMessageOf } from "./evidence-tap.ts";
-import {
-  COUNT_SIGNED,
-  type Session,
-  TRUST_COUNT_WORDS,
-  type TrustMemory,
-  type TrustPlan,
-} from "./trust-plan.ts";
+import type { Session, TrustMemory, TrustPlan } from "./trust-plan.ts";
 
 /**
  * Signs a thread's batches with its session key, which may be renewed between batches. Frames are normally hashed in
@@ -33,7 +26,6 @@ import {
 export class LaneSigner implements BatchSigner, BatchObserver {
   readonly #thread: number;
   readonly #memory: TrustMemory;
-  readonly #count: number;
   readonly #tap: EvidenceTap;
   readonly #tree = new HashTree();
   readonly #signed: SignedBatch;
@@ -43,16 +35,15 @@ export class LaneSigner implements BatchSigner, BatchObserver {
   constructor(plan: TrustPlan, memory: TrustMemory, thread: number, session: Session) {
     this.#thread = thread;
     this.#memory = memory;
-    this.#count = thread * TRUST_COUNT_WORDS + COUNT_SIGNED;
     this.#tap = new EvidenceTap(plan.tap);
     this.#signed = new SignedBatch(plan.meshId);
-    this.#signer = nativeSignatures.signer(session.seed);
+    this.#signer = seedSigner(session.seed);
     this.#number = session.number;
   }
 
   /** Switches to a new session key. */
   renew(session: Session): void {
-    this.#signer = nativeSignatures.signer(session.seed);
+    this.#signer = seedSigner(session.seed);
     this.#number = session.number;
   }
 
@@ -108,7 +99,7 @@ export class LaneSigner implements BatchSigner, BatchObserver {
     const header = bytes.subarray(word * 4, word * 4 + BATCH_BYTES);
     const signature = this.#signer.sign(this.#signed.of(header, target, urgent));
     bytes.set(signature, (word + BATCH_SIGNATURE) * 4);
-    this.#memory.counts[this.#count]++;
+    this.#memory.count(this.#thread, "signed");
   }
 }
 

@@ -4,14 +4,7 @@ import type { Lanes } from "../../../mailbox/lanes.ts";
 import { type GuardedReader, LaneGuard } from "./lane-guard.ts";
 import { LaneSigner } from "./lane-signer.ts";
 import { TokenChecks } from "./token-checks.ts";
-import {
-  COUNT_REFUSED,
-  REFUSALS,
-  type Session,
-  TRUST_COUNT_WORDS,
-  TrustMemory,
-  type TrustPlan,
-} from "./trust-plan.ts";
+import { type Session, TrustMemory, type TrustPlan } from "./trust-plan.ts";
 
 /** What {@link ThreadTrust} needs to know about its thread. */
 export interface TrustedThread {
@@ -79,8 +72,7 @@ export class ThreadTrust {
 
   /** Counts a rejected message from or to a revoked agent on this thread. */
   refusedRevoked(): void {
-    const place = COUNT_REFUSED + REFUSALS.indexOf("revoked");
-    this.#memory.counts[this.#thread * TRUST_COUNT_WORDS + place]++;
+    this.#memory.count(this.#thread, "revoked");
   }
 
   /** Resumes a lane that a predecessor read up to `accepted`. */

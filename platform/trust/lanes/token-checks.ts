@@ -5,7 +5,6 @@ import {
   setNewest,
 } from "../../../coordination/primitives/bounded-map.ts";
 import { type Certificate, readCertificate } from "../crypto/certificate.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { NOTHING_REVOKED } from "../crypto/revocation.ts";
 import { checkToken, type TokenPolicy, type TrustedToken } from "../crypto/token-chain.ts";
 import { VerificationBudget } from "../crypto/verification-budget.ts";
@@ -55,7 +54,6 @@ export class TokenChecks {
   constructor(plan: TrustPlan, memory: TrustMemory) {
     this.#memory = memory;
     this.#policy = {
-      signatures: nativeSignatures,
       meshId: plan.meshId,
       root: plan.root,
       rootKey: (readCertificate(plan.root) as Certificate).publicKey,

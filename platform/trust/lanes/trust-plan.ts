@@ -19,6 +19,9 @@ export const REFUSALS: readonly Refusal[] = [
   "throttled",
 ];
 
+/** What a thread counts: signed and verified batches or messages, and rejections by reason. */
+export type Counter = "signed" | "verified" | Refusal;
+
 /** The trust settings and memory that all threads of a mesh share; structured-cloneable. */
 export interface TrustPlan {
   readonly level: Exclude<TrustLevel, "off">;
@@ -42,11 +45,9 @@ export interface TrustPlan {
  * the time from which the row is trusted again. Certificates found here are not trusted: each reader verifies them
  * against the root in its plan.
  */
-export const TRUST_COUNT_WORDS = 64;
-export const COUNT_SIGNED = 0;
-export const COUNT_VERIFIED = 1;
-/** First of the rejection counters, one for each of {@link REFUSALS}. */
-export const COUNT_REFUSED = 2;
+const TRUST_COUNT_WORDS = 64;
+/** The first counters of a thread, in order. */
+const COUNTERS: readonly Counter[] = ["signed", "verified", ...REFUSALS];
 /** Verification failures that this thread is responsible for, counted by its readers. */
 const COUNT_ACCUSED = TRUST_COUNT_WORDS - 2;
 /** In main's counters only: how often the revocations or keys have changed. */
@@ -85,6 +86,24 @@ export class TrustMemory {
   /** Announces a change. Call after updating the revocation marks. */
   revise(): void {
     Atomics.add(this.counts, REVISION, 1);
+  }
+
+  /** Adds one to a counter of the calling thread. */
+  count(thread: number, counter: Counter): void {
+    this.counts[thread * TRUST_COUNT_WORDS + COUNTERS.indexOf(counter)]++;
+  }
+
+  /** A thread's counter. It is an Int32 and turns negative at 2^31, so it is read as unsigned. */
+  of(thread: number, counter: Counter): number {
+    return this.counts[thread * TRUST_COUNT_WORDS + COUNTERS.indexOf(counter)] >>> 0;
+  }
+
+  /** The sum of a counter over all threads. */
+  total(counter: Counter): number {
+    let sum = 0;
+    for (let thread = 0; thread * TRUST_COUNT_WORDS < this.counts.length; thread++)
+      sum += this.of(thread, counter);
+    return sum;
   }
 
   /** Counts a verification failure from this thread that an honest thread would never cause. */

@@ -2,7 +2,6 @@ import { createHash } from "node:crypto";
 import { closeSync, constants, fdatasyncSync, openSync, writeSync } from "node:fs";
 import { type ChainHead, EMPTY_CHAIN } from "../../../coordination/conflicts/log-chain.ts";
 import { readIfPresent } from "../../files/atomic-write.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
 import type { Signer } from "../crypto/signatures.ts";
 import { HEAD_SIGNATURE_LENGTH, headSigner, signHead } from "../crypto/signed-head.ts";
 
@@ -83,7 +82,7 @@ function placesOf(text: string, log: string): readonly (Anchored | undefined)[] 
     const match = /^(\d{16}) ([0-9a-f]{64}) ([0-9a-f:]{193})\n$/.exec(place);
     if (match === null) return undefined;
     const head = { count: Number(match[1]), hash: match[2] };
-    const signer = headSigner(nativeSignatures, signedName(log), head, match[3]);
+    const signer = headSigner(signedName(log), head, match[3]);
     return signer === undefined ? undefined : { ...head, signer };
   });
 }

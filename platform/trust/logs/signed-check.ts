@@ -3,7 +3,6 @@ import {
   type ChainHead,
   EMPTY_CHAIN,
 } from "../../../coordination/conflicts/log-chain.ts";
-import { nativeSignatures } from "../crypto/native-signatures.ts";
 import { headSigner } from "../crypto/signed-head.ts";
 import type { Anchored } from "./chain-anchor.ts";
 
@@ -53,7 +52,7 @@ export class SignedCheck {
   get signer(): string | undefined {
     const { anchor } = this.#expected;
     if (anchor !== undefined && anchor.count === this.head.count) return anchor.signer;
-    return headSigner(nativeSignatures, this.#log, this.head, this.#signature);
+    return headSigner(this.#log, this.head, this.#signature);
   }
 
   /** The fault found; undefined if the log is intact. */

@@ -17,7 +17,6 @@ import type { PgClient, PgRow, PgValue } from "../../../platform/databases/postg
 import { readIfPresent, replaceFile } from "../../../platform/files/atomic-write.ts";
 import { SerialTasks } from "../../../platform/promises.ts";
 import { fingerprintOf, signerOf } from "../../../platform/trust/crypto/identity.ts";
-import { nativeSignatures } from "../../../platform/trust/crypto/native-signatures.ts";
 import type { Signer } from "../../../platform/trust/crypto/signatures.ts";
 import { headSigner } from "../../../platform/trust/crypto/signed-head.ts";
 import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
@@ -111,8 +110,7 @@ export class PostgresLog extends SqlLog<true> implements ConflictLog {
     this.#link = new PostgresConnections(store, node, listener);
     this.#anchorPath = dataDir && join(dataDir, ANCHOR_FILE);
     if (toRead) return;
-    this.#signer =
-      dataDir === undefined ? signerOf(nativeSignatures, randomSecret()) : logSigner(dataDir, env);
+    this.#signer = dataDir === undefined ? signerOf(randomSecret()) : logSigner(dataDir, env);
     this.#known = this.#anchored() ?? EMPTY_CHAIN;
     if (this.#anchorPath !== undefined)
       this.#anchor = new ChainAnchor(this.#anchorPath, chainName(node), this.#signer);
@@ -225,7 +223,7 @@ export class PostgresLog extends SqlLog<true> implements ConflictLog {
   /** Whether an unexpected head has our signature, meaning that we wrote it and the reply was lost. */
   #isOurs({ signature, ...head }: SignedRow): boolean {
     const own = this.#signer && fingerprintOf(this.#signer.publicKey);
-    return headSigner(nativeSignatures, chainName(this.node), head, signature) === own;
+    return headSigner(chainName(this.node), head, signature) === own;
   }
 
   async #begin(): Promise<void> {

@@ -26,7 +26,6 @@ import {
 import { syncDirectory } from "../../../platform/files/atomic-write.ts";
 import { logFiles } from "../../../platform/files/data-paths.ts";
 import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
-import { nativeSignatures } from "../../../platform/trust/crypto/native-signatures.ts";
 import type { Signer } from "../../../platform/trust/crypto/signatures.ts";
 import { headSigner } from "../../../platform/trust/crypto/signed-head.ts";
 import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
@@ -224,7 +223,7 @@ export class SqliteLog extends SqlLog<false> implements ConflictFile {
       return `the log had ${count} entries, it has ${row === undefined ? head.count : "a different last entry"}`;
     // The anchor's signature covers the entries up to it. Later entries need their own.
     if (count === head.count) return undefined;
-    const signer = headSigner(nativeSignatures, NAME, head, signature);
+    const signer = headSigner(NAME, head, signature);
     return signer === ours ? undefined : `entry ${head.count} is not signed by ${ours}`;
   }
 
