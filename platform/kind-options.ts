@@ -11,6 +11,15 @@ const HEADER_NAME = /^[!#$%&'*+.^_`|~\w-]+$/;
 const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
 const HOUR_MS = 3_600_000;
 
+/** The options with which every adapter limits and repeats its requests. */
+export const REQUEST_OPTIONS = [
+  "timeoutMs",
+  "attempts",
+  "backoffMs",
+  "maxBackoffMs",
+  "maxResponseBytes",
+] as const;
+
 /** How an adapter repeats a request: the time limit of each attempt, their number, and the delays between them. */
 export interface Retries {
   readonly timeoutMs: number;

@@ -1,7 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { MeshError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
-import type { AdapterService } from "../../api/mesh/agent-api.ts";
 import type { Nodes } from "../../api/mesh/node-api.ts";
 import {
   type BudgetLedger,
@@ -175,21 +174,6 @@ export class BudgetShares {
       return before + usedOf(this.#reported?.[purse] ?? [0, 0]);
     });
   }
-}
-
-/** Gives this process its share of the budgets named `name`. A single node gets the whole budget. */
-export function shareBudget(
-  budget: BudgetTree,
-  nodes: LedgerNodes | undefined,
-  name: string,
-  log: Log,
-  isLasting = false,
-): AdapterService {
-  const purses = limitedPurses(budget);
-  if (nodes !== undefined && purses.length > 0)
-    return new BudgetShares(budget, nodes, name, log, isLasting);
-  for (const purse of purses) budget.put(purse, budget.limitOf(purse) ?? 0);
-  return {};
 }
 
 /** The purses that have a limit. */

@@ -4,7 +4,7 @@ import type { AdapterService, AgentHost } from "../../api/mesh/agent-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { BackoffBroadcast } from "./backoff-broadcast.ts";
-import { shareBudget } from "./budget-shares.ts";
+import { BudgetShares, limitedPurses } from "./budget-shares.ts";
 import { BudgetTree, budgetBytes } from "./llm-budget.ts";
 import { ModelClient } from "./model-client.ts";
 import { readModelSettings } from "./model-settings.ts";
@@ -74,14 +74,18 @@ export function attendModel(
       ? new SpendingFile(join(dataDir, "journal", `llm-spending-${name}.json`), period, budget)
       : undefined;
   const ledger = period === "" ? name : `${name} ${period}`;
-  const shares = file ? {} : shareBudget(budget, nodes, ledger, log, isLasting);
+  const purses = limitedPurses(budget);
+  const isShared = nodes !== undefined && purses.length > 0;
+  const shares = isShared ? new BudgetShares(budget, nodes, ledger, log, isLasting) : undefined;
+  // A single node gets the whole budget.
+  if (!isShared && !file) for (const purse of purses) budget.put(purse, budget.limitOf(purse) ?? 0);
   const pause = new SharedBackoff(shared, offset);
   const broadcast = nodes && new BackoffBroadcast({ pause, nodes, name, clock });
   return {
     call: async (request) => (request === SPENT ? file?.save() : broadcast?.tell()),
     close: async () => {
       broadcast?.close();
-      await shares.close?.();
+      shares?.close();
       await file
         ?.save()
         .catch(({ message }) => log.warn({ error: message }, "refunds of the budget are lost"));

@@ -4,7 +4,7 @@ import type { LlmAgentOptions } from "../../api/mesh/llm-api.ts";
 import { isRecord } from "../../coordination/primitives/values.ts";
 import type { BackOff } from "../back-off.ts";
 import { splitLogin } from "../http/http-headers.ts";
-import { KindOptions } from "../kind-options.ts";
+import { KindOptions, REQUEST_OPTIONS } from "../kind-options.ts";
 import { type ChatDefaults, chatRequest, LIMIT_FIELDS, MAX_TOKENS } from "./chat-request.ts";
 import { type Fields, fieldsOf } from "./json-fields.ts";
 import type { Limits } from "./llm-budget.ts";
@@ -51,11 +51,7 @@ const MEMBERS: readonly (keyof LlmAgentOptions)[] = [
   "price",
   "budget",
   "promptCost",
-  "timeoutMs",
-  "attempts",
-  "backoffMs",
-  "maxBackoffMs",
-  "maxResponseBytes",
+  ...REQUEST_OPTIONS,
   "connections",
   "capabilities",
 ];

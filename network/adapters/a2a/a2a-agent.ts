@@ -2,12 +2,12 @@
 import { type Behavior, defineAgent } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
-import { conflict, type Result, ready } from "../../../api/actor/result.ts";
+import type { Result } from "../../../api/actor/result.ts";
 import type { A2aAgentOptions, AgentHost } from "../../../api/mesh/agent-api.ts";
 import { requireA2a } from "../../../platform/a2a/a2a-sdk.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
 import { HttpPool } from "../../../platform/http/http-pool.ts";
-import { KindOptions, type Retries } from "../../../platform/kind-options.ts";
+import { KindOptions, REQUEST_OPTIONS, type Retries } from "../../../platform/kind-options.ts";
 import { messageKey } from "../shared/message-key.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
 import { A2aPeers } from "./a2a-peer.ts";
@@ -17,11 +17,7 @@ const MEMBERS: readonly (keyof A2aAgentOptions)[] = [
   "skill",
   "headers",
   "origins",
-  "timeoutMs",
-  "attempts",
-  "backoffMs",
-  "maxBackoffMs",
-  "maxResponseBytes",
+  ...REQUEST_OPTIONS,
   "capabilities",
 ];
 
@@ -60,15 +56,8 @@ async function exchange(
   for (let failed = 0, polls = 0, wait = 1; ; wait++) {
     const heard = await peers.exchange({ ...sent, taskId }, ctx.clock);
     switch (heard.kind) {
-      case "done":
-        return ready(heard.value);
-      case "failed":
-      case "canceled":
-        return conflict({ type: "DATA_CONTRADICTION", received: { [heard.kind]: heard.why } });
-      case "rejected":
-        return conflict({ type: "CAPABILITY_MISMATCH", received: { rejected: heard.why } });
-      case "conflict":
-        return conflict(heard.conflict);
+      case "result":
+        return heard.result;
       case "refused":
         throw new MeshError("MESH_REMOTE_REFUSED", heard.why);
       case "retry":

@@ -2,7 +2,7 @@
 import type { Probe } from "../../../api/actor/behavior.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
-import type { ConflictDetail } from "../../../coordination/conflicts/conflict.ts";
+import { conflict, type Result, ready } from "../../../api/actor/result.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { etaIn, outcomeIn, tellsImpedance } from "../../../platform/a2a/a2a-impedance.ts";
 import { partsOf, textIn, valueIn } from "../../../platform/a2a/a2a-parts.ts";
@@ -26,10 +26,7 @@ type Sent = Awaited<ReturnType<A2aClient["sendMessage"]>>;
 
 /** The current status of a message sent to a remote agent. */
 export type A2aHeard =
-  | { readonly kind: "done"; readonly value: unknown }
-  | { readonly kind: "failed" | "rejected" | "canceled"; readonly why: string }
-  /** The remote agent belongs to another mesh and reported a conflict. */
-  | { readonly kind: "conflict"; readonly conflict: ConflictDetail }
+  | { readonly kind: "result"; readonly result: Result }
   /** Still running; poll by `taskId`. `why` is a human-readable status, such as the input it waits for. */
   | { readonly kind: "working"; readonly taskId: string; readonly why: string }
   /** A transient failure, or rate limiting (`crowded`). `waitMs` is the delay that the server requested. */
@@ -273,23 +270,25 @@ function messageOf({ key, message, metadata }: A2aRequest): SendMessageRequest {
 }
 
 function heardOf(sent: Sent): A2aHeard {
-  if (!("status" in sent)) return { kind: "done", value: valueIn(sent.parts) };
+  const ended = (result: Result): A2aHeard => ({ kind: "result", result });
+  if (!("status" in sent)) return ended(ready(valueIn(sent.parts)));
   const { id, status, artifacts } = sent;
   const why = textIn(status?.message?.parts).slice(0, MAX_WHY);
   const outcome = outcomeIn(sent);
-  if (outcome?.state === -1) return { kind: "conflict", conflict: detailOf(outcome.conflict) };
+  // The remote agent belongs to another mesh.
+  if (outcome?.state === -1) return ended(conflict(detailOf(outcome.conflict)));
   if (outcome?.state === 0) return { kind: "retry", why };
   switch (status?.state) {
     case TASK_STATE.completed: {
       const parts = artifacts.flatMap((artifact) => artifact.parts);
-      return { kind: "done", value: valueIn(parts.length > 0 ? parts : status.message?.parts) };
+      return ended(ready(valueIn(parts.length > 0 ? parts : status.message?.parts)));
     }
     case TASK_STATE.failed:
-      return { kind: "failed", why };
+      return ended(conflict({ type: "DATA_CONTRADICTION", received: { failed: why } }));
     case TASK_STATE.rejected:
-      return { kind: "rejected", why };
+      return ended(conflict({ type: "CAPABILITY_MISMATCH", received: { rejected: why } }));
     case TASK_STATE.canceled:
-      return { kind: "canceled", why };
+      return ended(conflict({ type: "DATA_CONTRADICTION", received: { canceled: why } }));
     case TASK_STATE.inputRequired:
       return { kind: "working", taskId: id, why: `needs input: ${why}` };
     case TASK_STATE.authRequired:

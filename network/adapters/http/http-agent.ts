@@ -8,23 +8,23 @@ import { retryAfterMs } from "../../../platform/back-off.ts";
 import { classifyResponse } from "../../../platform/http/http-answer.ts";
 import { HttpPool, type HttpReply, originOf } from "../../../platform/http/http-pool.ts";
 import { isRetryableError } from "../../../platform/http/http-retry.ts";
-import { KindOptions, type Retries } from "../../../platform/kind-options.ts";
+import { KindOptions, REQUEST_OPTIONS, type Retries } from "../../../platform/kind-options.ts";
 import { RemoteAgents, type Systems } from "../shared/remote-agents.ts";
 import type { Heard, RemoteRequest, RemoteTransport } from "../shared/remote-turns.ts";
 import { remoteTurns } from "../shared/remote-turns.ts";
-import { createSigner, type Signer, webhookHeaders } from "../shared/request-signature.ts";
+import {
+  readWebhookTarget,
+  type WebhookTarget,
+  webhookHeaders,
+} from "../shared/request-signature.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
-import { HttpProbes } from "./http-probes.ts";
+import { httpProbe } from "./http-probes.ts";
 
 const MEMBERS: readonly (keyof HttpAgentOptions)[] = [
   "url",
   "secret",
   "headers",
-  "timeoutMs",
-  "attempts",
-  "backoffMs",
-  "maxBackoffMs",
-  "maxResponseBytes",
+  ...REQUEST_OPTIONS,
   "connections",
   "probeUrl",
   "capabilities",
@@ -34,10 +34,7 @@ const MEMBERS: readonly (keyof HttpAgentOptions)[] = [
 const MAX_POLLS = 1000;
 const TOO_MANY = 429;
 
-interface HttpSettings extends Retries {
-  readonly url: string;
-  readonly sign: Signer | undefined;
-  readonly headers: Readonly<Record<string, string>>;
+interface HttpSettings extends Retries, WebhookTarget {
   readonly probeUrl: string | undefined;
 }
 
@@ -78,21 +75,17 @@ async function post(
 /** Creates the HTTP behavior. Throws InvalidOptionError for a bad option. */
 export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavior {
   const read = new KindOptions("agent.http", options, MEMBERS);
-  const url = read.required("url");
-  const secret = read.secret("secret");
   const settings: HttpSettings = {
-    url,
-    sign: secret === undefined ? undefined : createSigner("agent.http.secret", secret),
-    headers: read.headers("headers"),
+    ...readWebhookTarget("agent.http", read),
     ...read.retries(10_000),
     probeUrl: read.url("probeUrl"),
   };
-  for (const name of ["url", "probeUrl"]) read.oneLogin(name, "authorization" in settings.headers);
+  read.oneLogin("probeUrl", "authorization" in settings.headers);
   const pool = new HttpPool({
     connections: read.number("connections", 64, 1, 10_000),
     maxResponseBytes: read.number("maxResponseBytes", 65_536, 1, 67_108_864),
   });
-  const { probeUrl, headers, timeoutMs } = settings;
+  const { url, probeUrl, headers, timeoutMs } = settings;
   const agents = new RemoteAgents(systemsOf(settings));
   const transport: RemoteTransport = {
     backOff: settings.backOff,
@@ -101,7 +94,7 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
     nameOf: ({ address }) => originOf(addressed(url, address)),
   };
   const get = (at: string) => pool.send({ method: "GET", url: at, headers, timeoutMs });
-  const probes = probeUrl === undefined ? undefined : new HttpProbes(probeUrl, agents, get);
+  const probe = probeUrl === undefined ? undefined : httpProbe(probeUrl, agents, get);
   return defineAgent<null, unknown, unknown>({
     capabilities: read.names("capabilities", ["http"]),
     init(ctx) {
@@ -109,7 +102,7 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
       return null;
     },
     ...remoteTurns(transport, agents),
-    ...(probes && { probe: (_state, ctx) => probes.probe(ctx) }),
+    ...(probe && { probe: (_state, ctx) => probe(ctx) }),
   }) as Behavior;
 }
 

@@ -10,56 +10,51 @@ import { addressed, isTemplate } from "../shared/url-template.ts";
 const SHARED_MS = 1000;
 
 /** Probes a thread's HTTP agents: each at its own URL if that is a template, and otherwise all with one request. */
-export class HttpProbes {
-  readonly #url: string;
-  readonly #agents: RemoteAgents;
-  readonly #get: (url: string) => Promise<HttpReply>;
+export function httpProbe(
+  url: string,
+  agents: RemoteAgents,
+  get: (url: string) => Promise<HttpReply>,
+): (ctx: ActorContext) => Promise<Probe | undefined> {
   /** By agent: when the first of its consecutive unanswered probes was sent, ms. */
-  readonly #silentSinceMs = new Map<number, number>();
-  #shared: Attempt | undefined;
+  const silentSinceMs = new Map<number, number>();
+  let shared: Attempt | undefined;
 
-  constructor(url: string, agents: RemoteAgents, get: (url: string) => Promise<HttpReply>) {
-    this.#url = url;
-    this.#agents = agents;
-    this.#get = get;
-  }
-
-  /** Rejects if the probe gets no answer, or no result. */
-  async probe(ctx: ActorContext): Promise<Probe | undefined> {
-    const isOwn = isTemplate(this.#url);
-    const nowMs = ctx.clock.nowMs();
-    if (!isOwn && nowMs - (this.#shared?.sentMs ?? Number.NEGATIVE_INFINITY) > SHARED_MS)
-      this.#shared = this.#attempt(ctx, true);
-    const { sentMs, outcome } = this.#shared ?? this.#attempt(ctx, false);
-    const exchange = await outcome.catch((error) => {
-      this.#missed(ctx, sentMs);
-      throw error;
-    });
-    if (this.#silentSinceMs.delete(ctx.self) || isOwn) this.#agents.setPresence(ctx, "present");
-    if (typeof exchange === "number")
-      throw new MeshError("MESH_REMOTE_UNAVAILABLE", `probe: status ${exchange}`);
-    return isOwn ? this.#agents.probed(ctx, exchange) : this.#agents.probedShared(ctx, exchange);
-  }
-
-  #attempt({ address, clock }: ActorContext, isShared: boolean): Attempt {
+  function attempt({ address, clock }: ActorContext, isShared: boolean): Attempt {
     const sentMs = clock.nowMs();
-    const outcome = this.#get(addressed(this.#url, address)).then((reply) => {
+    const outcome = get(addressed(url, address)).then((reply) => {
       const outcome = classifyResponse(reply);
       if (outcome.kind !== "result") return reply.status;
       const exchange = { ...outcome, sentMs, heardMs: clock.nowMs() };
-      if (isShared) this.#agents.recordShared(exchange);
+      if (isShared) agents.recordShared(exchange);
       return exchange;
     });
     return { sentMs, outcome };
   }
 
   /** One lost request is no reason to skip an agent; a second is. */
-  #missed(ctx: ActorContext, sentMs: number): void {
-    const sinceMs = this.#silentSinceMs.get(ctx.self) ?? sentMs;
-    this.#silentSinceMs.set(ctx.self, sinceMs);
-    if (sinceMs === sentMs) this.#agents.missed(ctx);
-    else this.#agents.setPresence(ctx, "absent");
+  function missed(ctx: ActorContext, sentMs: number): void {
+    const sinceMs = silentSinceMs.get(ctx.self) ?? sentMs;
+    silentSinceMs.set(ctx.self, sinceMs);
+    if (sinceMs === sentMs) agents.missed(ctx);
+    else agents.setPresence(ctx, "absent");
   }
+
+  /** Rejects if the probe gets no answer, or no result. */
+  return async function probe(ctx: ActorContext): Promise<Probe | undefined> {
+    const isOwn = isTemplate(url);
+    const nowMs = ctx.clock.nowMs();
+    if (!isOwn && nowMs - (shared?.sentMs ?? Number.NEGATIVE_INFINITY) > SHARED_MS)
+      shared = attempt(ctx, true);
+    const { sentMs, outcome } = shared ?? attempt(ctx, false);
+    const exchange = await outcome.catch((error) => {
+      missed(ctx, sentMs);
+      throw error;
+    });
+    if (silentSinceMs.delete(ctx.self) || isOwn) agents.setPresence(ctx, "present");
+    if (typeof exchange === "number")
+      throw new MeshError("MESH_REMOTE_UNAVAILABLE", `probe: status ${exchange}`);
+    return isOwn ? agents.probed(ctx, exchange) : agents.probedShared(ctx, exchange);
+  };
 }
 
 /** One request. Its outcome is the status if the response has no result. */

@@ -17,9 +17,9 @@ import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { seededRandom, systemClock, systemSeed } from "../../../platform/clock.ts";
 import { KindOptions } from "../../../platform/kind-options.ts";
-import { createSigner } from "../shared/request-signature.ts";
+import { readWebhookTarget, type WebhookTarget } from "../shared/request-signature.ts";
 import { decisionOf, type NamedQuestion, readQuestion } from "./human-question.ts";
-import { type NoticeTarget, WebhookNotices } from "./webhook-notices.ts";
+import { WebhookNotices } from "./webhook-notices.ts";
 
 const MEMBERS: readonly (keyof HumanAgentOptions)[] = [
   "withinMs",
@@ -50,7 +50,7 @@ interface HumanSettings {
   readonly withinMs: number | undefined;
   readonly kind: string;
   readonly remindEveryMs: number | undefined;
-  readonly notify: NoticeTarget | undefined;
+  readonly notify: WebhookTarget | undefined;
   readonly capabilities: readonly string[];
 }
 
@@ -156,25 +156,24 @@ export function attend(
   const ends = (["opened", "reminder", "overdue", "decided"] as const).map((event) =>
     inbox.on(event, (item) => tell(event, item)),
   );
-  const remind = async (periodMs: number, sinceMs: number, untilMs: number): Promise<void> => {
-    for (const item of await inbox.list({ here: true })) {
-      const number = Math.floor((untilMs - item.openedMs) / periodMs);
-      const before = Math.floor((sinceMs - item.openedMs) / periodMs);
-      if (number > Math.max(0, before)) tell("reminder", item, `-${number}`);
-    }
-  };
   let lookedMs = systemClock.nowMs();
-  const look = (periodMs: number): void => {
-    const nowMs = systemClock.nowMs();
-    remind(periodMs, lookedMs, nowMs).catch((error: Error) =>
-      log.warn({ error: error.message }, "reminders"),
-    );
-    lookedMs = nowMs;
+  const remind = async (periodMs: number): Promise<void> => {
+    const [sinceMs, untilMs] = [lookedMs, systemClock.nowMs()];
+    lookedMs = untilMs;
+    try {
+      for (const item of await inbox.list({ here: true })) {
+        const number = Math.floor((untilMs - item.openedMs) / periodMs);
+        const before = Math.floor((sinceMs - item.openedMs) / periodMs);
+        if (number > Math.max(0, before)) tell("reminder", item, `-${number}`);
+      }
+    } catch (error) {
+      log.warn({ error: (error as Error).message }, "reminders");
+    }
   };
   const timer =
     notices === undefined || remindEveryMs === undefined
       ? undefined
-      : setInterval(look, LOOK_MS, remindEveryMs).unref();
+      : setInterval(remind, LOOK_MS, remindEveryMs).unref();
   return {
     async call(question) {
       let asked = question as NamedQuestion;
@@ -202,6 +201,7 @@ export function attend(
 
 function readSettings(options: HumanAgentOptions): HumanSettings {
   const read = new KindOptions("agent.human", options, MEMBERS);
+  const notify = read.within("notify", ["url", "secret", "headers"]);
   const has = (name: string): boolean => read.raw(name) !== undefined;
   return {
     withinMs: has("withinMs") ? read.number("withinMs", 0, 1, LONGEST_MS) : undefined,
@@ -209,19 +209,7 @@ function readSettings(options: HumanAgentOptions): HumanSettings {
     remindEveryMs: has("remindEveryMs")
       ? read.number("remindEveryMs", 0, LOOK_MS, LONGEST_MS)
       : undefined,
-    notify: readNotify(read.within("notify", ["url", "secret", "headers"])),
+    notify: notify && readWebhookTarget("agent.human.notify", notify),
     capabilities: read.names("capabilities", ["human"]),
-  };
-}
-
-function readNotify(read: KindOptions | undefined): NoticeTarget | undefined {
-  if (read === undefined) return undefined;
-  const secret = read.secret("secret");
-  const headers = read.headers("headers");
-  read.oneLogin("url", "authorization" in headers);
-  return {
-    url: read.required("url"),
-    headers,
-    sign: secret === undefined ? undefined : createSigner("agent.human.notify.secret", secret),
   };
 }

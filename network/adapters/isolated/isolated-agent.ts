@@ -84,11 +84,10 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
   }
   const isCritical = read.flag("critical");
   const program = new IsolatedProcess(module, options.options, limits);
-  const seedOf = (self: number): number => host.thread * 0x9e3779b1 + self;
   const begin = (ctx: ActorContext, step: Step, signal?: AbortSignal): Promise<Done> =>
     new Promise((resolve, reject) => {
-      const { self, address, impedanceClass, clock } = ctx;
-      const who = { self, address, impedanceClass, nowMs: clock.nowMs(), seed: seedOf(self) };
+      const { self, address, impedanceClass } = ctx;
+      const who = { self, address, impedanceClass, seed: host.thread * 0x9e3779b1 + self };
       const asks = new Map<number, AbortController>();
       const say = (childMessage: ChildMessage): void =>
         carryOut(childMessage, ctx, program, isCritical, asks);

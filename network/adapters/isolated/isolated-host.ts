@@ -93,11 +93,7 @@ async function load(url: string, options: unknown): Promise<void> {
     behavior = (module.createAgent?.(options) ?? module.default) as Behavior;
     if (typeof behavior?.init !== "function" || typeof behavior.receive !== "function")
       throw new TypeError("its default export is not a behavior (defineAgent({ init, receive }))");
-    say({
-      kind: "ready",
-      snapshots: behavior.snapshot !== undefined,
-      cleansUp: behavior.cleanup !== undefined,
-    });
+    say({ kind: "ready", cleansUp: behavior.cleanup !== undefined });
   } catch (error) {
     say({ kind: "unloadable", text: loadErrorText(error) });
     // The worker kills this process when it receives the error.

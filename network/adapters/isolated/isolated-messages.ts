@@ -42,13 +42,12 @@ export interface Who {
   readonly self: number;
   readonly address: string;
   readonly impedanceClass: string;
-  readonly nowMs: number;
   readonly seed: number;
 }
 
 /** A message from the process to the worker. */
 export type ChildMessage =
-  | { readonly kind: "ready"; readonly snapshots: boolean; readonly cleansUp: boolean }
+  | { readonly kind: "ready"; readonly cleansUp: boolean }
   /** An unhandled rejection, or an exception outside any turn. */
   | { readonly kind: "stray"; readonly error: ErrorDetails }
   | { readonly kind: "unloadable"; readonly text: string }
@@ -81,10 +80,9 @@ const MAX_TEXT = 1_000;
 /** Validates a message from the process; undefined if it is malformed. */
 export function readChildMessage(given: unknown): ChildMessage | undefined {
   if (typeof given !== "object" || given === null) return undefined;
-  const { kind, turn, call, to, message, options, text, state, value, snapshot, snapshots } =
+  const { kind, turn, call, to, message, options, text, state, value, snapshot, cleansUp, error } =
     given as Readonly<Record<string, unknown>>;
-  const { cleansUp, error } = given as Readonly<Record<string, unknown>>;
-  if (kind === "ready") return { kind, snapshots: snapshots === true, cleansUp: cleansUp === true };
+  if (kind === "ready") return { kind, cleansUp: cleansUp === true };
   if (kind === "stray") return isDetails(error) ? { kind, error } : undefined;
   if (kind === "unloadable") return { kind, text: String(text).slice(0, MAX_TEXT) };
   if (!isCount(turn)) return undefined;

@@ -11,6 +11,7 @@ import { attempt } from "../../../coordination/primitives/values.ts";
 import type { ValueMode } from "../../../mailbox/values/value-modes.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
 import { PendingRequests } from "../../../platform/pending-requests.ts";
+import { realPause } from "../../../platform/scheduler.ts";
 import { reportStrayError, STRAYS_PER_WINDOW } from "../../../platform/stray-errors.ts";
 import { isolatedCommand, type Reach } from "./isolated-command.ts";
 import { FrameReader, FrameWriter } from "./isolated-frames.ts";
@@ -75,7 +76,6 @@ export class IsolatedProcess {
   #death = new MeshError("MESH_ISOLATED", "its process has not been started");
   /** Incremented for each new process, which has none of its predecessor's state. */
   generation = 0;
-  snapshots = false;
   /** Its behavior has a `cleanup` hook. */
   cleansUp = false;
   /** Stray errors that it may still report; more is a flood. */
@@ -132,10 +132,7 @@ export class IsolatedProcess {
   }
 
   async #start(): Promise<void> {
-    if (this.#deaths > 0) {
-      const pauseMs = backOffMs(BACK_OFF, this.#deaths);
-      await new Promise((resolve) => setTimeout(resolve, pauseMs));
-    }
+    if (this.#deaths > 0) await realPause(backOffMs(BACK_OFF, this.#deaths));
     this.generation++;
     this.#strayErrorsLeft = STRAYS_AT_ONCE;
     const child = this.#spawn();
@@ -163,7 +160,6 @@ export class IsolatedProcess {
         } else if (childMessage.kind !== "ready") this.#onChildMessage(childMessage);
         else {
           clearTimeout(timer);
-          this.snapshots = childMessage.snapshots;
           this.cleansUp = childMessage.cleansUp;
           resolve();
         }

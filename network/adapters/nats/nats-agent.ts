@@ -7,26 +7,21 @@ import type { ActorContext } from "../../../api/actor/context.ts";
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import type { AgentHost, NatsAgentOptions } from "../../../api/mesh/agent-api.ts";
 import { classifyResponse } from "../../../platform/http/http-answer.ts";
-import { KindOptions, type Retries } from "../../../platform/kind-options.ts";
+import { KindOptions, REQUEST_OPTIONS, type Retries } from "../../../platform/kind-options.ts";
 import { withoutLogin } from "../../../platform/nats-login.ts";
 import { refuseWebSocket, requireNatsClient } from "../../../platform/nats-transport.ts";
 import { RemoteAgents } from "../shared/remote-agents.ts";
-import type { RemoteTransport } from "../shared/remote-turns.ts";
-import { remoteTurns } from "../shared/remote-turns.ts";
+import { type RemoteTransport, remoteTurns } from "../shared/remote-turns.ts";
 import { NatsClient, type NatsReply } from "./nats-client.ts";
 import { NatsPresence } from "./nats-presence.ts";
-import { NatsProbes } from "./nats-probes.ts";
+import { natsProbe } from "./nats-probes.ts";
 
 const MEMBERS: readonly (keyof NatsAgentOptions)[] = [
   "url",
   "prefix",
   "presenceMs",
   "probe",
-  "timeoutMs",
-  "attempts",
-  "backoffMs",
-  "maxBackoffMs",
-  "maxResponseBytes",
+  ...REQUEST_OPTIONS,
   "credentials",
   "user",
   "password",
@@ -117,7 +112,7 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
   );
   const isProbed = read.flag("probe");
   requireNatsClient("agent.nats", "@nats-io/transport-node");
-  const probes = new NatsProbes({
+  const probe = natsProbe({
     subject: `${prefix}.probe`,
     timeoutMs: settings.timeoutMs,
     showPresence: presence === undefined,
@@ -134,7 +129,7 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
       return null;
     },
     ...remoteTurns(transportOf(settings, line, agents, presence), agents),
-    ...(isProbed && { probe: (_state, ctx) => probes.probe(ctx, placeOf(ctx.address)) }),
+    ...(isProbed && { probe: (_state, ctx) => probe(ctx, placeOf(ctx.address)) }),
   }) as Behavior;
 }
 

@@ -1,5 +1,6 @@
 import type { ActorContext } from "../../../api/actor/context.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
+import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { parseJson } from "../../../coordination/primitives/values.ts";
 import type { RemoteAgents } from "../shared/remote-agents.ts";
 
@@ -35,7 +36,9 @@ export class NatsPresence {
       return;
     }
     const [sector, cluster] = place.split(".");
-    const places = ["", sector, `${sector}.${cluster}`, place].map((name) => this.#place(name));
+    const places = ["", sector, `${sector}.${cluster}`, place].map((name) =>
+      getOrCreate(this.#places, name, () => ({ heardMs: Number.NEGATIVE_INFINITY, members: [] })),
+    );
     const member = { ctx, places, sinceMs: this.#clock.nowMs() };
     this.#members.set(ctx.self, member);
     for (const { members } of places) members.push(member);
@@ -71,12 +74,6 @@ export class NatsPresence {
     for (const { ctx, sinceMs } of this.#members.values())
       if (nowMs - sinceMs > this.#withinMs && !this.isHere(ctx, nowMs))
         this.#agents.setPresence(ctx, "absent");
-  }
-
-  #place(name: string): Place {
-    const place = this.#places.get(name) ?? { heardMs: Number.NEGATIVE_INFINITY, members: [] };
-    this.#places.set(name, place);
-    return place;
   }
 }
 

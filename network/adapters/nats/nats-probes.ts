@@ -10,7 +10,7 @@ const SHARED_MS = 1000;
 /** Where the common probe is answered, an agent's own subject is tried this often, ms. */
 const RETRY_OWN_MS = 60_000;
 
-/** The collaborators of {@link NatsProbes}. */
+/** The collaborators of {@link natsProbe}. */
 export interface NatsProbesParts {
   readonly subject: string;
   readonly timeoutMs: number;
@@ -22,26 +22,56 @@ export interface NatsProbesParts {
 }
 
 /** Probes each agent on its own subject. An agent that has no subscriber there falls back to the common subject. */
-export class NatsProbes {
-  readonly #parts: NatsProbesParts;
+export function natsProbe(
+  parts: NatsProbesParts,
+): (ctx: ActorContext, place: string) => Promise<Probe | undefined> {
+  const { subject, timeoutMs, showPresence, line, agents, clock } = parts;
   /** Agents that have answered on their own subject. */
-  readonly #answering = new Set<number>();
+  const answering = new Set<number>();
   /** Agents that went offline because no probe had a subscriber. */
-  readonly #unserved = new Set<number>();
-  readonly #retryOwnMs = new Map<number, number>();
-  #shared: { readonly atMs: number; readonly exchange: Promise<Exchange | undefined> } | undefined;
+  const unserved = new Set<number>();
+  const retryOwnMs = new Map<number, number>();
+  let shared:
+    | { readonly atMs: number; readonly exchange: Promise<Exchange | undefined> }
+    | undefined;
 
-  constructor(parts: NatsProbesParts) {
-    this.#parts = parts;
+  async function probeShared(ctx: ActorContext): Promise<Probe | undefined> {
+    const nowMs = clock.nowMs();
+    if (shared === undefined || nowMs - shared.atMs > SHARED_MS)
+      shared = { atMs: nowMs, exchange: askAll(shared === undefined) };
+    const exchange = await shared.exchange;
+    if (exchange !== undefined) {
+      if (unserved.delete(ctx.self)) agents.setPresence(ctx, "present");
+      return agents.probedShared(ctx, exchange);
+    }
+    retryOwnMs.delete(ctx.self);
+    // A process that answers messages need not answer probes.
+    if (showPresence && !agents.hasAnswered(ctx)) {
+      unserved.add(ctx.self);
+      // Where other devices answer their own probes, this one would too.
+      if (answering.size > 0) agents.setPresence(ctx, "absent");
+      else agents.missed(ctx);
+    }
+    return undefined;
+  }
+
+  /** The first time, waits to see whether more than one process answers. */
+  async function askAll(isFirst: boolean): Promise<Exchange | undefined> {
+    const sentMs = clock.nowMs();
+    const { first, isAlone } = line.requestAll(subject, timeoutMs);
+    const exchange = exchangeOf(await first, sentMs, clock.nowMs());
+    const counted = isAlone.then((alone) => alone || agents.noteSeveral(clock.nowMs()));
+    if (isFirst) await counted;
+    if (exchange !== undefined) agents.recordShared(exchange);
+    return exchange;
   }
 
   /** Measures the agent at `place` (`1.2.3`). No reply gives undefined and is not a failure. */
-  async probe(ctx: ActorContext, place: string): Promise<Probe | undefined> {
-    const { subject, timeoutMs, showPresence, line, agents, clock } = this.#parts;
+  return async function probe(ctx: ActorContext, place: string): Promise<Probe | undefined> {
     await line.tried;
     if (line.trouble !== undefined) return undefined;
     const sentMs = clock.nowMs();
-    if (sentMs < (this.#retryOwnMs.get(ctx.self) ?? 0)) return this.#probeShared(ctx);
+    if (sentMs < (retryOwnMs.get(ctx.self) ?? 0)) return probeShared(ctx);
     const { signal } = new AbortController();
     const reply = await line.request({
       subject: `${subject}.${place}`,
@@ -51,53 +81,20 @@ export class NatsProbes {
     });
     const exchange = exchangeOf(reply, sentMs, clock.nowMs());
     if (exchange !== undefined) {
-      this.#answering.add(ctx.self);
-      this.#unserved.delete(ctx.self);
+      answering.add(ctx.self);
+      unserved.delete(ctx.self);
       if (showPresence) agents.setPresence(ctx, "present");
       return agents.probed(ctx, exchange);
     }
     if (line.trouble !== undefined) return undefined;
-    if (!this.#answering.has(ctx.self)) {
-      this.#retryOwnMs.set(ctx.self, sentMs + RETRY_OWN_MS);
-      return this.#probeShared(ctx);
+    if (!answering.has(ctx.self)) {
+      retryOwnMs.set(ctx.self, sentMs + RETRY_OWN_MS);
+      return probeShared(ctx);
     }
     if (showPresence && reply.kind === "away") agents.setPresence(ctx, "absent");
     else if (showPresence) agents.missed(ctx);
     return undefined;
-  }
-
-  async #probeShared(ctx: ActorContext): Promise<Probe | undefined> {
-    const { showPresence, agents, clock } = this.#parts;
-    const nowMs = clock.nowMs();
-    if (this.#shared === undefined || nowMs - this.#shared.atMs > SHARED_MS)
-      this.#shared = { atMs: nowMs, exchange: this.#askAll(this.#shared === undefined) };
-    const exchange = await this.#shared.exchange;
-    if (exchange !== undefined) {
-      if (this.#unserved.delete(ctx.self)) agents.setPresence(ctx, "present");
-      return agents.probedShared(ctx, exchange);
-    }
-    this.#retryOwnMs.delete(ctx.self);
-    // A process that answers messages need not answer probes.
-    if (showPresence && !agents.hasAnswered(ctx)) {
-      this.#unserved.add(ctx.self);
-      // Where other devices answer their own probes, this one would too.
-      if (this.#answering.size > 0) agents.setPresence(ctx, "absent");
-      else agents.missed(ctx);
-    }
-    return undefined;
-  }
-
-  /** The first time, waits to see whether more than one process answers. */
-  async #askAll(isFirst: boolean): Promise<Exchange | undefined> {
-    const { subject, timeoutMs, line, agents, clock } = this.#parts;
-    const sentMs = clock.nowMs();
-    const { first, isAlone } = line.requestAll(subject, timeoutMs);
-    const exchange = exchangeOf(await first, sentMs, clock.nowMs());
-    const counted = isAlone.then((alone) => alone || agents.noteSeveral(clock.nowMs()));
-    if (isFirst) await counted;
-    if (exchange !== undefined) agents.recordShared(exchange);
-    return exchange;
-  }
+  };
 }
 
 function exchangeOf(reply: NatsReply, sentMs: number, heardMs: number): Exchange | undefined {

@@ -1,11 +1,20 @@
 import type { Behavior } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
+import { type Result, ready } from "../../../api/actor/result.ts";
+import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { type BackOff, backOffMs } from "../../../platform/back-off.ts";
-import { ActReports, type Answered } from "./act-reports.ts";
 import { messageBody } from "./message-body.ts";
 import { messageKey } from "./message-key.ts";
-import type { RemoteAgents } from "./remote-agents.ts";
+import type { Exchange, RemoteAgents } from "./remote-agents.ts";
+
+/** Promised reports that are remembered; the oldest is evicted first. An aborted operation never collects its own. */
+const MAX_PROMISED = 100_000;
+
+/** An answer that has a result. */
+interface Answered extends Exchange {
+  readonly result: Result;
+}
 
 /** The outcome of one attempt. An `away` is not counted. `waitMs` is the delay that the server requested. */
 export type Heard =
@@ -34,27 +43,47 @@ export interface RemoteTransport {
   nameOf?(ctx: ActorContext): string;
 }
 
-/** The turns of a thread's agents that send their messages as JSON requests. Any thread can take a message over. */
+/**
+ * The turns of a thread's agents that send their messages as JSON requests. Any thread can take a message over.
+ *
+ * A remote system reports when it acted in its answer, or promises there to answer a second request at T. Only one that
+ * has promised gets that request, because others would take it for a message.
+ */
 export function remoteTurns(
   transport: RemoteTransport,
   agents: RemoteAgents,
 ): Pick<Required<Behavior<null>>, "receive" | "act"> {
-  const acts = new ActReports(agents);
+  /** By idempotency key. */
+  const promised = new Map<string, true>();
+  const noteAct = (ctx: ActorContext, actedMs: number | undefined): void =>
+    ctx.remote.actedAt(actedMs === undefined ? undefined : agents.toMeshMs(ctx, actedMs));
   return {
     async receive(_state, message, ctx) {
       const key = messageKey(ctx);
-      const answer = await send(
-        transport,
-        key,
-        messageBody(key, message, ctx, agents.arrivalMs(ctx)),
-        ctx,
-      );
+      const body = messageBody(key, message, ctx, agents.arrivalMs(ctx));
+      const answer = await send(transport, key, body, ctx);
       agents.answered(ctx, answer);
-      acts.answered(ctx, key, answer);
+      const { result, report } = answer;
+      if (ctx.envelope.operation === undefined || result.state !== 1) return result;
+      if (report.reportsAct && report.actedMs === undefined)
+        setNewest(promised, key, true, MAX_PROMISED);
+      else noteAct(ctx, report.actedMs);
+      return result;
+    },
+    async act(_state, _message, ctx) {
+      const key = messageKey(ctx);
+      ctx.remote.actedAt(undefined);
+      // The wait for a report is not the time that a message takes.
+      ctx.measured(Number.NaN, Number.NaN);
+      if (!promised.has(key)) return ready();
+      const id = `${key}_act`;
+      const body = JSON.stringify({ id, agent: ctx.address, actOf: key });
+      const answer = await send(transport, id, body, ctx);
+      promised.delete(key);
+      agents.record(ctx, answer);
+      noteAct(ctx, answer.report.actedMs);
       return answer.result;
     },
-    act: (_state, _message, ctx) =>
-      acts.collect(ctx, messageKey(ctx), (key, body) => send(transport, key, body, ctx)),
   };
 }
 

@@ -4,15 +4,32 @@
  */
 import { createHmac, createPrivateKey, type KeyObject, sign } from "node:crypto";
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
+import { attempt } from "../../../coordination/primitives/values.ts";
+import type { KindOptions } from "../../../platform/kind-options.ts";
+import { privateKeyOf, SEED_BYTES } from "../../../platform/trust/crypto/signatures.ts";
 
 /** Signs one attempt; `timestampS` is in whole seconds since the epoch. */
 export type Signer = (id: string, timestampS: number, body: string) => string;
 
 /** Shorter secrets can be brute-forced. */
 const MIN_SECRET_BYTES = 16;
-const SEED_BYTES = 32;
-/** The bytes before the seed in the PKCS #8 encoding of an Ed25519 key (RFC 8410). */
-const PKCS8_HEAD = Buffer.from("302e020100300506032b657004220420", "hex");
+
+/** Where signed requests go. */
+export interface WebhookTarget {
+  readonly url: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly sign: Signer | undefined;
+}
+
+/** Reads the options `url`, `secret` and `headers` of `field`. Throws InvalidOptionError. */
+export function readWebhookTarget(field: string, read: KindOptions): WebhookTarget {
+  const url = read.required("url");
+  const secret = read.secret("secret");
+  const sign = secret === undefined ? undefined : createSigner(`${field}.secret`, secret);
+  const headers = read.headers("headers");
+  read.oneLogin("url", "authorization" in headers);
+  return { url, headers, sign };
+}
 
 /**
  * Creates a signer: HMAC-SHA256 (`v1,…`) for `whsec_…` or plain text, Ed25519 (`v1a,…`) for `whsk_…` or a PEM private
@@ -33,9 +50,10 @@ export function createSigner(field: string, secret: string): Signer {
   return (id, timestampS, body) =>
     `v1,${createHmac("sha256", bytes).update(`${id}.${timestampS}.${body}`).digest("base64")}`;
 }
+
 /** The headers of one attempt to POST the JSON `body`, with `id` as its idempotency key. */
 export function webhookHeaders(
-  { headers, sign }: { readonly headers: object; readonly sign: Signer | undefined },
+  { headers, sign }: WebhookTarget,
   id: string,
   nowMs: number,
   body: string,
@@ -52,22 +70,16 @@ export function webhookHeaders(
 }
 
 function readPrivateKey(field: string, secret: string): KeyObject {
-  try {
-    const key = secret.startsWith("whsk_")
-      ? createPrivateKey({ key: pkcs8Of(secret.slice(5)), format: "der", type: "pkcs8" })
-      : createPrivateKey(secret);
-    if (key.asymmetricKeyType === "ed25519") return key;
-  } catch {
-    // Reported below, without the key.
-  }
+  const key = attempt(() =>
+    secret.startsWith("whsk_")
+      ? // Some formats append the public key to the seed. It is derivable, so it is dropped.
+        privateKeyOf(Buffer.from(secret.slice(5), "base64").subarray(0, SEED_BYTES))
+      : createPrivateKey(secret),
+  );
+  if (key?.asymmetricKeyType === "ed25519") return key;
   throw new InvalidOptionError(
     field,
     "a private key",
     "an Ed25519 key, as PEM or as whsk_ with the base64 of its 32 bytes of seed",
   );
-}
-
-/** Some formats append the public key to the seed. It is derivable, so it is dropped. */
-function pkcs8Of(base64: string): Buffer {
-  return Buffer.concat([PKCS8_HEAD, Buffer.from(base64, "base64").subarray(0, SEED_BYTES)]);
 }
