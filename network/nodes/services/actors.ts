@@ -1,16 +1,10 @@
-import type { AskOptions, TellOptions } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
-import { type Receipt, WaitingReceipt } from "../../../api/actor/receipt.ts";
-import type { Target } from "../../../api/actor/ref.ts";
+import { WaitingReceipt } from "../../../api/actor/receipt.ts";
 import { dataOf, isRefusal, RefusalError, reasonOf } from "../../../api/actor/refusal.ts";
 import type { Answer } from "../../../api/actor/result.ts";
-import type { Inspection } from "../../../api/mesh/mesh-api.ts";
 import type { ActorAccess } from "../../../api/mesh/mesh-services.ts";
-import type { AskGroups, AskSelection } from "../../../api/mesh/operation-api.ts";
 import { keyOfName } from "../../../api/named/name.ts";
-import type { RestartOptions, RestartResult } from "../../../api/services/restart-api.ts";
 import type { Roles } from "../../../api/services/roles-api.ts";
-import type { Why } from "../../../api/services/why-api.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import type { Result } from "./calls.ts";
 import type { LocalServices } from "./local-services.ts";
@@ -38,134 +32,129 @@ const REMOTE_WORKER = /^([^/:]+)\/(worker-\d+)$/;
  * `two/spawned-3`. A ref to a child is not valid on another node. A child's messages to other nodes are sent in the
  * name, and with the rights, of the agent that it descends from.
  */
-export class DistributedActors implements ActorAccess {
-  readonly #local: ActorAccess;
-  readonly #admin: LocalServices["admin"];
-  readonly #nodes: NodeClient;
-  readonly #gossip: Gossip;
-
-  constructor({ actors, admin }: LocalServices, nodes: NodeClient, gossip: Gossip) {
-    this.#local = actors;
-    this.#admin = admin;
-    this.#nodes = nodes;
-    this.#gossip = gossip;
-    nodes.handle({
-      inspect: (address) => admin.inspect(address, []),
-      why: (address) => actors.why(address),
-      kill: (worker) => actors.kill(worker),
-      "child.ask": (address, message, options) =>
-        (actors.ask(address, message, options) as Promise<Answer>).catch((error: unknown) => {
-          // As a value, because an error loses its class between nodes.
-          if (isRefusal(error)) return { refusal: reasonOf(error) };
-          throw error;
-        }),
-      "child.tell": (address, message, options) =>
-        actors.tell(address, message, options) as PromiseLike<Result<"child.tell">>,
-      "child.inspect": (address) => actors.inspect(address),
-      "child.restart": (address, options) => actors.restart(address, options),
-      "child.kill": (address) => actors.kill(address),
-    });
-  }
-
-  ask(
-    target: Target | AskSelection,
-    message: unknown,
-    options?: AskOptions,
-  ): Promise<Answer | AskGroups> {
-    options?.signal?.throwIfAborted();
-    const child = this.#remoteChild(target);
-    if (child === undefined) return this.#local.ask(target, message, options);
-    const { signal: _, ...rest } = options ?? {};
-    const timeoutMs = (rest.timeoutMs ?? ASK_MS) + GRACE_MS;
-    return this.#nodes
-      .ask(child.node, "child.ask", [child.address, message, rest], timeoutMs)
-      .then((outcome) => {
-        if (!("refusal" in outcome)) return outcome;
-        const { refusal } = outcome;
-        throw new RefusalError(refusal.code, refusal.message, String(target), dataOf(refusal));
-      });
-  }
-
-  tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
-    const child = this.#remoteChild(target);
-    if (child === undefined) return this.#local.tell(target, message, options);
-    const receipt = new WaitingReceipt();
-    this.#nodes.ask(child.node, "child.tell", [child.address, message, options ?? {}]).then(
-      (status) => receipt.settle(status),
-      (error) => receipt.fail(error),
-    );
-    return receipt;
-  }
-
-  restart(address: string, options: RestartOptions = {}): Promise<RestartResult> {
-    const child = this.#remoteActor(address);
-    if (child === undefined) return this.#local.restart(address, options);
-    return this.#nodes.ask(child.node, "child.restart", [child.address, options]);
-  }
-
-  kill(target: string): Promise<void> {
-    const child = this.#remoteActor(target);
-    if (child !== undefined) return this.#nodes.ask(child.node, "child.kill", [child.address]);
-    const [, node, worker] = REMOTE_WORKER.exec(target) ?? [];
-    return node === undefined ? this.#local.kill(target) : this.#nodes.ask(node, "kill", [worker]);
-  }
-
-  async inspect(address: string): Promise<Inspection> {
-    const child = this.#remoteActor(address);
-    if (child !== undefined) {
-      const inspection = await this.#nodes.ask(child.node, "child.inspect", [child.address]);
-      return { ...inspection, worker: `${child.node}/${inspection.worker}` };
-    }
-    const host = this.#nodes.remoteHostOf(address);
-    if (host === undefined) return this.#local.inspect(address);
-    const incidents = this.#gossip
-      .incidents()
-      .filter(({ subject }) => subject === address || subject.startsWith(`${address}/`));
-    // Use the local rows, which include the latency to that node and use this node's clock.
-    const local = this.#admin.rowsOf(address, incidents.slice(0, INCIDENTS));
-    const remote = await this.#nodes.ask(host, "inspect", [address], INSPECT_MS).catch(ifSilent);
-    if (remote === undefined)
-      return { ...local, state: { unavailable: `node ${host} does not answer` } };
-    const { impedance, cluster, sector } = local;
-    const { worker, coordinator } = remote;
-    return {
-      ...remote,
-      ...{ impedance, incidents: local.incidents, worker: `${host}/${worker}` },
-      ...(cluster && { cluster }),
-      ...(sector && { sector }),
-      ...(coordinator && {
-        coordinator: {
-          ...coordinator,
-          heldBy: `${host}/${coordinator.heldBy}`,
-          home: `${host}/${coordinator.home}`,
-          backup: `${host}/${coordinator.backup}`,
-        },
+export function distributedActors(
+  { actors, admin }: LocalServices,
+  nodes: NodeClient,
+  gossip: Gossip,
+): ActorAccess {
+  nodes.handle({
+    inspect: (address) => admin.inspect(address, []),
+    why: (address) => actors.why(address),
+    kill: (worker) => actors.kill(worker),
+    "child.ask": (address, message, options) =>
+      (actors.ask(address, message, options) as Promise<Answer>).catch((error: unknown) => {
+        // As a value, because an error loses its class between nodes.
+        if (isRefusal(error)) return { refusal: reasonOf(error) };
+        throw error;
       }),
-    };
-  }
-
-  async why(address: string): Promise<Why> {
-    const host = this.#nodes.remoteHostOf(address);
-    if (host === undefined) return this.#local.why(address);
-    const asked = this.#nodes.ask(host, "why", [address], INSPECT_MS);
-    // Gossip does not name the agents of rows, so this node would take a named agent for unloaded or missing.
-    const remote = await (address.includes(":") ? asked : asked.catch(ifSilent));
-    return remote ? { ...remote, worker: `${host}/${remote.worker}` } : this.#local.why(address);
-  }
+    "child.tell": (address, message, options) =>
+      actors.tell(address, message, options) as PromiseLike<Result<"child.tell">>,
+    "child.inspect": (address) => actors.inspect(address),
+    "child.restart": (address, options) => actors.restart(address, options),
+    "child.kill": (address) => actors.kill(address),
+  });
 
   /** A child or a named agent on another node: only that node knows its row. `kind:*` is this node's agents. */
-  #remoteActor(address: string): { readonly node: string; readonly address: string } | undefined {
-    if (!address.includes(":")) return this.#remoteChild(address);
-    const node = keyOfName(address) === "*" ? undefined : this.#nodes.remoteHostOf(address);
+  function remoteActor(
+    address: string,
+  ): { readonly node: string; readonly address: string } | undefined {
+    if (!address.includes(":")) return remoteChild(address);
+    const node = keyOfName(address) === "*" ? undefined : nodes.remoteHostOf(address);
     return node === undefined ? undefined : { node, address };
   }
 
   /** Undefined unless the target is a child on another node. */
-  #remoteChild(target: unknown): { readonly node: string; readonly address: string } | undefined {
+  function remoteChild(
+    target: unknown,
+  ): { readonly node: string; readonly address: string } | undefined {
     const match = typeof target === "string" ? REMOTE_CHILD.exec(target) : null;
-    if (match === null || match[1] === this.#nodes.name) return undefined;
+    if (match === null || match[1] === nodes.name) return undefined;
     return { node: match[1], address: match[2] };
   }
+
+  return {
+    ask(target, message, options) {
+      options?.signal?.throwIfAborted();
+      const child = remoteChild(target);
+      if (child === undefined) return actors.ask(target, message, options);
+      const { signal: _, ...rest } = options ?? {};
+      const timeoutMs = (rest.timeoutMs ?? ASK_MS) + GRACE_MS;
+      return nodes
+        .ask(child.node, "child.ask", [child.address, message, rest], timeoutMs)
+        .then((outcome) => {
+          if (!("refusal" in outcome)) return outcome;
+          const { refusal } = outcome;
+          throw new RefusalError(refusal.code, refusal.message, String(target), dataOf(refusal));
+        });
+    },
+
+    tell(target, message, options) {
+      const child = remoteChild(target);
+      if (child === undefined) return actors.tell(target, message, options);
+      const receipt = new WaitingReceipt();
+      nodes.ask(child.node, "child.tell", [child.address, message, options ?? {}]).then(
+        (status) => receipt.settle(status),
+        (error) => receipt.fail(error),
+      );
+      return receipt;
+    },
+
+    restart(address, options = {}) {
+      const child = remoteActor(address);
+      if (child === undefined) return actors.restart(address, options);
+      return nodes.ask(child.node, "child.restart", [child.address, options]);
+    },
+
+    kill(target) {
+      const child = remoteActor(target);
+      if (child !== undefined) return nodes.ask(child.node, "child.kill", [child.address]);
+      const [, node, worker] = REMOTE_WORKER.exec(target) ?? [];
+      return node === undefined ? actors.kill(target) : nodes.ask(node, "kill", [worker]);
+    },
+
+    async inspect(address) {
+      const child = remoteActor(address);
+      if (child !== undefined) {
+        const inspection = await nodes.ask(child.node, "child.inspect", [child.address]);
+        return { ...inspection, worker: `${child.node}/${inspection.worker}` };
+      }
+      const host = nodes.remoteHostOf(address);
+      if (host === undefined) return actors.inspect(address);
+      const incidents = gossip
+        .incidents()
+        .filter(({ subject }) => subject === address || subject.startsWith(`${address}/`));
+      // Use the local rows, which include the latency to that node and use this node's clock.
+      const local = admin.rowsOf(address, incidents.slice(0, INCIDENTS));
+      const remote = await nodes.ask(host, "inspect", [address], INSPECT_MS).catch(ifSilent);
+      if (remote === undefined)
+        return { ...local, state: { unavailable: `node ${host} does not answer` } };
+      const { impedance, cluster, sector } = local;
+      const { worker, coordinator } = remote;
+      return {
+        ...remote,
+        ...{ impedance, incidents: local.incidents, worker: `${host}/${worker}` },
+        ...(cluster && { cluster }),
+        ...(sector && { sector }),
+        ...(coordinator && {
+          coordinator: {
+            ...coordinator,
+            heldBy: `${host}/${coordinator.heldBy}`,
+            home: `${host}/${coordinator.home}`,
+            backup: `${host}/${coordinator.backup}`,
+          },
+        }),
+      };
+    },
+
+    async why(address) {
+      const host = nodes.remoteHostOf(address);
+      if (host === undefined) return actors.why(address);
+      const asked = nodes.ask(host, "why", [address], INSPECT_MS);
+      // Gossip does not name the agents of rows, so this node would take a named agent for unloaded or missing.
+      const remote = await (address.includes(":") ? asked : asked.catch(ifSilent));
+      return remote ? { ...remote, worker: `${host}/${remote.worker}` } : actors.why(address);
+    },
+  };
 }
 
 /** The roles in this node's sectors. Throws MESH_OTHER_NODE for remote sectors; use `inspect` for those. */

@@ -2,25 +2,25 @@ import type { MeshReports, MeshServices } from "../../../api/mesh/mesh-services.
 import type { Roles } from "../../../api/services/roles-api.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import { callConfirmer } from "../replication/confirmed-calls.ts";
-import { DistributedActors, localRoles } from "./actors.ts";
+import { distributedActors, localRoles } from "./actors.ts";
 import { DistributedCircuits } from "./circuits.ts";
-import { DistributedConflicts } from "./conflicts.ts";
-import { DistributedDeadLetters } from "./dead-letters.ts";
+import { distributedConflicts } from "./conflicts.ts";
+import { distributedDeadLetters } from "./dead-letters.ts";
 import { DistributedEvents } from "./events.ts";
 import { DistributedFreezer, type DistributedFreezerPorts } from "./freezer.ts";
 import { type GossipPorts, openGossip } from "./gossip-sources.ts";
 import { DistributedHandover } from "./handover.ts";
-import { DistributedHealer } from "./healer.ts";
+import { distributedHealer } from "./healer.ts";
 import { DistributedInbox } from "./inbox.ts";
 import type { LocalServices } from "./local-services.ts";
 import { NodeClient } from "./node-client.ts";
 import { DistributedOperations } from "./operations.ts";
-import { DistributedQuarantine } from "./quarantine.ts";
-import { DistributedReloads } from "./reloads.ts";
+import { distributedQuarantine } from "./quarantine.ts";
+import { distributedReloads } from "./reloads.ts";
 import { DistributedRoutes } from "./routes.ts";
-import { DistributedScale } from "./scale.ts";
+import { distributedScale } from "./scale.ts";
 import { DistributedTasks } from "./tasks.ts";
-import { DistributedThreats } from "./threats.ts";
+import { distributedThreats } from "./threats.ts";
 import { DistributedTraces } from "./traces.ts";
 
 /** How long a replay waits for the shared store to confirm this node's journal, ms. */
@@ -39,23 +39,23 @@ export class DistributedServices implements MeshServices {
   readonly gossip: Gossip;
   readonly events: DistributedEvents;
   readonly reports: MeshReports;
-  readonly deadLetters: DistributedDeadLetters;
-  readonly conflicts: DistributedConflicts;
-  readonly quarantine: DistributedQuarantine;
+  readonly deadLetters: MeshServices["deadLetters"];
+  readonly conflicts: MeshServices["conflicts"];
+  readonly quarantine: MeshServices["quarantine"];
   readonly inbox: DistributedInbox;
   readonly handover: DistributedHandover;
-  readonly scale: DistributedScale;
+  readonly scale: MeshServices["scale"];
   readonly freezer: DistributedFreezer;
   readonly circuits: DistributedCircuits;
-  readonly threats: DistributedThreats;
+  readonly threats: MeshServices["threats"];
   readonly route: DistributedRoutes;
   readonly operations: DistributedOperations;
   readonly traces: DistributedTraces;
   readonly tasks: DistributedTasks;
-  readonly actors: DistributedActors;
+  readonly actors: MeshServices["actors"];
   readonly roles: Roles;
-  readonly healer: DistributedHealer;
-  readonly reloads: DistributedReloads;
+  readonly healer: MeshServices["healer"];
+  readonly reloads: MeshServices["reloads"];
 
   constructor(ports: DistributedPorts) {
     const { local, endpoint, later, log } = ports;
@@ -73,23 +73,23 @@ export class DistributedServices implements MeshServices {
     const confirm = callConfirmer(endpoint, ports.clock, later);
     const isConfirmed = (): Promise<boolean> =>
       confirm(Promise.resolve(true), CONFIRM_MS).catch(() => false);
-    this.deadLetters = new DistributedDeadLetters(local.deadLetters, nodes, gossip, isConfirmed);
+    this.deadLetters = distributedDeadLetters(local.deadLetters, nodes, gossip, isConfirmed);
     endpoint.dropLetters = (messages) => local.deadLetters.drop(messages);
-    this.conflicts = new DistributedConflicts(local.conflicts, nodes, local.hasSharedStore());
-    this.quarantine = new DistributedQuarantine(local.quarantine, nodes);
+    this.conflicts = distributedConflicts(local.conflicts, nodes, local.hasSharedStore());
+    this.quarantine = distributedQuarantine(local.quarantine, nodes);
     this.inbox = new DistributedInbox(local.inbox, nodes, later);
     this.handover = new DistributedHandover(local, nodes, endpoint, log);
-    this.scale = new DistributedScale(local.scale, nodes, endpoint.topology, this.handover);
+    this.scale = distributedScale(local.scale, nodes, endpoint.topology, this.handover);
     this.freezer = new DistributedFreezer({ ...ports, freezer: local.freezer, nodes });
     this.circuits = new DistributedCircuits(local.circuits, nodes, gossip);
-    this.threats = new DistributedThreats(local.threats, nodes, gossip);
+    this.threats = distributedThreats(local.threats, nodes, gossip);
     this.route = new DistributedRoutes(local.route, nodes, log);
     this.operations = new DistributedOperations({ ...ports, nodes });
     this.traces = new DistributedTraces(local, nodes, endpoint.gateway.inbound);
     this.tasks = new DistributedTasks(local.tasks, nodes, endpoint.gateway);
-    this.actors = new DistributedActors(local, nodes, gossip);
+    this.actors = distributedActors(local, nodes, gossip);
     this.roles = localRoles(local.roles, nodes);
-    this.healer = new DistributedHealer(local.healer, nodes);
-    this.reloads = new DistributedReloads(local.reloads, nodes, later);
+    this.healer = distributedHealer(local.healer, nodes);
+    this.reloads = distributedReloads(local.reloads, nodes, later);
   }
 }

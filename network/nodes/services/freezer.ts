@@ -3,13 +3,13 @@ import type { Log } from "../../../api/actor/ports.ts";
 import { type Cut, CutError, checkCoverage, type LiveCut } from "../../../api/mesh/cut.ts";
 import type { MeshFreezer } from "../../../api/mesh/mesh-services.ts";
 import type { SharedConfig } from "../../../api/mesh/node-api.ts";
-import type {
-  FreezeOptions,
-  FreezeResult,
-  LateWorker,
-  ThawResult,
+import {
+  describeLateWorkers,
+  type FreezeOptions,
+  type FreezeResult,
+  type LateWorker,
+  type ThawResult,
 } from "../../../api/services/freeze-api.ts";
-import { describeLateWorkers } from "../../../api/services/freeze-api.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import { decodeCut, encodeCut } from "../../../storage/freeze/cut-codec.ts";

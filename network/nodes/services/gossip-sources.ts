@@ -1,7 +1,6 @@
 import type { NodeCounts } from "../../../api/mesh/node-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
-import type { GossipSources } from "../gateway/gossip.ts";
-import { Gossip } from "../gateway/gossip.ts";
+import { Gossip, type GossipSources } from "../gateway/gossip.ts";
 import type { NodeParts } from "../node-parts.ts";
 import type { DistributedEvents } from "./events.ts";
 import type { LocalServices } from "./local-services.ts";

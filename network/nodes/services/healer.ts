@@ -1,5 +1,5 @@
 import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
-import type { HealFinding, HealOptions, HealResult } from "../../../api/services/heal-api.ts";
+import type { HealFinding, HealResult } from "../../../api/services/heal-api.ts";
 import { WHOLE_MESH } from "../../../supervisors/healing/diagnostics.ts";
 import { MAX_LISTED } from "../../../supervisors/healing/healer.ts";
 import type { NodeClient } from "./node-client.ts";
@@ -12,41 +12,17 @@ const HEAL_MS = 300_000;
 const REMOTE_WORKER = /^([^/]+)\/(worker-\d+)$/;
 
 /** Heals the whole mesh. Each node repairs its own sectors and workers, and the calling node merges the results. */
-export class DistributedHealer {
-  readonly #local: MeshServices["healer"];
-  readonly #nodes: NodeClient;
+export function distributedHealer(
+  local: MeshServices["healer"],
+  nodes: NodeClient,
+): MeshServices["healer"] {
+  nodes.handle({ heal: (target, dryRun) => local.heal(target, { dryRun }) });
 
-  constructor(local: MeshServices["healer"], nodes: NodeClient) {
-    this.#local = local;
-    this.#nodes = nodes;
-    nodes.handle({ heal: (target, dryRun) => local.heal(target, { dryRun }) });
-  }
-
-  async heal(given = "auto", { dryRun, onPlan }: HealOptions = {}): Promise<HealResult> {
-    const { name, others } = this.#nodes;
-    const [, named, worker] = REMOTE_WORKER.exec(given) ?? [];
-    const target = worker ?? given.toLowerCase();
-    const isMeshWide = WHOLE_MESH.has(target);
-    const nodes = isMeshWide
-      ? [name, ...others]
-      : [named ?? this.#nodes.remoteHostOf(target) ?? name];
-    const plans = await Promise.all(nodes.map((node) => this.#at(node, target, true)));
-    const unhosted = isMeshWide ? this.#unhosted() : [];
-    const planned = merged([...plans, ...unhosted], true);
-    onPlan?.(planned.plan);
-    if (dryRun === true) return planned;
-    // Skip the repair on a node that failed to return a plan.
-    const healed = nodes.map((node, i) =>
-      plans[i].failed.length > 0 ? plans[i] : this.#at(node, target, false),
-    );
-    return merged([...(await Promise.all(healed)), ...unhosted], false);
-  }
-
-  async #at(node: string, target: string, dryRun: boolean): Promise<HealResult> {
-    if (node === this.#nodes.name) return this.#local.heal(target, { dryRun });
+  async function healAt(node: string, target: string, dryRun: boolean): Promise<HealResult> {
+    if (node === nodes.name) return local.heal(target, { dryRun });
     try {
       const timeoutMs = dryRun ? PLAN_MS : HEAL_MS;
-      return withNodeName(node, await this.#nodes.ask(node, "heal", [target, dryRun], timeoutMs));
+      return withNodeName(node, await nodes.ask(node, "heal", [target, dryRun], timeoutMs));
     } catch (error) {
       const { code, message } = error as { readonly code?: string; readonly message: string };
       if (code !== "MESH_NODE_SILENT") throw error;
@@ -58,11 +34,33 @@ export class DistributedHealer {
     }
   }
 
-  #unhosted(): HealResult[] {
-    const { unhosted } = this.#nodes.joined.status();
+  function unhostedSectors(): HealResult[] {
+    const { unhosted } = nodes.joined.status();
     const subject = unhosted === 1 ? "1 sector" : `each of ${unhosted} sectors`;
     return unhosted === 0 ? [] : [unreachable("mesh", subject, "has no node yet")];
   }
+
+  return {
+    async heal(given = "auto", { dryRun, onPlan } = {}) {
+      const { name, others } = nodes;
+      const [, named, worker] = REMOTE_WORKER.exec(given) ?? [];
+      const target = worker ?? given.toLowerCase();
+      const isMeshWide = WHOLE_MESH.has(target);
+      const targets = isMeshWide
+        ? [name, ...others]
+        : [named ?? nodes.remoteHostOf(target) ?? name];
+      const plans = await Promise.all(targets.map((node) => healAt(node, target, true)));
+      const unhosted = isMeshWide ? unhostedSectors() : [];
+      const planned = merged([...plans, ...unhosted], true);
+      onPlan?.(planned.plan);
+      if (dryRun === true) return planned;
+      // Skip the repair on a node that failed to return a plan.
+      const healed = targets.map((node, i) =>
+        plans[i].failed.length > 0 ? plans[i] : healAt(node, target, false),
+      );
+      return merged([...(await Promise.all(healed)), ...unhosted], false);
+    },
+  };
 }
 
 /** The result for a part that is unreachable until its node returns or another takes it over. */

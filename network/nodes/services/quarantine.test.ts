@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Quarantine, QuarantinedData } from "../../../api/services/conflict-api.ts";
 import { LinkedNodes } from "../../../test/support/linked-nodes.ts";
-import { DistributedQuarantine } from "./quarantine.ts";
+import { distributedQuarantine } from "./quarantine.ts";
 
 /** What a node holds: `held` for one conflict, or nothing. */
 function quarantine(held?: QuarantinedData): Quarantine {
@@ -17,7 +17,7 @@ test("discards data on another node even if it is too large to fetch", async () 
   const nodes = new LinkedNodes((answer) => {
     if (answer === held) throw new MeshError("MESH_TOO_MUCH", "ask for less at once");
   });
-  new DistributedQuarantine(quarantine(held), nodes.join("b"));
-  const whole = new DistributedQuarantine(quarantine(), nodes.join("a"));
+  distributedQuarantine(quarantine(held), nodes.join("b"));
+  const whole = distributedQuarantine(quarantine(), nodes.join("a"));
   expect(await whole.discard("conflict")).toBe(true);
 });

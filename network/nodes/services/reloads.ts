@@ -1,4 +1,5 @@
 import { basename } from "node:path";
+import type { MeshServices } from "../../../api/mesh/mesh-services.ts";
 import type { ReloadOptions, ReloadResult } from "../../../api/services/reload-api.ts";
 import { Deferred } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
@@ -20,52 +21,39 @@ interface Trial {
  * Reloads modules on all nodes, each from its own file of that name. All nodes switch and watch the new version for the
  * same window, and it stays only if it failed on none.
  */
-export class DistributedReloads {
-  readonly #local: LocalReloads;
-  readonly #nodes: NodeClient;
-  readonly #later: Scheduler;
-  readonly #trials = new Map<string, Trial>();
-  #number = 0;
+export function distributedReloads(
+  local: LocalReloads,
+  nodes: NodeClient,
+  later: Scheduler,
+): MeshServices["reloads"] {
+  const trials = new Map<string, Trial>();
+  let number = 0;
+  nodes.handle({
+    "reload.try": (trial, name, position, options) =>
+      tryVersion(trial, local.filesOf(name)[position] ?? name, options),
+    "reload.end": (trial, why) => end(trial, why ?? undefined),
+  });
 
-  constructor(local: LocalReloads, nodes: NodeClient, later: Scheduler) {
-    this.#local = local;
-    this.#nodes = nodes;
-    this.#later = later;
-    nodes.handle({
-      "reload.try": (trial, name, position, options) =>
-        this.#try(trial, local.filesOf(name)[position] ?? name, options),
-      "reload.end": (trial, why) => this.#end(trial, why ?? undefined),
-    });
-  }
-
-  async reload(module?: string, options: ReloadOptions = {}): Promise<readonly ReloadResult[]> {
-    const results: ReloadResult[] = [];
-    for (const file of this.#local.filesOf(module)) results.push(await this.#reload(file, options));
-    return results;
-  }
-
-  async #reload(file: string, options: ReloadOptions): Promise<ReloadResult> {
-    const { name, others } = this.#nodes;
-    const trial = `${name} ${++this.#number}`;
+  async function reloadFile(file: string, options: ReloadOptions): Promise<ReloadResult> {
+    const { name, others } = nodes;
+    const trial = `${name} ${++number}`;
     const waitMs = (options.windowMs ?? WINDOW_MS) + GRACE_MS;
     // Directories may differ between nodes, so files with the same name are matched by position.
-    const position = this.#local.filesOf(basename(file)).indexOf(file);
+    const position = local.filesOf(basename(file)).indexOf(file);
     const tried = await Promise.all([
-      this.#try(trial, file, options),
+      tryVersion(trial, file, options),
       ...others.map((node) =>
-        this.#nodes
-          .ask(node, "reload.try", [trial, basename(file), position, options], waitMs)
-          .then(
-            (value) => withNodeName(node, value),
-            (error: Error): TrialResult => (this.#hasLeft(node) ? {} : { why: error.message }),
-          ),
+        nodes.ask(node, "reload.try", [trial, basename(file), position, options], waitMs).then(
+          (value) => withNodeName(node, value),
+          (error: Error): TrialResult => (hasLeft(node) ? {} : { why: error.message }),
+        ),
       ),
     ]);
     const why = tried.find((one) => one.why !== undefined)?.why;
     const ended = await Promise.all([
-      this.#end(trial, why),
+      end(trial, why),
       ...others.map((node) =>
-        this.#nodes.ask(node, "reload.end", [trial, why ?? null], GRACE_MS).catch(() => []),
+        nodes.ask(node, "reload.end", [trial, why ?? null], GRACE_MS).catch(() => []),
       ),
     ]);
     const all = ended.flat();
@@ -81,36 +69,44 @@ export class DistributedReloads {
   }
 
   /** Whether a node left gracefully. Its agents then try the version on their new node. */
-  #hasLeft(node: string): boolean {
-    const { nodes, lost } = this.#nodes.joined.status();
-    return ![...nodes, ...lost].some(({ name }) => name === node);
+  function hasLeft(node: string): boolean {
+    const status = nodes.joined.status();
+    return ![...status.nodes, ...status.lost].some(({ name }) => name === node);
   }
 
   /** Switches to the new version, and reports when the window ends. Both versions are kept until the verdict. */
-  #try(trial: string, module: string, options: ReloadOptions): Promise<TrialResult> {
+  function tryVersion(trial: string, module: string, options: ReloadOptions): Promise<TrialResult> {
     return new Promise((resolve, reject) => {
       const { promise: decided, resolve: decide } = new Deferred<string | undefined>();
       let cancel = (): void => {};
-      const results = this.#local.reload(module, options, async (why) => {
+      const results = local.reload(module, options, async (why) => {
         resolve(why === undefined ? {} : { why });
-        cancel = this.#later(GRACE_MS, () =>
+        cancel = later(GRACE_MS, () =>
           decide("the node that started the reload stopped responding"),
         );
         return why ?? (await decided);
       });
-      this.#trials.set(trial, { results, decide });
+      trials.set(trial, { results, decide });
       results
         .then(([{ why }]) => resolve(why === undefined ? {} : { why }), reject)
         .finally(() => cancel());
     });
   }
 
-  async #end(trial: string, why: string | undefined): Promise<readonly ReloadResult[]> {
-    const found = this.#trials.get(trial);
-    this.#trials.delete(trial);
+  async function end(trial: string, why: string | undefined): Promise<readonly ReloadResult[]> {
+    const found = trials.get(trial);
+    trials.delete(trial);
     found?.decide(why);
     return (await found?.results.catch(() => [])) ?? [];
   }
+
+  return {
+    async reload(module, options = {}) {
+      const results: ReloadResult[] = [];
+      for (const file of local.filesOf(module)) results.push(await reloadFile(file, options));
+      return results;
+    },
+  };
 }
 
 function withNodeName(node: string, { why }: TrialResult): TrialResult {

@@ -27,79 +27,32 @@ interface Done<T> {
  * Scales a multi-node mesh. The calling node knows every slot and plans for all. Each node then carries out the part of
  * the plan for its own sectors.
  */
-export class DistributedScale implements Scale {
-  readonly #local: Scaling;
-  readonly #topology: Topology;
-  readonly #nodes: NodeClient;
-
-  constructor(
-    local: Scaling,
-    nodes: NodeClient,
-    topology: Topology,
-    handover: DistributedHandover,
-  ) {
-    this.#local = local;
-    this.#topology = topology;
-    this.#nodes = nodes;
-    // Publish before reporting success, so that successor nodes have the change if this node is lost.
-    const publish = (): Promise<void> => handover.publish();
-    nodes.handle({
-      "scale.add": (chosen, options) =>
-        local.add(chosen.length, { ...options, chosen }).finally(publish),
-      "scale.admit": (chosen, options) => local.admit({ ...options, chosen }),
-      "scale.remove": (chosen, options) =>
-        local.remove(chosen.length, { ...options, chosen }).finally(publish),
-    });
-  }
-
-  readonly status: Scale["status"] = () => this.#local.status();
-
-  async add(count: number, options: GrowOptions = {}): Promise<GrowResult> {
-    const local = this.#local;
-    const planned = await local.add(count, { ...options, dryRun: true });
-    if (options.dryRun === true) return planned;
-    const agents = local.joiners(count, options.within).flatMap((cluster) => cluster.agents);
-    const done = await this.#share("scale.add", agents, options);
-    local.remember(agents);
-    return grown(planned, done);
-  }
-
-  async admit(options: GrowOptions = {}): Promise<GrowResult> {
-    const local = this.#local;
-    const planned = await local.admit({ ...options, dryRun: true });
-    if (options.dryRun === true) return planned;
-    const agents = local.outsidePool(options.within);
-    return grown(planned, await this.#share("scale.admit", agents, options));
-  }
-
-  async remove(count: number, options: ShrinkOptions = {}): Promise<ShrinkResult> {
-    const local = this.#local;
-    const planned = await local.remove(count, { ...options, dryRun: true });
-    if (options.dryRun === true) return planned;
-    const agents = local
-      .selectForRemoval(count, options.within)
-      .flatMap((cluster) => cluster.agents);
-    const done = await this.#share("scale.remove", agents, options);
-    const removed = sum(done.parts, (part) => part.removed);
-    return {
-      ...planned,
-      ...ended(done),
-      removed,
-      vacant: planned.vacant + removed,
-      busy: done.parts.flatMap(({ busy }) => busy),
-    };
-  }
+export function distributedScale(
+  local: Scaling,
+  nodes: NodeClient,
+  topology: Topology,
+  handover: DistributedHandover,
+): Scale {
+  // Publish before reporting success, so that successor nodes have the change if this node is lost.
+  const publish = (): Promise<void> => handover.publish();
+  nodes.handle({
+    "scale.add": (chosen, options) =>
+      local.add(chosen.length, { ...options, chosen }).finally(publish),
+    "scale.admit": (chosen, options) => local.admit({ ...options, chosen }),
+    "scale.remove": (chosen, options) =>
+      local.remove(chosen.length, { ...options, chosen }).finally(publish),
+  });
 
   /** Has each node carry out its part. Rejects if all of them fail, instead of returning a partial result. */
-  async #share<C extends "scale.add" | "scale.admit" | "scale.remove">(
+  async function share<C extends "scale.add" | "scale.admit" | "scale.remove">(
     call: C,
     agents: readonly number[],
     { onProgress: _, within: __, ...options }: GrowOptions & ShrinkOptions,
   ): Promise<Done<Result<C>>> {
     const waitMs = (options.timeoutMs ?? options.drainMs ?? 600_000) + GRACE_MS;
     const results = await Promise.allSettled(
-      [...this.#byNode(agents)].map(([node, chosen]) =>
-        this.#nodes.askOwner(node, call, [chosen, options] as Args<C>, waitMs),
+      [...groupByNode(agents)].map(([node, chosen]) =>
+        nodes.askOwner(node, call, [chosen, options] as Args<C>, waitMs),
       ),
     );
     const failed = results.filter((one) => one.status === "rejected");
@@ -110,17 +63,54 @@ export class DistributedScale implements Scale {
     };
   }
 
-  #byNode(agents: readonly number[]): ReadonlyMap<string, readonly number[]> {
+  function groupByNode(agents: readonly number[]): ReadonlyMap<string, readonly number[]> {
     const byNode = new Map<string, number[]>();
     for (const agent of agents) {
-      const address = addressOf(this.#topology, agent);
-      const node = this.#nodes.hostOf(address);
+      const address = addressOf(topology, agent);
+      const node = nodes.hostOf(address);
       if (node === undefined)
         throw new MeshError("MESH_NODE_SILENT", `scale: no node runs the sector of ${address}`);
       getOrCreate(byNode, node, () => []).push(agent);
     }
     return byNode;
   }
+
+  return {
+    status: () => local.status(),
+
+    async add(count, options = {}) {
+      const planned = await local.add(count, { ...options, dryRun: true });
+      if (options.dryRun === true) return planned;
+      const agents = local.joiners(count, options.within).flatMap((cluster) => cluster.agents);
+      const done = await share("scale.add", agents, options);
+      local.remember(agents);
+      return grown(planned, done);
+    },
+
+    async admit(options = {}) {
+      const planned = await local.admit({ ...options, dryRun: true });
+      if (options.dryRun === true) return planned;
+      const agents = local.outsidePool(options.within);
+      return grown(planned, await share("scale.admit", agents, options));
+    },
+
+    async remove(count, options = {}) {
+      const planned = await local.remove(count, { ...options, dryRun: true });
+      if (options.dryRun === true) return planned;
+      const agents = local
+        .selectForRemoval(count, options.within)
+        .flatMap((cluster) => cluster.agents);
+      const done = await share("scale.remove", agents, options);
+      const removed = sum(done.parts, (part) => part.removed);
+      return {
+        ...planned,
+        ...ended(done),
+        removed,
+        vacant: planned.vacant + removed,
+        busy: done.parts.flatMap(({ busy }) => busy),
+      };
+    },
+  };
 }
 
 function grown(planned: GrowResult, done: Done<GrowResult>): GrowResult {

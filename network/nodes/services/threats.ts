@@ -1,10 +1,5 @@
 import { MeshError } from "../../../api/actor/errors.ts";
-import type {
-  LiftOptions,
-  Threat,
-  ThreatStatus,
-  Threats,
-} from "../../../api/services/threat-api.ts";
+import type { Threat, ThreatStatus, Threats } from "../../../api/services/threat-api.ts";
 import type { ThreatResponder } from "../../../supervisors/safeguards/threat-responder.ts";
 import type { Gossip } from "../gateway/gossip.ts";
 import type { NodeClient } from "./node-client.ts";
@@ -13,64 +8,58 @@ import type { NodeClient } from "./node-client.ts";
  * The threats found on any node. Remote ids are prefixed with the node's name, as in `two/threat-1`. A network user who
  * is suspended on one node is suspended on all.
  */
-export class DistributedThreats implements Threats {
-  readonly #local: ThreatResponder;
-  readonly #gossip: Gossip;
-  readonly #nodes: NodeClient;
+export function distributedThreats(
+  local: ThreatResponder,
+  nodes: NodeClient,
+  gossip: Gossip,
+): Threats {
+  nodes.handle({
+    "threats.lift": (id, options) => {
+      // This threat can be lifted only locally, on the machine where it was found.
+      if (local.show(id)?.kind === "orchestrator_compromise")
+        throw new MeshError("MESH_NOT_HERE", `${id} can be lifted only at the console of its node`);
+      return local.lift(id, options);
+    },
+  });
 
-  constructor(local: ThreatResponder, nodes: NodeClient, gossip: Gossip) {
-    this.#local = local;
-    this.#gossip = gossip;
-    this.#nodes = nodes;
-    nodes.handle({
-      "threats.lift": (id, options) => {
-        // This threat can be lifted only locally, on the machine where it was found.
-        if (this.#local.show(id)?.kind === "orchestrator_compromise")
-          throw new MeshError(
-            "MESH_NOT_HERE",
-            `${id} can be lifted only at the console of its node`,
-          );
-        return this.#local.lift(id, options);
-      },
-    });
-  }
-
-  status(): ThreatStatus {
-    return [...this.#gossip.threats()].reduce<ThreatStatus>(
-      (all, { status }) => (status === undefined ? all : both(all, status)),
-      this.#local.status(),
-    );
-  }
-
-  list(): readonly Threat[] {
-    const others = this.#gossip
+  function list(): readonly Threat[] {
+    const others = gossip
       .threats()
       .flatMap(({ node, list }) => list.map((each) => ({ ...each, id: `${node}/${each.id}` })));
-    return [...this.#local.list(), ...others].sort((a, b) => b.detectedMs - a.detectedMs);
+    return [...local.list(), ...others].sort((a, b) => b.detectedMs - a.detectedMs);
   }
 
-  show(id: string): Threat | undefined {
-    return this.#local.show(id) ?? this.list().find((threat) => threat.id === id);
-  }
+  return {
+    status() {
+      return [...gossip.threats()].reduce<ThreatStatus>(
+        (all, { status }) => (status === undefined ? all : both(all, status)),
+        local.status(),
+      );
+    },
 
-  async lift(id: string, options: LiftOptions): Promise<Threat> {
-    const [node, localId] = id.split("/");
-    if (localId === undefined) return this.#local.lift(id, options);
-    return this.#nodes.ask(node, "threats.lift", [localId, options]);
-  }
+    show(id) {
+      return local.show(id) ?? list().find((threat) => threat.id === id);
+    },
 
-  act(act: Parameters<Threats["act"]>[0]): void {
-    this.#local.act(act);
-    const { who, kind } = act;
-    // Reading and freezing are always allowed. A local user is not the user of that name on another machine.
-    if (kind === "brake" || kind === "look" || who.local) return;
-    for (const { node, status } of this.#gossip.threats())
-      if (status?.suspended.includes(who.name))
-        throw new MeshError("MESH_SUSPENDED", `${who.name} is suspended at node ${node}`);
-  }
+    async lift(id, options) {
+      const [node, localId] = id.split("/");
+      if (localId === undefined) return local.lift(id, options);
+      return nodes.ask(node, "threats.lift", [localId, options]);
+    },
 
-  readonly sign: Threats["sign"] = (sign) => this.#local.sign(sign);
-  readonly enrol: Threats["enrol"] = (...args) => this.#local.enrol(...args);
+    act(act) {
+      local.act(act);
+      const { who, kind } = act;
+      // Reading and freezing are always allowed. A local user is not the user of that name on another machine.
+      if (kind === "brake" || kind === "look" || who.local) return;
+      for (const { node, status } of gossip.threats())
+        if (status?.suspended.includes(who.name))
+          throw new MeshError("MESH_SUSPENDED", `${who.name} is suspended at node ${node}`);
+    },
+    list,
+    sign: (sign) => local.sign(sign),
+    enrol: (...args) => local.enrol(...args),
+  };
 }
 
 function both(one: ThreatStatus, other: ThreatStatus): ThreatStatus {
