@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
-import type { CutSnapshot } from "../../api/mesh/cut.ts";
 import {
   type Cut,
   type CutDeadLetter,
   CutError,
   type CutMessage,
   type CutMessageKind,
+  type CutSnapshot,
   checkCut,
 } from "../../api/mesh/cut.ts";
 import { type ActorResource, resourceOf, rowOf } from "../../mailbox/actor-resource.ts";
@@ -73,18 +73,7 @@ const KINDS: readonly CutMessageKind[] = ["tell", "ask", "signal"];
 const PayloadForm = { NOTHING: 0, NUMBER: 1, BYTES: 2 } as const;
 
 /** The JSON in section `about`: everything except the large lists. */
-type About = Omit<
-  Cut,
-  | "snapshots"
-  | "messages"
-  | "belongings"
-  | "operations"
-  | "gathers"
-  | "registry"
-  | "arrivals"
-  | "deadLetters"
-  | "stored"
-> & {
+type About = Omit<Cut, SectionName | "deadLetters"> & {
   /** Here and not in a section, so that the layout stays that of 0.1.0. */
   readonly deadLetters?: readonly WrittenLetter[];
   readonly registry: { readonly rows: number; readonly columns: readonly [string, number][] };
@@ -184,11 +173,17 @@ export function decodeCut(bytes: Buffer, stored?: StoredSection): Cut {
   return cut;
 }
 
+/** The size of an entry whose data follows its header. */
+const withData =
+  (headerBytes: number) =>
+  (entry: { readonly bytes: Uint8Array }): number =>
+    headerBytes + entry.bytes.length;
+
 const ENCODERS: Readonly<Record<SectionName, (cut: Cut) => readonly Uint8Array[]>> = {
   about: (cut) => [encodeAbout(cut)],
-  snapshots: (cut) => [encodeSnapshots(cut.snapshots)],
-  messages: (cut) => [encodeMessages(cut.messages)],
-  belongings: (cut) => [encodeResources(cut.belongings)],
+  snapshots: (cut) => [encodeList(cut.snapshots, withData(SNAPSHOT_BYTES), encodeSnapshot)],
+  messages: (cut) => [encodeList(cut.messages, messageBytes, encodeMessage)],
+  belongings: (cut) => [encodeList(cut.belongings.map(rowOf), withData(RESOURCE_BYTES), encodeRow)],
   operations: (cut) => [Buffer.from(JSON.stringify(cut.operations))],
   gathers: (cut) => [encodeGathers(cut.gathers)],
   registry: (cut) => Object.values(cut.registry.columns),
@@ -233,31 +228,29 @@ function readLetter({ bytes, number, ...letter }: WrittenLetter): CutDeadLetter 
   return { ...letter, payload: { number: eight.readDoubleLE() } };
 }
 
-function encodeSnapshots(snapshots: Cut["snapshots"]): Buffer {
-  const section = Buffer.allocUnsafe(
-    snapshots.reduce((sum, { bytes }) => sum + SNAPSHOT_BYTES + bytes.length, 0),
-  );
+/** Encodes a list. `write` puts an entry of `sizeOf` bytes at `at`. */
+function encodeList<T>(
+  entries: readonly T[],
+  sizeOf: (entry: T) => number,
+  write: (entry: T, section: Buffer, at: number) => void,
+): Buffer {
+  const section = Buffer.alloc(entries.reduce((sum, entry) => sum + sizeOf(entry), 0));
   let at = 0;
-  for (const { agent, bytes } of snapshots) {
-    section.writeUInt32LE(agent, at);
-    section.writeUInt32LE(bytes.length, at + 4);
-    section.set(bytes, at + SNAPSHOT_BYTES);
-    at += SNAPSHOT_BYTES + bytes.length;
+  for (const entry of entries) {
+    write(entry, section, at);
+    at += sizeOf(entry);
   }
   return section;
 }
 
-function encodeMessages(messages: Cut["messages"]): Buffer {
-  const section = Buffer.allocUnsafe(
-    messages.reduce(
-      (sum, message) =>
-        sum + MESSAGE_BYTES + payloadLength(message.payload) + bytesBehind(marksOf(message)),
-      0,
-    ),
-  );
-  let at = 0;
-  for (const message of messages) at = encodeMessage(message, section, at);
-  return section;
+function encodeSnapshot({ agent, bytes }: CutSnapshot, section: Buffer, at: number): void {
+  section.writeUInt32LE(agent, at);
+  section.writeUInt32LE(bytes.length, at + 4);
+  section.set(bytes, at + SNAPSHOT_BYTES);
+}
+
+function messageBytes(message: CutMessage): number {
+  return MESSAGE_BYTES + payloadLength(message.payload) + bytesBehind(marksOf(message));
 }
 
 function marksOf({ redelivered, firstName, origin }: CutMessage): number {
@@ -275,7 +268,7 @@ function bytesBehind(marks: number): number {
  * creation time and time left (f64; Infinity for no deadline); payload length (u32); and the payload, where a number
  * takes 8 bytes. With the NAMED flag its `firstName` follows, and with DURABLE its origin (f64).
  */
-function encodeMessage(message: CutMessage, section: Buffer, at: number): number {
+function encodeMessage(message: CutMessage, section: Buffer, at: number): void {
   const { payload } = message;
   const length = payloadLength(payload);
   section[at] = KINDS.indexOf(message.kind);
@@ -296,31 +289,21 @@ function encodeMessage(message: CutMessage, section: Buffer, at: number): number
   const end = behind + bytesBehind(marksOf(message));
   if (message.firstName !== undefined) section.set(bytesOfFirstName(message.firstName), behind);
   if (message.origin !== undefined) section.writeDoubleLE(message.origin, end - 8);
-  return end;
 }
 
 /*
  * A belonging: kind, owner, counterpart and module (u32 each); time left and period (f64); data length (u32); and the
  * data, which is a timer's message or the name of a child's behavior.
  */
-function encodeResources(resources: Cut["belongings"]): Buffer {
-  const rows = resources.map(rowOf);
-  const section = Buffer.alloc(
-    rows.reduce((sum, { bytes }) => sum + RESOURCE_BYTES + bytes.length, 0),
-  );
-  let at = 0;
-  for (const { kind, owner, peer, module, leftMs, periodMs, bytes } of rows) {
-    section.writeUInt32LE(kind, at);
-    section.writeUInt32LE(owner, at + 4);
-    section.writeUInt32LE(peer, at + 8);
-    section.writeUInt32LE(module, at + 12);
-    section.writeDoubleLE(leftMs, at + 16);
-    section.writeDoubleLE(periodMs, at + 24);
-    section.writeUInt32LE(bytes.length, at + 32);
-    section.set(bytes, at + RESOURCE_BYTES);
-    at += RESOURCE_BYTES + bytes.length;
-  }
-  return section;
+function encodeRow(row: ReturnType<typeof rowOf>, section: Buffer, at: number): void {
+  section.writeUInt32LE(row.kind, at);
+  section.writeUInt32LE(row.owner, at + 4);
+  section.writeUInt32LE(row.peer, at + 8);
+  section.writeUInt32LE(row.module, at + 12);
+  section.writeDoubleLE(row.leftMs, at + 16);
+  section.writeDoubleLE(row.periodMs, at + 24);
+  section.writeUInt32LE(row.bytes.length, at + 32);
+  section.set(row.bytes, at + RESOURCE_BYTES);
 }
 
 function payloadLength(payload: CutMessage["payload"]): number {
@@ -362,16 +345,6 @@ function readTable(bytes: Buffer, stored: StoredSection | undefined): Sections {
     throw new CutError("header", "its SHA-256 does not match");
   if (bytes.subarray(SIGNATURE_AT, HEADER_BYTES).some((byte) => byte !== 0))
     throw new CutError("signature", "it is signed, which this version cannot check");
-  return readSections(bytes, table, count, stored);
-}
-
-function readSections(
-  bytes: Buffer,
-  table: Buffer,
-  count: number,
-  stored: StoredSection | undefined,
-): Sections {
-  const size = bytes.length + (stored?.length ?? 0);
   const sections: Partial<Record<SectionName, Buffer>> = {};
   let at = HEADER_BYTES + count * ENTRY_BYTES;
   for (const [i, name] of SECTIONS.slice(0, count).entries()) {

@@ -129,25 +129,17 @@ function diffMessages(
 ): CutDiff["messages"] {
   const before = new Set(first.messages.map(idOf));
   const after = new Set(second.messages.map(idOf));
-  const changes: MessageChange[] = [];
-  const only = (cut: Cut, others: ReadonlySet<string>, change: MessageChange["change"]): number => {
-    let count = 0;
-    for (const message of cut.messages) {
-      if (others.has(idOf(message))) continue;
-      count++;
-      if (changes.length >= limit) continue;
-      const { target, sender, sequence } = message;
-      changes.push({
-        change,
-        target: addressOf(topology, target),
-        sender: sender < 0 ? undefined : addressOf(topology, sender),
-        sequence,
-      });
-    }
-    return count;
-  };
-  const gone = only(first, after, "gone");
-  return { same: before.size - gone, gone, new: only(second, before, "new"), changes };
+  const gone = first.messages.filter((message) => !after.has(idOf(message)));
+  const added = second.messages.filter((message) => !before.has(idOf(message)));
+  const changes = [...gone, ...added].slice(0, Math.max(0, limit)).map(
+    ({ target, sender, sequence }, i): MessageChange => ({
+      change: i < gone.length ? "gone" : "new",
+      target: addressOf(topology, target),
+      sender: sender < 0 ? undefined : addressOf(topology, sender),
+      sequence,
+    }),
+  );
+  return { same: before.size - gone.length, gone: gone.length, new: added.length, changes };
 }
 
 function diffResources(first: Cut, second: Cut): CutDiff["belongings"] {

@@ -24,8 +24,8 @@ import {
 
 /** Windows has neither such pipes nor O_NONBLOCK. */
 const { O_RDONLY, O_NONBLOCK = 0 } = constants;
-/** A cut's small chunks are combined into writes of about this size, bytes. */
-const WRITE_BYTES = 1024 * 1024;
+/** Stored agents that stay in the file are read in chunks of this size, bytes. */
+const CHUNK_BYTES = 1024 * 1024;
 /** Stored bytes between two reports of progress. */
 const PROGRESS_BYTES = 128 * 1024 * 1024;
 const PART = /\.(\d+)\.part$/;
@@ -48,12 +48,8 @@ export async function assertReplaceable(path: string): Promise<void> {
 
 async function beginningOf(path: string): Promise<Uint8Array> {
   const file = await open(path, "r");
-  try {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(64), 0, 64, 0);
-    return buffer.subarray(0, bytesRead);
-  } finally {
-    await file.close();
-  }
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(64)).finally(() => file.close());
+  return buffer.subarray(0, bytesRead);
 }
 
 /**
@@ -75,11 +71,10 @@ export async function writeCut(
   let bytes = 0;
   try {
     const stored = cut.stored && (await sectionOf(cut.stored));
-    for (const piece of gathered(encodeCut(cut, stored))) {
-      bytes += piece.length;
-      if (bytes > MAX_CUT_BYTES) throw new CutError(path, `more than ${MAX_CUT_BYTES} bytes`);
-      await file.writeFile(piece);
-    }
+    const pieces = encodeCut(cut, stored);
+    bytes = pieces.reduce((sum, { length }) => sum + length, 0);
+    if (bytes > MAX_CUT_BYTES) throw new CutError(path, `more than ${MAX_CUT_BYTES} bytes`);
+    for (const piece of pieces) await file.writeFile(piece);
     const total = bytes + (stored?.length ?? 0);
     for (const chunk of stored?.chunks ?? []) {
       await file.writeFile(chunk);
@@ -96,11 +91,7 @@ export async function writeCut(
   }
   // The rename is durable only once the directory is synced.
   const parent = await open(directory, "r");
-  try {
-    await parent.sync();
-  } finally {
-    await parent.close();
-  }
+  await parent.sync().finally(() => parent.close());
   return bytes;
 }
 
@@ -125,9 +116,9 @@ export async function readCut(path: string): Promise<Cut> {
     const front = Buffer.allocUnsafeSlow(end);
     for (let at = 0, count = 1; at < end && count > 0; at += count)
       count = (await promisify(read)(fd, front, at, end - at, at)).bytesRead;
-    const ranges = Array.from({ length: Math.ceil((size - end) / WRITE_BYTES) }, (_, i) => {
-      const at = end + i * WRITE_BYTES;
-      return { at, length: Math.min(WRITE_BYTES, size - at) };
+    const ranges = Array.from({ length: Math.ceil((size - end) / CHUNK_BYTES) }, (_, i) => {
+      const at = end + i * CHUNK_BYTES;
+      return { at, length: Math.min(CHUNK_BYTES, size - at) };
     });
     chunks = fileChunks(fd, ranges);
     return decodeCut(front, end < size ? await sectionOf(chunks) : undefined);
@@ -176,18 +167,4 @@ function isAlive(pid: number): boolean {
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === "EPERM";
   }
-}
-
-function* gathered(pieces: readonly Uint8Array[]): Iterable<Uint8Array> {
-  let batch: Uint8Array[] = [];
-  let bytes = 0;
-  for (const piece of pieces) {
-    batch.push(piece);
-    bytes += piece.length;
-    if (bytes < WRITE_BYTES) continue;
-    yield Buffer.concat(batch);
-    batch = [];
-    bytes = 0;
-  }
-  if (bytes > 0) yield Buffer.concat(batch);
 }

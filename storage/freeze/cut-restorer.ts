@@ -1,11 +1,16 @@
 import { isDeepStrictEqual } from "node:util";
 import { openPredictor } from "../../actors/operations/sector/lead-times.ts";
-import { type MeshPlan, openMessages, viewMemory } from "../../actors/thread/memory.ts";
+import {
+  type MeshPlan,
+  openMessages,
+  type ThreadView,
+  viewMemory,
+} from "../../actors/thread/memory.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { CutCounts } from "../../api/mesh/cut.ts";
 import {
   type Cut,
+  type CutCounts,
   CutError,
   type CutMessage,
   type CutMessageKind,
@@ -96,13 +101,13 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
   )
     throw new CutError("shapes", `${cut.shapes.length} shapes do not fit into their table`);
   restoreRegistry(view.registry, cut, view.topology.spawnBase);
-  if (cut.arrivals.kind === plan.predictor) restoreArrivals(plan, cut);
+  if (cut.arrivals.kind === plan.predictor) restoreArrivals(plan, view, cut);
   const threads = plan.memory.custody.map((_, thread) => openMessages(plan, thread, view.topology));
   const custodies = threads.map(({ custody }) => custody);
   for (const { agent, bytes } of cut.snapshots) {
     checkPayload(plan, "snapshots", bytes.length);
     const custody = custodies[view.placement[agent]];
-    const slot = allocate(custody, bytes.length, true);
+    const slot = allocate(custody, bytes.length);
     custody.describe(slot, agent, -1, 0);
     custody.words[slot + SLOT_AUX] = bytes.length;
     custody.bytes.set(bytes, Frame.dataByte(slot + SLOT_FRAME));
@@ -132,17 +137,8 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
 
 /** The agent on whose thread a belonging must be restored. */
 function ownerOf(resource: ActorResource): number {
-  switch (resource.kind) {
-    case "timer":
-    case "sent":
-      return resource.agent;
-    case "child":
-      return resource.parent;
-    case "watch":
-      return resource.watcher;
-    default:
-      return resource satisfies never;
-  }
+  if (resource.kind === "child") return resource.parent;
+  return resource.kind === "watch" ? resource.watcher : resource.agent;
 }
 
 function checkTopology(plan: MeshPlan, cut: Cut): void {
@@ -196,8 +192,7 @@ function restoreRegistry(registry: Registry, cut: Cut, spawnBase: number): void 
     if (registry.isProgram[row] !== 0 && registry.generation[row] > 0) applyPriors(registry, row);
 }
 
-function restoreArrivals(plan: MeshPlan, cut: Cut): void {
-  const view = viewMemory(plan, 0, cut.epoch + 1);
+function restoreArrivals(plan: MeshPlan, view: ThreadView, cut: Cut): void {
   const { shares, kind } = cut.arrivals;
   for (let thread = 1; thread < plan.threads; thread++) {
     const { from, to } = openPredictor(plan, view, thread);
@@ -214,8 +209,8 @@ function checkPayload({ maxPayloadBytes }: MeshPlan, part: string, bytes: number
     throw new CutError(part, `one is ${bytes} bytes, at most ${maxPayloadBytes} (maxPayloadBytes)`);
 }
 
-function allocate(custody: Custody, bytes: number, urgent: boolean): number {
-  const slot = custody.allocate(Math.min(FRAME_BYTES + bytes, MAX_CUSTODY_FRAME_BYTES), urgent);
+function allocate(custody: Custody, bytes: number): number {
+  const slot = custody.allocate(Math.min(FRAME_BYTES + bytes, MAX_CUSTODY_FRAME_BYTES), true);
   if (slot === FULL) throw noRoom(custody.bytes.length);
   return slot;
 }
@@ -248,7 +243,7 @@ function restoreMessage(
   const length = bytes?.length ?? 0;
   checkPayload(plan, "messages", length);
   const whole = length + (firstName === undefined ? 0 : FIRST_NAME_BYTES);
-  const slot = allocate(custody, whole, true);
+  const slot = allocate(custody, whole);
   const flags =
     (isShared ? FrameFlag.SHARED : 0) |
     (firstName === undefined ? 0 : FrameFlag.NAMED) |

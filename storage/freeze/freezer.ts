@@ -6,15 +6,15 @@ import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { type Cut, checkCut, type LiveCut } from "../../api/mesh/cut.ts";
 import type { MeshStatus } from "../../api/mesh/mesh-api.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
-import type {
-  FreezeOptions,
-  FreezeResult,
-  Frozen,
-  LateWorker,
-  Preserved,
-  ThawResult,
+import {
+  describeLateWorkers,
+  type FreezeOptions,
+  type FreezeResult,
+  type Frozen,
+  type LateWorker,
+  type Preserved,
+  type ThawResult,
 } from "../../api/services/freeze-api.ts";
-import { describeLateWorkers } from "../../api/services/freeze-api.ts";
 import { isOver } from "../../coordination/registry/agent-state.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
@@ -477,17 +477,12 @@ export class Freezer {
   /** Includes agents that are restarting or whose worker is being replaced: they come back paused. */
   #countAgents(): number {
     const { registry, topology } = this.#ports.thread.view;
-    let agents = 0;
-    for (let row = 0; row < topology.agents; row++) if (!isOver(registry.state[row])) agents++;
-    return agents;
+    return registry.state.subarray(0, topology.agents).filter((state) => !isOver(state)).length;
   }
 
   #countSuspended(): number {
     const { registry, topology } = this.#ports.thread.view;
-    let suspended = 0;
-    for (let row = 0; row < topology.agents; row++)
-      if (registry.currentSinceMs[row] > 0) suspended++;
-    return suspended;
+    return registry.currentSinceMs.subarray(0, topology.agents).filter((ms) => ms > 0).length;
   }
 
   #now(): number {

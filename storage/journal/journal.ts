@@ -32,6 +32,7 @@ import { systemClock } from "../../platform/clock.ts";
 import { type FolderLock, lockFolder } from "../../platform/files/directory-lock.ts";
 import { createScratchFile } from "../../platform/files/scratch-file.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
+import { realPause } from "../../platform/scheduler.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { topologyFrom } from "../freeze/cut-topology.ts";
 import { JournalAlarm } from "./journal-alarm.ts";
@@ -176,9 +177,15 @@ export class MeshJournal implements Journal {
     const { id, run } = this.#mesh;
     this.#inherits = this.cut === undefined && options.from !== undefined;
     if (options.nodes === undefined) this.#inheritedLetters = options.from?.deadLetters ?? [];
-    const isWhole = this.cut !== undefined || this.#inherits;
-    const overflowFiles = [...this.#overflowFiles];
-    this.plan = { ...planJournal(settings, id + run, this.#threads, isWhole), overflowFiles };
+    const ringBytes = journalRingBytes(settings);
+    this.plan = {
+      run: id + run,
+      restored: this.cut !== undefined || this.#inherits,
+      ringBytes,
+      checkpointMs: settings.checkpointMs,
+      memory: new SharedArrayBuffer(journalBytes(this.#threads, ringBytes)),
+      overflowFiles: [...this.#overflowFiles],
+    };
     this.#control = journalControl(this.plan);
     if (options.nodes !== undefined) this.tail = this.#openTail(id);
   }
@@ -287,7 +294,7 @@ export class MeshJournal implements Journal {
     while (!isWritten()) {
       if (Atomics.load(this.#control, JOURNAL_STATE) === JournalState.FAILING) throw this.#error();
       if (this.#isOver) throw new MeshStoppedError();
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      await realPause(POLL_MS);
     }
   }
 
@@ -345,18 +352,6 @@ export function openJournal(
     dataDir,
     `a directory, because the agents of ${moduleName(modules[promised])} are durable`,
   );
-}
-
-function planJournal(
-  settings: JournalSettings,
-  run: number,
-  threads: number,
-  restored: boolean,
-): JournalPlan {
-  const { checkpointMs } = settings;
-  const ringBytes = journalRingBytes(settings);
-  const memory = new SharedArrayBuffer(journalBytes(threads, ringBytes));
-  return { run, restored, ringBytes, checkpointMs, memory };
 }
 
 /** The size of each thread's journal ring, bytes. */

@@ -15,14 +15,12 @@ import {
 } from "../../actors/thread/retry-lock.ts";
 import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { MeshStoppedError } from "../../api/actor/errors.ts";
-import type { Receipt } from "../../api/actor/receipt.ts";
-import { WaitingReceipt } from "../../api/actor/receipt.ts";
+import { type Receipt, WaitingReceipt } from "../../api/actor/receipt.ts";
 import { copyBytes, type WordMemory } from "../../mailbox/copy.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
 import { FRAME_BYTES, FrameFlag } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { type Header, writeHeader } from "../../mailbox/header.ts";
-import type { MessageName } from "../../mailbox/journal-entry.ts";
 import {
   DEAD_BYTES,
   type DeadMark,
@@ -32,6 +30,7 @@ import {
   EntryKind,
   entryRoom,
   HANDED_OVER,
+  type MessageName,
   OPENED_DATA,
   originOf,
   SENT_BYTES,
