@@ -354,6 +354,11 @@ describe("backups", () => {
       /^ok: newest of 2 backups: 3h 0m old; newest of 0 frozen files: none/,
     );
   });
+  test("a second backup of a frozen mesh is counted", async () => {
+    for (const name of [named(3), `${named(3)}-2`, `${named(3)}-3.part`])
+      mkdirSync(join(dataDir, "backups", name), { recursive: true });
+    assert.match(await line(), /^ok: newest of 2 backups: 3h 0m old/);
+  });
   test("a frozen file counts as a backup", async () => {
     mkdirSync(join(dataDir, "frozen", `${named(2)}.mesh`), { recursive: true });
     assert.match(await line(), /^ok: .* newest of 1 frozen files: 2h 0m old/);

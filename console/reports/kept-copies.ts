@@ -22,7 +22,8 @@ export async function keptCopies(dataDir: string | undefined): Promise<KeptCopie
   if (dataDir === undefined) return undefined;
   const { size: logBytes } = (await stat(logFiles(dataDir).log).catch(() => undefined)) ?? {};
   return {
-    backups: await copiesIn(backupsOf(dataDir), /Z$/),
+    // Further backups of a frozen mesh have the same time, and a number after it.
+    backups: await copiesIn(backupsOf(dataDir), /Z(-\d+)?$/),
     frozen: await copiesIn(join(dataDir, "frozen"), /\.mesh$/),
     logBytes,
   };
