@@ -1,6 +1,5 @@
 import { hash32 } from "../demo/synthetic-traces.ts";
-import { Event } from "./event-trace.ts";
-import { FAULT_NAMES, type FaultPorts } from "./faults.ts";
+import { type FaultPorts, noteFault } from "./faults.ts";
 
 /** The error that a simulated agent's handler throws. */
 export class SimulatedCrash extends Error {
@@ -46,12 +45,9 @@ export class AgentFaults {
   /** Throws if this turn is chosen to crash. */
   crash(agent: number): void {
     if (this.#isHealed) return;
-    if (
-      !this.#failingNextTurn.delete(agent) &&
-      !this.#ports.chance.happens(this.#ports.profile.crashes)
-    )
-      return;
-    this.#note("crash-agent", agent);
+    const { chance, profile } = this.#ports;
+    if (!this.#failingNextTurn.delete(agent) && !chance.happens(profile.crashes)) return;
+    noteFault(this.#ports, "crash-agent", agent);
     throw new SimulatedCrash(agent);
   }
 
@@ -61,7 +57,7 @@ export class AgentFaults {
     if (this.#isHealed || byzantineShare === 0) return false;
     if (hash32(agent, LIARS + this.#seed) >= byzantineShare * 2 ** 32) return false;
     if (!this.#ports.chance.happens(byzantineRate)) return false;
-    this.#note("byzantine", agent);
+    noteFault(this.#ports, "byzantine", agent);
     return true;
   }
 
@@ -98,15 +94,5 @@ export class AgentFaults {
     const place = (hash32(agent, CLOCKS + this.#seed) / 2 ** 32) * 2 - 1;
     const driftedMs = (nowMs % 86_400_000) * clockDriftPpm * 1e-6;
     return place * (clockOffsetMs + driftedMs);
-  }
-
-  #note(name: "crash-agent" | "byzantine", agent: number): void {
-    this.#ports.counts[name]++;
-    this.#ports.trace.note(
-      this.#ports.time.elapsedMs,
-      Event.fault,
-      FAULT_NAMES.indexOf(name),
-      agent,
-    );
   }
 }

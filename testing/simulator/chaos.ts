@@ -3,8 +3,7 @@ import type { Topology } from "../../coordination/topology/topology.ts";
 import type { MainServices } from "../../runtime/main-services.ts";
 import type { AgentFaults } from "./agent-faults.ts";
 import { DISK_FAULTS, type Disk } from "./disk.ts";
-import { Event } from "./event-trace.ts";
-import { FAILPOINTS, FAULT_NAMES, type Fault, type FaultName, type FaultPorts } from "./faults.ts";
+import { FAILPOINTS, type Fault, type FaultPorts, noteFault } from "./faults.ts";
 import type { Network } from "./network.ts";
 import type { Threads } from "./threads.ts";
 
@@ -112,27 +111,27 @@ export class Chaos {
     switch (fault.kind) {
       case "kill-worker":
         if (!threads.isUp(fault.thread)) return;
-        this.#note("kill-worker", fault.thread);
+        noteFault(this.#ports, "kill-worker", fault.thread);
         if (fault.at !== undefined) threads.arm(fault.thread, fault.at, ARMED_MS);
         else if (fault.blameless === true) threads.kill(fault.thread, "killed at random");
         else threads.replace(fault.thread, "crashed");
         return;
       case "hang-worker":
         if (!threads.isUp(fault.thread)) return;
-        this.#note("hang-worker", fault.thread);
+        noteFault(this.#ports, "hang-worker", fault.thread);
         threads.stall(fault.thread, Number.POSITIVE_INFINITY);
         return;
       case "lose-worker":
         if (!threads.isUp(fault.thread)) return;
-        this.#note("lose-worker", fault.thread);
+        noteFault(this.#ports, "lose-worker", fault.thread);
         threads.lose(fault.thread, fault.ms);
         return;
       case "stall":
-        this.#note(fault.thread === 0 ? "stall-main" : "stall-worker", fault.thread);
+        noteFault(this.#ports, fault.thread === 0 ? "stall-main" : "stall-worker", fault.thread);
         threads.stall(fault.thread, fault.ms);
         return;
       case "spoil-disk":
-        this.#note("spoil-disk", DISK_FAULTS.indexOf(fault.how));
+        noteFault(this.#ports, "spoil-disk", DISK_FAULTS.indexOf(fault.how));
         this.#ports.disk.injectFault(fault.how, this.#ports.time.currentMs + fault.ms);
         return;
       case "crash-agent":
@@ -154,11 +153,11 @@ export class Chaos {
         this.#flood(fault.agent, fault.messages);
         return;
       case "timing-attack":
-        this.#note("timing-attack", Math.round(fault.share * 100));
+        noteFault(this.#ports, "timing-attack", Math.round(fault.share * 100));
         agentFaults.conspire(fault.share, fault.factor);
         return;
       case "corrupt":
-        this.#note("corrupt", fault.agents.length);
+        noteFault(this.#ports, "corrupt", fault.agents.length);
         agentFaults.corrupt(fault.agents);
         return;
       default:
@@ -168,7 +167,7 @@ export class Chaos {
 
   #failCluster(cluster: number): void {
     const { mainServices, mayCrash, threads } = this.#ports;
-    this.#note("fail-cluster", cluster);
+    noteFault(this.#ports, "fail-cluster", cluster);
     threads.inside(0, () => {
       const first = cluster * this.#topology.agentsPerCluster;
       for (let agent = first; agent < first + this.#topology.agentsPerCluster; agent++) {
@@ -184,7 +183,7 @@ export class Chaos {
     const { mainServices, threads } = this.#ports;
     threads.inside(0, () => {
       mainServices.adminActions.kill(address).then(
-        () => this.#note(name, about),
+        () => noteFault(this.#ports, name, about),
         // Its thread was down for too long to answer.
         () => {},
       );
@@ -200,22 +199,16 @@ export class Chaos {
       if (isInside && chance.happens(share)) cut.push(agent);
     }
     if (cut.length === 0) return;
-    this.#note("partition", cut.length);
+    noteFault(this.#ports, "partition", cut.length);
     network.cut(cut, time.currentMs + ms);
   }
 
   #flood(agent: number, messages: number): void {
     const { mainServices, threads } = this.#ports;
-    this.#note("flood", agent);
+    noteFault(this.#ports, "flood", agent);
     threads.inside(0, () => {
       for (let i = 0; i < messages; i++)
         mainServices.tell(agent, { flood: i }, { priority: 0, ttlMs: 10_000 });
     });
-  }
-
-  #note(name: FaultName, about: number): void {
-    const { counts, trace, time } = this.#ports;
-    counts[name]++;
-    trace.note(time.elapsedMs, Event.fault, FAULT_NAMES.indexOf(name), about);
   }
 }

@@ -14,7 +14,8 @@ const SLOW_MS = 400;
 /** The simulated disk under the conflict log. It keeps every write that it has acknowledged. */
 export class Disk {
   readonly #time: VirtualTime;
-  #file = new MemoryLog();
+  /** The disk's actual contents. */
+  file: MemoryLog = new MemoryLog();
   #fault: DiskFault | undefined;
   #untilMs = 0;
 
@@ -35,17 +36,12 @@ export class Disk {
 
   /** Loses all acknowledged writes, which no disk may do. For tests of the invariants. */
   wipe(): void {
-    this.#file = new MemoryLog();
-  }
-
-  /** The disk's actual contents. */
-  get file(): MemoryLog {
-    return this.#file;
+    this.file = new MemoryLog();
   }
 
   /** The log as the mesh sees it, with faults. */
   get log(): ConflictLog {
-    return { ...promised(this.#file), append: (entries, after) => this.#append(entries, after) };
+    return { ...promised(this.file), append: (entries, after) => this.#append(entries, after) };
   }
 
   async #append(
@@ -56,9 +52,9 @@ export class Disk {
     if (fault === "slow") await pauseOn(this.#time.later, SLOW_MS);
     if (fault === "full") throw new Error("ENOSPC: no space left on device, write, as simulated");
     // The previous call succeeded but was reported as failed.
-    const hasAlready = after !== undefined && this.#file.head().count === after + entries.length;
-    if (!hasAlready) this.#file.append(entries);
+    const hasAlready = after !== undefined && this.file.head().count === after + entries.length;
+    if (!hasAlready) this.file.append(entries);
     if (fault === "silent") throw new Error("EIO: i/o error, fdatasync, as simulated");
-    return this.#file.head();
+    return this.file.head();
   }
 }

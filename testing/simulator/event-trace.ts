@@ -34,16 +34,12 @@ export class EventTrace {
   readonly #sink: ((bytes: Uint8Array) => void) | undefined;
   readonly #counts = new Float64Array(EVENTS.length);
   #used = 0;
-  #records = 0;
+  /** Records so far. */
+  length = 0;
 
   /** `sink` gets the bytes as they come; it must copy what it keeps. */
   constructor(sink?: (bytes: Uint8Array) => void) {
     this.#sink = sink;
-  }
-
-  /** Records so far. */
-  get length(): number {
-    return this.#records;
   }
 
   /** How often an event has been recorded. */
@@ -59,7 +55,7 @@ export class EventTrace {
     buffer[at + 2] = a;
     buffer[at + 3] = b;
     this.#used = at + FIELDS;
-    this.#records++;
+    this.length++;
     this.#counts[code]++;
     if (this.#used === buffer.length) this.#flush();
   }

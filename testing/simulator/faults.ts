@@ -1,6 +1,6 @@
 import type { Failpoint } from "../../actors/thread/context.ts";
 import type { DiskFault } from "./disk.ts";
-import type { EventTrace } from "./event-trace.ts";
+import { Event, type EventTrace } from "./event-trace.ts";
 import type { SeededRandom } from "./random.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
@@ -155,6 +155,14 @@ export const FAULT_PROFILES: readonly FaultProfile[] = Object.freeze([
   },
 ]);
 
+/** The names that `--faults` takes. */
+export const PROFILE_NAMES: readonly string[] = FAULT_PROFILES.map(({ name }) => name);
+
+/** The profile of this name; one without faults if there is none. */
+export function profileNamed(name: string): FaultProfile {
+  return FAULT_PROFILES.find((profile) => profile.name === name) ?? NONE;
+}
+
 /** One fault, scripted or random. */
 export type Fault =
   | {
@@ -227,6 +235,16 @@ export const FAULT_NAMES = [
 ] as const;
 
 export type FaultName = (typeof FAULT_NAMES)[number];
+
+/** Counts a fault that took effect, and records it in the trace. */
+export function noteFault(
+  { counts, trace, time }: FaultPorts,
+  name: FaultName,
+  about: number,
+): void {
+  counts[name]++;
+  trace.note(time.elapsedMs, Event.fault, FAULT_NAMES.indexOf(name), about);
+}
 
 export function noFaults(): FaultCounts {
   return Object.fromEntries(FAULT_NAMES.map((name) => [name, 0])) as FaultCounts;

@@ -1,4 +1,3 @@
-import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { deadlineError, MeshError } from "../../api/actor/errors.ts";
 import {
   DoneIds,
@@ -99,35 +98,6 @@ export class NearSide {
   /** Whether it has no unacknowledged frames. */
   get isQuiet(): boolean {
     return this.#sender === undefined || this.#sender.waiting === 0;
-  }
-}
-
-/** An exchange without faults, simulated as one timer that fires when the reply arrives. */
-class SmoothExchange implements Reply, TimerTarget {
-  readonly near: NearSide;
-  readonly far: FarSide;
-  readonly id: number;
-  readonly wantsAnswer: boolean;
-  readonly processingMs: number;
-  readonly #onEnd: (exchange: SmoothExchange) => void;
-
-  constructor(
-    near: NearSide,
-    far: FarSide,
-    { id, wantsAnswer }: Request,
-    processingMs: number,
-    onEnd: (exchange: SmoothExchange) => void,
-  ) {
-    this.near = near;
-    this.far = far;
-    this.id = id;
-    this.wantsAnswer = wantsAnswer;
-    this.processingMs = processingMs;
-    this.#onEnd = onEnd;
-  }
-
-  onTimer(): void {
-    this.#onEnd(this);
   }
 }
 
@@ -238,20 +208,18 @@ export class SimulatedSystems {
     const roundTripMs = replays.roundTripMs(agent);
     const processingMs = replays.processingMs(agent);
     if (!far.take(request, time.currentMs + roundTripMs / 2, processingMs)) return true;
-    const exchange = new SmoothExchange(near, far, request, processingMs, this.#onSmooth);
-    time.put(far.freeMs + (request.wantsAnswer ? roundTripMs / 2 : 0), exchange, 0);
+    const { id, wantsAnswer } = request;
+    time.at(far.freeMs + (wantsAnswer ? roundTripMs / 2 : 0), () => {
+      const reply = { id, processingMs, wantsAnswer };
+      this.#finish(far, id);
+      this.#ports.inside(agent, () => {
+        if (this.#near[agent] === near) this.#answer(near, reply);
+        // The caller is gone, but its successor may have asked again.
+        else this.#reply(far, reply);
+      });
+    });
     return true;
   }
-
-  readonly #onSmooth = (exchange: SmoothExchange): void => {
-    const { near, far } = exchange;
-    this.#finish(far, exchange.id);
-    this.#ports.inside(near.agent, () => {
-      if (this.#near[near.agent] === near) this.#answer(near, exchange);
-      // The caller is gone, but its successor may have asked again.
-      else this.#reply(far, exchange);
-    });
-  };
 
   /** Records a completed request, and reports a duplicate. */
   #finish({ agent, ended }: FarSide, id: number): void {

@@ -248,8 +248,8 @@ class Simulation {
     this.#mainServices.setState("running");
     this.#listen();
     this.#transitions.begin();
-    this.#tick();
-    this.#watch();
+    this.#every(TICK_MS, () => this.#tick());
+    this.#every(WATCHDOG_EVERY_MS, () => this.#threads.inside(0, () => this.#watchdog.check()));
     const beginMs = this.#time.currentMs;
     for (const { atMs, fault } of script)
       this.#time.at(beginMs + atMs, () => this.#chaos.inject(fault));
@@ -399,22 +399,19 @@ class Simulation {
   }
 
   #tick(): void {
-    this.#time.later(TICK_MS, () => {
-      this.#tick();
-      this.#threads.inside(0, () => this.#mainServices.tick());
-      this.#invariants.checkSupervisionTree(this.#time.currentMs);
-      this.#invariants.checkConflictLog(this.#disk);
-      this.#transitions.check();
-      // Reading every snapshot costs too much to do each second in a large mesh.
-      if (this.#countsEvery === 1) this.#stored.check();
-      this.#options.onProgress?.(this.#time.elapsedMs);
-    });
+    this.#threads.inside(0, () => this.#mainServices.tick());
+    this.#invariants.checkSupervisionTree(this.#time.currentMs);
+    this.#invariants.checkConflictLog(this.#disk);
+    this.#transitions.check();
+    // Reading every snapshot costs too much to do each second in a large mesh.
+    if (this.#countsEvery === 1) this.#stored.check();
+    this.#options.onProgress?.(this.#time.elapsedMs);
   }
 
-  #watch(): void {
-    this.#time.later(WATCHDOG_EVERY_MS, () => {
-      this.#watch();
-      this.#threads.inside(0, () => this.#watchdog.check());
+  #every(everyMs: number, act: () => void): void {
+    this.#time.later(everyMs, () => {
+      this.#every(everyMs, act);
+      act();
     });
   }
 }

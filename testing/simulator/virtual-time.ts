@@ -1,4 +1,4 @@
-import { type TimerId, type TimerTarget, TimerWheel } from "../../actors/thread/timer-wheel.ts";
+import { type TimerId, TimerWheel } from "../../actors/thread/timer-wheel.ts";
 import type { Clock } from "../../api/actor/ports.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 
@@ -73,12 +73,7 @@ export class VirtualTime implements Clock {
 
   /** Schedules `act` for `atMs`, or as soon as possible if that is in the past. */
   at(atMs: number, act: () => void): TimerId {
-    return this.put(atMs, { onTimer: act }, 0);
-  }
-
-  /** Like {@link at}, without allocating a closure; for frequent events. */
-  put(atMs: number, target: TimerTarget, data: number): TimerId {
-    return this.#agenda.schedule(Math.max(atMs, this.#nowMs), target, data);
+    return this.#agenda.schedule(Math.max(atMs, this.#nowMs), { onTimer: act }, 0);
   }
 
   unschedule(id: TimerId): void {

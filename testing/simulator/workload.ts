@@ -62,27 +62,15 @@ export interface WorkloadPorts {
 export class Workload {
   readonly #ports: WorkloadPorts;
   #isOver = false;
-  #open = 0;
-  #operations = 0;
-  #latestMs = 0;
+  /** The number of requests that have not finished. */
+  open = 0;
+  /** The number of cascades and scatter-gathers so far. */
+  operations = 0;
+  /** The virtual time by which the last request must have finished, ms. */
+  latestMs = 0;
 
   constructor(ports: WorkloadPorts) {
     this.#ports = ports;
-  }
-
-  /** The number of requests that have not finished. */
-  get open(): number {
-    return this.#open;
-  }
-
-  /** The virtual time by which the last request must have finished, ms. */
-  get latestMs(): number {
-    return this.#latestMs;
-  }
-
-  /** The number of cascades and scatter-gathers so far. */
-  get operations(): number {
-    return this.#operations;
   }
 
   begin(): void {
@@ -113,11 +101,11 @@ export class Workload {
   /** Checks that a promise settles, either way, within `withinMs`. */
   #expect<T>(what: string, withinMs: number, promise: Promise<T>, then: (value: T) => void): void {
     const { time, threads, oracle } = this.#ports;
-    this.#open++;
+    this.open++;
     let cancel: () => void;
     const allow = (ms: number): void => {
       const stalledMs = threads.stalledMsOf(0);
-      this.#latestMs = Math.max(this.#latestMs, time.currentMs + ms);
+      this.latestMs = Math.max(this.latestMs, time.currentMs + ms);
       cancel = time.later(ms, () => {
         // Nothing can finish while main is stalled.
         const lostMs = threads.stalledMsOf(0) - stalledMs;
@@ -128,7 +116,7 @@ export class Workload {
     allow(withinMs + SLACK_MS);
     const done = (): void => {
       cancel();
-      this.#open--;
+      this.open--;
     };
     promise.then(
       (value) => {
@@ -198,7 +186,7 @@ export class Workload {
       this.#refused(what, error);
       return;
     }
-    this.#operations++;
+    this.operations++;
     const withinMs = Math.max(OPERATION_MS, availableMs) + WINDOW_MS;
     const latestT = time.currentMs + Math.max(OPERATION_MS, availableMs);
     const stalledMs = threads.stalledMsOf(0);
