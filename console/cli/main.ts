@@ -30,15 +30,13 @@ export async function main(
   surroundings: Partial<FrontEnd> = {},
 ): Promise<number> {
   const frontEnd: FrontEnd = { ...processFrontEnd(), ...surroundings };
-  const guards = surroundings.stdout === undefined ? guardProcess(frontEnd, argv[0]) : undefined;
+  using _ = surroundings.stdout === undefined ? guardProcess(frontEnd, argv[0]) : undefined;
   try {
     return await runLine(argv, frontEnd);
   } catch (error) {
     // Check `argv` directly, because the arguments may have failed to parse.
     if (argv.includes("--json")) printJson(frontEnd, { error: problemOf(error) });
     return report(frontEnd, error);
-  } finally {
-    guards?.();
   }
 }
 
@@ -106,7 +104,7 @@ function stdinEnds(): boolean {
  * Reports uncaught errors without a stack trace, and exits normally when the reader closes the pipe. Output to a full
  * disk is dropped, except the result of a command other than `start`, which then fails.
  */
-function guardProcess(frontEnd: FrontEnd, command: string | undefined): () => void {
+function guardProcess(frontEnd: FrontEnd, command: string | undefined): Disposable {
   const onError = (error: unknown): void => {
     report(frontEnd, new Error(`unexpected: ${errorMessageOf(error)}`, { cause: error }));
     if (frontEnd.env.MESH_DEBUG === "1")
@@ -124,7 +122,5 @@ function guardProcess(frontEnd: FrontEnd, command: string | undefined): () => vo
   process.on("uncaughtException", onError);
   process.stdout.on("error", command === "start" ? unlessFull : onClosed);
   process.stderr.on("error", unlessFull);
-  return () => {
-    process.off("uncaughtException", onError);
-  };
+  return { [Symbol.dispose]: () => void process.off("uncaughtException", onError) };
 }

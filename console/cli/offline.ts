@@ -35,28 +35,21 @@ export async function runOffline(
     if (offline === undefined) throw noMesh;
     return toPlain(await offline);
   };
+  let authorizer: Authorizer | undefined;
   try {
-    return await audited(command, args, { dataDir, env }, act);
-  } finally {
-    ticker?.done();
-  }
-}
-
-/** Records an offline change in the audit log, if the data directory has one. */
-async function audited(
-  command: MeshCommand,
-  args: Record<string, unknown>,
-  { dataDir, env }: { readonly dataDir: string; readonly env: FrontEnd["env"] },
-  act: () => Promise<unknown>,
-): Promise<unknown> {
-  if (!command.changesWith(args) || !hasAudit(dataDir)) return act();
-  const authorizer = new Authorizer({ dataDir });
-  const open = (): AuditLog => AuditLog.open({ dataDir, env, nowMs: authorizer.wallMs });
-  authorizer.useLog(await whenFree(open, "MESH_DATA_IN_USE", LOCK_WAIT_MS));
-  try {
+    // A change is recorded in the audit log, if the data directory has one.
+    if (!command.changesWith(args) || !hasAudit(dataDir)) return await act();
+    authorizer = new Authorizer({ dataDir });
+    const audit = { dataDir, env, nowMs: authorizer.wallMs };
+    authorizer.auditLog = await whenFree(
+      () => AuditLog.open(audit),
+      "MESH_DATA_IN_USE",
+      LOCK_WAIT_MS,
+    );
     const step = { command: command.name, args, need: command.needOf(args), changes: true };
     return await authorizer.run(ownerOf("offline"), step, act, (data) => command.failed(data));
   } finally {
-    authorizer.closeLog();
+    authorizer?.closeLog();
+    ticker?.done();
   }
 }

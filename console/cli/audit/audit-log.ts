@@ -5,13 +5,13 @@
  *
  *   write ──▶ line ──▶ (now, or within 1 s) signed checkpoint ──▶ fdatasync ──▶ anchor
  */
+
 import { randomBytes } from "node:crypto";
 import {
   closeSync,
   existsSync,
   fdatasyncSync,
   fstatSync,
-  fsyncSync,
   ftruncateSync,
   mkdirSync,
   openSync,
@@ -27,6 +27,7 @@ import {
   EMPTY_CHAIN,
   extendChain,
 } from "../../../coordination/conflicts/log-chain.ts";
+import { syncDirectory } from "../../../platform/files/atomic-write.ts";
 import { type FolderLock, lockFolder } from "../../../platform/files/directory-lock.ts";
 import { isDiskFull } from "../../../platform/files/disk-full.ts";
 import { fingerprintOf } from "../../../platform/trust/crypto/identity.ts";
@@ -261,9 +262,7 @@ export class AuditLog implements AuditSink {
       this.#file = file;
       this.#bytes = head.length;
       this.#lacksCheckpoint = true;
-      const folder = openSync(this.paths.folder, "r");
-      fsyncSync(folder);
-      closeSync(folder);
+      syncDirectory(this.paths.folder);
     });
     this.#checkpoint();
   }

@@ -97,11 +97,7 @@ export const certsCommand: MeshCommand = meshCommand({
     action === "list" && certificates.some(({ state }) => state === "expired"),
 });
 
-async function act(
-  dataDir: string,
-  given: Given,
-  env: Readonly<Record<string, string | undefined>>,
-): Promise<Outcome> {
+async function act(dataDir: string, given: Given, env: NodeJS.ProcessEnv): Promise<Outcome> {
   const { action = "list", dryRun = false } = given;
   const store = new TierCertificates(dataDir, env);
   const made = dryRun ? plan(store, given) : await change(store, given);

@@ -22,7 +22,7 @@ import {
   flagOption,
 } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
-import { UsageError, usageError } from "../../terminal/exit.ts";
+import { usageError } from "../../terminal/exit.ts";
 import { formatCount, formatNumber } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { type Columns, tableOf } from "../../terminal/table.ts";
@@ -200,12 +200,9 @@ export function keyedTopology({
 function rowsOf(topology: Topology, scope: string): IndexRange {
   const rows = agentsInScope(topology, scope);
   if (rows !== undefined) return rows;
-  throw new UsageError(
-    `keys: scope: expected all, or a sector, cluster or agent of ${topology.sectors} × ` +
-      `${topology.clustersPerSector} × ${topology.agentsPerCluster}, got ${JSON.stringify(scope)}`,
-    "keys",
-    "scope",
-  );
+  const size = `${topology.sectors} × ${topology.clustersPerSector} × ${topology.agentsPerCluster}`;
+  const expected = `expected all, or a sector, cluster or agent of ${size}`;
+  throw usageError("keys", `scope: ${expected}, got ${JSON.stringify(scope)}`, "scope");
 }
 
 /** The scope that names these rows: the inverse of {@link rowsOf}. */

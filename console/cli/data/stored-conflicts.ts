@@ -10,12 +10,10 @@ import { SqliteLog } from "../../../supervisors/conflicts/store/sqlite-log.ts";
 import { readStore } from "../../../supervisors/conflicts/store/store-plan.ts";
 import { ConsoleError, EXIT } from "../../terminal/exit.ts";
 
-type Environment = Readonly<Record<string, string | undefined>>;
-
 /** Opens the conflict log read-only, from the store in MESH_STORE or else from the data directory. */
 export async function readLog<T>(
   dataDir: string,
-  env: Environment,
+  env: NodeJS.ProcessEnv,
   read: (log: ConflictLog) => Promise<T>,
 ): Promise<T> {
   const { MESH_STORE: url, MESH_STORE_NODE: node } = env;

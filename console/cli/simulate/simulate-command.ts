@@ -1,8 +1,9 @@
 /** `simulate`: runs the real runtime code in virtual time with injected faults, for one seed or many. */
 
 import type { MeshStatus } from "../../../api/mesh/mesh-api.ts";
+import type { Kpis } from "../../../coordination/kpis/kpis.ts";
 import type { TraceMix } from "../../../testing/demo/traces.ts";
-import { FAULT_PROFILES } from "../../../testing/simulator/faults.ts";
+import { PROFILE_NAMES, profileNamed } from "../../../testing/simulator/faults.ts";
 import { MAX_SIMULATED_AGENTS } from "../../../testing/simulator/shape.ts";
 import { kpiTable, missedTargets } from "../../catalog/observe/kpis-command.ts";
 import { type Arguments, type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
@@ -31,8 +32,6 @@ const SWEEP_AGENTS = 60;
 const AGENTS = 30_000;
 /** Exit code when all invariants held but a KPI target was missed. */
 const TARGET_MISSED = 3;
-
-const PROFILE_NAMES = FAULT_PROFILES.map(({ name }) => name);
 
 /** Parameters of a run or a sweep. */
 export interface SimulationRequest {
@@ -202,7 +201,7 @@ async function runOne(
       `workers: expected at most ${sectors} (one per sector), got ${workers}`,
     );
   traces ??= loadTraceMix();
-  const faults = FAULT_PROFILES.find(({ name }) => name === request.faults) ?? FAULT_PROFILES[0];
+  const faults = profileNamed(request.faults);
   const outcome = await simulate({
     ...shape,
     workers,
@@ -218,14 +217,12 @@ async function runOne(
         `simulated ${formatDuration(elapsedMs)} of ${formatDuration(forMs)}`,
       ),
   });
-  const { hourly, daily, operations: _, ...indicators } = outcome.kpis;
   return {
     seed,
     agents,
     faults: faults.name,
     forMs,
-    kpis: { ...indicators, hourly, daily },
-    missed: missedTargets({ ...indicators }),
+    ...kpisOf(outcome.kpis),
     happened: outcome.faults,
     operations: outcome.operations,
     messages: { ...outcome.status.messages },
@@ -236,6 +233,12 @@ async function runOne(
     violation: outcome.violation ?? null,
     replay: `mesh-30k simulate ${wordsOf(request).join(" ")} --seed ${seed}`,
   };
+}
+
+/** A run's indicators as they are printed, and the targets that it missed. */
+export function kpisOf(kpis: Kpis): Pick<RunDocument, "kpis" | "missed"> {
+  const { hourly, daily, operations: _, ...indicators } = kpis;
+  return { kpis: { ...indicators, hourly, daily }, missed: missedTargets(indicators) };
 }
 
 /** Loaded once for all seeds of a sweep. */

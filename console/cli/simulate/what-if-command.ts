@@ -1,11 +1,11 @@
 /** `what-if`: predicts a command's result by running it on a simulated copy of this mesh. */
 
 import { setImmediate as turn } from "node:timers/promises";
-import { FAULT_PROFILES } from "../../../testing/simulator/faults.ts";
+import { PROFILE_NAMES } from "../../../testing/simulator/faults.ts";
 import { takePicture } from "../../../testing/simulator/live-picture.ts";
 import type { Violation } from "../../../testing/simulator/oracle.ts";
 import type { Loss } from "../../../testing/simulator/what-if.ts";
-import { kpiTable, missedTargets } from "../../catalog/observe/kpis-command.ts";
+import { kpiTable } from "../../catalog/observe/kpis-command.ts";
 import { type MeshCommand, type MeshSession, meshCommand } from "../../command/command.ts";
 import { choiceOption, countOption, durationOption } from "../../command/parameters.ts";
 import { readLineOf } from "../../command/typed-line.ts";
@@ -16,24 +16,13 @@ import { usageError } from "../../terminal/exit.ts";
 import { formatDuration, formatNumber, HOUR_MS } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { facts } from "../../terminal/table.ts";
-import { asUsage, faultsOf } from "./simulate-command.ts";
+import { asUsage, faultsOf, kpisOf } from "./simulate-command.ts";
 import { runWhatIf } from "./what-if-run.ts";
 
 const EVERY_MS = 60_000;
 /** Commands that can be simulated. */
 const TRIED: ReadonlySet<string> = new Set(["cascade", "scatter"]);
 const DEFAULT_LINE = "cascade sync";
-const PROFILE_NAMES = FAULT_PROFILES.map(({ name }) => name);
-
-/** The scenario that the child process simulates. */
-export interface WhatIfRequest {
-  readonly line: string;
-  readonly loss: Loss | undefined;
-  readonly forMs: number;
-  readonly everyMs: number;
-  readonly faults: string;
-  readonly seed: number;
-}
 
 /** The predicted result. */
 export interface WhatIfDocument {
@@ -100,17 +89,34 @@ export const whatIfCommand: MeshCommand = meshCommand({
   check: ({ every, hours }, refuse) => {
     if (every !== undefined && hours === undefined) refuse("--every needs --hours", "every");
   },
-  run: (session, { line = DEFAULT_LINE, kill, hours = 0, every = EVERY_MS, faults, seed }) => {
+  run: async (session, args): Promise<WhatIfDocument> => {
+    const {
+      line = DEFAULT_LINE,
+      kill,
+      hours = 0,
+      every = EVERY_MS,
+      faults = "none",
+      seed = 1,
+    } = args;
+    const { mesh, tell, signal } = session;
     checkLine(session, line);
     const loss = kill === undefined ? undefined : lossOf(session, kill);
-    return tried(session, {
+    const picture = await asUsage("what-if", () => takePicture(mesh, () => turn()));
+    const task = { line, loss, forMs: hours * HOUR_MS, everyMs: every, faults, seed, picture };
+    const { last, outcome } = await runWhatIf(task, signal, tell);
+    return {
       line,
-      loss,
-      forMs: hours * HOUR_MS,
-      everyMs: every,
-      faults: faults ?? "none",
-      seed: seed ?? 1,
-    });
+      agents: picture.rttMs.length - picture.away.length,
+      lost: loss === undefined ? null : nameOf(loss),
+      faults,
+      seed,
+      runs: outcome.uses,
+      elapsedMs: outcome.elapsedMs,
+      last,
+      ...kpisOf(outcome.kpis),
+      happened: outcome.faults,
+      violation: outcome.violation ?? null,
+    };
   },
   render: renderWhatIf,
   failed: ({ last, violation }) => last.achieved < last.count || violation !== null,
@@ -138,30 +144,6 @@ function lossOf({ mesh }: MeshSession, target: string): Loss {
     throw usageError("what-if", `kill: expected ${expected}, got ${got}`, "kill");
   }
   return kind === "worker" ? { kind, thread: number } : { kind: "sector", sector: number };
-}
-
-async function tried(
-  { mesh, tell, signal }: MeshSession,
-  request: WhatIfRequest,
-): Promise<WhatIfDocument> {
-  const picture = await asUsage("what-if", () => takePicture(mesh, () => turn()));
-  const { last, outcome } = await runWhatIf({ ...request, picture }, signal, tell);
-  const { hourly, daily, operations: _, ...indicators } = outcome.kpis;
-  const { loss } = request;
-  return {
-    line: request.line,
-    agents: picture.rttMs.length - picture.away.length,
-    lost: loss === undefined ? null : nameOf(loss),
-    faults: request.faults,
-    seed: request.seed,
-    runs: outcome.uses,
-    elapsedMs: outcome.elapsedMs,
-    last,
-    kpis: { ...indicators, hourly, daily },
-    missed: missedTargets({ ...indicators }),
-    happened: outcome.faults,
-    violation: outcome.violation ?? null,
-  };
 }
 
 function nameOf(loss: Loss): string {

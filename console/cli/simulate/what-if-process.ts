@@ -1,7 +1,7 @@
 /** Child process for `what-if`: reads a {@link WhatIfTask} from stdin and writes JSON lines to stdout. */
 
 import { json } from "node:stream/consumers";
-import { FAULT_PROFILES } from "../../../testing/simulator/faults.ts";
+import { profileNamed } from "../../../testing/simulator/faults.ts";
 import { type OperableMesh, simulateWhatIf } from "../../../testing/simulator/what-if.ts";
 import { readTyped } from "../../command/typed-line.ts";
 import type { OperationDocument } from "../../reports/operation-report.ts";
@@ -17,15 +17,14 @@ function say(line: WhatIfLine): void {
   process.stdout.write(`${JSON.stringify(toPlain(line))}\n`);
 }
 
-async function tryOut({ line, picture, ...task }: WhatIfTask): Promise<WhatIfLine> {
+async function tryOut({ line, ...task }: WhatIfTask): Promise<WhatIfLine> {
   const { command, invocation } = readTyped(COMMANDS, line);
   if (command.needs !== "mesh") throw new Error(`${command.name} does not run on a mesh`);
   let last: OperationDocument | undefined;
   let toldMs = 0;
   const outcome = await simulateWhatIf({
     ...task,
-    picture,
-    faults: FAULT_PROFILES.find(({ name }) => name === task.faults) ?? FAULT_PROFILES[0],
+    faults: profileNamed(task.faults),
     operate: async (mesh: OperableMesh) => {
       // Run the real command against the simulated mesh.
       const session = { mesh, signal: new AbortController().signal, commands: COMMANDS };

@@ -8,16 +8,16 @@ import { constants, setPriority } from "node:os";
 import { fileURLToPath } from "node:url";
 import { attempt } from "../../../coordination/primitives/values.ts";
 import { codeUrl, loaderFlags } from "../../../platform/package-files.ts";
-import type { LivePicture } from "../../../testing/simulator/live-picture.ts";
-import type { WhatIfOutcome } from "../../../testing/simulator/what-if.ts";
+import type { WhatIfOptions, WhatIfOutcome } from "../../../testing/simulator/what-if.ts";
 import type { OperationDocument } from "../../reports/operation-report.ts";
 import { ConsoleError } from "../../terminal/exit.ts";
 import { LineReader } from "../../terminal/lines.ts";
-import type { WhatIfRequest } from "./what-if-command.ts";
 
 /** The input of the child process. */
-export interface WhatIfTask extends WhatIfRequest {
-  readonly picture: LivePicture;
+export interface WhatIfTask extends Omit<WhatIfOptions, "faults" | "operate" | "onProgress"> {
+  readonly line: string;
+  /** The name of a fault profile. */
+  readonly faults: string;
 }
 
 /** The final result: the data of the command's last run, and the outcome of the whole simulation. */
@@ -53,24 +53,10 @@ export async function runWhatIf(
       "CONSOLE_REHEARSAL",
       "what-if: another simulation is running: wait for it to finish",
     );
-  inFlight = true;
-  try {
-    return await runSimulation(task, signal, tell);
-  } finally {
-    inFlight = false;
-  }
-}
-
-function runSimulation(
-  task: WhatIfTask,
-  signal: AbortSignal,
-  tell: ((progress: string) => void) | undefined,
-): Promise<WhatIfResult> {
   const file = codeUrl("console/cli/simulate/what-if-process.ts");
   const words = [`--max-old-space-size=${HEAP_MIB}`, ...loaderFlags()];
-  const child = spawn(process.execPath, [...words, fileURLToPath(file)], {
-    stdio: ["pipe", "pipe", "pipe"],
-  });
+  const child = spawn(process.execPath, [...words, fileURLToPath(file)]);
+  inFlight = true;
   // Let the mesh go first. This fails if the child has already exited, which the close handler reports.
   attempt(() => child.pid && setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL));
   return new Promise<WhatIfResult>((resolve, reject) => {
@@ -112,5 +98,7 @@ function runSimulation(
     // A write fails if the child has died; the close handler reports why.
     child.stdin.on("error", () => {});
     child.stdin.end(JSON.stringify(task));
+  }).finally(() => {
+    inFlight = false;
   });
 }

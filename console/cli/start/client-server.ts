@@ -15,7 +15,7 @@ import { ATTACH_RULES, serveClients } from "../../../network/web/serve-clients.t
 import { importUserModule } from "../../../platform/modules/user-module.ts";
 import type { Settings } from "../../command/settings.ts";
 import { tokenFromFile } from "../../http/http-token.ts";
-import { DEVICE_TLS_VERSIONS, RENEWAL_LOOK_MS, type TlsFiles } from "../../http/tls-files.ts";
+import { DEVICE_TLS_VERSIONS, type TlsFiles, watchRenewals } from "../../http/tls-files.ts";
 import { type ListenAddress, writeAddress } from "../../process/listen-address.ts";
 import { ConfigError, ConsoleError, codeOf, errorMessageOf } from "../../terminal/exit.ts";
 import { HOUR_MS } from "../../terminal/format.ts";
@@ -57,10 +57,11 @@ export async function openClientServer(
       `clients: cannot listen on ${writeAddress(address)}: ${errorMessageOf(error)}`,
     );
   });
-  const renewals = setInterval(() => {
-    const next = tls?.renewed();
-    if (next) (server as TlsServer).setSecureContext({ ...next, ...DEVICE_TLS_VERSIONS });
-  }, RENEWAL_LOOK_MS).unref();
+  const renewals =
+    tls &&
+    watchRenewals(tls, (next) =>
+      (server as TlsServer).setSecureContext({ ...next, ...DEVICE_TLS_VERSIONS }),
+    );
   const { port } = server.address() as AddressInfo;
   const url = `${tls ? "wss" : "ws"}://${writeAddress({ ...address, port })}${options.path ?? CLIENT_PATH}`;
   return {

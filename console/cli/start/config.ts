@@ -21,14 +21,14 @@ import {
   variableOf,
 } from "../../command/settings.ts";
 import type { Variables } from "../../process/start-variables.ts";
-import { ConfigError, errorMessageOf } from "../../terminal/exit.ts";
+import { ConfigError, codeOf, errorMessageOf } from "../../terminal/exit.ts";
 import { formatNumber } from "../../terminal/format.ts";
 
 /** The inputs to {@link readConfig}. */
 export interface ConfigSources {
   /** Raw flag values by setting. Flags that were not given are absent or undefined. */
   readonly flags: Readonly<Record<string, unknown>>;
-  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly env: NodeJS.ProcessEnv;
   readonly cwd: string;
   /** `--config`. */
   readonly file?: string | undefined;
@@ -49,6 +49,13 @@ interface Written {
   readonly source: string;
   /** Directory against which a relative path is resolved. */
   readonly base: string;
+}
+
+/** The settings while they are being read. */
+interface Draft {
+  readonly settings: Record<string, unknown>;
+  readonly sources: Record<string, string>;
+  readonly problems: string[];
 }
 
 const KEYS = Object.keys(SETTINGS) as (keyof Settings)[];
@@ -75,10 +82,11 @@ export function readConfig(from: ConfigSources): Config {
   }
   if (settings.agent === undefined) checkTraces(settings.traces, sources.traces, problems);
   settings.data = resolve(from.cwd, String(settings.data));
-  applyKinds(settings, sources, problems);
-  applyModel(settings, sources.llm, from.env, problems);
-  applyTotal(settings, sources, problems);
-  checkSize(settings, sources.workers, problems);
+  const draft = { settings, sources, problems };
+  applyKinds(draft);
+  applyModel(draft, from.env);
+  applyTotal(draft);
+  checkSize(draft);
   if (problems.length > 0) throw new ConfigError(problems);
   return {
     settings: settings as unknown as Settings,
@@ -189,11 +197,7 @@ function problem(key: string, expected: string, written: Written, more = ""): st
 }
 
 /** A mesh of kinds alone gets its shape from `maxActive`, so the settings of a fixed topology would have no effect. */
-function applyKinds(
-  settings: Record<string, unknown>,
-  sources: Record<string, string>,
-  problems: string[],
-): void {
+function applyKinds({ settings, sources, problems }: Draft): void {
   const isGiven = (key: string): boolean => sources[key] !== "default";
   const hasKinds = isGiven("kinds") || isGiven("remoteKinds");
   if (isGiven("maxActive") && !hasKinds)
@@ -208,26 +212,17 @@ function applyKinds(
 }
 
 /** Completes `llm` from the console's model. Its key goes to no other endpoint. */
-function applyModel(
-  settings: Record<string, unknown>,
-  source: string,
-  env: ConfigSources["env"],
-  problems: string[],
-): void {
+function applyModel({ settings, sources, problems }: Draft, env: NodeJS.ProcessEnv): void {
   const { kinds, llm, llmUrl, llmModel = "default" } = settings as unknown as Settings;
   if (kinds === undefined && llm !== undefined)
-    problems.push(`llm: requires --kinds, got none (${source})`);
+    problems.push(`llm: requires --kinds, got none (${sources.llm})`);
   if (kinds === undefined || llmUrl === undefined || llm?.url !== undefined) return;
   const key = env.MESH_LLM_KEY ? { apiKey: { env: "MESH_LLM_KEY" } } : {};
   settings.llm = { url: llmUrl.href, model: llmModel, ...key, ...llm };
 }
 
 /** Replaces the defaults of the three factors with a shape of `total` agents. */
-function applyTotal(
-  settings: Record<string, unknown>,
-  sources: Record<string, string>,
-  problems: string[],
-): void {
+function applyTotal({ settings, sources, problems }: Draft): void {
   if (typeof settings.total !== "number") return;
   const given = (key: string): number | undefined =>
     sources[key] === "default" ? undefined : (settings[key] as number | undefined);
@@ -248,7 +243,7 @@ function applyTotal(
     if (sources[key] === "default") sources[key] = sources.total;
 }
 
-function checkSize(settings: Record<string, unknown>, source: string, problems: string[]): void {
+function checkSize({ settings, sources, problems }: Draft): void {
   const { sectors, clusters, agents, workers } = settings;
   const product = Number(sectors) * Number(clusters) * Number(agents);
   if (product > MAX_AGENTS) {
@@ -260,33 +255,31 @@ function checkSize(settings: Record<string, unknown>, source: string, problems: 
   // Sectors are never split, so extra workers would be idle.
   if (Number(workers) > Number(sectors)) {
     problems.push(
-      `workers: expected at most ${sectors} (one per sector), got ${workers} (${source})`,
+      `workers: expected at most ${sectors} (one per sector), got ${workers} (${sources.workers})`,
     );
   }
 }
 
 function readFile(full: string, path: string, problems: string[]): Map<string, Written> {
   const entries = new Map<string, Written>();
+  const refuse = (expected: string, got: string): typeof entries => {
+    problems.push(`config: expected ${expected}, got ${got}`);
+    return entries;
+  };
   let source: string;
   try {
     source = readFileSync(full, "utf8");
   } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    const why = code === "ENOENT" ? "it does not exist" : errorMessageOf(error);
-    problems.push(`config: expected a readable YAML file, got ${briefly(path)}: ${why}`);
-    return entries;
+    const why = codeOf(error) === "ENOENT" ? "it does not exist" : errorMessageOf(error);
+    return refuse("a readable YAML file", `${briefly(path)}: ${why}`);
   }
   // YAML counts a lone CR as a line end, and the library does not.
   source = source.replace(/\r(?!\n)/g, "\n");
   const pasted = source
     .split("\n")
     .findIndex((line) => /^ *(?:[\w-]+: *|- *)?[\u00a0\u202f]/.test(line));
-  if (pasted >= 0) {
-    problems.push(
-      `config: expected a plain space, got a no-break space (${path}:${pasted + 1}); retype it`,
-    );
-    return entries;
-  }
+  if (pasted >= 0)
+    return refuse("a plain space", `a no-break space (${path}:${pasted + 1}); retype it`);
   // Loaded lazily: the import takes as long as a whole short command.
   const yaml = createRequire(import.meta.url)("yaml") as typeof import("yaml");
   const { isMap, isScalar } = yaml;
@@ -295,15 +288,11 @@ function readFile(full: string, path: string, problems: string[]): Map<string, W
   for (const error of document.errors) {
     // The library appends a source excerpt on further lines.
     const [message] = error.message.split("\n");
-    problems.push(`config: expected YAML, got ${briefly(path)}: ${message.replace(/:$/, "")}`);
+    refuse("YAML", `${briefly(path)}: ${message.replace(/:$/, "")}`);
   }
   if (document.errors.length > 0 || document.contents === null) return entries;
-  if (!isMap(document.contents)) {
-    problems.push(
-      `config: expected keys and values, got ${briefly(path)}: it is not a YAML mapping`,
-    );
-    return entries;
-  }
+  if (!isMap(document.contents))
+    return refuse("keys and values", `${briefly(path)}: it is not a YAML mapping`);
   const known = KEYS.flatMap(namesOf).map(flagOf);
   for (const pair of document.contents.items) {
     const name = isScalar(pair.key) ? String(pair.key.value) : String(pair.key);

@@ -5,6 +5,7 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import type { Cut } from "../../../api/mesh/cut.ts";
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { writeCut } from "../../../storage/freeze/cut-file.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
@@ -24,6 +25,8 @@ import { traceAgent } from "./mesh-options.ts";
 const BOOT_MS = 120_000;
 const POLL_MS = 20;
 const MAX_FORKS = 1000;
+/** The subdirectory of a data directory that holds its copies. */
+const FORKS = "forks";
 
 /** A copy that runs, or one that was told to stop. */
 type Outcome = Running | { readonly id: string; readonly stopping: number };
@@ -111,12 +114,7 @@ export const forkCommand: MeshCommand = meshCommand({
     if (file !== undefined) return forkFile(dataDir, file, settings);
     const { cut, stoodMs } = await mesh.liveCut();
     tell?.(`the mesh resumed after ${formatDuration(stoodMs)}; starting its copy`);
-    const running = await inNewDirectory(dataDir, async (directory) => {
-      const from = join(directory.data, "from.mesh");
-      await writeCut(from, cut);
-      return startFork(directory, from, settings);
-    });
-    return { ...running, stoodMs };
+    return { ...(await startFork(dataDir, cut, settings)), stoodMs };
   },
   withoutMesh: (dataDir, { file, stop, ...named }) => {
     if (stop !== undefined) return stopFork(dataDir, stop);
@@ -164,64 +162,44 @@ export function agentOf({ modules, agentOptions, named }: Mesh): Variables {
 async function forkFile(dataDir: string, file: string, settings: Variables): Promise<Running> {
   const from = resolve(file);
   if (!existsSync(from)) throw new ConsoleError("CONSOLE_NO_FILE", `fork: ${from} does not exist`);
-  return inNewDirectory(dataDir, (directory) => startFork(directory, from, settings));
+  return startFork(dataDir, from, settings);
 }
 
-/** Where a copy has its data. */
-interface ForkDirectory {
-  readonly id: string;
-  readonly data: string;
-}
-
-/** Starts a copy in a new directory, which is removed if the start fails. */
-async function inNewDirectory(
-  dataDir: string,
-  start: (directory: ForkDirectory) => Promise<Running>,
-): Promise<Running> {
-  const directory = newDirectory(forksOf(dataDir));
-  try {
-    return await start(directory);
-  } catch (error) {
-    rmSync(directory.data, { recursive: true, force: true });
-    throw error;
-  }
-}
-
+/** Starts a copy from a file or a snapshot, in a new directory that is removed if the start fails. */
 async function startFork(
-  { id, data }: ForkDirectory,
-  file: string,
+  dataDir: string,
+  source: string | Cut,
   settings: Variables,
 ): Promise<Running> {
-  const unset = Object.fromEntries(NOT_COPIED.map((key) => [variableOf(key), ""]));
-  const script = programScript();
-  if (script === undefined)
-    throw new ConsoleError("CONSOLE_NO_PROGRAM", "fork: runtime/index.js was not found");
-  const log = join(data, "fork.log");
-  const logFile = openSync(log, "w", 0o600);
-  const child = spawn(
-    process.execPath,
-    [script, "start", "--thaw", file, "--data", data, "--beside", "--no-repl"],
-    {
+  const { id, data } = newDirectory(join(dataDir, FORKS));
+  try {
+    const from = typeof source === "string" ? source : join(data, "from.mesh");
+    if (typeof source !== "string") await writeCut(from, source);
+    const unset = Object.fromEntries(NOT_COPIED.map((key) => [variableOf(key), ""]));
+    const script = programScript();
+    if (script === undefined)
+      throw new ConsoleError("CONSOLE_NO_PROGRAM", "fork: runtime/index.js was not found");
+    const log = join(data, "fork.log");
+    const logFile = openSync(log, "w", 0o600);
+    const words = [script, "start", "--thaw", from, "--data", data, "--beside", "--no-repl"];
+    const child = spawn(process.execPath, words, {
       detached: true,
       stdio: ["ignore", "ignore", logFile],
       // Pass settings as variables, because every user on the machine can read command-line flags.
       env: { ...process.env, ...settings, ...unset },
-    },
-  );
-  closeSync(logFile);
-  await untilReady(child, log);
-  child.unref();
-  const socket = socketPath(data, process.env);
-  return { id, pid: child.pid as number, data, socket, from: file };
-}
-
-/** The directory that holds a mesh's copies. */
-function forksOf(dataDir: string): string {
-  return join(dataDir, "forks");
+    });
+    closeSync(logFile);
+    await untilReady(child, log);
+    child.unref();
+    return { id, pid: child.pid as number, data, socket: socketPath(data, process.env), from };
+  } catch (error) {
+    rmSync(data, { recursive: true, force: true });
+    throw error;
+  }
 }
 
 /** Claims the lowest free fork number by creating its directory. */
-function newDirectory(forks: string): ForkDirectory {
+function newDirectory(forks: string): Pick<Running, "id" | "data"> {
   mkdirSync(forks, { recursive: true, mode: 0o700 });
   for (let number = 1; number <= MAX_FORKS; number++) {
     const id = `fork-${number}`;
@@ -262,7 +240,7 @@ function noFork(why: string): UsageError {
 }
 
 async function stopFork(dataDir: string, id: string): Promise<Outcome> {
-  const forks = forksOf(dataDir);
+  const forks = join(dataDir, FORKS);
   const data = join(forks, id);
   if (!/^fork-\d+$/.test(id) || !existsSync(pidPath(data)))
     throw noFork(`expected a running copy under ${forks}, got ${JSON.stringify(id)}`);

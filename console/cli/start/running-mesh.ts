@@ -113,12 +113,19 @@ export class RunningMesh {
     let clients: ClientServer | undefined;
     try {
       // Only now does this process hold the lock on the data directory.
-      const { env } = this.#frontEnd;
+      const { env, commands } = this.#frontEnd;
       const audit = { dataDir: this.#settings.data, env, nowMs: authorizer.wallMs };
       const openLog = (): void => authorizer.open(AuditLog.open(audit));
       await whenFree(openLog, "MESH_DATA_IN_USE", waitMs, stops.signal);
-      http = await this.#openHttp(ready.promise, authorizer);
-      clients = await this.#openClients();
+      // Both listen before the boot, so that a port in use fails fast. Their code loads only when it is needed.
+      if (this.#plan.http !== undefined) {
+        const { openHttpFrontEnd } = await import("../../http-front-end.ts");
+        http = await openHttpFrontEnd(this.#plan.http, commands, ready.promise, authorizer);
+      }
+      if (this.#plan.clients !== undefined) {
+        const { openClientServer } = await import("./client-server.ts");
+        clients = await openClientServer(this.#plan.clients, this.#settings);
+      }
       const mesh = await this.#boot(stops.signal);
       clients?.attach(mesh);
       keepVariables(mesh, this.#plan.variables);
@@ -142,20 +149,6 @@ export class RunningMesh {
       await control.close();
       authorizer.close();
     }
-  }
-
-  /** Runs before the boot, so that a port in use fails fast. */
-  async #openHttp(mesh: Promise<Mesh>, authorizer: Authorizer): Promise<HttpFrontEnd | undefined> {
-    if (this.#plan.http === undefined) return undefined;
-    // Load the HTTP code only when it is needed.
-    const { openHttpFrontEnd } = await import("../../http-front-end.ts");
-    return openHttpFrontEnd(this.#plan.http, this.#frontEnd.commands, mesh, authorizer);
-  }
-
-  async #openClients(): Promise<ClientServer | undefined> {
-    if (this.#plan.clients === undefined) return undefined;
-    const { openClientServer } = await import("./client-server.ts");
-    return openClientServer(this.#plan.clients, this.#settings);
   }
 
   #outcome(exitCode: number, status: StatusDocument | undefined): StartOutcome {
@@ -189,11 +182,10 @@ export class RunningMesh {
   }
 
   async #boot(signal: AbortSignal): Promise<Mesh> {
-    const { sectors, clusters, agents } = this.#settings;
+    const { sectors, clusters, agents, kinds, remoteKinds, logFile, data } = this.#settings;
     const [s, c, a, total] = [sectors, clusters, agents, sectors * clusters * agents].map((count) =>
       formatNumber(count),
     );
-    const { kinds, remoteKinds } = this.#settings;
     const parts = [
       ...(hasOnlyKinds(this.#settings)
         ? []
@@ -208,7 +200,8 @@ export class RunningMesh {
     signal.addEventListener("abort", onStop, { once: true });
     const options = meshOptions(this.#settings, {
       fresh: this.#plan.fresh,
-      logFile: this.#logFile(),
+      // An interactive session logs to a file, because log lines would garble the prompt.
+      logFile: logFile ?? (this.#typed ? join(data, "mesh.log") : undefined),
       from: this.#plan.from,
       signal: abort.signal,
       onProgress: ({ ready, total: all }) =>
@@ -263,10 +256,9 @@ export class RunningMesh {
           this.#model,
         )
       : undefined;
-    const forget = this.#reportEvents(mesh, (message) => {
-      if (repl === undefined) this.#say(message);
-      else repl.notice(message);
-    });
+    const forget = reportEvents(mesh, (message) =>
+      repl ? repl.notice(message) : this.#say(message),
+    );
     const over = new AbortController();
     const ran = this.#runLines(mesh, authorizer, over.signal);
     let failed: unknown;
@@ -353,36 +345,30 @@ export class RunningMesh {
     );
     this.#say("stopped");
   }
+}
 
-  /** Reports reloads, threats, and lost or recovered workers. Returns a function that unsubscribes. */
-  #reportEvents(mesh: Mesh, tell: (message: string) => void): () => void {
-    const forgets = [
-      mesh.on("reload", (result) => tell(renderReload(result, createStyle(false)))),
-      mesh.on("threat", ({ id, kind, subject, state, responses }) => {
-        const done = responses.at(-1);
-        const what = state === "open" ? (done ?? "found") : state;
-        tell(`${id}: ${kind} of ${escapeControls(subject)}: ${escapeControls(what)}`);
-      }),
-      mesh.on("workerLost", ({ worker, reason }) =>
-        tell(`${worker} lost: ${escapeControls(reason)}`),
-      ),
-      mesh.on("workerBack", ({ worker, afterMs, redelivered }) => {
-        tell(
-          `${worker} back after ${formatDuration(afterMs)}, ` +
-            `${formatNumber(redelivered)} messages redelivered`,
-        );
-      }),
-    ];
-    return () => {
-      for (const forget of forgets) forget();
-    };
-  }
-
-  /** An interactive session logs to a file, because log lines would garble the prompt. */
-  #logFile(): string | undefined {
-    const { logFile, data } = this.#settings;
-    return logFile ?? (this.#typed ? join(data, "mesh.log") : undefined);
-  }
+/** Reports reloads, threats, and lost or recovered workers. Returns a function that unsubscribes. */
+function reportEvents(mesh: Mesh, tell: (message: string) => void): () => void {
+  const forgets = [
+    mesh.on("reload", (result) => tell(renderReload(result, createStyle(false)))),
+    mesh.on("threat", ({ id, kind, subject, state, responses }) => {
+      const done = responses.at(-1);
+      const what = state === "open" ? (done ?? "found") : state;
+      tell(`${id}: ${kind} of ${escapeControls(subject)}: ${escapeControls(what)}`);
+    }),
+    mesh.on("workerLost", ({ worker, reason }) =>
+      tell(`${worker} lost: ${escapeControls(reason)}`),
+    ),
+    mesh.on("workerBack", ({ worker, afterMs, redelivered }) => {
+      tell(
+        `${worker} back after ${formatDuration(afterMs)}, ` +
+          `${formatNumber(redelivered)} messages redelivered`,
+      );
+    }),
+  ];
+  return () => {
+    for (const forget of forgets) forget();
+  };
 }
 
 /** Describes what was restored from the journal; undefined if nothing was. */
