@@ -1,9 +1,8 @@
 /** The key store of Node. */
 import { createHash } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join, resolve } from "node:path";
-import { makeFile, replaceFile } from "../platform/files/atomic-write.ts";
+import { makeFile, readIfPresent, replaceFile } from "../platform/files/atomic-write.ts";
 import type { KeyStore } from "./key-store.ts";
 
 /**
@@ -18,14 +17,7 @@ export function fileKeyStore(directory: string = defaultDirectory()): KeyStore {
     return join(root, `${name.replace(/[^\w-]/g, "-").slice(0, 64)}.${hash}.key`);
   };
   return {
-    get(name) {
-      try {
-        return readFileSync(pathOf(name), "utf8");
-      } catch (error) {
-        if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-        throw error;
-      }
-    },
+    get: (name) => readIfPresent(pathOf(name)),
     set: (name, secret) => replaceFile(pathOf(name), Buffer.from(`${secret}\n`)),
     add: (name, secret) => makeFile(pathOf(name), Buffer.from(`${secret}\n`)),
   };

@@ -56,16 +56,17 @@ export function surveyImpedance(mesh: Mesh): ImpedanceSurvey {
     // An agent that has not reported yet has no score.
     for (const row of mesh.agents({ within: `sector-${sector}`, limit: agents }))
       if (row.lastHeartbeat !== null) rows.push(row);
-  const classes = classScores(rows);
-  const of = (row: AgentImpedance): number => classes.get(row.agentClass)?.middle ?? 0;
-  const highOf = (row: AgentImpedance): number => classes.get(row.agentClass)?.highAbove ?? 0;
+  const classes = new Map<string, ClassScores>();
+  for (const [name, own] of groupBy(rows, (row) => row.agentClass))
+    classes.set(name, usualOf(own.map((row) => row.impedanceScore)));
+  const ofClass = (row: AgentImpedance): ClassScores => classes.get(row.agentClass) as ClassScores;
   const slow = rows
-    .filter((row) => row.lastingScore > (classes.get(row.agentClass)?.slowAbove ?? 0))
-    .map((row) => ({ agent: row.agentId, score: row.lastingScore, usual: of(row) }))
+    .filter((row) => row.lastingScore > ofClass(row).slowAbove)
+    .map((row) => ({ agent: row.agentId, score: row.lastingScore, usual: ofClass(row).middle }))
     .sort((a, b) => b.score / (b.usual || 1) - a.score / (a.usual || 1));
   return {
     looked: rows.length,
-    clusters: highClusters(rows, of, highOf).slice(0, MAX_NAMED),
+    clusters: highClusters(rows, ofClass).slice(0, MAX_NAMED),
     slow: slow.slice(0, MAX_NAMED),
   };
 }
@@ -73,19 +74,14 @@ export function surveyImpedance(mesh: Mesh): ImpedanceSurvey {
 /** Judges a cluster by its median agent, so that one slow agent does not flag it. */
 function highClusters(
   rows: readonly AgentImpedance[],
-  usual: (row: AgentImpedance) => number,
-  highAbove: (row: AgentImpedance) => number,
+  ofClass: (row: AgentImpedance) => ClassScores,
 ): HighCluster[] {
-  const members = new Map<string, AgentImpedance[]>();
-  for (const row of rows) {
-    getOrCreate(members, row.clusterId, () => []).push(row);
-  }
-  return [...members]
+  return [...groupBy(rows, (row) => row.clusterId)]
     .map(([cluster, own]) => ({
       cluster,
       mean: meanOf(own.map(({ lastingScore }) => lastingScore)),
-      expected: meanOf(own.map(usual)),
-      excess: medianOf(own.map((row) => row.lastingScore - highAbove(row))),
+      expected: meanOf(own.map((row) => ofClass(row).middle)),
+      excess: medianOf(own.map((row) => row.lastingScore - ofClass(row).highAbove)),
     }))
     .filter(({ mean, expected, excess }) => excess > 0 && mean > expected + MARGIN)
     .sort((a, b) => b.mean - b.expected - (a.mean - a.expected))
@@ -109,12 +105,10 @@ interface ClassScores {
   readonly slowAbove: number;
 }
 
-function classScores(rows: readonly AgentImpedance[]): ReadonlyMap<string, ClassScores> {
-  const scores = new Map<string, number[]>();
-  for (const { agentClass, impedanceScore } of rows) {
-    getOrCreate(scores, agentClass, () => []).push(impedanceScore);
-  }
-  return new Map([...scores].map(([agentClass, all]) => [agentClass, usualOf(all)]));
+function groupBy<Row>(rows: readonly Row[], keyOf: (row: Row) => string): Map<string, Row[]> {
+  const groups = new Map<string, Row[]>();
+  for (const row of rows) getOrCreate(groups, keyOf(row), () => []).push(row);
+  return groups;
 }
 
 function usualOf(scores: number[]): ClassScores {

@@ -55,14 +55,12 @@ export function renderOperation(document: OperationDocument, style: Style): stri
     pairs.push([name, `${share} confirmed after ${formatMs(tier.elapsedMs)}`]);
   }
   for (const phase of document.phases ?? []) pairs.push([phase.class, phaseLine(phase, style)]);
-  const conflicts = document.conflicts.map(({ address, detail }) =>
-    escapeControls(`${address}: ${detail.type}`),
+  const conflicts = document.conflicts.map(({ address, detail }) => `${address}: ${detail.type}`);
+  const refusals = document.refusals.map(
+    (each) => `${each.address}: ${each.code}: ${each.message}`,
   );
-  if (conflicts.length > 0) pairs.push(["in conflict", conflicts.join("\n")]);
-  const refusals = document.refusals.map(({ address, code, message }) =>
-    escapeControls(`${address}: ${code}: ${message}`),
-  );
-  if (refusals.length > 0) pairs.push(["refused", refusals.join("\n")]);
+  if (conflicts.length > 0) pairs.push(["in conflict", conflicts.map(escapeControls).join("\n")]);
+  if (refusals.length > 0) pairs.push(["refused", refusals.map(escapeControls).join("\n")]);
   pairs.push(["operation", document.operationId]);
   return `${headline(document, style)}\n${facts(pairs, style)}`;
 }

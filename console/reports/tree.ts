@@ -26,7 +26,7 @@ export function treeOf(mesh: Mesh, address: string | undefined, depth: number): 
   const clusters = clusterNodes(mesh, sector, cluster === undefined ? depth : 1);
   if (cluster === undefined) {
     // It may have no summary yet.
-    const [found] = sectorNodes(mesh, 1, sector) as [TreeNode?];
+    const found = sectorNodes(mesh, 1).find((node) => node.address === sector);
     return { address, agents: 0, active: 0, meanImpedance: 0, ...found, below: clusters };
   }
   const found = clusters.find((node) => node.address === address);
@@ -51,17 +51,14 @@ function wholeTree(mesh: Mesh, depth: number): TreeNode {
   };
 }
 
-function sectorNodes(mesh: Mesh, depth: number, only?: string): TreeNode[] {
-  return mesh
-    .sectors()
-    .filter((sector) => only === undefined || sector.sectorId === only)
-    .map((sector) => ({
-      address: sector.sectorId,
-      agents: sector.totalAgents,
-      active: sector.activeAgents,
-      meanImpedance: sector.meanImpedance,
-      below: depth > 1 ? clusterNodes(mesh, sector.sectorId, depth - 1) : [],
-    }));
+function sectorNodes(mesh: Mesh, depth: number): TreeNode[] {
+  return mesh.sectors().map((sector) => ({
+    address: sector.sectorId,
+    agents: sector.totalAgents,
+    active: sector.activeAgents,
+    meanImpedance: sector.meanImpedance,
+    below: depth > 1 ? clusterNodes(mesh, sector.sectorId, depth - 1) : [],
+  }));
 }
 
 function clusterNodes(mesh: Mesh, sector: string, depth: number): TreeNode[] {

@@ -39,7 +39,7 @@ export class History {
 }
 
 /** Path of the history file, in the XDG state directory. */
-export function historyPath(env: Readonly<Record<string, string | undefined>>): string {
+export function historyPath(env: NodeJS.ProcessEnv): string {
   const state = env.XDG_STATE_HOME || join(env.HOME || homedir(), ".local", "state");
   return join(state, "mesh-30k", "repl-history");
 }

@@ -7,16 +7,10 @@ export interface Branch {
 }
 
 /** Renders the tree, one node per line. */
-export function outline(root: Branch): string {
-  const lines = [root.text];
-  draw(root.below, "", lines);
-  return lines.join("\n");
-}
-
-function draw(branches: readonly Branch[], indent: string, lines: string[]): void {
-  branches.forEach((branch, index) => {
-    const last = index === branches.length - 1;
-    lines.push(`${indent}${last ? "└─ " : "├─ "}${branch.text}`);
-    draw(branch.below, `${indent}${last ? "   " : "│  "}`, lines);
+export function outline({ text, below }: Branch, indent = ""): string {
+  const children = below.map((branch, index) => {
+    const [joint, inner] = index === below.length - 1 ? ["└─ ", "   "] : ["├─ ", "│  "];
+    return `\n${indent}${joint}${outline(branch, indent + inner)}`;
   });
+  return text + children.join("");
 }

@@ -22,7 +22,7 @@ export function createStyle(colour: boolean, width?: number): Style {
 }
 
 /** The style functions and width for a stream. */
-export function styleFor(stream: Output, env: Readonly<Record<string, string | undefined>>): Style {
+export function styleFor(stream: Output, env: NodeJS.ProcessEnv): Style {
   return createStyle(
     wantsColour(stream, env),
     stream.isTTY ? stream.columns || undefined : undefined,
@@ -42,7 +42,7 @@ export function styleState(state: string, style: Style): string {
   return DOWN.includes(state) || FAILED.includes(state) ? style.red(state) : state;
 }
 
-function wantsColour(stream: Output, env: Readonly<Record<string, string | undefined>>): boolean {
+function wantsColour(stream: Output, env: NodeJS.ProcessEnv): boolean {
   // https://no-color.org: present and not empty, whatever its value. It wins over FORCE_COLOR.
   if (env.NO_COLOR) return false;
   const forced = env.FORCE_COLOR;
