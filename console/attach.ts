@@ -1,7 +1,7 @@
 /** The `attach` command: opens a REPL on a mesh that runs in another process. */
 
 import { type FrontEndCommand, frontEndCommand, type Parameter } from "./command/command.ts";
-import { dataFolder, type FrontEnd, type LanguageModel, say } from "./command/front-end.ts";
+import { dataFolder, say } from "./command/front-end.ts";
 import { choiceOption, directoryOption } from "./command/parameters.ts";
 import { ControlClient } from "./control/control-client.ts";
 import { languageModel, MODEL_PARAMETERS } from "./grammar/language-model.ts";
@@ -9,12 +9,20 @@ import { ROLES, type Role } from "./operator/role.ts";
 import { Repl, type ReplOutcome } from "./repl.ts";
 import { EXIT } from "./terminal/exit.ts";
 
-/** `--role`: lets the user restrict their own session to a lower role. */
-export const ROLE_PARAMETER: Parameter<Role | undefined> = choiceOption(
-  "role",
-  ROLES,
-  `limit this session to a role: ${ROLES.join(", ")} (default: the role of the socket's owner)`,
-);
+/** The mesh to connect to, and `--role`, which lets the user restrict their own session to a lower role. */
+export const ATTACH_PARAMETERS: {
+  readonly data: Parameter<string | undefined>;
+  readonly role: Parameter<Role | undefined>;
+} = {
+  data: directoryOption(
+    "data directory of the running mesh (default: MESH_DATA, or .mesh-30k here)",
+  ),
+  role: choiceOption(
+    "role",
+    ROLES,
+    `limit this session to a role: ${ROLES.join(", ")} (default: the role of the socket's owner)`,
+  ),
+};
 
 /** `attach [--data DIR] [--role ROLE]`. */
 export const attachCommand: FrontEndCommand = frontEndCommand({
@@ -23,21 +31,31 @@ export const attachCommand: FrontEndCommand = frontEndCommand({
   details:
     "Reads one command per line from stdin, which may be a pipe. Each command finishes before the next starts. " +
     "With --json, each prints one line of JSON. Exit code 1 if any command failed.",
-  parameters: {
-    data: directoryOption(
-      "data directory of the running mesh (default: MESH_DATA, or .mesh-30k here)",
-    ),
-    role: ROLE_PARAMETER,
-    ...MODEL_PARAMETERS,
-  },
+  parameters: { ...ATTACH_PARAMETERS, ...MODEL_PARAMETERS },
   examples: [
     "attach",
     "attach --data /srv/mesh",
     "attach --role observe",
     "echo status | mesh-30k attach --json",
   ],
-  run: (frontEnd, { data, role, ...flags }) =>
-    attach(frontEnd, { data, role }, languageModel(frontEnd.env, flags)),
+  run: async (frontEnd, { data, role, ...flags }): Promise<ReplOutcome> => {
+    const model = languageModel(frontEnd.env, flags);
+    const line = await ControlClient.connect(dataFolder(frontEnd, data), frontEnd.env);
+    if (role !== undefined) line.narrow("socket", role);
+    const repl = new Repl(frontEnd, line, model);
+    try {
+      if (repl.interactive)
+        say(
+          frontEnd,
+          `attached to process ${line.pid}: help lists commands, .exit or Ctrl-D leaves`,
+        );
+      const outcome = await repl.run();
+      if (repl.interactive && !outcome.lost) say(frontEnd, "detached; the mesh keeps running");
+      return outcome;
+    } finally {
+      line.close();
+    }
+  },
   render: () => "",
   toJson: () => undefined,
   exitCode: (outcome) => {
@@ -45,23 +63,3 @@ export const attachCommand: FrontEndCommand = frontEndCommand({
     return outcome.failed > 0 && !outcome.interactive ? EXIT.failure : EXIT.ok;
   },
 });
-
-async function attach(
-  frontEnd: FrontEnd,
-  { data, role }: { readonly data: string | undefined; readonly role: Role | undefined },
-  model: LanguageModel | undefined,
-): Promise<ReplOutcome> {
-  const line = await ControlClient.connect(dataFolder(frontEnd, data), frontEnd.env);
-  if (role !== undefined) line.narrow("socket", role);
-  const repl = new Repl(frontEnd, line, model);
-  try {
-    if (repl.interactive) {
-      say(frontEnd, `attached to process ${line.pid}: help lists commands, .exit or Ctrl-D leaves`);
-    }
-    const outcome = await repl.run();
-    if (repl.interactive && !outcome.lost) say(frontEnd, "detached; the mesh keeps running");
-    return outcome;
-  } finally {
-    line.close();
-  }
-}

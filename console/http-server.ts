@@ -15,12 +15,7 @@ import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { JOIN_PATH } from "../api/protocol/frames.ts";
 import { systemClock } from "../platform/clock.ts";
 import { A2aHttp, type A2aPlace, a2aPlaceOf } from "./a2a/a2a-http.ts";
-import {
-  argumentsSchema,
-  type Command,
-  type CommandWatch,
-  type MeshCommand,
-} from "./command/command.ts";
+import { argumentsSchema, type Command, type MeshCommand } from "./command/command.ts";
 import { meshCommandNamed } from "./command/line.ts";
 import { Assets } from "./http/assets.ts";
 import { DashboardFeed, MAX_VIEWERS } from "./http/feed.ts";
@@ -38,15 +33,15 @@ import {
 import { HttpCommands } from "./http/http-commands.ts";
 import { tokenOf } from "./http/http-guard.ts";
 import { JoinRoute } from "./http/join-route.ts";
-import { isLoginPath, LoginRoutes } from "./http/login-routes.ts";
+import { answerLogin, isLoginPath } from "./http/login-routes.ts";
 import { openapiOf } from "./http/openapi.ts";
 import { BACKGROUND_HEADER } from "./http/principal.ts";
 import { RequestAuth } from "./http/request-auth.ts";
 import {
   DEVICE_TLS_VERSIONS,
-  RENEWAL_LOOK_MS,
   TLS_VERSIONS,
   type TlsFiles,
+  watchRenewals,
 } from "./http/tls-files.ts";
 import { McpHttp } from "./mcp/mcp-http.ts";
 import { Authorizer } from "./operator/authorizer.ts";
@@ -94,7 +89,6 @@ export class HttpServer {
   readonly #mcp: McpHttp;
   readonly #a2a: A2aHttp;
   readonly #authorizer: Authorizer;
-  readonly #logins: LoginRoutes;
   readonly #nowMs: () => number;
   #mesh: Mesh | undefined;
   #feed: DashboardFeed | undefined;
@@ -122,12 +116,7 @@ export class HttpServer {
     const { sessions } = authorizer.logins;
     this.#sweeping = setInterval(() => sessions.sweep(authorizer.nowMs()), SWEEP_MS).unref();
     this.#commands = new HttpCommands(commands);
-    this.#logins = new LoginRoutes(commands, (request) => this.#auth.place(request));
-    const watch = (from: string): CommandWatch => ({
-      authorizer,
-      caller: authorizer.tokenCaller("mcp", from),
-    });
-    this.#mcp = new McpHttp({ commands, runner: this.#commands, nowMs: this.#nowMs, watch });
+    this.#mcp = new McpHttp({ commands, runner: this.#commands, nowMs: this.#nowMs, authorizer });
     this.#a2a = new A2aHttp({ commands, authorizer, nowMs: this.#nowMs });
     const limits = {
       headersTimeout: HEADERS_MS,
@@ -142,7 +131,7 @@ export class HttpServer {
     this.#server = secure
       ? createTlsServer({ ...limits, ...secure, ...TLS_VERSIONS }, onRequest)
       : createServer(limits, onRequest);
-    if (tls !== undefined) this.#renewals = this.#renew(tls);
+    this.#renewals = tls && watchRenewals(tls, (next) => this.#useCertificate(next));
     this.#server.maxConnections = MAX_CONNECTIONS;
     this.#server.on("upgrade", (request, socket, head) => this.#onUpgrade(request, socket, head));
     this.#server.on("clientError", (error, socket) => {
@@ -238,7 +227,14 @@ export class HttpServer {
       const { path, query } = this.#auth.admit(request);
       const name = /^\/v1\/commands\/([^/]+)$/.exec(path)?.[1];
       const place = a2aPlaceOf(path);
-      if (isLoginPath(path)) await this.#logins.answer(path, request, response);
+      if (isLoginPath(path))
+        await answerLogin(
+          path,
+          request,
+          response,
+          this.#auth.place(request),
+          this.#options.commands,
+        );
       else if (path === "/mcp") {
         this.#auth.program(request, query, "mcp");
         allow(request, ["GET", "POST", "DELETE"]);
@@ -311,14 +307,6 @@ export class HttpServer {
     const isTls = this.#options.tls !== undefined || headers["x-forwarded-proto"] === "https";
     const origin = `${isTls ? "https" : "http"}://${headers.host}`;
     await this.#a2a.answer(request, response, this.#running(), { ...place, origin, caller });
-  }
-
-  /** Polls for a renewed certificate. Open connections keep the old one. */
-  #renew(tls: TlsFiles): NodeJS.Timeout {
-    return setInterval(() => {
-      const next = tls.renewed();
-      if (next !== undefined) this.#useCertificate(next);
-    }, RENEWAL_LOOK_MS).unref();
   }
 
   #commandNamed(name: string): MeshCommand {

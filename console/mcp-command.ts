@@ -1,14 +1,12 @@
 /** The `mcp` command: serves a running mesh to Model Context Protocol clients. */
 import { systemClock } from "../platform/clock.ts";
-import { ROLE_PARAMETER } from "./attach.ts";
+import { ATTACH_PARAMETERS } from "./attach.ts";
 import { type FrontEndCommand, frontEndCommand } from "./command/command.ts";
 import { dataFolder, type FrontEnd, say } from "./command/front-end.ts";
 import type { MeshConnection } from "./command/mesh-connection.ts";
-import { directoryOption } from "./command/parameters.ts";
 import { ControlClient } from "./control/control-client.ts";
 import { loadMcpSdk, type McpSdk } from "./mcp/mcp-sdk.ts";
 import { McpSession } from "./mcp/mcp-session.ts";
-import type { Role } from "./operator/role.ts";
 import { ConsoleError } from "./terminal/exit.ts";
 
 /** `mcp [--data DIR]`. */
@@ -20,32 +18,21 @@ export const mcpCommand: FrontEndCommand = frontEndCommand({
     "need confirmation: from the user if the client can ask, otherwise by a second call with a token. Exits when " +
     "stdin ends, or with code 69 when the mesh stops. Needs @modelcontextprotocol/sdk installed. So does the " +
     "/mcp endpoint, where a running mesh serves MCP clients directly over HTTP.",
-  parameters: {
-    data: directoryOption(
-      "data directory of the running mesh (default: MESH_DATA, or .mesh-30k here)",
-    ),
-    role: ROLE_PARAMETER,
-  },
+  parameters: ATTACH_PARAMETERS,
   examples: ["mcp", "mcp --data /srv/mesh", "mcp --role operate"],
-  run: (frontEnd, { data, role }) => serve(frontEnd, data, role),
+  run: async (frontEnd, { data, role }) => {
+    const sdk = await loadMcpSdk();
+    const line = await ControlClient.connect(dataFolder(frontEnd, data), frontEnd.env);
+    try {
+      line.narrow("mcp", role);
+      await serveLine(frontEnd, line, sdk);
+    } finally {
+      line.close();
+    }
+  },
   render: () => "",
   toJson: () => undefined,
 });
-
-async function serve(
-  frontEnd: FrontEnd,
-  data: string | undefined,
-  role: Role | undefined,
-): Promise<void> {
-  const sdk = await loadMcpSdk();
-  const line = await ControlClient.connect(dataFolder(frontEnd, data), frontEnd.env);
-  try {
-    line.narrow("mcp", role);
-    await serveLine(frontEnd, line, sdk);
-  } finally {
-    line.close();
-  }
-}
 
 async function serveLine(frontEnd: FrontEnd, line: MeshConnection, sdk: McpSdk): Promise<void> {
   const { commands, stdin, stdout } = frontEnd;

@@ -13,7 +13,7 @@ import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { attempt, parseJson } from "../../coordination/primitives/values.ts";
 import { type A2aServerSdk, type AgentCard, loadA2aServer } from "../../platform/a2a/a2a-sdk.ts";
 import type { Command } from "../command/command.ts";
-import { HttpError, SAFE_HEADERS, sendJson } from "../http/http-answer.ts";
+import { HttpError, openStream, sendJson } from "../http/http-answer.ts";
 import { checkDepth, readBody } from "../http/http-arguments.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import type { Caller } from "../operator/role.ts";
@@ -28,8 +28,6 @@ const [CURRENT, LEGACY] = ["1.0", "0.3"];
 /** Lifetime (ms) and maximum number of cached load forecasts. */
 const LOOK_MS = 1_000;
 const MAX_LOOKS = 100;
-/** Interval between keep-alive writes on a stream. */
-const KEEP_ALIVE_MS = 15_000;
 
 type Look = ReturnType<Tasks["forecast"]>;
 
@@ -180,30 +178,17 @@ async function speak(
   if (requests.refusal !== undefined) throw requests.refusal;
   const activated = context.activatedExtensions?.join(", ");
   const headers = activated === undefined ? {} : { "a2a-extensions": activated };
-  if (events === undefined || !("done" in Object(first))) sendJson(response, 200, first, headers);
-  else await stream(response, events, first as IteratorResult<unknown>, fail, headers);
-}
-
-/** Streams a task's updates as server-sent events. */
-async function stream(
-  response: ServerResponse,
-  events: AsyncIterator<unknown>,
-  first: IteratorResult<unknown>,
-  fail: (error: unknown) => unknown,
-  headers: Readonly<Record<string, string>>,
-): Promise<void> {
-  const type = { "content-type": "text/event-stream", "cache-control": "no-store" };
-  response.writeHead(200, { ...SAFE_HEADERS, ...type, ...headers });
-  const alive = setInterval(() => response.write(":\n\n"), KEEP_ALIVE_MS);
+  if (events === undefined || !("done" in Object(first)))
+    return sendJson(response, 200, first, headers);
+  // A task's updates are streamed as server-sent events.
+  using _ = openStream(response, "text/event-stream", ":\n\n", headers);
   const say = (event: unknown): unknown => response.write(`data: ${jsonText(event)}\n\n`);
   try {
-    for (let next = first; next.done !== true; next = await events.next()) say(next.value);
+    for (let next = first as IteratorResult<unknown>; !next.done; next = await events.next())
+      say(next.value);
   } catch (error) {
     say(fail(error));
-  } finally {
-    clearInterval(alive);
   }
-  response.end();
 }
 
 /** Parses the body as JSON. Invalid JSON is returned as text, so that the SDK reports the protocol's own error. */

@@ -110,21 +110,10 @@ export class A2aRequests implements A2ARequestHandler {
     return task.shown(undefined);
   }
 
-  async createTaskPushNotificationConfig(): Promise<never> {
-    throw this.#noPush();
-  }
-
-  async getTaskPushNotificationConfig(): Promise<never> {
-    throw this.#noPush();
-  }
-
-  async listTaskPushNotificationConfigs(): Promise<never> {
-    throw this.#noPush();
-  }
-
-  async deleteTaskPushNotificationConfig(): Promise<never> {
-    throw this.#noPush();
-  }
+  createTaskPushNotificationConfig: () => Promise<never> = this.#refusePush;
+  getTaskPushNotificationConfig: () => Promise<never> = this.#refusePush;
+  listTaskPushNotificationConfigs: () => Promise<never> = this.#refusePush;
+  deleteTaskPushNotificationConfig: () => Promise<never> = this.#refusePush;
 
   /** The task for a message: a new one, the one that it already started, or the one that it continues. */
   async #taskOf(
@@ -135,7 +124,7 @@ export class A2aRequests implements A2ARequestHandler {
     if (!message?.messageId) throw this.#malformed("message.messageId: expected text, got none");
     if (message.parts.length === 0)
       throw this.#malformed("message.parts: expected at least one part, got none");
-    if (configuration?.taskPushNotificationConfig !== undefined) throw this.#noPush();
+    if (configuration?.taskPushNotificationConfig !== undefined) return this.#refusePush();
     if (context.requestedExtensions?.includes(IMPEDANCE_URI) === true)
       context.addActivatedExtension(IMPEDANCE_URI);
     if (message.taskId) return this.#resumePending(message);
@@ -186,8 +175,8 @@ export class A2aRequests implements A2ARequestHandler {
     return new this.#errors.RequestMalformedError(sentence);
   }
 
-  #noPush(): Error {
+  async #refusePush(): Promise<never> {
     const sentence = "push notifications are not supported: stream or poll the task";
-    return new this.#errors.PushNotificationNotSupportedError(sentence);
+    throw new this.#errors.PushNotificationNotSupportedError(sentence);
   }
 }

@@ -20,98 +20,77 @@ const OVER: ReadonlySet<number> = new Set([
   TASK_STATE.rejected,
 ]);
 
-/** Options of a new task. */
-export interface A2aTaskOptions {
-  /** The target, as `delegate` takes it in `to`; empty for the whole mesh. */
-  readonly where: string;
-  readonly message: Message;
-  /** Ms since 1970. */
-  readonly nowMs: () => number;
-}
-
 /** One task. */
 export class A2aTask {
   readonly id: string = randomUUID();
+  /** The target, as `delegate` takes it in `to`; empty for the whole mesh. */
   readonly where: string;
   readonly messageId: string;
+  readonly contextId: string;
+  /** Messages that its client has sent. */
+  readonly history: Message[] = [];
   /** Aborts the task's work. */
   readonly abort: AbortController = new AbortController();
   /** Approximate retained size, in characters. */
-  size: number;
+  size = 0;
   /** Sequence number of the task's last change, counted across all tasks. */
   changed = 0;
   /** The inbox item for which the task awaits a person. */
   itemId: string | undefined;
   readonly #nowMs: () => number;
-  readonly #task: Task;
+  readonly #artifacts: Task["artifacts"] = [];
+  #status: NonNullable<Task["status"]>;
+  #metadata: Task["metadata"];
   readonly #events: StreamResponse[] = [];
   readonly #followers = new Set<() => void>();
 
-  constructor({ where, message, nowMs }: A2aTaskOptions) {
+  /** `nowMs` is wall-clock time, ms since 1970. */
+  constructor(where: string, message: Message, nowMs: () => number) {
     this.where = where;
     this.messageId = message.messageId;
+    this.contextId = message.contextId || randomUUID();
     this.#nowMs = nowMs;
-    this.#task = {
-      id: this.id,
-      contextId: message.contextId || randomUUID(),
-      status: undefined,
-      artifacts: [],
-      history: [],
-      metadata: undefined,
-    };
-    this.size = 0;
     this.hear(message);
-    this.#task.status = this.#status(TASK_STATE.working, []);
-  }
-
-  get contextId(): string {
-    return this.#task.contextId;
+    this.#status = this.#statusOf(TASK_STATE.working, []);
   }
 
   get state(): number {
-    return this.#task.status?.state ?? 0;
+    return this.#status.state;
   }
 
   /** When the task entered its current state, ISO 8601. */
   get changedAt(): string {
-    return this.#task.status?.timestamp ?? "";
+    return this.#status.timestamp ?? "";
   }
 
   get isOver(): boolean {
     return OVER.has(this.state);
   }
 
-  /** Messages that its client has sent. */
-  get history(): readonly Message[] {
-    return this.#task.history;
-  }
-
   /** Appends a client message to the history. */
   hear(message: Message): void {
-    const { id: taskId, contextId } = this.#task;
-    this.#task.history.push({ ...message, taskId, contextId });
+    this.history.push({ ...message, taskId: this.id, contextId: this.contextId });
     this.size += JSON.stringify(message).length;
   }
 
   /** Changes the state and notifies subscribers. `said` is the status message. */
   become(state: TaskState, said: readonly Part[] = []): void {
-    const { id: taskId, contextId } = this.#task;
-    const status = this.#status(state, said);
-    this.#task.status = status;
-    const { metadata } = this.#task;
-    this.#tell({ $case: "statusUpdate", value: { taskId, contextId, status, metadata } });
+    const { id: taskId, contextId } = this;
+    this.#status = this.#statusOf(state, said);
+    const value = { taskId, contextId, status: this.#status, metadata: this.#metadata };
+    this.#tell({ $case: "statusUpdate", value });
   }
 
   /** Ends the task. A `value` becomes its result artifact. */
   end(state: TaskState, outcome: TaskOutcome, value: unknown, said: readonly Part[] = []): void {
-    const { id: taskId, contextId } = this.#task;
+    const { id: taskId, contextId } = this;
     const parts = partsOf(value);
     this.size += JSON.stringify([parts, said]).length;
-    this.#task.metadata = { [IMPEDANCE_URI]: outcome };
+    this.#metadata = { [IMPEDANCE_URI]: outcome };
     if (parts.length > 0) {
       const rest = { name: "", description: "", metadata: undefined, extensions: [] };
       const artifact = { artifactId: "result", parts, ...rest };
-      this.#task.artifacts.push(artifact);
+      this.#artifacts.push(artifact);
       const event = { taskId, contextId, artifact, append: false, lastChunk: true };
       this.#tell({ $case: "artifactUpdate", value: { ...event, metadata: undefined } });
     }
@@ -120,9 +99,10 @@ export class A2aTask {
 
   /** A snapshot of the task with at most the last `historyLength` messages. */
   shown(historyLength: number | undefined, withArtifacts = true): Task {
-    const { history, artifacts } = this.#task;
-    const last = historyLength === undefined ? history : history.slice(-historyLength || Infinity);
-    return { ...this.#task, history: last, artifacts: withArtifacts ? artifacts : [] };
+    const { id, contextId, history: all } = this;
+    const history = historyLength === undefined ? all : all.slice(-historyLength || Infinity);
+    const artifacts = withArtifacts ? this.#artifacts : [];
+    return { id, contextId, status: this.#status, artifacts, history, metadata: this.#metadata };
   }
 
   /** Yields the current task and then its updates, until it ends or `signal` aborts. */
@@ -155,8 +135,8 @@ export class A2aTask {
     });
   }
 
-  #status(state: TaskState, said: readonly Part[]): NonNullable<Task["status"]> {
-    const { id: taskId, contextId } = this.#task;
+  #statusOf(state: TaskState, said: readonly Part[]): NonNullable<Task["status"]> {
+    const { id: taskId, contextId } = this;
     const rest = { metadata: undefined, extensions: [], referenceTaskIds: [] };
     const message = {
       messageId: randomUUID(),

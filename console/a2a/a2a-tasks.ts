@@ -71,7 +71,7 @@ export class A2aTasks {
     if (known !== undefined) return known;
     const args = this.#admit(argumentsOf(where, message), watch);
     this.#evictForCapacity();
-    const task = new A2aTask({ where, message, nowMs: this.#nowMs });
+    const task = new A2aTask(where, message, this.#nowMs);
     this.#byMessage.set(key, task);
     this.#keep(task);
     this.#stopListening ??= mesh.inbox.on("opened", (item) => this.#asked(item));

@@ -103,7 +103,7 @@ export interface CommandWatch {
 
 /** The caller of a command that runs without a mesh. */
 export interface Asker {
-  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly env: NodeJS.ProcessEnv;
   /** As in {@link MeshSession}. */
   readonly tell?: (progress: string) => void;
 }

@@ -16,7 +16,7 @@ export interface FrontEnd {
   readonly stdout: Output;
   /** Diagnostics. */
   readonly stderr: Output;
-  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly env: NodeJS.ProcessEnv;
   readonly cwd: string;
   readonly commands: readonly Command[];
   /** Emits SIGINT and SIGTERM. */

@@ -22,7 +22,7 @@ export function checkNamedFiles(
     const expected = expectedOf(file, resolve(named), dataDir && resolve(dataDir));
     if (expected === undefined) continue;
     const message = `${name}: ${argument}: over HTTP and MCP expected ${expected}`;
-    throw new RefusedError("role", "CONSOLE_FORBIDDEN", message);
+    throw new RefusedError("role", message);
   }
 }
 

@@ -6,7 +6,7 @@ import { connect, type Socket } from "node:net";
 import { reviveError } from "../../api/actor/error-details.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { PendingRequests, type Waiter } from "../../platform/pending-requests.ts";
-import { withDeadline } from "../../platform/promises.ts";
+import { Deferred, withDeadline } from "../../platform/promises.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import type { MeshConnection, Size } from "../command/mesh-connection.ts";
 import type { Role } from "../operator/role.ts";
@@ -28,6 +28,7 @@ export class ControlClient implements MeshConnection {
   readonly #socket: Socket;
   readonly #gone = new AbortController();
   readonly #pending = new PendingRequests<Pending>();
+  readonly #greeted = new Deferred<void>();
   /** Set by the greeting, before `connect` hands the client out. */
   size!: Size;
   pid!: number;
@@ -37,10 +38,7 @@ export class ControlClient implements MeshConnection {
   }
 
   /** Connects to the mesh of a data directory. Rejects with NoMeshError if none is listening. */
-  static async connect(
-    data: string,
-    env: Readonly<Record<string, string | undefined>>,
-  ): Promise<ControlClient> {
+  static async connect(data: string, env: NodeJS.ProcessEnv): Promise<ControlClient> {
     const path = socketPath(data, env);
     const socket = connect(path);
     const client = new ControlClient(socket);
@@ -109,10 +107,8 @@ export class ControlClient implements MeshConnection {
   }
 
   async #greeting(data: string): Promise<void> {
-    const greeted = new Promise<void>((resolve, reject) => {
-      this.#listen((problem) => (problem === undefined ? resolve() : reject(problem)));
-    });
-    await withDeadline(untilAborted(greeted, [this.gone]), HELLO_MS, () => {
+    this.#listen();
+    await withDeadline(untilAborted(this.#greeted.promise, [this.gone]), HELLO_MS, () => {
       this.#socket.destroy();
       const pid = attempt(() => readFileSync(pidPath(data), "utf8").trim(), "unknown");
       const message = `the mesh in ${data} (process ${pid}) holds its control socket but does not answer`;
@@ -120,11 +116,11 @@ export class ControlClient implements MeshConnection {
     });
   }
 
-  #listen(onHello: (problem?: Error) => void): void {
+  #listen(): void {
     const tooLong = `the mesh sent a line longer than ${MAX_RESPONSE_BYTES} bytes`;
     const lines = new LineReader(
       MAX_RESPONSE_BYTES,
-      (line) => this.#onResponse(JSON.parse(line) as Response, onHello),
+      (line) => this.#onResponse(JSON.parse(line) as Response),
       () => this.#lose(new ConsoleError("CONSOLE_SOCKET", tooLong)),
     );
     this.#socket.on("data", (chunk) => lines.push(chunk));
@@ -134,16 +130,16 @@ export class ControlClient implements MeshConnection {
     );
   }
 
-  #onResponse(response: Response, onHello: (problem?: Error) => void): void {
+  #onResponse(response: Response): void {
     if ("hello" in response) {
       const { protocol, version, size, pid } = response.hello;
       this.size = size;
       this.pid = pid;
-      const fits = protocol === PROTOCOL;
       const message =
         `the mesh is version ${version} and uses a different control protocol ` +
         `(${protocol}, expected ${PROTOCOL})`;
-      onHello(fits ? undefined : new ConsoleError("CONSOLE_PROTOCOL", message));
+      if (protocol === PROTOCOL) this.#greeted.resolve();
+      else this.#greeted.reject(new ConsoleError("CONSOLE_PROTOCOL", message));
     } else if ("error" in response) {
       const error = new RemoteError(response.error.code, response.error.message);
       if (response.error.cause !== undefined) error.cause = reviveError(response.error.cause);

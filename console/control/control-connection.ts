@@ -3,6 +3,7 @@
 import type { Socket } from "node:net";
 import type { ErrorDetails } from "../../api/actor/error-details.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { packageVersion } from "../../platform/version.ts";
 import type { Command } from "../command/command.ts";
 import { repeat, runOnMesh } from "../command/line.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
@@ -10,10 +11,10 @@ import { agentCauseOf } from "../operator/error-visibility.ts";
 import { type Caller, includes, ownerOf, RefusedError } from "../operator/role.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";
+import type { ControlOptions } from "./control.ts";
 import {
   type AsRequest,
   type CallRequest,
-  type Hello,
   MAX_REQUEST_BYTES,
   PROTOCOL,
   type Response,
@@ -37,12 +38,7 @@ export class ControlConnection {
   /** Cancel functions of running requests, by request id. */
   readonly #inFlight = new Map<number, () => void>();
 
-  constructor(
-    socket: Socket,
-    commands: readonly Command[],
-    mesh: Promise<Mesh>,
-    authorizer?: Authorizer,
-  ) {
+  constructor(socket: Socket, { commands, mesh, authorizer, size }: ControlOptions) {
     this.#socket = socket;
     this.#commands = commands;
     this.#mesh = mesh;
@@ -60,11 +56,9 @@ export class ControlConnection {
       lines.close();
       this.#endAll();
     });
-  }
-
-  /** Sends the greeting. */
-  hello(who: Omit<Hello, "protocol">): void {
-    this.#send({ hello: { protocol: PROTOCOL, ...who } });
+    this.#send({
+      hello: { protocol: PROTOCOL, version: packageVersion(), pid: process.pid, size },
+    });
   }
 
   /** Cancels all running requests and closes the socket. */
@@ -90,7 +84,7 @@ export class ControlConnection {
     }
     const { who, role: has } = this.#caller;
     const sentence = `as: expected at most the role ${has}, which ${who} has here, got ${role}`;
-    const error = new RefusedError("role", "CONSOLE_FORBIDDEN", sentence);
+    const error = new RefusedError("role", sentence);
     this.#authorizer?.refuse(error, { what: "as", who, role: has, face });
     this.#fail(null, error.code, error.message);
   }

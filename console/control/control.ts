@@ -6,7 +6,6 @@
 import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import { packageVersion } from "../../platform/version.ts";
 import type { Command } from "../command/command.ts";
 import type { Size } from "../command/mesh-connection.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
@@ -23,7 +22,7 @@ const MAX_CLIENTS = 64;
 export interface ControlOptions {
   /** Data directory. */
   readonly data: string;
-  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly env: NodeJS.ProcessEnv;
   readonly commands: readonly Command[];
   readonly size: Size;
   /** Resolves when the mesh has started. The socket is bound before the boot, so that two boots cannot overlap. */
@@ -48,16 +47,18 @@ export async function openControl(options: ControlOptions): Promise<Control> {
   const path = socketPath(data, env);
   makeFolders(data, path);
   // Without the lock, two concurrent starts could both find the socket stale and remove each other's new one.
-  const server = await withLock(`${path}.lock`, async () => {
+  const connections = new Set<ControlConnection>();
+  const server = createServer((socket) => accept(socket, connections, options));
+  await withLock(`${path}.lock`, async () => {
     await refuseLiving(data, env);
     rmSync(path, { force: true });
-    return listen(path, options);
+    await listen(server, path);
   });
   try {
     writeFileSync(pidPath(data), `${process.pid}\n`, { mode: 0o600 });
   } catch (error) {
     // A listening socket would keep the process alive.
-    server.net.close();
+    server.close();
     rmSync(pidPath(data), { force: true });
     throw new ConsoleError("CONSOLE_SOCKET", `${pidPath(data)}: ${errorMessageOf(error)}`);
   }
@@ -65,21 +66,13 @@ export async function openControl(options: ControlOptions): Promise<Control> {
     path,
     close: async () => {
       rmSync(pidPath(data), { force: true });
-      for (const connection of server.connections) connection.close();
-      await new Promise<void>((resolve) => server.net.close(() => resolve()));
+      for (const connection of connections) connection.close();
+      await new Promise<void>((resolve) => server.close(() => resolve()));
     },
   };
 }
 
-interface Listening {
-  readonly net: Server;
-  readonly connections: Set<ControlConnection>;
-}
-
-async function refuseLiving(
-  data: string,
-  env: Readonly<Record<string, string | undefined>>,
-): Promise<void> {
+async function refuseLiving(data: string, env: NodeJS.ProcessEnv): Promise<void> {
   let living: ControlClient;
   try {
     living = await ControlClient.connect(data, env);
@@ -96,11 +89,9 @@ async function refuseLiving(
   );
 }
 
-function listen(path: string, options: ControlOptions): Promise<Listening> {
-  const connections = new Set<ControlConnection>();
-  const net = createServer((socket) => accept(socket, connections, options));
+function listen(server: Server, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
-    net.once("error", (error) => {
+    server.once("error", (error) => {
       reject(
         new ConsoleError("CONSOLE_SOCKET", `control socket ${path}: ${errorMessageOf(error)}`),
       );
@@ -108,9 +99,9 @@ function listen(path: string, options: ControlOptions): Promise<Listening> {
     // `listen` creates the socket file synchronously. The umask keeps it private from the first moment.
     const mask = process.umask(0o177);
     try {
-      net.listen(path, () => {
+      server.listen(path, () => {
         chmodSync(path, 0o600);
-        resolve({ net, connections });
+        resolve();
       });
     } finally {
       process.umask(mask);
@@ -121,7 +112,7 @@ function listen(path: string, options: ControlOptions): Promise<Listening> {
 function accept(
   socket: Socket,
   connections: Set<ControlConnection>,
-  { commands, mesh, size, authorizer }: ControlOptions,
+  options: ControlOptions,
 ): void {
   if (connections.size >= MAX_CLIENTS) {
     const message = `${MAX_CLIENTS} consoles are connected, which is the limit: close one and retry`;
@@ -129,8 +120,7 @@ function accept(
     socket.end(`${JSON.stringify({ id: null, error: { code: "CONSOLE_BUSY", message } })}\n`);
     return;
   }
-  const connection = new ControlConnection(socket, commands, mesh, authorizer);
+  const connection = new ControlConnection(socket, options);
   connections.add(connection);
   socket.on("close", () => connections.delete(connection));
-  connection.hello({ version: packageVersion(), pid: process.pid, size });
 }

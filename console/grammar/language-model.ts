@@ -62,7 +62,7 @@ export const MODEL_PARAMETERS: {
 
 /** The model configured by flags or variables; undefined without a URL. Throws UsageError for an invalid URL. */
 export function languageModel(
-  env: Readonly<Record<string, string | undefined>>,
+  env: NodeJS.ProcessEnv,
   flags: { readonly llmUrl?: URL | undefined; readonly llmModel?: string | undefined },
 ): LanguageModel | undefined {
   const url = flags.llmUrl ?? urlIn(env.MESH_LLM_URL);

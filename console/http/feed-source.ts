@@ -43,7 +43,7 @@ export class FeedSource {
   readonly #nowMs: () => number;
   readonly #viewers = new Set<FeedViewer>();
   readonly #cells = new Map<CellColumnName, Cells>();
-  readonly #events: EventLog;
+  readonly events: EventLog;
   readonly #load = new LoadSamples();
   #eventsSent = 0;
   #frames: NodeJS.Timeout | undefined;
@@ -56,12 +56,7 @@ export class FeedSource {
   constructor(mesh: Mesh, nowMs: () => number) {
     this.#mesh = mesh;
     this.#nowMs = nowMs;
-    this.#events = new EventLog(mesh, nowMs);
-  }
-
-  /** Stops recording events. */
-  close(): void {
-    this.#events.close();
+    this.events = new EventLog(mesh, nowMs);
   }
 
   /** Whether the mesh is being sampled. */
@@ -76,12 +71,12 @@ export class FeedSource {
     viewer.message({
       ...this.#status(status),
       ended: plainList(this.#mesh.live.endedOperations()),
-      events: this.#events.since(0),
+      events: this.events.since(0),
       samples: this.#load.all,
     });
     if (this.isLive) return;
     void this.#countKinds();
-    this.#eventsSent = this.#events.version;
+    this.#eventsSent = this.events.version;
     this.#load.begin(this.#reading(status));
     this.#endedSeen = this.#mesh.live.endedCount;
     this.#hadOpenOperations = false;
@@ -122,8 +117,8 @@ export class FeedSource {
     void this.#countKinds();
     const status = this.#mesh.status();
     const sample = this.#load.add(this.#reading(status));
-    const events = this.#events.since(this.#eventsSent);
-    this.#eventsSent = this.#events.version;
+    const events = this.events.since(this.#eventsSent);
+    this.#eventsSent = this.events.version;
     this.#broadcast({
       ...this.#status(status),
       ...(sample !== undefined && { samples: [sample] }),
@@ -135,7 +130,7 @@ export class FeedSource {
     return {
       atMs: this.#nowMs(),
       turns: new Map(workersOf(workers, nodes).map(({ name, turns }) => [name, turns])),
-      failures: this.#events.failures,
+      failures: this.events.failures,
       deadLetters: messages.deadLettered + messages.expired,
       ...processUsage(),
     };

@@ -71,7 +71,7 @@ export class DashboardFeed {
   close(): void {
     for (const client of this.#server.clients) client.close(GOING_AWAY, "the mesh is stopping");
     this.#server.close();
-    this.#source.close();
+    this.#source.events.close();
     setTimeout(() => {
       for (const client of this.#server.clients) client.terminate();
     }, 500).unref();

@@ -8,6 +8,9 @@ import { RefusedError } from "../operator/role.ts";
 import { codeOf, errorMessageOf, UNEXPECTED_CODE } from "../terminal/exit.ts";
 import { jsonText } from "../terminal/text-width.ts";
 
+/** Interval between keep-alive writes on a stream. */
+const KEEP_ALIVE_MS = 15_000;
+
 /** An error with an HTTP status. */
 export class HttpError extends Error {
   readonly status: number;
@@ -155,6 +158,24 @@ export function sendText(
   const length = Buffer.byteLength(text);
   const described = { "content-type": type, "content-length": length, "cache-control": "no-store" };
   response.writeHead(status, { ...SAFE_HEADERS, ...described, ...headers }).end(text);
+}
+
+/** Starts a streamed response. It writes `keepAlive` at intervals, and ends when the result is disposed. */
+export function openStream(
+  response: ServerResponse,
+  type: string,
+  keepAlive: string,
+  headers?: HttpError["headers"],
+): Disposable {
+  const described = { "content-type": type, "cache-control": "no-store" };
+  response.writeHead(200, { ...SAFE_HEADERS, ...described, ...headers });
+  const timer = setInterval(() => response.write(keepAlive), KEEP_ALIVE_MS);
+  return {
+    [Symbol.dispose]() {
+      clearInterval(timer);
+      response.end();
+    },
+  };
 }
 
 /** Sends an error. */

@@ -20,7 +20,7 @@ import {
   busy,
   errorDocument,
   HttpError,
-  SAFE_HEADERS,
+  openStream,
   sendError,
   sendJson,
 } from "./http-answer.ts";
@@ -28,8 +28,6 @@ import { argumentsIn } from "./http-arguments.ts";
 
 /** Maximum concurrent commands across all callers. */
 export const MAX_IN_FLIGHT = 64;
-/** Interval between keep-alive writes on a stream. */
-const KEEP_ALIVE_MS = 15_000;
 
 /**
  * Runs commands for requests.
@@ -149,21 +147,13 @@ async function stream(
   asked: Asked,
 ): Promise<void> {
   const type = form === "events" ? "text/event-stream" : "application/x-ndjson";
-  response.writeHead(200, {
-    ...SAFE_HEADERS,
-    "content-type": `${type}; charset=utf-8`,
-    "cache-control": "no-store",
-  });
+  using _ = openStream(response, `${type}; charset=utf-8`, form === "events" ? ":\n\n" : "\n");
   const say = (kind: "progress" | "data" | "error", document: unknown): void => {
     const text = jsonText(document);
     response.write(
       form === "events" ? `event: ${kind}\ndata: ${text}\n\n` : `{"${kind}":${text}}\n`,
     );
   };
-  const alive = setInterval(
-    () => response.write(form === "events" ? ":\n\n" : "\n"),
-    KEEP_ALIVE_MS,
-  );
   try {
     // Drop progress for a slow reader instead of buffering it.
     const data = await run((progress) => {
@@ -172,8 +162,5 @@ async function stream(
     say("data", data ?? null);
   } catch (error) {
     say("error", errorDocument(error, asked).error);
-  } finally {
-    clearInterval(alive);
   }
-  response.end();
 }

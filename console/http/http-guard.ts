@@ -6,14 +6,7 @@ import { timingSafeEqual } from "node:crypto";
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
 import { isLoopback } from "../process/listen-address.ts";
-
-/** Why a request is rejected. */
-export interface Refusal {
-  readonly status: number;
-  readonly code: string;
-  readonly message: string;
-  readonly field: string;
-}
+import { HttpError } from "./http-answer.ts";
 
 /** What a request is checked against. */
 export interface GuardRules {
@@ -26,7 +19,7 @@ export interface GuardRules {
 }
 
 /** Checks the Host, Origin and Sec-Fetch headers. Returns undefined if the request is allowed. */
-export function refusalOf(headers: IncomingHttpHeaders, rules: GuardRules): Refusal | undefined {
+export function refusalOf(headers: IncomingHttpHeaders, rules: GuardRules): HttpError | undefined {
   const host = hostOf(headers.host);
   if (host === undefined || !(host === rules.name || isOurs(host, rules.host))) {
     return refused("host", "this host name is not served here: use the address that was printed");
@@ -39,12 +32,9 @@ export function refusalOf(headers: IncomingHttpHeaders, rules: GuardRules): Refu
     return refused("origin", "cross-origin requests are not allowed");
   }
   const site = headers["sec-fetch-site"];
-  if (site === "cross-site" || site === "same-site") {
-    // Following a link may open the page; every other cross-site request is rejected.
-    if (headers["sec-fetch-mode"] !== "navigate") {
-      return refused("sec-fetch-site", "cross-origin requests are not allowed");
-    }
-  }
+  // Following a link may open the page; every other cross-site request is rejected.
+  if ((site === "cross-site" || site === "same-site") && headers["sec-fetch-mode"] !== "navigate")
+    return refused("sec-fetch-site", "cross-origin requests are not allowed");
   return undefined;
 }
 
@@ -74,6 +64,6 @@ function isOurs(host: string, bound: string): boolean {
   return isIP(host) !== 0 || host === "localhost" || host === bound.toLowerCase();
 }
 
-function refused(field: string, message: string): Refusal {
-  return { status: 403, code: "CONSOLE_FORBIDDEN", message, field };
+function refused(field: string, message: string): HttpError {
+  return new HttpError(403, "CONSOLE_FORBIDDEN", message, field);
 }

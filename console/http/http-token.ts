@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isDiskFull } from "../../platform/files/disk-full.ts";
 import { exposedMode, privateFileFix } from "../../platform/files/private-file.ts";
-import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
+import { ConsoleError, codeOf, errorMessageOf } from "../terminal/exit.ts";
 
 const TOKEN_BYTES = 32;
 /** Shorter tokens could be brute-forced. */
@@ -20,50 +20,35 @@ export function randomToken(): string {
  * the file or it holds no valid token.
  */
 export function tokenFromFile(path: string, option = "http-token-file"): string {
-  const found = readIfThere(path, option);
-  if (found === undefined) {
+  const invalid = (problem: string): ConsoleError =>
+    new ConsoleError("CONSOLE_TOKEN", `${option}: ${problem}`);
+  let file: number;
+  try {
+    file = openSync(path, "r");
+  } catch (error) {
+    if (codeOf(error) !== "ENOENT") throw invalid(`${path}: ${errorMessageOf(error)}`);
     const token = randomToken();
     try {
       writeFileSync(path, `${token}\n`, { mode: 0o600, flag: "wx" });
     } catch (error) {
       // An empty token file would stop every later start.
       if (isDiskFull(error)) rmSync(path, { force: true });
-      throw new ConsoleError("CONSOLE_TOKEN", `${option}: ${path}: ${errorMessageOf(error)}`);
+      throw invalid(`${path}: ${errorMessageOf(error)}`);
     }
     return token;
   }
-  if (found.exposed !== undefined) {
-    throw new ConsoleError(
-      "CONSOLE_TOKEN",
-      `${option}: expected a file that only its owner can read, got mode ` +
-        `${found.exposed.toString(8)} (${privateFileFix(path)})`,
-    );
-  }
-  const token = found.text.trim();
-  if (!/^[\w.~+/=-]+$/.test(token) || token.length < MIN_LENGTH || token.length > MAX_LENGTH) {
-    throw new ConsoleError(
-      "CONSOLE_TOKEN",
-      `${option}: expected a token of ${MIN_LENGTH} to ${MAX_LENGTH} letters, digits and ` +
-        `-._~+/= in ${path}, got ${token.length} characters`,
-    );
-  }
-  return token;
-}
-
-function readIfThere(
-  path: string,
-  option: string,
-): { readonly text: string; readonly exposed: number | undefined } | undefined {
-  let file: number;
   try {
-    file = openSync(path, "r");
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
-    throw new ConsoleError("CONSOLE_TOKEN", `${option}: ${path}: ${errorMessageOf(error)}`);
-  }
-  try {
+    const token = readFileSync(file, "utf8").trim();
     // Stat the open file, not the path, which may have been replaced.
-    return { text: readFileSync(file, "utf8"), exposed: exposedMode(file, path) };
+    const mode = exposedMode(file, path)?.toString(8);
+    if (mode !== undefined)
+      throw invalid(
+        `expected a file that only its owner can read, got mode ${mode} (${privateFileFix(path)})`,
+      );
+    if (/^[\w.~+/=-]+$/.test(token) && token.length >= MIN_LENGTH && token.length <= MAX_LENGTH)
+      return token;
+    const expected = `a token of ${MIN_LENGTH} to ${MAX_LENGTH} letters, digits and -._~+/=`;
+    throw invalid(`expected ${expected} in ${path}, got ${token.length} characters`);
   } finally {
     closeSync(file);
   }

@@ -47,106 +47,103 @@ export interface LoginDocument {
 
 const ROUTES = "/v1/login";
 
-/** True for a path that {@link LoginRoutes} answers. */
+/** True for a path that {@link answerLogin} answers. */
 export function isLoginPath(path: string): boolean {
   return path === ROUTES || path.startsWith(`${ROUTES}/`);
 }
 
-/** Handles the login routes. */
-export class LoginRoutes {
-  readonly #commands: readonly Command[];
-  readonly #place: (request: IncomingMessage) => VisitPlace;
-
-  constructor(commands: readonly Command[], place: (request: IncomingMessage) => VisitPlace) {
-    this.#commands = commands;
-    this.#place = place;
+/** Handles a request for a login path. */
+export async function answerLogin(
+  path: string,
+  request: IncomingMessage,
+  response: ServerResponse,
+  place: VisitPlace,
+  commands: readonly Command[],
+): Promise<void> {
+  const what = `${request.method} ${path.slice(ROUTES.length)}`;
+  if (what === "GET " || what === "HEAD ") {
+    sendJson(response, 200, documentOf(place, sessionBy(request, place)));
+    return;
   }
-
-  /** Handles a request for a login path. */
-  async answer(path: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const place = this.#place(request);
-    const what = `${request.method} ${path.slice(ROUTES.length)}`;
-    if (what === "GET " || what === "HEAD ") {
-      sendJson(response, 200, this.#document(place, sessionBy(request, place)));
-      return;
+  expectOwnPage(request, place);
+  if (what === "DELETE ") {
+    const session = sessionBy(request, place);
+    if (session !== undefined) place.authorizer.logins.logout(session);
+    const headers = { "set-cookie": sessionCookie(undefined, place) };
+    sendJson(response, 200, documentOf(place, undefined), headers);
+    return;
+  }
+  const body = await argumentsInBody(request);
+  const visit = { party: place.party, from: addressOf(request) };
+  const { logins } = place.authorizer;
+  const send = async (options: Promise<unknown>): Promise<void> =>
+    sendJson(response, 200, await options);
+  const welcome = async (login: Promise<LoggedIn>): Promise<void> => {
+    const { session, token } = await login;
+    const headers = { "set-cookie": sessionCookie(token, place) };
+    sendJson(response, 200, documentOf(place, session), headers);
+  };
+  switch (what) {
+    case "POST /options":
+      expectName(place);
+      return send(logins.beginLogin(visit));
+    case "POST ":
+      return welcome(logins.login(body.assertion, visit));
+    case "POST /break-glass": {
+      const [passphrase, code] = [textIn(body, "passphrase"), textIn(body, "code")];
+      return welcome(logins.breakIn(passphrase.trim(), code.trim(), visit));
     }
-    expectOwnPage(request, place);
-    if (what === "DELETE ") {
-      const session = sessionBy(request, place);
-      if (session !== undefined) place.authorizer.logins.logout(session);
-      const headers = { "set-cookie": sessionCookie(undefined, place) };
-      sendJson(response, 200, this.#document(place, undefined), headers);
-      return;
-    }
-    const body = await argumentsInBody(request);
-    const visit = { party: place.party, from: addressOf(request) };
-    const { logins } = place.authorizer;
-    const send = async (options: Promise<unknown>): Promise<void> =>
-      sendJson(response, 200, await options);
-    const welcome = async (login: Promise<LoggedIn>): Promise<void> => {
-      const { session, token } = await login;
-      const headers = { "set-cookie": sessionCookie(token, place) };
-      sendJson(response, 200, this.#document(place, session), headers);
-    };
-    switch (what) {
-      case "POST /options":
-        expectName(place);
-        return send(logins.beginLogin(visit));
-      case "POST ":
-        return welcome(logins.login(body.assertion, visit));
-      case "POST /break-glass": {
-        const [passphrase, code] = [textIn(body, "passphrase"), textIn(body, "code")];
-        return welcome(logins.breakIn(passphrase.trim(), code.trim(), visit));
-      }
-      case "POST /enrol-options":
-        expectName(place);
-        return send(logins.beginEnrolment(textIn(body, "invitation"), visit));
-      case "POST /enrol":
-        return welcome(logins.enrol(body.credential, textIn(body, "invitation"), visit));
-      case "POST /step-up":
-        return send(this.#stepUp(request, place, body));
-      default:
-        throw notServed(path);
-    }
+    case "POST /enrol-options":
+      expectName(place);
+      return send(logins.beginEnrolment(textIn(body, "invitation"), visit));
+    case "POST /enrol":
+      return welcome(logins.enrol(body.credential, textIn(body, "invitation"), visit));
+    case "POST /step-up":
+      return send(stepUp(request, place, body, commands));
+    default:
+      throw notServed(path);
   }
+}
 
-  async #stepUp(
-    request: IncomingMessage,
-    place: VisitPlace,
-    body: Record<string, unknown>,
-  ): Promise<unknown> {
-    const session = sessionBy(request, place, true);
-    if (session === undefined)
-      throw new RefusedError("session", "CONSOLE_SESSION", "session: not logged in");
-    const command = meshCommandNamed(this.#commands, textIn(body, "command"));
-    const given = body.arguments ?? {};
-    if (!isRecord(given)) throw fieldError(400, "CONSOLE_BODY", "arguments", "expected an object");
-    const step = { command: command.name, args: checkArguments(command, given) };
-    return place.authorizer.logins.beginStepUp(session, step, place.party);
-  }
+async function stepUp(
+  request: IncomingMessage,
+  place: VisitPlace,
+  body: Record<string, unknown>,
+  commands: readonly Command[],
+): Promise<unknown> {
+  const session = sessionBy(request, place, true);
+  if (session === undefined) throw new RefusedError("session", "session: not logged in");
+  const command = meshCommandNamed(commands, textIn(body, "command"));
+  const given = body.arguments ?? {};
+  if (!isRecord(given)) throw fieldError(400, "CONSOLE_BODY", "arguments", "expected an object");
+  const step = { command: command.name, args: checkArguments(command, given) };
+  return place.authorizer.logins.beginStepUp(session, step, place.party);
+}
 
-  #document({ authorizer, party }: VisitPlace, session: LoginSession | undefined): LoginDocument {
-    const { logins } = authorizer;
-    return {
-      session:
-        session === undefined
-          ? null
-          : {
-              who: session.who,
-              role: session.role,
-              way: session.way,
-              untilMs: endMsOf(session),
-              idleMs: IDLE_MS,
-              absoluteMs: ABSOLUTE_MS,
-            },
-      tokenRole: authorizer.tokenRole,
-      isEnrolled: logins.isEnrolled,
-      hasBreakGlass: logins.breakGlass.isSet,
-      name: party.id === "" ? null : party.id,
-      origin: party.origins[0] ?? null,
-      nowMs: authorizer.nowMs(),
-    };
-  }
+function documentOf(
+  { authorizer, party }: VisitPlace,
+  session: LoginSession | undefined,
+): LoginDocument {
+  const { logins } = authorizer;
+  return {
+    session:
+      session === undefined
+        ? null
+        : {
+            who: session.who,
+            role: session.role,
+            way: session.way,
+            untilMs: endMsOf(session),
+            idleMs: IDLE_MS,
+            absoluteMs: ABSOLUTE_MS,
+          },
+    tokenRole: authorizer.tokenRole,
+    isEnrolled: logins.isEnrolled,
+    hasBreakGlass: logins.breakGlass.isSet,
+    name: party.id === "" ? null : party.id,
+    origin: party.origins[0] ?? null,
+    nowMs: authorizer.nowMs(),
+  };
 }
 
 /** This browser's session; undefined if it has none or it has ended. */

@@ -61,7 +61,7 @@ export function principalOf(
     return { caller: authorizer.tokenCaller(face, from), session: undefined };
   const what = given === undefined ? "none" : "another";
   const message = `authorization: expected the token of the printed URL, or a login, got ${what}`;
-  const error = new RefusedError("token", "CONSOLE_UNAUTHORIZED", message);
+  const error = new RefusedError("token", message);
   authorizer.refuse(error, { what: "token", who: "nobody", face, more: { from } });
   throw new HttpError(401, error.code, error.message, "authorization", {
     "www-authenticate": 'Bearer realm="mesh-30k"',
@@ -101,7 +101,7 @@ export function expectOwnPage(request: IncomingMessage, { authorizer }: VisitPla
   if (isRead) return;
   if (request.headers.origin !== undefined) return;
   const message = "origin: expected the dashboard's origin, got none";
-  throw authorizer.refuse(new RefusedError("origin", "CONSOLE_FORBIDDEN", message), {
+  throw authorizer.refuse(new RefusedError("origin", message), {
     what: "request",
     who: "nobody",
     face: "dashboard",

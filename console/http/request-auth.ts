@@ -61,10 +61,10 @@ export class RequestAuth {
     const { authorizer, host, name, isTls } = this.#options;
     const refusal = refusalOf(request.headers, { host, name, isTls });
     if (refusal !== undefined) {
-      const error = new RefusedError("origin", refusal.code, refusal.message);
+      const error = new RefusedError("origin", refusal.message);
       const more = { from: addressOf(request), field: refusal.field };
       authorizer.refuse(error, { what: "request", who: "nobody", face: "http", more });
-      throw new HttpError(refusal.status, refusal.code, refusal.message, refusal.field);
+      throw refusal;
     }
     const target = request.url ?? "/";
     if (target.length > MAX_TARGET_LENGTH)

@@ -6,7 +6,7 @@ import { exposedMode, privateFileFix } from "../../platform/files/private-file.t
 import { ConfigError, errorMessageOf } from "../terminal/exit.ts";
 
 /** Interval between checks for renewed files, ms. */
-export const RENEWAL_LOOK_MS: number = 60_000;
+const RENEWAL_LOOK_MS = 60_000;
 
 /** A certificate chain and its private key. */
 export interface TlsFiles {
@@ -57,6 +57,17 @@ export function readTls(certPath: string, keyPath: string): TlsFiles {
       }
     },
   };
+}
+
+/** Polls for a renewed certificate until the timer is cleared. Open connections keep the old one. */
+export function watchRenewals(
+  tls: TlsFiles,
+  onRenewed: (next: Pick<TlsFiles, "cert" | "key">) => void,
+): NodeJS.Timeout {
+  return setInterval(() => {
+    const next = tls.renewed();
+    if (next !== undefined) onRenewed(next);
+  }, RENEWAL_LOOK_MS).unref();
 }
 
 function refuseOpenKey(path: string): void {

@@ -7,12 +7,13 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { Command, CommandWatch } from "../command/command.ts";
+import type { Command } from "../command/command.ts";
 import { localLine } from "../command/line.ts";
 import type { MeshConnection } from "../command/mesh-connection.ts";
 import { busy, HttpError, SAFE_HEADERS } from "../http/http-answer.ts";
 import type { HttpCommands } from "../http/http-commands.ts";
 import { addressOf } from "../http/principal.ts";
+import type { Authorizer } from "../operator/authorizer.ts";
 import { loadMcpSdk, type McpHttpEnd, type McpSdk } from "./mcp-sdk.ts";
 import { McpSession } from "./mcp-session.ts";
 
@@ -32,11 +33,7 @@ export interface McpHttpOptions {
   readonly runner: HttpCommands;
   /** Milliseconds, monotonic. */
   readonly nowMs: () => number;
-  /**
-   * Resolves the token's caller for an address. Called for each command, because the token's role can change during a
-   * session.
-   */
-  readonly watch?: (from: string) => CommandWatch;
+  readonly authorizer: Authorizer;
 }
 
 interface Open {
@@ -104,8 +101,17 @@ export class McpHttp {
       throw new HttpError(400, "CONSOLE_NO_SESSION", message, SESSION_HEADER);
     }
     this.#expectCapacity();
-    const { commands, nowMs } = this.#options;
-    const session = new McpSession({ line: this.#lineTo(mesh, () => open.from), commands, nowMs });
+    const { commands, runner, authorizer, nowMs } = this.#options;
+    const call: MeshConnection["call"] = async (command, args, signal, onProgress) => {
+      // For each command, because the token's role can change during a session.
+      const caller = authorizer.tokenCaller("mcp", open.from);
+      return runner.run(mesh, command, args, signal, onProgress, { authorizer, caller });
+    };
+    const session = new McpSession({
+      line: { ...localLine(mesh, commands), call },
+      commands,
+      nowMs,
+    });
     const end = await sdk.serveHttp(session, () => this.#keep(open));
     const open: Open = { end, inFlight: 0, lastMs: nowMs(), from: addressOf(request) };
     return open;
@@ -142,13 +148,5 @@ export class McpHttp {
   #end(open: Open): void {
     this.#open.delete(open);
     void open.end.close();
-  }
-
-  #lineTo(mesh: Mesh, from: () => string): MeshConnection {
-    const { commands, runner, watch } = this.#options;
-    const line = localLine(mesh, commands);
-    const call: MeshConnection["call"] = async (command, args, signal, onProgress) =>
-      runner.run(mesh, command, args, signal, onProgress, watch?.(from()));
-    return { ...line, call };
   }
 }

@@ -13,8 +13,9 @@ import { MAX_BODY_BYTES } from "../http/http-arguments.ts";
 import { ConsoleError, codeOf, errorMessageOf } from "../terminal/exit.ts";
 import type { Input, Output } from "../terminal/streams.ts";
 import { CONFIRM_WITHIN_MS } from "./mcp-confirmations.ts";
-import { PAGE, TEMPLATES } from "./mcp-resources.ts";
+import { completions, listResources, PAGE, TEMPLATES } from "./mcp-resources.ts";
 import type { McpCaller, McpSession } from "./mcp-session.ts";
+import { toolsOf } from "./mcp-tools.ts";
 
 /** Maximum size of a request over stdio, bytes. */
 const MAX_REQUEST_BYTES = 10 * 1_048_576;
@@ -125,7 +126,7 @@ export class McpSdk {
   #addTools(server: Server, session: McpSession): void {
     const { ListToolsRequestSchema, CallToolRequestSchema, McpError, ErrorCode } = this.#sdk;
     server.setRequestHandler(ListToolsRequestSchema, () => ({
-      tools: session.tools(canAsk(server)),
+      tools: toolsOf(session.commands, canAsk(server)),
     }));
     server.setRequestHandler(CallToolRequestSchema, async ({ params }, extra) => {
       const { name, arguments: args = {} } = params;
@@ -139,7 +140,7 @@ export class McpSdk {
   #addResources(server: Server, session: McpSession): void {
     const sdk = this.#sdk;
     server.setRequestHandler(sdk.ListResourcesRequestSchema, ({ params }) =>
-      this.#orProtocolError(async () => session.resources(params?.cursor)),
+      this.#orProtocolError(async () => listResources(session.line.size, params?.cursor)),
     );
     server.setRequestHandler(sdk.ListResourceTemplatesRequestSchema, () => ({
       resourceTemplates: [...TEMPLATES],
@@ -154,7 +155,7 @@ export class McpSdk {
       const { ref, argument } = params;
       const all =
         ref.type === "ref/resource" && argument.name === "address"
-          ? session.completions(ref.uri, argument.value)
+          ? completions(ref.uri, argument.value, session.line.size)
           : [];
       const values = all.slice(0, PAGE);
       return { completion: { values, total: all.length, hasMore: values.length < all.length } };

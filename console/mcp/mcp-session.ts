@@ -18,8 +18,8 @@ import { createStyle } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { CONFIRM_WITHIN_MS, Confirmations } from "./mcp-confirmations.ts";
 import { boundedData, boundedText } from "./mcp-output.ts";
-import { completions, listResources, type McpResource, readingOf } from "./mcp-resources.ts";
-import { CONFIRM, type McpTool, toolsOf } from "./mcp-tools.ts";
+import { type McpResource, readingOf } from "./mcp-resources.ts";
+import { CONFIRM } from "./mcp-tools.ts";
 
 /** Maximum concurrent tool calls and resource reads per client. */
 export const MAX_CALLS = 16;
@@ -58,25 +58,20 @@ export interface McpResult {
  * quorum is an error result with its data.
  */
 export class McpSession {
-  readonly #line: MeshConnection;
-  readonly #commands: readonly Command[];
+  readonly line: MeshConnection;
+  readonly commands: readonly Command[];
   readonly #confirmations: Confirmations;
   #inFlight = 0;
 
   constructor({ line, commands, nowMs }: McpSessionOptions) {
-    this.#line = line;
-    this.#commands = commands;
+    this.line = line;
+    this.commands = commands;
     this.#confirmations = new Confirmations(nowMs);
-  }
-
-  /** Lists the tools. `asks` is true if the client can ask its user for confirmation. */
-  tools(asks: boolean): McpTool[] {
-    return toolsOf(this.#commands, asks);
   }
 
   /** Why there is no tool of this name; undefined when there is one. */
   whyNoTool(name: string): string | undefined {
-    const command = this.#commands.find((known) => known.name === name);
+    const command = this.commands.find((known) => known.name === name);
     if (command === undefined) return `unknown tool "${name.slice(0, 100)}"`;
     return command.needs === "mesh" ? undefined : elsewhere(command);
   }
@@ -96,11 +91,6 @@ export class McpSession {
     }
   }
 
-  /** A page of the resources; ConsoleError for an unknown cursor. */
-  resources(cursor?: string): ReturnType<typeof listResources> {
-    return listResources(this.#line.size, cursor);
-  }
-
   /** Reads a resource as JSON. Rejects with CONSOLE_NO_RESOURCE if it does not exist. */
   async read(
     uri: string,
@@ -108,18 +98,13 @@ export class McpSession {
   ): Promise<Pick<McpResource, "uri"> & { text: string }> {
     const reading = readingOf(uri);
     if (reading === undefined) throw noResource(uri);
-    const read = (): Promise<unknown> => this.#line.call(reading.command, reading.args, signal);
+    const read = (): Promise<unknown> => this.line.call(reading.command, reading.args, signal);
     try {
       const data = await this.#bounded(read);
       return { uri, text: JSON.stringify(boundedData(data).record) };
     } catch (error) {
       throw codeOf(error) === "MESH_UNKNOWN_ACTOR" ? noResource(uri, errorMessageOf(error)) : error;
     }
-  }
-
-  /** Completes the address in a resource template. */
-  completions(uriTemplate: string, fragment: string): string[] {
-    return completions(uriTemplate, fragment, this.#line.size);
   }
 
   async #bounded<T>(task: () => Promise<T>): Promise<T> {
@@ -141,14 +126,14 @@ export class McpSession {
     caller: McpCaller,
   ): Promise<McpResult> {
     const { signal, ask, onProgress } = caller;
-    const command = meshCommandNamed(this.#commands, name);
+    const command = meshCommandNamed(this.commands, name);
     // If the user can be asked, a token must not replace their confirmation.
     const takesToken = command.changes && ask === undefined;
     const { [CONFIRM]: token, ...words } = given;
     const args = checkArguments(command, takesToken ? words : given);
     if (command.changesWith(args)) {
       const dryRun = (): Promise<unknown> =>
-        this.#line.call(name, { ...args, dryRun: true }, signal);
+        this.line.call(name, { ...args, dryRun: true }, signal);
       const plan = await dryRun();
       const step = stepOf(command, args, plan);
       if (ask !== undefined) {
@@ -159,7 +144,7 @@ export class McpSession {
       } else if (token === undefined) return this.#offer(command, args, plan, step);
       else this.#confirmations.redeem(String(token), step);
     }
-    const data = await this.#line.call(name, args, signal, onProgress);
+    const data = await this.line.call(name, args, signal, onProgress);
     // Truncate before rendering, because a table of all agents is slow to render and would be cut anyway.
     const { shown, record, note } = boundedData(data);
     const page = shown === undefined ? "" : boundedText(command.render(shown, PLAIN));

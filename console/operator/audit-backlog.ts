@@ -9,7 +9,8 @@ export class AuditBacklog {
   readonly #waiting: AuditEntry[] = [];
   /** Entries dropped since the log last recorded a gap, and the time of the last one, ms. */
   #gap = { entries: 0, atMs: 0 };
-  #dropped = 0;
+  /** Entries that were dropped because the buffer was full. */
+  dropped = 0;
 
   /** `append` throws when the log cannot be written. */
   constructor(append: (entry: AuditEntry, isUrgent: boolean) => void) {
@@ -19,11 +20,6 @@ export class AuditBacklog {
   /** Entries that are not in the log yet. */
   get waiting(): number {
     return this.#waiting.length;
-  }
-
-  /** Entries that were dropped because the buffer was full. */
-  get dropped(): number {
-    return this.#dropped;
   }
 
   /** Writes the buffered entries and then this one. Throws if the log cannot be written. */
@@ -41,7 +37,7 @@ export class AuditBacklog {
         this.#waiting.push(entry);
         return;
       }
-      this.#dropped++;
+      this.dropped++;
       this.#gap = { entries: this.#gap.entries + 1, atMs: entry.atMs };
     }
   }

@@ -1,5 +1,6 @@
 import type { AuditStore, StoredAudit } from "../../api/services/store-api.ts";
-import type { AuditEntry } from "./audit-entry.ts";
+import type { NumberedEntry } from "./audit-entry.ts";
+import type { AuditSink } from "./audit-sink.ts";
 
 /** Maximum missing entries copied to the store in a catch-up. */
 const MAX_COPIED = 5_000;
@@ -7,17 +8,8 @@ const MAX_COPIED = 5_000;
 const TRY_MS = 10_000;
 
 /** An entry in the shared store, with the id of its log and its number in that log. */
-export interface CopiedEntry extends AuditEntry {
+export interface CopiedEntry extends NumberedEntry {
   readonly log: string;
-  readonly number: number;
-}
-
-/** The log to copy. */
-export interface AuditSource {
-  /** The log's id. */
-  readonly log: string;
-  /** The newest `limit` entries after `number`, oldest first. */
-  since(number: number, limit: number): Promise<readonly CopiedEntry[]>;
 }
 
 /**
@@ -25,7 +17,7 @@ export interface AuditSource {
  * entries that the store missed during an outage or a crash are read back from it.
  */
 export class AuditCopy {
-  readonly #source: AuditSource;
+  readonly #source: AuditSink;
   readonly #store: AuditStore;
   readonly #nowMs: () => number;
   /** Whether the store has caught up. */
@@ -34,7 +26,7 @@ export class AuditCopy {
   #held: CopiedEntry[] | undefined;
   #triedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(source: AuditSource, store: AuditStore, nowMs: () => number) {
+  constructor(source: AuditSink, store: AuditStore, nowMs: () => number) {
     this.#source = source;
     this.#store = store;
     this.#nowMs = nowMs;
@@ -61,9 +53,9 @@ export class AuditCopy {
     const held: CopiedEntry[] = [];
     this.#held = held;
     const last = numberIn(newest, this.#source.log);
-    const missing = await this.#source.since(last, MAX_COPIED);
+    const missing = await this.#source.read({ after: last, limit: MAX_COPIED });
     const read = missing.at(-1)?.number ?? last;
-    for (const entry of missing) this.#store.add(entry);
+    for (const entry of missing) this.#store.add({ log: this.#source.log, ...entry });
     for (const entry of held) if (entry.number > read) this.#store.add(entry);
     this.#held = undefined;
     this.#isCaughtUp = true;

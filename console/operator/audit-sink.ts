@@ -7,6 +7,9 @@ import {
 } from "../../coordination/conflicts/log-chain.ts";
 import type { AuditEntry, NumberedEntry } from "./audit-entry.ts";
 
+/** Entries that a log without a file keeps. */
+const MAX_IN_MEMORY = 1_000;
+
 /** A destination for entries. A mesh without a data directory keeps them in memory only. */
 export interface AuditSink {
   /** Appends an entry and returns its number. `isUrgent` asks for a sync before the logged action runs. */
@@ -23,24 +26,15 @@ export interface AuditSink {
 
 /** Keeps the latest entries in memory, chained like those on disk, for a mesh without a data directory. */
 export class MemoryAudit implements AuditSink {
-  readonly #most: number;
   readonly log: string = randomBytes(16).toString("hex");
   readonly entries: NumberedEntry[] = [];
-  #head: ChainHead = EMPTY_CHAIN;
-
-  constructor(most = 1_000) {
-    this.#most = most;
-  }
-
-  get head(): ChainHead {
-    return this.#head;
-  }
+  head: ChainHead = EMPTY_CHAIN;
 
   write(entry: AuditEntry): number {
-    this.#head = extendChain(this.#head, JSON.stringify(entry));
-    this.entries.push({ number: this.#head.count, ...entry });
-    if (this.entries.length > this.#most) this.entries.shift();
-    return this.#head.count;
+    this.head = extendChain(this.head, JSON.stringify(entry));
+    if (this.entries.push({ number: this.head.count, ...entry }) > MAX_IN_MEMORY)
+      this.entries.shift();
+    return this.head.count;
   }
 
   async read(query: AuditQuery): Promise<NumberedEntry[]> {

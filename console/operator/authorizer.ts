@@ -11,7 +11,7 @@ import type { OperatorSign, Threats } from "../../api/services/threat-api.ts";
 import { onwardClock, wallClock } from "../../platform/clock.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { AuditBacklog } from "./audit-backlog.ts";
-import { AuditCopy, type CopiedEntry } from "./audit-copy.ts";
+import { AuditCopy } from "./audit-copy.ts";
 import { type AuditEntry, type AuditOutcome, withoutSecrets } from "./audit-entry.ts";
 import { type AuditSink, MemoryAudit } from "./audit-sink.ts";
 import type { AuthenticatorAllowlist } from "./authenticator-allowlist.ts";
@@ -25,7 +25,7 @@ import {
   type FrontEndName,
   type Need,
   operatorOf,
-  REFUSAL_REASONS,
+  REFUSAL_CODES,
   type RefusalReason,
   RefusedError,
   type Role,
@@ -86,15 +86,23 @@ export class Authorizer {
   readonly lifts: LiftProofs;
   readonly nowMs: () => number;
   readonly wallMs: () => number;
-  readonly #refused = new Map<RefusalReason, number>(REFUSAL_REASONS.map((reason) => [reason, 0]));
+  /** Number of refusals by reason. */
+  readonly refused: Map<RefusalReason, number> = new Map(
+    Object.keys(REFUSAL_CODES).map((reason) => [reason as RefusalReason, 0]),
+  );
   readonly #repetitions = new Map<string, Repetition>();
   #watch: OperatorWatcher["threats"] | undefined;
   /** Origin for logins; set while the HTTP server listens. */
   loginOrigin: string | undefined;
-  #audit: AuditSink = new MemoryAudit();
-  readonly #backlog = new AuditBacklog((entry, isUrgent) => this.#append(entry, isUrgent));
+  /** The log in use, on disk or in memory. An offline command sets it directly, so that no start is recorded. */
+  auditLog: AuditSink = new MemoryAudit();
+  /** Entries that wait in memory because the audit log cannot be written, and those that were dropped for it. */
+  readonly unwritten: AuditBacklog = new AuditBacklog((entry, isUrgent) =>
+    this.#append(entry, isUrgent),
+  );
   #copy: AuditCopy | undefined;
-  #entries = 0;
+  /** Entries written by this process. */
+  entries = 0;
 
   constructor(options: AuthorizerOptions = {}) {
     this.options = options;
@@ -107,13 +115,8 @@ export class Authorizer {
 
   /** Records the start of the mesh in `log`, and all later entries. Until then, they are kept in memory only. */
   open(log: AuditSink): void {
-    this.useLog(log);
+    this.auditLog = log;
     this.access("start", "mesh", { more: { pid: process.pid } });
-  }
-
-  /** Writes to `log` without recording a start, for offline commands. */
-  useLog(log: AuditSink): void {
-    this.#audit = log;
   }
 
   /** Connects threat detection, which receives logins, invalid assertions and each operator's usual behaviour. */
@@ -148,13 +151,7 @@ export class Authorizer {
 
   /** Starts replicating the log to the shared store, including the entries that the store lacks. */
   shareWith(store: AuditStore | undefined): void {
-    if (store === undefined) return;
-    const log = this.#audit;
-    const since = async (number: number, limit: number): Promise<CopiedEntry[]> => {
-      const entries = await log.read({ after: number, limit });
-      return entries.map((entry) => ({ log: log.log, ...entry }));
-    };
-    this.#copy = new AuditCopy({ log: log.log, since }, store, this.nowMs);
+    if (store !== undefined) this.#copy = new AuditCopy(this.auditLog, store, this.nowMs);
   }
 
   /** Records the stop of the mesh and closes the log. */
@@ -167,34 +164,14 @@ export class Authorizer {
     this.#flush(Number.POSITIVE_INFINITY);
     try {
       try {
-        this.#backlog.flush();
+        this.unwritten.flush();
       } finally {
-        this.#audit.close();
+        this.auditLog.close();
       }
     } catch {
       // Changes were refused while the log was unwritable. Entries that are still buffered are lost.
     }
-    this.#audit = new MemoryAudit();
-  }
-
-  /** The log in use, on disk or in memory. */
-  get auditLog(): AuditSink {
-    return this.#audit;
-  }
-
-  /** Number of refusals by reason. */
-  get refused(): ReadonlyMap<RefusalReason, number> {
-    return this.#refused;
-  }
-
-  /** Entries written by this process. */
-  get entries(): number {
-    return this.#entries;
-  }
-
-  /** Entries that wait in memory because the audit log cannot be written, and those that were dropped for it. */
-  get unwritten(): Pick<AuditBacklog, "waiting" | "dropped"> {
-    return this.#backlog;
+    this.auditLog = new MemoryAudit();
   }
 
   /**
@@ -212,10 +189,9 @@ export class Authorizer {
   tokenCaller(face: FrontEndName, from: string): Caller {
     const role = this.tokenRole;
     if (role === "none") {
-      throw this.refuse(
-        new RefusedError("token", "CONSOLE_LOGIN", "the token is not accepted here: log in"),
-        { what: "token", who: "token", face },
-      );
+      const message = "the token is not accepted here: log in";
+      const error = new RefusedError("token", message, { code: "CONSOLE_LOGIN" });
+      throw this.refuse(error, { what: "token", who: "token", face });
     }
     const needsLogin = this.options.requireLogin === true || this.logins.isEnrolled;
     return { who: "token", role, face, from, stepUp: needsLogin ? noStepUp : "waived" };
@@ -247,7 +223,7 @@ export class Authorizer {
     if (run !== undefined) {
       const begun = { atMs, kind: "command", outcome: "begun", run, ...about } as const;
       if (guarded.command === BACKUP) this.#write(begun, true);
-      else this.#backlog.write(begun, true);
+      else this.unwritten.write(begun, true);
     }
     const began = this.nowMs();
     const end = (outcome: AuditOutcome, why?: string): void => {
@@ -306,7 +282,7 @@ export class Authorizer {
     about: Pick<AuditEntry, "what" | "who"> & Partial<AuditEntry>,
   ): RefusedError {
     const { reason, message } = error;
-    this.#refused.set(reason, (this.#refused.get(reason) ?? 0) + 1);
+    this.refused.set(reason, (this.refused.get(reason) ?? 0) + 1);
     const why = message.slice(0, MAX_WHY);
     const kind = about.args === undefined ? "access" : "command";
     const entry = { atMs: this.wallMs(), kind, outcome: "refused", reason, why, ...about } as const;
@@ -362,15 +338,15 @@ export class Authorizer {
 
   /** Never throws: a full disk must not stop logins and read-only commands, or hide the result of a change. */
   #write(entry: AuditEntry, isUrgent: boolean): void {
-    this.#backlog.writeOrKeep(entry, isUrgent);
+    this.unwritten.writeOrKeep(entry, isUrgent);
   }
 
   #append(entry: AuditEntry, isUrgent: boolean): void {
     const { atMs, ...rest } = entry;
     const written = { atMs: Math.floor(atMs), ...rest };
-    const number = this.#audit.write(written, isUrgent);
-    this.#entries++;
-    this.#copy?.add({ log: this.#audit.log, number, ...written });
+    const number = this.auditLog.write(written, isUrgent);
+    this.entries++;
+    this.#copy?.add({ log: this.auditLog.log, number, ...written });
   }
 }
 
@@ -378,7 +354,6 @@ export class Authorizer {
 async function noStepUp({ command }: Step): Promise<void> {
   throw new RefusedError(
     "step-up",
-    "CONSOLE_STEP_UP",
     `${command}: requires an operator to confirm this command with an authenticator: log in to the dashboard, ` +
       "or run it at the control socket",
   );

@@ -64,7 +64,7 @@ export class LiftProofs {
           : rootSecretFault(keysIn, rootSecret);
       if (fault === undefined) return ROOT_HOLDER;
       const message = `threats: --root-secret: ${fault}`;
-      const refused = new RefusedError("root-key", "CONSOLE_ROOT_KEY", message);
+      const refused = new RefusedError("root-key", message);
       throw this.#authorizer.refuseCommand(refused, caller, step);
     }
     const others = this.#authorizer.logins.operators.list
@@ -81,7 +81,7 @@ export class LiftProofs {
       );
     if (ways.length > 0) {
       const message = `threats: ${id} concerns an operator: expected ${ways.join(", or ")}`;
-      const refused = new RefusedError("step-up", "CONSOLE_STEP_UP", message);
+      const refused = new RefusedError("step-up", message);
       throw this.#authorizer.refuseCommand(refused, caller, step);
     }
     if (!suspended.includes(caller.who)) return caller.who;

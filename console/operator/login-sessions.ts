@@ -78,11 +78,8 @@ export class LoginSessions {
     for (const [hash, open] of this.#byHash)
       if (open.who === who && open.way === way) this.#end(hash, open, "replaced");
     if (this.#byHash.size >= MAX_SESSIONS) {
-      throw new RefusedError(
-        "session",
-        "CONSOLE_BUSY",
-        `${MAX_SESSIONS} operators are logged in, which is the limit: see sessions list`,
-      );
+      const message = `${MAX_SESSIONS} operators are logged in, which is the limit: see sessions list`;
+      throw new RefusedError("session", message, { code: "CONSOLE_BUSY" });
     }
     const token = randomBytes(32).toString("base64url");
     const id = `s-${randomBytes(6).toString("hex")}`;
@@ -173,11 +170,7 @@ const WORDS: Readonly<Record<SessionEnd, string>> = {
 
 function noSession(how: SessionEnd | undefined): RefusedError {
   const why = how === undefined ? "is unknown" : WORDS[how];
-  return new RefusedError(
-    "session",
-    "CONSOLE_SESSION",
-    `session: this session ${why}: log in again`,
-  );
+  return new RefusedError("session", `session: this session ${why}: log in again`);
 }
 
 function hashOf(token: string): string {

@@ -293,12 +293,8 @@ export class Logins {
   ): Promise<void> {
     if (this.operators.named(who) === undefined) throw breakGlassOnly(step.command);
     if (assertion === undefined) {
-      throw new RefusedError(
-        "step-up",
-        "CONSOLE_STEP_UP",
-        `${step.command}: requires ${who} to confirm this command with an authenticator`,
-        { step },
-      );
+      const message = `${step.command}: requires ${who} to confirm this command with an authenticator`;
+      throw new RefusedError("step-up", message, { step });
     }
     const challenge = challengeOf(assertion) ?? "";
     const asked = this.#asked.take(challenge, this.#nowMs());
@@ -306,7 +302,6 @@ export class Logins {
     if (asked.digest !== stepDigest(step)) {
       throw new RefusedError(
         "assertion",
-        "CONSOLE_ASSERTION",
         `${step.command}: the assertion is for another command, or for other arguments`,
       );
     }
@@ -332,12 +327,8 @@ export class Logins {
     if (!this.#authorizer.isHeld) return;
     const message =
       "invitation: the mesh is frozen because of an operator threat: enrolment is disabled until it is lifted";
-    throw this.#refuse(
-      new RefusedError("invitation", "MESH_HELD", message),
-      "enrol",
-      "nobody",
-      visit,
-    );
+    const error = new RefusedError("invitation", message, { code: "MESH_HELD" });
+    throw this.#refuse(error, "enrol", "nobody", visit);
   }
 
   /**
@@ -358,7 +349,7 @@ export class Logins {
 
 function lockedOut(waitMs: number): RefusedError {
   const message = `too many failures: try again in ${Math.ceil(waitMs / 1_000)}s`;
-  return new RefusedError("locked-out", "CONSOLE_LOCKED_OUT", message, { waitMs });
+  return new RefusedError("locked-out", message, { waitMs });
 }
 
 function checkName(name: string): void {
@@ -377,7 +368,6 @@ function checkName(name: string): void {
 function badInvitation(): RefusedError {
   return new RefusedError(
     "invitation",
-    "CONSOLE_INVITATION",
     "invitation: expected an unused invitation less than 15 minutes old: create one with operators invite",
   );
 }
@@ -392,7 +382,7 @@ function unknownAuthenticator(): RefusedError {
 
 function breakGlassOnly(command: string): RefusedError {
   const message = `${command}: break-glass allows only read-only commands and freeze`;
-  return new RefusedError("role", "CONSOLE_FORBIDDEN", message);
+  return new RefusedError("role", message);
 }
 
 function wrongCode(fault: BreakGlassFault): RefusedError {
@@ -401,5 +391,5 @@ function wrongCode(fault: BreakGlassFault): RefusedError {
     fault === "replayed"
       ? "this code was already used: wait for the next"
       : "passphrase or code is wrong";
-  return new RefusedError("code", "CONSOLE_CODE", `break-glass: ${why}`);
+  return new RefusedError("code", `break-glass: ${why}`);
 }

@@ -220,7 +220,7 @@ test("repeated reads and ever-changing refusals do not flood the log", async () 
   for (let i = 0; i < 100; i++) await authorizer.run(ownerOf("repl"), look, async () => 1);
   assert.equal(authorizer.entries, 1);
   for (let i = 0; i < 2_000; i++) {
-    const error = new RefusedError("token", "CONSOLE_UNAUTHORIZED", "no");
+    const error = new RefusedError("token", "no");
     authorizer.refuse(error, { what: "token", who: "nobody", more: { from: `${i}` } });
   }
   assert.equal(authorizer.refused.get("token"), 2_000);

@@ -78,8 +78,7 @@ export class Operators {
   expectRole(name: string, role: Role): void {
     const known = this.named(name);
     if (known === undefined || known.role === role) return;
-    throw new ConsoleError(
-      "CONSOLE_OPERATORS",
+    throw invalid(
       `${name} is enrolled with the role ${known.role}: remove them first, or leave the role as it is`,
     );
   }
@@ -93,7 +92,7 @@ export class Operators {
     if ((known?.authenticators.length ?? 0) >= MAX_AUTHENTICATORS)
       throw full(`${name} has ${MAX_AUTHENTICATORS} authenticators`);
     if (this.holder(authenticator.id) !== undefined)
-      throw new ConsoleError("CONSOLE_OPERATORS", "this authenticator is already enrolled");
+      throw invalid("this authenticator is already enrolled");
     const operator = {
       ...known,
       name,
@@ -146,8 +145,12 @@ export class Operators {
   }
 }
 
+function invalid(message: string): ConsoleError {
+  return new ConsoleError("CONSOLE_OPERATORS", message);
+}
+
 function full(what: string): ConsoleError {
-  return new ConsoleError("CONSOLE_OPERATORS", `${what}, which is the limit: see operators remove`);
+  return invalid(`${what}, which is the limit: see operators remove`);
 }
 
 function readFrom(path: string): readonly Operator[] {
@@ -155,14 +158,11 @@ function readFrom(path: string): readonly Operator[] {
   try {
     document = JSON.parse(readFileSync(path, "utf8"));
   } catch (error) {
-    throw new ConsoleError(
-      "CONSOLE_OPERATORS",
-      `${path}: expected operators as JSON: ${errorMessageOf(error)}`,
-    );
+    throw invalid(`${path}: expected operators as JSON: ${errorMessageOf(error)}`);
   }
   const { operators } = (document ?? {}) as { operators?: unknown };
   if (Array.isArray(operators) && operators.every(isOperator)) return operators;
-  throw new ConsoleError("CONSOLE_OPERATORS", `${path}: expected operators, got something else`);
+  throw invalid(`${path}: expected operators, got something else`);
 }
 
 function isOperator(value: unknown): value is Operator {

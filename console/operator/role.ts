@@ -52,22 +52,22 @@ export interface Caller {
   readonly stepUp: "waived" | ((step: Step) => Promise<void>);
 }
 
-/** Why a caller was refused. */
-export type RefusalReason = (typeof REFUSAL_REASONS)[number];
+/** The usual error code for each reason to refuse a caller. */
+export const REFUSAL_CODES = {
+  role: "CONSOLE_FORBIDDEN",
+  "step-up": "CONSOLE_STEP_UP",
+  token: "CONSOLE_UNAUTHORIZED",
+  session: "CONSOLE_SESSION",
+  assertion: "CONSOLE_ASSERTION",
+  code: "CONSOLE_CODE",
+  "root-key": "CONSOLE_ROOT_KEY",
+  "locked-out": "CONSOLE_LOCKED_OUT",
+  origin: "CONSOLE_FORBIDDEN",
+  invitation: "CONSOLE_INVITATION",
+} as const;
 
-/** All refusal reasons, for counters. */
-export const REFUSAL_REASONS = [
-  "role",
-  "step-up",
-  "token",
-  "session",
-  "assertion",
-  "code",
-  "root-key",
-  "locked-out",
-  "origin",
-  "invitation",
-] as const;
+/** Why a caller was refused. */
+export type RefusalReason = keyof typeof REFUSAL_CODES;
 
 /** Access was denied. `reason` is counted, and the message says what is required. */
 export class RefusedError extends ConsoleError {
@@ -79,9 +79,12 @@ export class RefusedError extends ConsoleError {
 
   constructor(
     reason: RefusalReason,
-    code: string,
     message: string,
-    { waitMs, step }: { readonly waitMs?: number; readonly step?: Step } = {},
+    {
+      code = REFUSAL_CODES[reason],
+      waitMs,
+      step,
+    }: { code?: string; waitMs?: number; step?: Step } = {},
   ) {
     super(code, message);
     this.reason = reason;
@@ -111,7 +114,6 @@ export function checkRole(caller: Caller, { command, args }: Step, { role }: Nee
   const what = Object.hasOwn(also, command) ? `${command} with "${beyond}"` : command;
   throw new RefusedError(
     "role",
-    "CONSOLE_FORBIDDEN",
     `${what}: needs the role ${role}, and ${who} has ${has}${more.join("")}`,
   );
 }

@@ -180,5 +180,5 @@ function refuse(error: unknown): never {
 
 /** The refusal of an authenticator's response. */
 export function badAssertion(why: string): RefusedError {
-  return new RefusedError("assertion", "CONSOLE_ASSERTION", `authenticator: ${why.slice(0, 300)}`);
+  return new RefusedError("assertion", `authenticator: ${why.slice(0, 300)}`);
 }

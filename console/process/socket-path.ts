@@ -14,10 +14,7 @@ const OWNER_ONLY = 0o700;
  * The socket path for a data directory. If that path is too long, the socket goes in the runtime directory under a hash
  * of the path, which both client and server can compute.
  */
-export function socketPath(
-  data: string,
-  env: Readonly<Record<string, string | undefined>>,
-): string {
+export function socketPath(data: string, env: NodeJS.ProcessEnv): string {
   const path = join(data, "mesh.sock");
   if (Buffer.byteLength(path) <= MAX_SOCKET_BYTES) return path;
   const name = createHash("sha256").update(data).digest("hex").slice(0, 16);
@@ -51,7 +48,7 @@ export function makeFolders(data: string, socket: string): void {
   }
 }
 
-function runtimeFolder(env: Readonly<Record<string, string | undefined>>): string {
+function runtimeFolder(env: NodeJS.ProcessEnv): string {
   if (env.XDG_RUNTIME_DIR) return join(env.XDG_RUNTIME_DIR, "mesh-30k");
   return join(tmpdir(), `mesh-30k-${process.getuid?.() ?? "user"}`);
 }
