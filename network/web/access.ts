@@ -23,7 +23,7 @@ import type { Scheduler } from "../../platform/scheduler.ts";
 import type { ClientLimits, ClientPolicy, ClientRequest, Credentials } from "./api.ts";
 import { ErrorAudience, TransientError } from "./error-audience.ts";
 import { limitError, readLimits } from "./limits.ts";
-import { QueuedCalls } from "./queued-calls.ts";
+import { type QueueCall, queuedCalls } from "./queued-calls.ts";
 
 const HOOK_MS = 10_000;
 const WARNING_INTERVAL_MS = 10_000;
@@ -83,7 +83,7 @@ export class Access implements AccessPorts {
   readonly timeoutMs: number;
   readonly errors: ErrorAudience;
   readonly #policy: ClientPolicy<unknown>;
-  readonly #queued: QueuedCalls;
+  readonly #queueCall: QueueCall;
   /** Running calls of `all`, by identity. */
   readonly #operations = new Map<string, number>();
   #hasWarnedOfIdentity = false;
@@ -106,7 +106,7 @@ export class Access implements AccessPorts {
       new ErrorLog({ log: named.port.log, clock }),
       policy.errors === "refusals",
     );
-    this.#queued = new QueuedCalls(named.port, later, this.limits);
+    this.#queueCall = queuedCalls(named.port, later, this.limits);
     this.#kinds = new Map(named.kinds.map((kind) => [kind.name, kind]));
   }
 
@@ -210,7 +210,7 @@ export class Access implements AccessPorts {
     const { identity, isNamed, key: client = identity } = principal;
     // A crowd of guests must not share the limit of one user.
     const owner = isNamed ? identity : client;
-    return this.#queued.run(owner, kind, key, isOneWay, send) as Promise<Awaited<T>>;
+    return this.#queueCall(owner, kind, key, isOneWay, send) as Promise<Awaited<T>>;
   }
 
   /** Likewise for `all`. Rejects with MESH_CALL_LIMIT. */

@@ -21,30 +21,47 @@ interface Queue {
   cancelCheck: (() => void) | undefined;
 }
 
-/** The waiting calls of one server's users. */
-export class QueuedCalls {
-  readonly #port: ClientPort;
-  readonly #later: Scheduler;
-  readonly #limits: ClientLimits;
-  readonly #queues = new Map<string, Queue>();
+/** Settles like `send`, which it calls at once. Rejects with MESH_CALL_LIMIT. */
+export type QueueCall = (
+  owner: string,
+  kind: string,
+  key: string,
+  isOneWay: boolean,
+  send: () => unknown,
+) => Promise<unknown>;
 
-  constructor(port: ClientPort, later: Scheduler, limits: ClientLimits) {
-    this.#port = port;
-    this.#later = later;
-    this.#limits = limits;
+/** The waiting calls of one server's users. */
+export function queuedCalls(port: ClientPort, later: Scheduler, limits: ClientLimits): QueueCall {
+  const queues = new Map<string, Queue>();
+
+  function tidy(queue: Queue): void {
+    if (queue.unawaited > limits.maxQueuedCalls / 2) void drain(queue);
+    else if (queue.unawaited > 0 && queue.draining === undefined)
+      queue.cancelCheck ??= later(CHECK_MS, () => drain(queue));
+    else if (queue.awaited + queue.unawaited === 0) queues.delete(queue.name);
   }
 
-  /** Settles like `send`, which it calls at once. Rejects with MESH_CALL_LIMIT. */
-  async run(
-    owner: string,
-    kind: string,
-    key: string,
-    isOneWay: boolean,
-    send: () => unknown,
-  ): Promise<unknown> {
-    const { maxQueuedCalls } = this.#limits;
+  function drain(queue: Queue): Promise<boolean> {
+    queue.draining ??= new Promise((resolve) => {
+      const { kind, key, unawaited } = queue;
+      const cancel = later(PATIENCE_MS, () => resolve(false));
+      queue.cancelCheck?.();
+      queue.cancelCheck = undefined;
+      void port.drain(kind, key, limits.maxTimeoutMs).then(() => {
+        cancel();
+        queue.unawaited -= unawaited;
+        queue.draining = undefined;
+        tidy(queue);
+        resolve(true);
+      });
+    });
+    return queue.draining;
+  }
+
+  return async function run(owner, kind, key, isOneWay, send) {
+    const { maxQueuedCalls } = limits;
     const name = `${owner.length}:${owner}${kind}:${key}`;
-    let queue = this.#queues.get(name);
+    let queue = queues.get(name);
     if (queue === undefined) {
       queue = {
         name,
@@ -55,10 +72,10 @@ export class QueuedCalls {
         draining: undefined,
         cancelCheck: undefined,
       };
-      this.#queues.set(name, queue);
+      queues.set(name, queue);
     }
     if (queue.awaited + queue.unawaited >= maxQueuedCalls)
-      throw limitError(this.#limits, "maxQueuedCalls");
+      throw limitError(limits, "maxQueuedCalls");
     queue.awaited++;
     try {
       const result = await send();
@@ -70,34 +87,10 @@ export class QueuedCalls {
       throw error;
     } finally {
       queue.awaited--;
-      this.#tidy(queue);
+      tidy(queue);
     }
     // The other half is for the calls that the client sends meanwhile.
-    while (queue.unawaited > maxQueuedCalls / 2) if (!(await this.#drain(queue))) break;
+    while (queue.unawaited > maxQueuedCalls / 2) if (!(await drain(queue))) break;
     return undefined;
-  }
-
-  #tidy(queue: Queue): void {
-    if (queue.unawaited > this.#limits.maxQueuedCalls / 2) void this.#drain(queue);
-    else if (queue.unawaited > 0 && queue.draining === undefined)
-      queue.cancelCheck ??= this.#later(CHECK_MS, () => this.#drain(queue));
-    else if (queue.awaited + queue.unawaited === 0) this.#queues.delete(queue.name);
-  }
-
-  #drain(queue: Queue): Promise<boolean> {
-    queue.draining ??= new Promise((resolve) => {
-      const { kind, key, unawaited } = queue;
-      const cancel = this.#later(PATIENCE_MS, () => resolve(false));
-      queue.cancelCheck?.();
-      queue.cancelCheck = undefined;
-      void this.#port.drain(kind, key, this.#limits.maxTimeoutMs).then(() => {
-        cancel();
-        queue.unawaited -= unawaited;
-        queue.draining = undefined;
-        this.#tidy(queue);
-        resolve(true);
-      });
-    });
-    return queue.draining;
-  }
+  };
 }

@@ -17,7 +17,6 @@ import { dirname } from "node:path";
  * the old or the new contents. Returns when the bytes are on disk.
  */
 export function replaceFile(path: string, bytes: Uint8Array): void {
-  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   const part = writePart(path, bytes);
   try {
     renameSync(part, path);
@@ -30,7 +29,6 @@ export function replaceFile(path: string, bytes: Uint8Array): void {
 
 /** Creates an owner-only file unless it exists. If several processes race, one wins and all see its contents. */
 export function makeFile(path: string, bytes: Uint8Array): void {
-  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   const part = writePart(path, bytes);
   try {
     linkSync(part, path);
@@ -45,6 +43,7 @@ export function makeFile(path: string, bytes: Uint8Array): void {
 
 /** Writes the bytes to a temporary file beside `path`, and returns its name. On a full disk it leaves none. */
 function writePart(path: string, bytes: Uint8Array): string {
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   const part = `${path}.${process.pid}.part`;
   try {
     writeSynced(openSync(part, "w", 0o600), bytes);

@@ -3,6 +3,7 @@ import { open, rename, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
+import { SerialTasks } from "../promises.ts";
 import { limitedPurses } from "./budget-shares.ts";
 import { fieldsOf } from "./json-fields.ts";
 import type { BudgetTree } from "./llm-budget.ts";
@@ -21,7 +22,7 @@ export class SpendingFile {
   /** By purse. */
   readonly #used: Record<string, number>;
   #written = "";
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #writes = new SerialTasks();
   /** The write that has not begun, which all callers share. */
   #next: Promise<void> | undefined;
 
@@ -41,11 +42,10 @@ export class SpendingFile {
 
   /** Resolves when the spending so far is on disk. Rejects with MESH_LLM_SPENDING. */
   save(): Promise<void> {
-    this.#next ??= this.#last.then(() => {
+    this.#next ??= this.#writes.run(() => {
       this.#next = undefined;
       return this.#write().catch((error) => Promise.reject(this.#error(error.message)));
     });
-    this.#last = this.#next.catch(() => {});
     return this.#next;
   }
 

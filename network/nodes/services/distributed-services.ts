@@ -21,7 +21,7 @@ import { DistributedRoutes } from "./routes.ts";
 import { distributedScale } from "./scale.ts";
 import { DistributedTasks } from "./tasks.ts";
 import { distributedThreats } from "./threats.ts";
-import { DistributedTraces } from "./traces.ts";
+import { distributedTraces } from "./traces.ts";
 
 /** How long a replay waits for the shared store to confirm this node's journal, ms. */
 const CONFIRM_MS = 2000;
@@ -50,7 +50,7 @@ export class DistributedServices implements MeshServices {
   readonly threats: MeshServices["threats"];
   readonly route: DistributedRoutes;
   readonly operations: DistributedOperations;
-  readonly traces: DistributedTraces;
+  readonly traces: MeshServices["traces"];
   readonly tasks: DistributedTasks;
   readonly actors: MeshServices["actors"];
   readonly roles: Roles;
@@ -85,7 +85,7 @@ export class DistributedServices implements MeshServices {
     this.threats = distributedThreats(local.threats, nodes, gossip);
     this.route = new DistributedRoutes(local.route, nodes, log);
     this.operations = new DistributedOperations({ ...ports, nodes });
-    this.traces = new DistributedTraces(local, nodes, endpoint.gateway.inbound);
+    this.traces = distributedTraces(local, nodes, endpoint.gateway.inbound);
     this.tasks = new DistributedTasks(local.tasks, nodes, endpoint.gateway);
     this.actors = distributedActors(local, nodes, gossip);
     this.roles = localRoles(local.roles, nodes);

@@ -10,6 +10,7 @@ import {
   type LateWorker,
   type ThawResult,
 } from "../../../api/services/freeze-api.ts";
+import { logFailure } from "../../../platform/log-failure.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import { decodeCut, encodeCut } from "../../../storage/freeze/cut-codec.ts";
@@ -85,7 +86,8 @@ export class DistributedFreezer implements MeshFreezer {
 
   /** Called about once a second. The leading node resumes a mesh that is paused for the live cut of a lost node. */
   tick(): void {
-    const { joined } = this.#ports.nodes;
+    const { nodes, log } = this.#ports;
+    const { joined } = nodes;
     const { frozen, passing } = joined.config;
     if (frozen === null || !passing || this.#liveSnapshots > 0) return;
     // A node also retries for its own cut if it could not tell the others to resume.
@@ -94,12 +96,7 @@ export class DistributedFreezer implements MeshFreezer {
     if (!isLocal && !isOrphaned) return;
     this.#liveSnapshots++;
     this.#endLiveCut(frozen)
-      .catch((error) => {
-        this.#ports.log.warn(
-          { error: String(error) },
-          "could not resume the mesh after a live mesh snapshot",
-        );
-      })
+      .catch(logFailure(log, "warn", "could not resume the mesh after a live mesh snapshot"))
       .finally(() => {
         this.#liveSnapshots--;
       });
@@ -127,9 +124,7 @@ export class DistributedFreezer implements MeshFreezer {
       this.#cut = undefined;
       this.#bytes = Buffer.alloc(0);
       this.#resuming = result.catch(() => {}).then(() => freezer.thaw());
-      this.#resuming.catch((error) =>
-        log.warn({ error: String(error) }, "could not thaw this node"),
-      );
+      this.#resuming.catch(logFailure(log, "warn", "could not thaw this node"));
     }
   }
 
@@ -341,16 +336,13 @@ export class DistributedFreezer implements MeshFreezer {
   }
 
   async #pauseAll(frozen: number, timeoutMs: number): Promise<FreezeResult> {
+    const { nodes } = this.#ports;
     const local = await this.#untilPaused(frozen);
-    const replies = await this.#ports.nodes.askOthers(
-      "freeze.stands",
-      [frozen],
-      timeoutMs + GRACE_MS,
-    );
+    const replies = await nodes.askOthers("freeze.stands", [frozen], timeoutMs + GRACE_MS);
     // A node that has left in the meantime, and had nothing to freeze, is not late.
-    const { nodes, unhosted } = this.#ports.nodes.joined.status();
+    const status = nodes.joined.status();
     const hasSome = (name: string): boolean =>
-      unhosted > 0 || nodes.some((one) => one.name === name && one.sectors > 0);
+      status.unhosted > 0 || status.nodes.some((one) => one.name === name && one.sectors > 0);
     const others = replies.filter(({ node, error }) => error === undefined || hasSome(node));
     const late = [...local.late, ...others.flatMap(lateOf)];
     const suspended = others.reduce(
@@ -386,17 +378,14 @@ export class DistributedFreezer implements MeshFreezer {
 
   /** Thaws all partial freezes on all nodes. Rejects with MESH_NOT_FROZEN if there are none. */
   async #thawParts(): Promise<ThawResult> {
-    const { paused } = this.#ports.nodes.joined.config;
+    const { nodes, freezer } = this.#ports;
+    const { paused } = nodes.joined.config;
     // Wait for moving sectors: the next holder starts them frozen, and only then can thaw them.
     const areHosted = (): boolean => paused.every(({ subject }) => this.#isHosted(subject));
     await this.#waitUntil(areHosted, TIMEOUT_MS, "not every frozen part was taken over by a node");
-    const replies = await this.#ports.nodes.askOthers(
-      "freeze.thaw-parts",
-      [],
-      TIMEOUT_MS + GRACE_MS,
-    );
+    const replies = await nodes.askOthers("freeze.thaw-parts", [], TIMEOUT_MS + GRACE_MS);
     const thawed = answered(replies).map(({ value }) => value);
-    const local = this.#ports.freezer.thaw();
+    const local = freezer.thaw();
     if (thawed.length === 0) return local;
     await local.then(
       (result) => thawed.push(result),
