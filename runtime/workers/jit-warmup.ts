@@ -31,8 +31,8 @@ const BUSY_PAUSE_MS = 20;
 const MAX_PAUSES = 5;
 /** A worker is busy above this rate of turns. The first call of a named agent takes as long as fifty tells. */
 const [BUSY_TURNS_PER_MS, BUSY_NAMED_TURNS_PER_MS] = [200, 4];
-/** The time over which the workers must be below that rate before a warm-up of named agents begins, ms. */
-const CALM_MS = 200;
+/** With named agents, a warm-up begins once every worker has been below this rate for this long, ms. */
+const [CALM_TURNS_PER_MS, CALM_MS] = [0.5, 200];
 /** The spare pauses this long before and after a T, ms: the compiler's threads take a while to finish their jobs. */
 const BEFORE_T_MS = 400;
 const AFTER_T_MS = 100;
@@ -112,7 +112,8 @@ export function yieldToWorkers(
   clock: Clock = systemClock,
   beforeMs: number = BEFORE_T_MS,
 ): () => Promise<void> {
-  const isBusy = busyMeter(plan, clock);
+  const busyRate = plan.topology.named ? BUSY_NAMED_TURNS_PER_MS : BUSY_TURNS_PER_MS;
+  const isBusy = busyMeter(plan, clock, busyRate);
   const doubles = workersOf(plan).map((worker) => controlDoublesOf(plan.memory.control, worker));
   const isNearT = (): boolean =>
     doubles.some((control) => {
@@ -136,7 +137,7 @@ export function yieldToWorkers(
  * thread would make V8 discard it. Does not keep the thread alive.
  */
 export async function untilCalm(plan: MeshPlan, isUrgent: () => boolean): Promise<void> {
-  const isBusy = busyMeter(plan, systemClock);
+  const isBusy = busyMeter(plan, systemClock, CALM_TURNS_PER_MS);
   do await new Promise((resolve) => setTimeout(resolve, CALM_MS).unref());
   while (isBusy() && !isUrgent());
 }
@@ -145,14 +146,13 @@ function workersOf({ threads }: MeshPlan): number[] {
   return Array.from({ length: threads - 1 }, (_, worker) => worker + 1);
 }
 
-/** A function that tells whether a worker has been busy since its last call. */
-function busyMeter(plan: MeshPlan, clock: Clock): () => boolean {
+/** A function that tells whether a worker has had more than `busyRate` turns a ms since its last call. */
+function busyMeter(plan: MeshPlan, clock: Clock, busyRate: number): () => boolean {
   const controls = workersOf(plan).map((worker) => controlOf(plan.memory.control, worker));
   const readTurns = () => ({
     atMs: clock.nowMs(),
     turns: controls.map((control) => Atomics.load(control, CONTROL_TURNS)),
   });
-  const busyRate = plan.topology.named ? BUSY_NAMED_TURNS_PER_MS : BUSY_TURNS_PER_MS;
   let last = readTurns();
   return () => {
     const before = last;

@@ -100,14 +100,16 @@ export default async function runShard(task: ShardTask | SpareTask): Promise<Sha
     if (!isNeeded) catchStrayErrors(() => {});
     await importAhead(task.sources);
     const { warmUp } = task;
-    if (warmUp !== undefined) untilOpen(warmUp.gate).then(() => isNeeded || practise(warmUp.plan));
+    if (warmUp !== undefined) untilOpen(warmUp.gate).then(() => practise(warmUp.plan));
     return undefined;
   }
   isNeeded = true;
   return serve(task).catch((error) => endThread(error));
 }
 
-function practise(plan: MeshPlan): void {
+async function practise(plan: MeshPlan): Promise<void> {
+  if (plan.topology.named) await untilCalm(plan, () => isNeeded);
+  if (isNeeded) return;
   const done = async (): Promise<void> => {
     isPractised = !isNeeded;
     if (!isNeeded) await shrinkHeap();
