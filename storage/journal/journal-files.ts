@@ -60,13 +60,19 @@ export function openJournalFiles(directory: string): JournalFolder {
   syncDirectory(dirname(directory));
   return {
     list: () => readdirSync(directory),
-    read: (name) => new Uint8Array(readFileSync(join(directory, name))),
+    read: (name) => readWhole(join(directory, name)),
     create: (name) => createFile(join(directory, name)),
     remove: (name) => rmSync(join(directory, name)),
     syncDirectory: () => syncDirectory(directory),
     part: (name, offset, length) => readPart(join(directory, name), offset, length),
     replace: (name, bytes) => replaceFile(join(directory, name), bytes),
   };
+}
+
+/** Only a small file shares a pool's memory, and has to be copied. */
+function readWhole(path: string): Uint8Array {
+  const bytes = readFileSync(path);
+  return new Uint8Array(bytes.length === bytes.buffer.byteLength ? bytes.buffer : bytes);
 }
 
 function readPart(path: string, offset: number, length: number): Uint8Array | undefined {
