@@ -3,7 +3,7 @@ import type { SectorOperation } from "../../actors/operations/sector/sector-oper
 import { DeferredEnd } from "../../actors/turn-end.ts";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { refuse } from "../../api/actor/refusal.ts";
-import { actionOf, agentOf, type Call } from "../../api/named/call.ts";
+import { actionOf, agentOf, argumentsOf, type Call } from "../../api/named/call.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { admits } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
@@ -243,7 +243,9 @@ function sharedCall(payload: Call): SharedCall {
   const listedMs = isListed ? [...(payload[2] as number[])] : undefined;
   const header =
     typeof listedMs?.at(-1) === "number" ? undefined : (listedMs?.pop() as unknown as CallHeader);
-  return { payload, listedMs, header, call: [agentOf(payload), action, ...args], action, args };
+  const call: Call = [agentOf(payload), action, ...args];
+  // A slice has the same kind of array whatever the arguments, so the code that the warm-up compiled stays valid.
+  return { payload, listedMs, header, call, action, args: argumentsOf(call) };
 }
 
 /** Decodes the state now, so that the action need not at T. */

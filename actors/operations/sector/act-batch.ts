@@ -36,7 +36,8 @@ export class ActBatch {
   actedMs: number | undefined = undefined;
   readonly #parts: ActBatchParts;
   readonly #due: { readonly part: SectorOperation; readonly bits: readonly number[] }[] = [];
-  readonly #ends: DeferredEnd[] = [];
+  /** It begins as an array of objects, because a change of its kind would discard the compiled loop at the first T. */
+  readonly #ends = [{}].slice(1) as DeferredEnd[];
   readonly #work = (): number => this.#run();
 
   constructor(parts: ActBatchParts) {
