@@ -26,6 +26,8 @@ import {
 const { O_RDONLY, O_NONBLOCK = 0 } = constants;
 /** Stored agents that stay in the file are read in chunks of this size, bytes. */
 const CHUNK_BYTES = 1024 * 1024;
+/** Stored bytes between two syncs. One sync of the whole file would hold up the journal's. */
+const SYNC_BYTES = 16 * 1024 * 1024;
 /** Stored bytes between two reports of progress. */
 const PROGRESS_BYTES = 128 * 1024 * 1024;
 const PART = /\.(\d+)\.part$/;
@@ -78,6 +80,7 @@ export async function writeCut(
     const total = bytes + (stored?.length ?? 0);
     for (const chunk of stored?.chunks ?? []) {
       await file.writeFile(chunk);
+      if ((bytes + chunk.length) % SYNC_BYTES < chunk.length) await file.datasync();
       bytes += chunk.length;
       if (bytes % PROGRESS_BYTES < chunk.length) onProgress?.(bytes, total);
     }
