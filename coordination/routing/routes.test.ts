@@ -224,3 +224,13 @@ test("every mark has its own bit", () => {
   expect(new Set(marks).size).toBe(marks.length);
   for (const mark of marks) expect(mark & (mark - 1)).toBe(0);
 });
+
+// Only users of `mesh-30k/coordination` call it.
+test("isAvoided reports routes around an agent or its class, but not breakers or revoked keys", () => {
+  marks.marks[1] = RouteMark.AGENT;
+  marks.marks[2] = RouteMark.CLUSTER_CIRCUIT;
+  marks.setRevoked(3, true);
+  marks.words[0] = 1 << 5;
+  const rows = Array.from({ length: topology.agents }, (_, row) => row);
+  expect(rows.filter((row) => elsewhere.isAvoided(row))).toEqual([1, 6, 7, 8]);
+});

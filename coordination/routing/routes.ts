@@ -181,6 +181,13 @@ export class RouteMarks {
     return this.words[LOCKED] !== 0;
   }
 
+  /** Whether traffic is routed around this row's agent for a reason other than a breaker or revoked keys. */
+  isAvoided(row: number): boolean {
+    return (
+      (this.marks[row] & ~SKIP_MARKS) !== 0 || (this.words[0] & (1 << this.#classes[row])) !== 0
+    );
+  }
+
   /** Whether traffic may go to this row or, given a capability bit (0–63), traffic for that capability. O(1). */
   isRoutable(row: number, capabilityBit = -1): boolean {
     if (this.marks[row] !== 0) return false;
