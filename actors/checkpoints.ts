@@ -1,8 +1,6 @@
 import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { errorText } from "../coordination/primitives/values.ts";
-import { FRAME_BYTES } from "../mailbox/frame.ts";
-import * as Frame from "../mailbox/frame-fields.ts";
 import { SLOT_AUX, SLOT_FRAME, SlotState } from "../mailbox/layout.ts";
 import { FULL } from "../mailbox/ring.ts";
 import type { AgentCell } from "./cell.ts";
@@ -137,7 +135,7 @@ export class Checkpoints {
         "are full (custodyBytes, --custody)";
       throw this.#error("MESH_CUSTODY_FULL", agent, problem);
     }
-    codec.copyTo(custody, Frame.data(slot + SLOT_FRAME), length);
+    codec.copyTo(custody, slot + SLOT_FRAME, length);
     custody.describe(slot, agent, -1, 0);
     custody.words[slot + SLOT_AUX] = length;
     return slot;
@@ -155,8 +153,8 @@ export class Checkpoints {
 
   /** A state has precedence over waiting messages. */
   #allocate(length: number): number {
-    const slot = this.#thread.view.custody.allocate(FRAME_BYTES + length, true);
-    return slot === FULL ? this.#hooks.inbox.evictFor(FRAME_BYTES + length) : slot;
+    const slot = this.#thread.view.custody.allocate(length, true);
+    return slot === FULL ? this.#hooks.inbox.evictFor(length) : slot;
   }
 
   #equalsScratch(agent: number, length: number): boolean {
@@ -171,10 +169,7 @@ export class Checkpoints {
 
   /** The encoded snapshot of an agent that has one: a view of custody, valid until the next one is saved. */
   bytesOf(agent: number): Uint8Array {
-    const { custody } = this.#thread.view;
-    const slot = this.#slots[agent];
-    const from = Frame.dataByte(slot + SLOT_FRAME);
-    return custody.bytes.subarray(from, from + custody.words[slot + SLOT_AUX]);
+    return this.#thread.view.custody.snapshotIn(this.#slots[agent]);
   }
 
   /** Reinstates a copy of {@link bytesOf} as the agent's snapshot. Throws SnapshotError when custody is full. */
@@ -207,7 +202,7 @@ export class Checkpoints {
     const { codec, view } = this.#thread;
     const { words, bytes } = view.custody;
     const slot = this.#slots[agent];
-    return codec.decode(words, bytes, Frame.data(slot + SLOT_FRAME), words[slot + SLOT_AUX]);
+    return codec.decode(words, bytes, slot + SLOT_FRAME, words[slot + SLOT_AUX]);
   }
 
   /** Deletes an agent's snapshot, also from the journal. */

@@ -110,6 +110,12 @@ export class Custody {
     return this.#slabs.wordsOf(slot);
   }
 
+  /** A view of the snapshot in a checkpoint's slot. */
+  snapshotIn(slot: number): Uint8Array {
+    const from = (slot + SLOT_FRAME) * 4;
+    return this.bytes.subarray(from, from + this.words[slot + SLOT_AUX]);
+  }
+
   /** The type word of the frame in a slot. */
   typeOf(slot: number): number {
     return Frame.type(this.words, slot + SLOT_FRAME);

@@ -165,6 +165,8 @@ export const COUNT_COUNT = 15;
  *   word 0      2      3        4      5          6       7     8       10
  *        ├ STAMP┼ spare┼ DEATHS ┼ LANE ┼ POSITION ┼ OWNER ┼ AUX ┼ ORDER ┼ frame: header, payload
  *          f64                                                    f64
+ *
+ * A checkpoint has its bytes in place of the frame, so that of a few fields fits the smallest slot.
  */
 export const CUSTODY_CHUNK_BYTES: number = 256 * 1024;
 export const CUSTODY_CHUNKS_AT = 32;

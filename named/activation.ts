@@ -65,8 +65,6 @@ export class Activation {
   mustCommit = false;
   /** An action has succeeded, but nothing was committed or stored: the agent is stored when it is unloaded. */
   isUnsaved = false;
-  /** The learned timing that the store has. */
-  profile: Uint8Array | undefined = undefined;
   /** The cycle that last gave the journal its snapshot. */
   writtenIn = 0;
   /** When a call last began or ended, ms of the mesh clock. */
@@ -208,8 +206,8 @@ export class Activation {
   }
 
   /** Keeps what must outlive a restart of the agent, until its record is loaded again. */
-  continueFrom({ dueMs, timer, pins, profile, boundMs }: Activation): void {
-    Object.assign(this, { dueMs, timer, pins, profile, boundMs });
+  continueFrom({ dueMs, timer, pins, boundMs }: Activation): void {
+    Object.assign(this, { dueMs, timer, pins, boundMs });
   }
 
   /** Replaces the record. The live state is kept: see {@link rollBack}. */

@@ -64,13 +64,9 @@ export class WriteBehind {
 
   /** Whether the store lacks something of this agent. */
   isBehind(activation: Activation): boolean {
-    const { row, snapshot, record, isUnsaved, profile } = activation;
+    const { row, snapshot, record, isUnsaved } = activation;
     if (isUnsaved || this.#thread.checkpoints.has(row)) return true;
-    return (
-      snapshot !== undefined &&
-      record !== undefined &&
-      this.#parts.profiles.hasLearned(row, profile)
-    );
+    return snapshot !== undefined && record !== undefined && this.#parts.profiles.hasLearned(row);
   }
 
   /** Queues an agent. */
@@ -149,7 +145,7 @@ export class WriteBehind {
         }
       } catch (error) {
         for (const activation of pass) {
-          activation.profile = undefined;
+          this.#parts.profiles.noteStored(activation.row, undefined);
           this.#queue.add(activation);
         }
         for (const { reject } of [...listeners, ...this.#listeners.splice(0)]) reject(error);
@@ -237,8 +233,8 @@ export class WriteBehind {
       const { revision, record, profile } = stored;
       revisions.set(activation, record === undefined ? -1 - revision : revision);
       agents.push(stored);
-      if (profile && activation.profile?.length === profile.length) activation.profile.set(profile);
-      else activation.profile = profile;
+      if (this.#parts.directory.at(activation.row) === activation)
+        this.#parts.profiles.noteStored(activation.row, profile);
     }
     return { revisions, saved: this.#parts.store.save(agents) };
   }

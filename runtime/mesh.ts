@@ -335,6 +335,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   }
 
   async #stop(deadlineMs: number): Promise<void> {
+    this.#pool.beginStop();
     this.named?.beginStop();
     this.#localDevices?.beginStop();
     this.#mainServices.setState("stopping");

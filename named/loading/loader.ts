@@ -85,7 +85,6 @@ export class Loader {
       if (stored === undefined && ++this.#misses === MISSES_FOR_FILTER) void this.#getFilter();
       if (stored?.record !== undefined) {
         readable(name, () => this.#adopt(activation, stored.record as Uint8Array));
-        activation.profile = stored.profile;
         activation.fields = stored.fields;
         this.#profiles.apply(activation.row, stored.profile);
       }

@@ -50,6 +50,9 @@ export class Profiles {
   readonly #predictor: ReturnType<typeof arrivalColumns> | undefined;
   readonly #evidence: Evidence;
   readonly #actions: ActionEstimates;
+  /** By row: the processing time, ms, and the samples of the profile that the store has. The time is NaN without one. */
+  readonly #storedMs: Float32Array;
+  readonly #storedSamples: Float32Array;
 
   constructor(plan: MeshPlan, view: ThreadView) {
     const { sectors, agentsPerSector } = view.topology;
@@ -60,12 +63,15 @@ export class Profiles {
     const estimates = plan.memory.estimates[view.thread];
     this.#evidence = new Evidence(estimates.evidence, agents);
     this.#actions = new ActionEstimates(estimates, agents);
+    this.#storedMs = new Float32Array(agents).fill(Number.NaN);
+    this.#storedSamples = new Float32Array(agents);
     if (plan.predictor === "arrival")
       this.#predictor = arrivalColumns(plan.memory.arrivals[view.thread], agents);
   }
 
   /** Forgets what the predictor has learned of the row's previous agent. */
   clear(row: number): void {
+    this.noteStored(row, undefined);
     this.#view.registry.ownDelayMs[row] = 0;
     this.#evidence.forget(row - this.#firstRow);
     this.#actions.forget(row - this.#firstRow);
@@ -86,6 +92,7 @@ export class Profiles {
 
   /** Puts a stored profile into a row. */
   apply(row: number, profile: Uint8Array | undefined): void {
+    this.noteStored(row, profile);
     const floats = floatsOf(profile);
     if (floats === undefined) return;
     const { registry } = this.#view;
@@ -94,13 +101,22 @@ export class Profiles {
     if (floats.length === ALL_FLOATS) copyParts(partsOf(floats), this.#predictorParts(row));
   }
 
-  /** Whether the row has learned enough since `stored` to write an agent that has not changed otherwise. */
-  hasLearned(row: number, stored: Uint8Array | undefined): boolean {
-    const floats = floatsOf(stored);
-    if (floats === undefined) return true;
-    const [now, then] = [this.#view.registry.processingMs[row], floats[COLUMNS_AT]];
+  /** Notes which profile the store has for the agent in a row. */
+  noteStored(row: number, profile: Uint8Array | undefined): void {
+    const floats = floatsOf(profile);
+    this.#storedMs[row - this.#firstRow] = floats?.[COLUMNS_AT] ?? Number.NaN;
+    this.#storedSamples[row - this.#firstRow] = floats?.[PREDICTOR_AT + COUNT] ?? 0;
+  }
+
+  /** Whether the row has learned enough since it was stored to write an agent that has not changed otherwise. */
+  hasLearned(row: number): boolean {
+    const [now, then] = [
+      this.#view.registry.processingMs[row],
+      this.#storedMs[row - this.#firstRow],
+    ];
+    if (Number.isNaN(then)) return true;
     if (Math.max(now, then) > CHANGE * Math.min(now, then) + NOISE_MS) return true;
-    return this.#samples(row) - (floats[PREDICTOR_AT + COUNT] ?? 0) >= NEW_SAMPLES;
+    return this.#samples(row) - this.#storedSamples[row - this.#firstRow] >= NEW_SAMPLES;
   }
 
   #samples(row: number): number {

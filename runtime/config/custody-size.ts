@@ -3,7 +3,11 @@ import type { Cut } from "../../api/mesh/cut.ts";
 import { type PlacedChild, placeIndices } from "../../coordination/topology/placement.ts";
 import { rowOf } from "../../mailbox/actor-resource.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
-import { CUSTODY_CHUNK_BYTES, SLOT_HEADER_BYTES } from "../../mailbox/layout.ts";
+import {
+  CUSTODY_CHUNK_BYTES,
+  CUSTODY_MIN_SLOT_BYTES,
+  SLOT_HEADER_BYTES,
+} from "../../mailbox/layout.ts";
 import { FIRST_NAME_BYTES } from "../../mailbox/origin-id.ts";
 import type { Settings } from "./options.ts";
 
@@ -53,18 +57,21 @@ export function custodyBytesFor(
 /** Custody bytes needed by the thread that restores most. Slot sizes are powers of two, one size per chunk. */
 function mostRestoredBytes(cut: Cut, threadOf: Uint8Array): number {
   const threads = new Map<number, Map<number, number>>();
-  const add = (agent: number, payloadBytes: number): void => {
+  const add = (agent: number, bytes: number): void => {
     const bySize = threads.get(threadOf[agent]) ?? new Map<number, number>();
     threads.set(threadOf[agent], bySize);
-    const size = 2 ** (32 - Math.clz32(SLOT_HEADER_BYTES + FRAME_BYTES + payloadBytes - 1));
+    const size = Math.max(
+      CUSTODY_MIN_SLOT_BYTES,
+      2 ** (32 - Math.clz32(SLOT_HEADER_BYTES + bytes - 1)),
+    );
     bySize.set(size, (bySize.get(size) ?? 0) + size);
   };
   for (const { agent, bytes } of cut.snapshots) add(agent, bytes.length);
   for (const { target, payload, firstName } of cut.messages) {
     const bytes = payload !== undefined && "bytes" in payload ? payload.bytes.length : 0;
-    add(target, bytes + (firstName === undefined ? 0 : FIRST_NAME_BYTES));
+    add(target, FRAME_BYTES + bytes + (firstName === undefined ? 0 : FIRST_NAME_BYTES));
   }
-  for (const { owner, bytes } of cut.belongings.map(rowOf)) add(owner, bytes.length);
+  for (const { owner, bytes } of cut.belongings.map(rowOf)) add(owner, FRAME_BYTES + bytes.length);
   let most = 0;
   for (const bySize of threads.values()) {
     let chunks = 0;

@@ -26,7 +26,7 @@ import type { ModuleVersions } from "../modules/module-versions.ts";
 import { serveAdapterServices } from "./main-thread-rpc.ts";
 import type { ShardEnd, ShardTask, SpareTask } from "./shard.ts";
 import { endUnusedThreads, type ThreadPool } from "./thread-pool.ts";
-import { createGate, isOpen, needsWarmUp, openGate, type WarmUpGate } from "./warmup-gate.ts";
+import { createGate, isOpen, needsWarmUp, setGate, type WarmUpGate } from "./warmup-gate.ts";
 
 /** Delay from the start of a mesh until the spare thread is created, ms. It also waits until the workers run. */
 const SPARE_AFTER_MS = 1_000;
@@ -164,7 +164,7 @@ export class ShardPool {
     const check = (free: number): void => {
       if (!needsWarmUp(rows - free, this.#plan.threads - 1)) return;
       clearInterval(this.#counting);
-      openGate(gate);
+      setGate(gate, true);
       if (!this.#hasSpare) this.#keepSpare(Math.max(0, spareAtMs - this.#clock.nowMs()));
     };
     check(namedRows);
@@ -261,11 +261,17 @@ export class ShardPool {
     return true;
   }
 
+  /** Ends the warm-up, which would take the idle time in which the agents are stored. */
+  beginStop(): void {
+    clearInterval(this.#counting);
+    if (this.#warmUpGate !== undefined) setGate(this.#warmUpGate, false);
+  }
+
   /** Tells all shards to stop their agents and return; kills those that have not within `graceMs`. */
   async stop(graceMs: number): Promise<void> {
     this.#stopping = true;
     clearTimeout(this.#spare);
-    clearInterval(this.#counting);
+    this.beginStop();
     for (const shard of this.#shards) {
       Atomics.store(shard.control, CONTROL_COMMAND, Command.STOP);
       ringDoorbell(shard.control);

@@ -100,19 +100,20 @@ export default async function runShard(task: ShardTask | SpareTask): Promise<Sha
     if (!isNeeded) catchStrayErrors(() => {});
     await importAhead(task.sources);
     const { warmUp } = task;
-    if (warmUp !== undefined) untilOpen(warmUp.gate).then(() => practise(warmUp.plan));
+    if (warmUp !== undefined) untilOpen(warmUp.gate).then(() => practise(warmUp.plan, warmUp.gate));
     return undefined;
   }
   isNeeded = true;
   return serve(task).catch((error) => endThread(error));
 }
 
-async function practise(plan: MeshPlan): Promise<void> {
-  if (plan.topology.named) await untilCalm(plan, () => isNeeded);
-  if (isNeeded) return;
+async function practise(plan: MeshPlan, gate: WarmUpGate): Promise<void> {
+  const isOver = (): boolean => isNeeded || !isOpen(gate);
+  if (plan.topology.named) await untilCalm(plan, isOver);
+  if (isOver()) return;
   const done = async (): Promise<void> => {
-    isPractised = !isNeeded;
-    if (!isNeeded) await shrinkHeap();
+    isPractised = !isOver();
+    if (isPractised) await shrinkHeap();
   };
   // A failed warm-up is retried when the thread gets its shard, and is logged then.
   const between = yieldToWorkers(
@@ -120,7 +121,7 @@ async function practise(plan: MeshPlan): Promise<void> {
     systemClock,
     plan.topology.named ? WORKERS_FIRST_MS : undefined,
   );
-  warmUp(plan, () => isNeeded, true, between).then(done, () => {});
+  warmUp(plan, isOver, true, between).then(done, () => {});
 }
 
 /**
@@ -202,12 +203,12 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
       const { named, startingClusters } = view.topology;
       if (named > 0) {
         // It goes on while an operation waits for its T, which is often the only idle time before the first.
-        const isLate = (): boolean => hasReachedT(view) || isStopped();
+        const isLate = (): boolean => hasReachedT(view) || !isOpen(gate);
         await untilCalm(plan, () => view.controlDoubles[CONTROL_ARRIVAL_F64] > 0);
         const { warmUpNamed } = await import("./named-warmup.ts");
         if (!isLate()) await warmUpNamed(plan, inSlices(isLate, yieldToWorkers(plan)));
       }
-      if (isOver()) return;
+      if (isOver() || !isOpen(gate)) return;
       if (startingClusters > 0) await warmUp(plan, isOver, false, yieldToWorkers(plan));
       await shrinkHeapIfIdle(dispatcher, isOver);
     };

@@ -3,7 +3,7 @@
  * for named agents do not count until agents use them.
  */
 
-/** One word of shared memory: 0 until the warm-up may begin, then 1. */
+/** One word of shared memory: 0 until the warm-up may begin, then 1, and 2 once the mesh is stopping. */
 export type WarmUpGate = Int32Array;
 
 /** Minimum agents per thread for JIT warm-up. With fewer, the first operation ends before anything is compiled. */
@@ -19,18 +19,18 @@ export function createGate(): WarmUpGate {
   return new Int32Array(new SharedArrayBuffer(4));
 }
 
-/** Opens the gate permanently, for all threads. */
-export function openGate(gate: WarmUpGate): void {
-  Atomics.store(gate, 0, 1);
+/** Opens the gate for all threads, or with `isOpen` false closes it for good. */
+export function setGate(gate: WarmUpGate, isOpen: boolean): void {
+  Atomics.store(gate, 0, isOpen ? 1 : 2);
   Atomics.notify(gate, 0);
 }
 
-/** Whether the warm-up may begin. */
+/** Whether the warm-up may run. */
 export function isOpen(gate: WarmUpGate): boolean {
   return Atomics.load(gate, 0) === 1;
 }
 
-/** Resolves when the gate is open, which may be never. Does not keep the thread alive. */
+/** Resolves when the gate is set, which may be never. Does not keep the thread alive. */
 export async function untilOpen(gate: WarmUpGate): Promise<void> {
   await Atomics.waitAsync(gate, 0, 0).value;
 }

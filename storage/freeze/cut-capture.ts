@@ -43,7 +43,6 @@ import {
   CONTROL_EPOCH,
   COUNT_COUNT,
   Count,
-  SLOT_AUX,
   SLOT_DEATHS,
   SLOT_FRAME,
 } from "../../mailbox/layout.ts";
@@ -169,9 +168,7 @@ function readThread(thread: number, into: Collected): void {
   for (const [agent, slot] of found.checkpoints) {
     // A child that cannot be recreated needs no state.
     if (agent >= topology.spawnBase && !children.has(agent)) continue;
-    const from = Frame.dataByte(slot + SLOT_FRAME);
-    const bytes = custody.bytes.slice(from, from + custody.words[slot + SLOT_AUX]);
-    into.snapshots.push({ agent, bytes });
+    into.snapshots.push({ agent, bytes: custody.snapshotIn(slot).slice() });
   }
   for (const entry of overflow.survey(committed, found).messages) {
     if (frameKind(overflow.typeOf(entry)) === FrameKind.OPERATION) {

@@ -110,7 +110,7 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
     const slot = allocate(custody, bytes.length);
     custody.describe(slot, agent, -1, 0);
     custody.words[slot + SLOT_AUX] = bytes.length;
-    custody.bytes.set(bytes, Frame.dataByte(slot + SLOT_FRAME));
+    custody.snapshotIn(slot).set(bytes);
     custody.stamp(slot, SlotState.CHECKPOINT, 0);
   }
   const stateWords = custodies.map((custody) => custody.usedBytes / 4);
@@ -210,7 +210,7 @@ function checkPayload({ maxPayloadBytes }: MeshPlan, part: string, bytes: number
 }
 
 function allocate(custody: Custody, bytes: number): number {
-  const slot = custody.allocate(Math.min(FRAME_BYTES + bytes, MAX_CUSTODY_FRAME_BYTES), true);
+  const slot = custody.allocate(Math.min(bytes, MAX_CUSTODY_FRAME_BYTES), true);
   if (slot === FULL) throw noRoom(custody.bytes.length);
   return slot;
 }
@@ -243,7 +243,7 @@ function restoreMessage(
   const length = bytes?.length ?? 0;
   checkPayload(plan, "messages", length);
   const whole = length + (firstName === undefined ? 0 : FIRST_NAME_BYTES);
-  const slot = allocate(custody, whole);
+  const slot = allocate(custody, FRAME_BYTES + whole);
   const flags =
     (isShared ? FrameFlag.SHARED : 0) |
     (firstName === undefined ? 0 : FrameFlag.NAMED) |

@@ -135,6 +135,16 @@ export class LiveEntries<Value> {
     return this.states.size + this.messages.size + this.letters.size + this.operations.size === 0;
   }
 
+  /** Whether `test` holds for the value of any entry. */
+  some(test: (value: Value) => boolean): boolean {
+    const maps = [this.states, ...this.messages.values()];
+    for (const turns of this.sends.values()) for (const sent of turns.values()) maps.push(sent);
+    for (const map of maps) for (const value of map.values()) if (test(value)) return true;
+    for (const letters of this.letters.values())
+      for (const { message } of letters.values()) if (test(message)) return true;
+    return [...this.operations.values()].some(({ opened }) => test(opened));
+  }
+
   /** A copy with each entry's value transformed. */
   map<Other>(change: (value: Value) => Other): LiveEntries<Other> {
     const other = new LiveEntries<Other>();

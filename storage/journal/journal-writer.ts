@@ -96,8 +96,8 @@ export class JournalWriter {
   /** Kept until they are on disk. */
   #inherited: readonly Uint8Array[];
   readonly #tails: Int32Array;
-  /** Closed segments, oldest first. */
-  readonly #segments: { readonly number: number; readonly bytes: number }[];
+  /** Closed segments, oldest first. Those of this run have the ordinal that follows their last entry. */
+  readonly #segments: { readonly number: number; readonly bytes: number; readonly end?: number }[];
   #file: JournalFile | undefined;
   #number: number;
   /** Size of the open segment, or of the last one while none is open. */
@@ -378,15 +378,17 @@ export class JournalWriter {
   #closeSegment(): void {
     this.#file?.close();
     this.#file = undefined;
-    this.#segments.push({ number: this.#number, bytes: this.#bytes });
+    this.#segments.push({ number: this.#number, bytes: this.#bytes, end: this.#ordinal });
   }
 
   /** Starts compacting the oldest segment when there are too many. */
   #beginCompaction(): void {
     const retained = Atomics.load(this.#ports.control, JOURNAL_RETAINS) * RETAINED_SEGMENTS;
     if (this.#compaction !== undefined || this.#segments.length < this.#limit + retained) return;
-    const [oldest] = this.#segments;
-    this.#compaction = new SegmentCompaction(this.#ports.files, oldest.number, oldest.bytes);
+    const [{ number, bytes, end }] = this.#segments;
+    const isDead =
+      end !== undefined && this.#finished === undefined && !this.#live.some((each) => each < end);
+    this.#compaction = new SegmentCompaction(this.#ports.files, number, bytes, isDead);
   }
 
   #dropCompacted(): void {

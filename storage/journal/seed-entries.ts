@@ -1,7 +1,6 @@
 import { type MeshPlan, openMessages } from "../../actors/thread/memory.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { resourceIn, type SentResource } from "../../mailbox/actor-resource.ts";
-import type { Custody } from "../../mailbox/custody.ts";
 import { FrameFlag, frameFlags } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import {
@@ -13,7 +12,7 @@ import {
   writeEntry,
   writeSent,
 } from "../../mailbox/journal-entry.ts";
-import { SLOT_AUX, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 
@@ -34,7 +33,7 @@ export function inheritedEntries(plan: MeshPlan): Uint8Array[] {
     const found = custody.survey(0);
     const { checkpoints, belongings } = found;
     for (const [agent, slot] of checkpoints)
-      if (agent < agents) entries.push(stateEntry(custody, agent, slot));
+      if (agent < agents) entries.push(stateEntry(agent, custody.snapshotIn(slot)));
     const names: DurableNames = new Map();
     for (const entry of overflow.survey(0, found).messages) {
       const flags = frameFlags(overflow.typeOf(entry));
@@ -51,12 +50,11 @@ export function inheritedEntries(plan: MeshPlan): Uint8Array[] {
   return entries;
 }
 
-function stateEntry({ words, bytes }: Custody, agent: number, slot: number): Uint8Array {
-  const length = words[slot + SLOT_AUX];
+function stateEntry(agent: number, snapshot: Uint8Array): Uint8Array {
+  const { length } = snapshot;
   const entry = entryMemory(new ArrayBuffer(entryRoom(ENTRY_BYTES + length)));
   writeEntry(entry.words, 0, ENTRY_BYTES + length, EntryKind.STATE, agent, length);
-  const from = Frame.dataByte(slot + SLOT_FRAME);
-  entry.bytes.set(bytes.subarray(from, from + length), ENTRY_BYTES);
+  entry.bytes.set(snapshot, ENTRY_BYTES);
   return entry.bytes;
 }
 

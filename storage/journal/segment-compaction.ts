@@ -1,7 +1,12 @@
 import type { Topology } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readBatch, SEGMENT_BYTES, visitEntries } from "../../mailbox/journal-batch.ts";
-import { ENTRY_DATA, EntryKind, type EntryMemory } from "../../mailbox/journal-entry.ts";
+import {
+  ENTRY_DATA,
+  EntryKind,
+  type EntryMemory,
+  entryMemory,
+} from "../../mailbox/journal-entry.ts";
 import type { BatchBuilder } from "./batch-builder.ts";
 import type { FinishedMessages } from "./finished-messages.ts";
 import type { JournalFiles } from "./journal-files.ts";
@@ -27,12 +32,13 @@ export class SegmentCompaction {
   readonly #ordinals: number[] = [];
   #next = 0;
 
-  constructor(files: JournalFiles, number: number, bytes: number) {
+  /** With `isDead`, the segment is known to have nothing to rewrite, and is not read. */
+  constructor(files: JournalFiles, number: number, bytes: number, isDead = false) {
     this.number = number;
     this.bytes = bytes;
     const name = segmentName(number);
-    this.#memory = readMemory(files, name);
-    for (let offset = SEGMENT_BYTES; offset < bytes; ) {
+    this.#memory = isDead ? entryMemory(new ArrayBuffer(0)) : readMemory(files, name);
+    for (let offset = SEGMENT_BYTES; !isDead && offset < bytes; ) {
       const batch = readBatch(this.#memory, offset, bytes);
       if ("fault" in batch) throw new JournalCorruptError(name, offset, batch.fault);
       visitEntries(this.#memory, batch, (word, ordinal) => {

@@ -617,7 +617,7 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
       this.#states.set(agent, word);
     }
     writeEntry(ring.words, word, length, EntryKind.STATE, agent, bytes);
-    copyBytes(custody, Frame.data(slot + SLOT_FRAME), ring, word + ENTRY_DATA, bytes);
+    copyBytes(custody, slot + SLOT_FRAME, ring, word + ENTRY_DATA, bytes);
     this.#changed.delete(agent);
     this.#ended.delete(agent);
     this.#thread.touch();

@@ -1,7 +1,6 @@
 import { Custody } from "../../mailbox/custody.ts";
-import * as Frame from "../../mailbox/frame-fields.ts";
 import { controlDoublesOf } from "../../mailbox/lanes.ts";
-import { CONTROL_COMMITTED_F64, SLOT_AUX, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { CONTROL_COMMITTED_F64 } from "../../mailbox/layout.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { type Books, restoreBooks } from "./bookkeeper.ts";
 import type { Oracle } from "./oracle.ts";
@@ -49,9 +48,7 @@ export class StoredStates {
       for (const agent of this.#bookkeepers) {
         const slot = view.placement[agent] === thread ? checkpoints.get(agent) : undefined;
         if (slot === undefined) continue;
-        const { words, bytes } = custody;
-        const at = Frame.data(slot + SLOT_FRAME);
-        stored.set(agent, restoreBooks(codec.decode(words, bytes, at, words[slot + SLOT_AUX])));
+        stored.set(agent, restoreBooks(codec.decodeBytes(custody.snapshotIn(slot))));
       }
     }
     return stored;
