@@ -5,6 +5,8 @@ import { LongestFirst } from "./test/support/longest-first.ts";
 const INTEGRATION = [
   "test/integration/*.test.ts",
   "console/cli/simulate/what-if.test.ts",
+  "mailbox/custody-recovery.test.ts",
+  "runtime/workers/jit-warmup.test.ts",
   "testing/simulator/simulation.test.ts",
 ];
 

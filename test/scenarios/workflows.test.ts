@@ -1,5 +1,5 @@
 // Generated workflows under crashes, failing steps, bugs, timeouts, repeated keys, replays and cancellations.
-// `WORKFLOW_SEEDS=500 npx vitest run test/quick/workflows` tries more.
+// `WORKFLOW_SEEDS=500 npx vitest run test/scenarios/workflows` tries more.
 import { expect, test } from "vitest";
 import { testMesh } from "../../dist/testing/index.js";
 import { seededRandom } from "../../platform/clock.ts";

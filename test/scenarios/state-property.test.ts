@@ -1,4 +1,4 @@
-// `STATE_SEEDS=200 npx vitest run test/quick/large-states` tries more.
+// `STATE_SEEDS=200 npx vitest run test/scenarios/state-property` tries more.
 import { deserialize, serialize } from "node:v8";
 import { expect, test } from "vitest";
 import { testMesh } from "../../dist/testing/index.js";
