@@ -4,7 +4,7 @@ import { withNames } from "../named/admin/named-access.ts";
 import type { NamedClient } from "../named/client.ts";
 import type { LocalDevices } from "../network/devices/hub/hub.ts";
 import type { LocalServices } from "../network/nodes/node-layer.ts";
-import { WhyReader } from "../supervisors/healing/why.ts";
+import { readWhy } from "../supervisors/healing/why.ts";
 import type { MainServices } from "./main-services.ts";
 
 /** The services of this node alone. A single-node mesh uses them directly, and the node layer builds on them. */
@@ -14,13 +14,12 @@ export function localServices(
   devices?: LocalDevices,
 ): Omit<LocalServices, "reloads"> {
   const { conflicts, guards, adminActions, incidents, ingress, operations } = main;
-  const { plan, view } = main.dispatcher;
-  const why = new WhyReader(plan, view, main.statusReader, adminActions);
+  const { thread, view } = main.dispatcher;
   const rows: ActorAccess = {
     tell: (target, message, options) => main.tell(target, message, options),
     ask: (target, message, options) => ingress.ask(target, message, options),
     inspect: (address) => adminActions.inspect(address, incidents.of(address)),
-    why: (address) => why.read(address),
+    why: (address) => readWhy(thread, main.statusReader, adminActions, address),
     restart: (address, options) => adminActions.restart(address, options),
     kill: (target) => adminActions.kill(target),
   };

@@ -33,7 +33,6 @@ import { Freezer } from "../storage/freeze/freezer.ts";
 import { isolatedIn } from "../storage/freeze/isolated-parts.ts";
 import { ConflictFacade } from "../supervisors/conflicts/conflict-facade.ts";
 import { AdminActions } from "../supervisors/healing/admin-actions.ts";
-import { healCircuits } from "../supervisors/healing/heal-circuits.ts";
 import { OperatorBaselineFile } from "../supervisors/safeguards/operator-baseline-file.ts";
 import { Safeguards } from "../supervisors/safeguards/safeguards.ts";
 import { Population } from "../supervisors/scaling/population.ts";
@@ -170,7 +169,7 @@ export class MainServices {
       thread: this.dispatcher.thread,
       hooks: this.dispatcher.hooks,
       outbox: this.dispatcher.outbox,
-      adminActions: this.adminActions,
+      requests: this.requests,
       dataDir,
       later,
       assertCanThaw: () => this.guards.threats.assertCanThaw(),
@@ -215,15 +214,14 @@ export class MainServices {
   #createAdminActions({ capabilities, workers }: MainServicesPorts): AdminActions {
     return new AdminActions({
       thread: this.dispatcher.thread,
-      outbox: this.dispatcher.outbox,
-      asks: this.dispatcher.asks,
+      requests: this.requests,
       status: this.statusReader,
       capabilities,
       isHalted: () => this.halted,
       pool: workers,
       workers: () => this.status().workers,
       deadLetters: this.deadLetterStore,
-      circuits: () => healCircuits(this.guards.circuits),
+      circuits: () => this.guards.circuits,
       recovered: (endedMs, ms, scope) => this.operations.scores.recovered(endedMs, ms, scope),
       assertNotFrozen: (what) => this.freezer.assertNotFrozen(what),
     });
@@ -235,7 +233,7 @@ export class MainServices {
       peers: this.#peers,
       thread: this.dispatcher.thread,
       outbox: this.dispatcher.outbox,
-      asks: this.dispatcher.asks,
+      requests: this.requests,
       routes,
       log: outside.log,
       listeners: this.listeners,
@@ -261,7 +259,7 @@ export class MainServices {
 
   #createConflicts(outside: MainServicesPorts): ConflictFacade {
     const { dataDir, store, clock, later, log, capabilities, openConflictLog: openLog } = outside;
-    const { dispatcher, adminActions } = this;
+    const { dispatcher, requests } = this;
     return new ConflictFacade({
       traceOverNodes: (messageId) => this.#peers.trace(messageId),
       dataDir,
@@ -276,7 +274,7 @@ export class MainServices {
         this.#state === "running" && this.guards.modes.allowsInternalWork(priority),
       holds: this.route,
       capabilities,
-      request: (target, request, timeoutMs) => adminActions.request(target, request, timeoutMs),
+      request: (target, request, timeoutMs) => requests.ask(target, request, timeoutMs),
       signal: (target, signal) => {
         dispatcher.thread.refreshClock();
         dispatcher.outbox.signal(dispatcher.view.topology.orchestrator, target, signal);

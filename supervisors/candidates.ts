@@ -3,7 +3,11 @@
 import { type RoleTable, VACANT } from "../actors/thread/role-table.ts";
 import { ACTIVE, isOver, NOT_STARTED } from "../coordination/registry/agent-state.ts";
 import { FLAG_DEGRADED, FLAG_SPIKING, type Registry } from "../coordination/registry/registry.ts";
-import type { Topology } from "../coordination/topology/topology.ts";
+import {
+  agentsOfCluster,
+  clustersOfSector,
+  type Topology,
+} from "../coordination/topology/topology.ts";
 
 /**
  * Chooses a cluster's lead and returns its position. In order of importance, it prefers an active agent, one other than
@@ -50,21 +54,26 @@ export function chooseAdopter(
   roleTable: RoleTable,
   cluster: number,
 ): number {
-  const { clustersPerSector, agentsPerCluster } = topology;
+  const { clustersPerSector } = topology;
   const first = Math.floor(cluster / clustersPerSector) * clustersPerSector;
+  const isActive = (agent: number): boolean => registry.state[agent] === ACTIVE;
   let best = -1;
   let mostActive = 0;
   for (let i = 1; i < clustersPerSector; i++) {
     const other = first + ((cluster - first + i) % clustersPerSector);
     if (roleTable.adopterOf(other) >= 0 || roleTable.lead(other).holder === VACANT) continue;
-    let active = 0;
-    for (let agent = other * agentsPerCluster; agent < (other + 1) * agentsPerCluster; agent++)
-      if (registry.state[agent] === ACTIVE) active++;
+    const active = agentsOfCluster(topology, other).filter(isActive).length;
     if (active <= mostActive) continue;
     best = other;
     mostActive = active;
   }
   return best;
+}
+
+/** The clusters that the lead of `cluster` has adopted. They are all in its sector. */
+export function adoptedBy(topology: Topology, roleTable: RoleTable, cluster: number): number[] {
+  const siblings = clustersOfSector(topology, Math.floor(cluster / topology.clustersPerSector));
+  return siblings.filter((other) => roleTable.adopterOf(other) === cluster);
 }
 
 /**

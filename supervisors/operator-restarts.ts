@@ -4,6 +4,7 @@ import type { ContextIntegrity } from "../actors/context-integrity.ts";
 import type { Hooks } from "../actors/hooks.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { RestartRequest } from "../actors/thread/control-requests.ts";
+import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
 import { VACANT_SLOT } from "../coordination/registry/agent-state.ts";
 import { isNamedRow } from "../coordination/topology/topology.ts";
 import type { Roles } from "./roles.ts";
@@ -51,7 +52,10 @@ export class OperatorRestarts {
     const earlier = verb === "undo-restart" ? this.#resets.get(request.restore) : undefined;
     if (verb === "undo-restart" && earlier === undefined) return { restarted: 0, isUnknown: true };
     // Also when nothing is copied: an undo must be able to tell that from copies that are gone.
-    const copies = verb === "restart-keeping-state" ? undefined : this.#copiesOf(resetId);
+    const copies =
+      verb === "restart-keeping-state"
+        ? undefined
+        : getOrCreate(this.#resets, resetId, () => new Map());
     const waits: (Promise<void> | undefined)[] = [];
     let statesReset = 0;
     for (let agent = from; agent < to; agent++) {
@@ -75,23 +79,12 @@ export class OperatorRestarts {
     return waits.some(Boolean) ? Promise.all(waits).then(() => reply) : reply;
   }
 
-  #copiesOf(resetId: string): Map<number, Uint8Array> {
-    const copies = this.#resets.get(resetId) ?? new Map<number, Uint8Array>();
-    this.#resets.set(resetId, copies);
-    return copies;
-  }
-
   /** False if the agent has no stored state. A child's state is never stored. */
   #copy(agent: number, copies: Map<number, Uint8Array>): boolean {
-    const { view } = this.#parts.thread;
-    const { journal } = this.#parts.hooks;
-    if (
-      journal === undefined ||
-      agent >= view.topology.agents ||
-      !this.#parts.checkpoints.has(agent)
-    )
-      return false;
-    const bytes = this.#parts.checkpoints.bytesOf(agent).slice();
+    const { thread, hooks, checkpoints } = this.#parts;
+    const isStored = hooks.journal !== undefined && agent < thread.view.topology.agents;
+    if (!isStored || !checkpoints.has(agent)) return false;
+    const bytes = checkpoints.bytesOf(agent).slice();
     copies.set(agent, bytes);
     this.#bytes += bytes.length;
     return true;

@@ -1,4 +1,3 @@
-import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { SupervisionOptions } from "../api/mesh/supervision.ts";
 import {
@@ -8,7 +7,6 @@ import {
   restartGroup,
   wantsRestart,
 } from "./restart.ts";
-import { RestartHistory } from "./restart-history.ts";
 
 const never = { next: () => 0 };
 const always = { next: () => 0.999_999 };
@@ -50,41 +48,6 @@ describe("the back-off", () => {
       },
     };
     expect(backoffMs(backoff, 0, untouched)).toBe(0);
-  });
-});
-
-describe("the restart history", () => {
-  test("counts restarts within the window, up to the intensity, like a plain list", () => {
-    const gaps = fc.array(fc.integer({ min: 0, max: 400 }), { maxLength: 60 });
-    fc.assert(
-      fc.property(gaps, fc.integer({ min: 1, max: 6 }), (all, maxRestarts) => {
-        const history = new RestartHistory({ maxRestarts, withinMs: 1_000 });
-        const times: number[] = [];
-        let nowMs = 0;
-        for (const gap of all) {
-          nowMs += gap;
-          const inWindow = times.filter((time) => nowMs - time < 1_000).length;
-          expect(history.recent(7, nowMs)).toBe(Math.min(inWindow, maxRestarts));
-          history.note(7, nowMs);
-          times.push(nowMs);
-        }
-      }),
-    );
-  });
-
-  test("counts each child separately, until it is forgotten", () => {
-    const history = new RestartHistory({ maxRestarts: 3, withinMs: 1_000 });
-    history.note(1, 0);
-    history.note(2, 900);
-    expect([1, 2, 29_999].map((child) => history.recent(child, 1_000))).toEqual([0, 1, 0]);
-    history.forget(2);
-    expect(history.recent(2, 1_000)).toBe(0);
-  });
-
-  test("keeps nothing when no restart is allowed", () => {
-    const history = new RestartHistory({ maxRestarts: 0, withinMs: 1_000 });
-    history.note(1, 0);
-    expect(history.recent(1, 0)).toBe(0);
   });
 });
 

@@ -4,8 +4,14 @@ import type { ThreadContext } from "../actors/thread/context.ts";
 import { VACANT } from "../actors/thread/role-table.ts";
 import { OFFLINE } from "../coordination/registry/agent-state.ts";
 import { addressOf, clusterAddress } from "../coordination/topology/address.ts";
-import { clusterOf, coordinatorOf, leadOf } from "../coordination/topology/topology.ts";
-import { chooseAdopter, chooseLead, mayLead } from "./candidates.ts";
+import {
+  agentsOfCluster,
+  clusterOf,
+  clustersOfSector,
+  coordinatorOf,
+  leadOf,
+} from "../coordination/topology/topology.ts";
+import { adoptedBy, chooseAdopter, chooseLead, mayLead } from "./candidates.ts";
 import type { SupervisionTree } from "./supervision-tree.ts";
 
 /**
@@ -33,18 +39,14 @@ export class Roles implements RoleHooks {
    */
   begin(firstSector: number, sectors: number): void {
     const { view, epoch } = this.#thread;
-    const { clustersPerSector } = view.topology;
     this.#firstSector = firstSector;
     this.#terms = Array.from({ length: sectors }, () => 0);
     for (let sector = firstSector; sector < firstSector + sectors; sector++) {
       const { holder, term } = view.roleTable.coordinator(sector);
       if (epoch === 1 && holder === view.thread) this.#terms[sector - firstSector] = term;
       else this.#take(sector);
-      for (let i = 0; i < clustersPerSector; i++) {
-        const cluster = sector * clustersPerSector + i;
-        if (epoch === 1 && this.#hasLead(cluster)) continue;
-        this.elect(cluster);
-      }
+      for (const cluster of clustersOfSector(view.topology, sector))
+        if (epoch !== 1 || !this.#hasLead(cluster)) this.elect(cluster);
     }
   }
 
@@ -110,8 +112,7 @@ export class Roles implements RoleHooks {
     const text = `${why}; ${leads} in term ${roleTable.lead(cluster).term}`;
     this.#supervisionTree.note(leadOf(topology, cluster), text, "promote");
     this.#resetSupervision(cluster);
-    for (let guest = this.#firstCluster; guest < this.#endCluster; guest++)
-      if (roleTable.adopterOf(guest) === cluster) this.#resetSupervision(guest);
+    for (const guest of adoptedBy(topology, roleTable, cluster)) this.#resetSupervision(guest);
   }
 
   /**
@@ -120,12 +121,10 @@ export class Roles implements RoleHooks {
    */
   loseCoordinator(sector: number, why: string): void {
     const { topology } = this.#thread.view;
-    const { clustersPerSector } = topology;
     this.#take(sector);
     this.#supervisionTree.forgetCoordinator(sector);
     this.#supervisionTree.note(coordinatorOf(topology, sector), why, "promote");
-    for (let i = 0; i < clustersPerSector; i++) {
-      const cluster = sector * clustersPerSector + i;
+    for (const cluster of clustersOfSector(topology, sector)) {
       if (!this.#hasLead(cluster)) this.elect(cluster);
       this.#resetSupervision(cluster);
     }
@@ -138,9 +137,7 @@ export class Roles implements RoleHooks {
   #resetSupervision(cluster: number): void {
     const { view } = this.#thread;
     this.#supervisionTree.forgetLead(cluster);
-    const { agentsPerCluster } = view.topology;
-    const from = cluster * agentsPerCluster;
-    for (let agent = from; agent < from + agentsPerCluster; agent++)
+    for (const agent of agentsOfCluster(view.topology, cluster))
       if (view.registry.state[agent] === OFFLINE) this.#lifecycle.restart(agent);
   }
 
@@ -150,14 +147,9 @@ export class Roles implements RoleHooks {
     if (by < 0) return false;
     roleTable.adopt(cluster, by);
     // Clusters that this one had adopted move to the new adopter too.
-    for (let other = this.#firstCluster; other < this.#endCluster; other++)
-      if (roleTable.adopterOf(other) === cluster) roleTable.adopt(other, by);
-    const adopter = clusterAddress(topology, by);
-    this.#supervisionTree.note(
-      leadOf(topology, cluster),
-      `${why}; ${adopter} supervises its agents`,
-      "adopt",
-    );
+    for (const guest of adoptedBy(topology, roleTable, cluster)) roleTable.adopt(guest, by);
+    const text = `${why}; ${clusterAddress(topology, by)} supervises its agents`;
+    this.#supervisionTree.note(leadOf(topology, cluster), text, "adopt");
     this.#resetSupervision(cluster);
     return true;
   }
@@ -170,14 +162,5 @@ export class Roles implements RoleHooks {
     roleTable.adopt(cluster, -1);
     this.#resetSupervision(cluster);
     return true;
-  }
-
-  get #firstCluster(): number {
-    return this.#firstSector * this.#thread.view.topology.clustersPerSector;
-  }
-
-  get #endCluster(): number {
-    const { clustersPerSector } = this.#thread.view.topology;
-    return this.#firstCluster + this.#terms.length * clustersPerSector;
   }
 }

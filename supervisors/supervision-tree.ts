@@ -10,7 +10,7 @@ import type { FailureClass } from "../api/services/failure-api.ts";
 import { BY_OPERATOR, type Incident } from "../api/services/incident-api.ts";
 import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
 import { isOver, OFFLINE, STARTING } from "../coordination/registry/agent-state.ts";
-import { clusterOf, leadOf } from "../coordination/topology/topology.ts";
+import { agentsOfCluster, clusterOf, leadOf } from "../coordination/topology/topology.ts";
 import { FailureDetector } from "./failure-detector.ts";
 import { type ExitReason, wantsRestart } from "./restart.ts";
 import { type RestartDecision, Supervisor } from "./supervisor.ts";
@@ -124,24 +124,19 @@ export class SupervisionTree implements SupervisorHooks {
   }
 
   quarantine(agent: number, text: string, failure: FailureClass): void {
-    const { view } = this.#thread;
-    const cluster = clusterOf(view.topology, agent);
-    if (cluster >= 0)
-      this.#lead(cluster).quarantine(agent - cluster * view.topology.agentsPerCluster);
+    const { topology } = this.#thread.view;
+    const cluster = clusterOf(topology, agent);
+    if (cluster >= 0) this.#lead(cluster).quarantine(agent - cluster * topology.agentsPerCluster);
     this.#lifecycle.quarantine(agent, "failed");
     this.reportIncident({ agent, text, decision: "quarantine", failure, escalated: true });
   }
 
   silent(agent: number): void {
     const { registry } = this.#thread.view;
-    if (this.#silences.note(agent, registry.handled[agent]) === "escalated")
-      this.reportIncident({
-        agent,
-        text: "3 consecutive asks were not answered",
-        decision: "escalate",
-        failure: "TRANSIENT_NETWORK",
-        escalated: true,
-      });
+    if (this.#silences.note(agent, registry.handled[agent]) !== "escalated") return;
+    const text = "3 consecutive asks were not answered";
+    const failure = "TRANSIENT_NETWORK";
+    this.reportIncident({ agent, text, decision: "escalate", failure, escalated: true });
   }
 
   reportIncident({ agent, text, decision, failure, escalated = false }: DetectedFault): void {
@@ -322,23 +317,20 @@ export class SupervisionTree implements SupervisorHooks {
    * adopts the others. Without such a lead the whole cluster is quarantined, and left to an operator.
    */
   #failOverCluster(cluster: number, ended: number, reason: EndReason): void {
-    const { roles } = this.#parts.hooks;
     this.#lifecycle.quarantine(ended, reason);
-    if (roles.adopt(cluster, "failed too often")) return;
+    if (this.#parts.hooks.roles.adopt(cluster, "failed too often")) return;
     this.#eachOf(cluster, (agent) => this.#lifecycle.quarantine(agent, "failed"));
   }
 
   #restartCluster(cluster: number): void {
-    const { roles } = this.#parts.hooks;
     this.#leads.delete(cluster);
     this.#eachOf(cluster, (agent) => this.#lifecycle.restart(agent));
     // Its lead has failed with it.
-    roles.elect(cluster);
+    this.#parts.hooks.roles.elect(cluster);
   }
 
   #eachOf(cluster: number, act: (agent: number) => void): void {
-    const { agentsPerCluster } = this.#thread.view.topology;
-    for (let i = 0; i < agentsPerCluster; i++) act(cluster * agentsPerCluster + i);
+    for (const agent of agentsOfCluster(this.#thread.view.topology, cluster)) act(agent);
   }
 
   #lead(cluster: number): Supervisor {

@@ -71,6 +71,32 @@ describe("a supervisor", () => {
     }
   });
 
+  test("counts each child's restarts within the window, like a plain list", () => {
+    const failure = fc.tuple(fc.integer({ min: 0, max: 1 }), fc.integer({ min: 0, max: 400 }));
+    const failures = fc.array(failure, { maxLength: 60, size: "max" });
+    fc.assert(
+      fc.property(failures, fc.integer({ min: 0, max: 6 }), (all, maxRestarts) => {
+        const intensity = { maxRestarts, withinMs: 1_000 };
+        const supervisor = supervisorOf("permanent", { intensity });
+        const times: number[][] = [[], []];
+        let nowMs = 0;
+        for (const [child, gapMs] of all) {
+          nowMs += gapMs;
+          const inWindow = times[child].filter((time) => nowMs - time < 1_000).length;
+          const { action, delayMs } = supervisor.decide(child, "failed", nowMs);
+          if (inWindow < maxRestarts) {
+            expect([action, delayMs]).toEqual(["restart", inWindow && 50 * 2 ** inWindow]);
+            times[child].push(nowMs);
+          } else {
+            expect(action).toBe("quarantine");
+            supervisor.release(child);
+            times[child] = [];
+          }
+        }
+      }),
+    );
+  });
+
   test("escalates instead of quarantining when configured to", () => {
     const supervisor = supervisorOf("permanent", {
       whenExceeded: "escalate",

@@ -6,7 +6,6 @@
 import type { Random } from "../api/actor/ports.ts";
 import type { RestartType, Supervision } from "../api/mesh/supervision.ts";
 import { backoffMs, type ExitReason, restartGroup, wantsRestart } from "./restart.ts";
-import { RestartHistory } from "./restart-history.ts";
 
 /** What a supervisor decides when a child has ended. */
 export interface RestartDecision {
@@ -34,7 +33,8 @@ export class Supervisor {
   readonly #type: RestartType;
   readonly #supervision: Supervision;
   readonly #random: Random;
-  readonly #history: RestartHistory;
+  /** By child that has failed: the times of its last restarts, `maxRestarts` at most, ms. */
+  readonly #history = new Map<number, readonly number[]>();
   readonly #phases: Uint8Array;
 
   /** Takes over `count` running children. `supervision` must be complete: see `completeSupervision`. */
@@ -42,7 +42,6 @@ export class Supervisor {
     this.#type = type;
     this.#supervision = supervision;
     this.#random = random;
-    this.#history = new RestartHistory(supervision.intensity);
     this.#phases = new Uint8Array(count).fill(RUNNING);
   }
 
@@ -54,13 +53,15 @@ export class Supervisor {
     if (this.#phases[child] !== RUNNING) return decided("stop", []);
     this.#phases[child] = NOT_RUNNING;
     if (!wantsRestart(this.#type, reason)) {
-      this.#history.forget(child);
+      this.#history.delete(child);
       return decided("stop", [child]);
     }
-    const earlier = this.#history.recent(child, nowMs);
-    if (earlier >= this.#supervision.intensity.maxRestarts) return this.#onIntensityExceeded(child);
-    this.#history.note(child, nowMs);
-    return this.#restart(child, backoffMs(this.#supervision.backoff, earlier, this.#random));
+    const { intensity, backoff } = this.#supervision;
+    const times = this.#history.get(child) ?? [];
+    const earlier = times.filter((atMs) => nowMs - atMs < intensity.withinMs).length;
+    if (earlier >= intensity.maxRestarts) return this.#onIntensityExceeded(child);
+    this.#history.set(child, [...times, nowMs].slice(-intensity.maxRestarts));
+    return this.#restart(child, backoffMs(backoff, earlier, this.#random));
   }
 
   /** Like {@link revive}, for a child that is in quarantine only. */
@@ -70,7 +71,7 @@ export class Supervisor {
 
   /** Marks a child that was started externally as running, and clears its history. */
   revive(child: number): void {
-    this.#history.forget(child);
+    this.#history.delete(child);
     this.#phases[child] = RUNNING;
   }
 
@@ -90,7 +91,7 @@ export class Supervisor {
   #onIntensityExceeded(child: number): RestartDecision {
     if (this.#supervision.whenExceeded === "escalate") return decided("escalate", [child]);
     this.#phases[child] = QUARANTINED;
-    this.#history.forget(child);
+    this.#history.delete(child);
     // The siblings that the strategy ties to this child cannot continue without it.
     const stopFirst = this.#runningSiblings(child);
     for (const index of stopFirst) this.#phases[index] = NOT_RUNNING;

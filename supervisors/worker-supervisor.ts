@@ -2,13 +2,13 @@ import type { Incidents } from "../actors/inspection/incidents.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
 import { addressIn } from "../actors/thread/addresses.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
+import type { ThreadView } from "../actors/thread/memory.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import { isUp, OFFLINE, QUARANTINED } from "../coordination/registry/agent-state.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../mailbox/layout.ts";
-import { CoordinatorFailover } from "./coordinator-failover.ts";
-import { hungAgentOf } from "./hung-agent.ts";
+import { failOverCoordinators } from "./coordinator-failover.ts";
 import type { Hang } from "./watchdog.ts";
 import type { PoolListener } from "./worker-host.ts";
 
@@ -31,7 +31,6 @@ export class WorkerSupervisor implements PoolListener {
   readonly #reported = new Set<number>();
   /** By thread: the redelivery count before the last loss. */
   readonly #redeliveredBefore: number[] = [];
-  readonly #takeovers: CoordinatorFailover;
   /** By agent: the consecutive worker deaths that it caused, and the time of the last. One entry per agent at most. */
   readonly #kills = new Map<number, { readonly count: number; readonly atMs: number }>();
   /** By thread: the agent that its next worker starts without, and how many deaths it has caused. */
@@ -40,7 +39,6 @@ export class WorkerSupervisor implements PoolListener {
 
   constructor(ports: LossPorts) {
     this.#ports = ports;
-    this.#takeovers = new CoordinatorFailover(ports.thread, ports.outbox);
   }
 
   /** Why a worker could not start; undefined while all could. */
@@ -106,7 +104,7 @@ export class WorkerSupervisor implements PoolListener {
     const { registry, placement, topology } = this.#ports.thread.view;
     for (let row = 0; row < topology.agents; row++)
       if (placement[row] === thread && isUp(registry.state[row])) registry.state[row] = OFFLINE;
-    this.#takeovers.onLost(thread);
+    failOverCoordinators(this.#ports.thread, this.#ports.outbox, thread);
   }
 
   onBack(threadId: number, afterMs: number): void {
@@ -130,8 +128,7 @@ export class WorkerSupervisor implements PoolListener {
   onHang(hang: Hang): void {
     const { thread, incidents, replace } = this.#ports;
     const nowMs = thread.ports.clock.nowMs();
-    const { registry, placement } = thread.view;
-    const hungAgent = hungAgentOf(hang, registry, placement);
+    const hungAgent = hungAgentOf(hang, thread.view);
     const name = hungAgent < 0 ? "an unknown callback" : addressIn(thread.view, hungAgent);
     const guess = hang.certain ? "" : " (inferred from its thread's last activity)";
     const where = hang.starting ? " in its init" : "";
@@ -161,4 +158,20 @@ export class WorkerSupervisor implements PoolListener {
     this.#reported.delete(threadId);
     this.#blame(threadId);
   }
+}
+
+/**
+ * The agent whose turn hangs a thread, or −1 if unknown. A hang in a continuation cannot be attributed with certainty.
+ * It is blamed on the agent resumed last if that turn is still open, or else on the thread's only open turn.
+ */
+function hungAgentOf(hang: Hang, { registry, placement }: ThreadView): number {
+  const { currentSinceMs } = registry;
+  if (hang.certain || (hang.agent >= 0 && currentSinceMs[hang.agent] > 0)) return hang.agent;
+  let only = -1;
+  for (let row = 0; row < placement.length; row++) {
+    if (placement[row] !== hang.thread || currentSinceMs[row] === 0) continue;
+    if (only >= 0) return -1;
+    only = row;
+  }
+  return only;
 }

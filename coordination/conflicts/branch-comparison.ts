@@ -30,50 +30,36 @@ const MAX_PLACES = 1000;
 
 /** Compares two branches. */
 export function compareBranches(expected: unknown, received: unknown): BranchComparison {
-  const found: Found = { same: 0, onlyExpected: [], onlyReceived: [], contradictions: [] };
-  const merged = compare(expected, received, "", found);
-  return { ...found, merged };
-}
-
-interface Found {
-  same: number;
-  readonly onlyExpected: string[];
-  readonly onlyReceived: string[];
-  readonly contradictions: Contradiction[];
-}
-
-function compare(expected: unknown, received: unknown, path: string, found: Found): unknown {
-  if (isPlainObject(expected) && isPlainObject(received)) {
-    const merged: Record<string, unknown> = {};
-    for (const name of new Set([...Object.keys(expected), ...Object.keys(received)])) {
-      const inner = path === "" ? name : `${path}.${name}`;
-      let member: unknown;
-      if (!Object.hasOwn(received, name)) {
-        note(found.onlyExpected, inner);
-        member = expected[name];
-      } else if (!Object.hasOwn(expected, name)) {
-        note(found.onlyReceived, inner);
-        member = received[name];
-      } else {
-        member = compare(expected[name], received[name], inner, found);
-      }
-      Object.defineProperty(merged, name, { value: member, enumerable: true, writable: true });
+  let same = 0;
+  const onlyExpected: string[] = [];
+  const onlyReceived: string[] = [];
+  const contradictions: Contradiction[] = [];
+  const merge = (expected: unknown, received: unknown, path: string): unknown => {
+    if (!isPlainObject(expected) || !isPlainObject(received)) {
+      if (isSame(expected, received)) same++;
+      else note(contradictions, { path, expected, received });
+      return expected;
     }
-    return merged;
-  }
-  if (same(expected, received)) {
-    found.same++;
-    return expected;
-  }
-  note(found.contradictions, { path, expected, received });
-  return expected;
+    const names = new Set([...Object.keys(expected), ...Object.keys(received)]);
+    const members = Array.from(names, (name) => {
+      const inner = path === "" ? name : `${path}.${name}`;
+      const isExpected = Object.hasOwn(expected, name);
+      if (isExpected && Object.hasOwn(received, name))
+        return [name, merge(expected[name], received[name], inner)];
+      note(isExpected ? onlyExpected : onlyReceived, inner);
+      return [name, (isExpected ? expected : received)[name]];
+    });
+    return Object.fromEntries(members);
+  };
+  const merged = merge(expected, received, "");
+  return { same, onlyExpected, onlyReceived, contradictions, merged };
 }
 
 function note<T>(places: T[], place: T): void {
   if (places.length < MAX_PLACES) places.push(place);
 }
 
-function same(a: unknown, b: unknown): boolean {
+function isSame(a: unknown, b: unknown): boolean {
   if (Object.is(a, b)) return true;
   const meaning = writeMeaning(a);
   // Values that cannot be compared count as different.

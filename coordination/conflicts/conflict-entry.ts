@@ -3,15 +3,14 @@
  * an inbox item is given by the latest entry about it.
  */
 import type {
+  ConflictDetail,
   ConflictPriority,
-  ConflictType,
   ResolutionMethod,
   ResolutionStrategy,
-  StampedEvent,
 } from "./conflict.ts";
 
 /** The immutable record of a conflict. */
-export interface ConflictRecord {
+export interface ConflictRecord extends Omit<ConflictDetail, "conflictingData"> {
   readonly conflictId: string;
   /** ms since the epoch by the mesh's clock: when the turn ended in conflict. */
   readonly atMs: number;
@@ -23,20 +22,9 @@ export interface ConflictRecord {
   readonly source?: string;
   /** How the message arrived. */
   readonly via: "tell" | "ask" | "operation" | "signal";
-  readonly type: ConflictType;
   readonly priority: ConflictPriority;
   /** Deadline for resolving it, ms since the epoch; absent if there is none. */
   readonly dueMs?: number;
-  /** What the values describe, in the agent's words. */
-  readonly about?: string;
-  readonly expected?: unknown;
-  readonly received?: unknown;
-  readonly contextHash?: string;
-  readonly divergenceDepth?: number;
-  readonly affectsAgentCount?: number;
-  readonly expectedFrom?: readonly string[];
-  readonly receivedFrom?: readonly string[];
-  readonly events?: readonly StampedEvent[];
   /** Id of the message that caused it. */
   readonly causationId: string;
   /** The mesh's Lamport stamp of the turn, or the one that the agent gave. */

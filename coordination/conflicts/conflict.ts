@@ -156,9 +156,6 @@ const METHODS = new Map<ConflictType, ResolutionMethod>([
 
 export const CONFLICT_TYPES: readonly ConflictType[] = [...METHODS.keys()];
 
-/** The strategy for conflicts that no automatic strategy can examine. */
-export const REVIEW_ONLY: ResolutionStrategy = STRATEGIES.HUMAN_REVIEW;
-
 /** The resolution strategy for this conflict's type. */
 export function suggestStrategy({ type }: ConflictDetail): ResolutionStrategy {
   return STRATEGIES[METHODS.get(type) ?? "HUMAN_REVIEW"];

@@ -3,6 +3,7 @@
  * and clocks give the time. If they disagree, a clock is off by at least the amount by which an effect appears to
  * precede its cause.
  */
+import type { ClockReading } from "../clocks/remote-clocks.ts";
 import type { StampedEvent } from "./conflict.ts";
 
 /** Two events whose clock times contradict their Lamport timestamps. */
@@ -34,16 +35,10 @@ export interface EventOrder {
   readonly drift: ClockDrift | undefined;
 }
 
-/** A measured offset and its uncertainty, `boundMs`. An offset within its uncertainty is not blamed. */
-export interface KnownOffset {
-  readonly offsetMs: number;
-  readonly boundMs: number;
-}
-
 /** Orders events; `offsets` are the clocks' measured offsets by agent, where there are any. */
 export function orderEvents(
   events: readonly StampedEvent[],
-  offsets: ReadonlyMap<string, KnownOffset>,
+  offsets: ReadonlyMap<string, ClockReading>,
 ): EventOrder {
   const inversions = inversionsOf(events);
   const drift = measured(inversions, offsets) ?? inferred(inversions);
@@ -71,10 +66,10 @@ function inversionsOf(events: readonly StampedEvent[]): readonly Inversion[] {
   return inversions;
 }
 
-/** Among the agents involved, the one with the largest measured offset. */
+/** Among the agents involved, the one with the largest measured offset. An offset within its bound is not blamed. */
 function measured(
   inversions: readonly Inversion[],
-  offsets: ReadonlyMap<string, KnownOffset>,
+  offsets: ReadonlyMap<string, ClockReading>,
 ): ClockDrift | undefined {
   let worst: ClockDrift | undefined;
   for (const agent of inversions.flatMap(({ cause, effect }) => [cause.agent, effect.agent])) {
@@ -89,16 +84,15 @@ function measured(
 /** The agent involved in the most inversions. A single inversion cannot show which of its two clocks is off. */
 function inferred(inversions: readonly Inversion[]): ClockDrift | undefined {
   const blamed = new Map<string, { count: number; driftMs: number }>();
+  const blame = ({ agent }: StampedEvent, offMs: number): void => {
+    const { count, driftMs } = blamed.get(agent) ?? { count: 0, driftMs: 0 };
+    const largest = Math.abs(driftMs) > Math.abs(offMs) ? driftMs : offMs;
+    blamed.set(agent, { count: count + 1, driftMs: largest });
+  };
   for (const { cause, effect, byMs } of inversions) {
     if (cause.agent === effect.agent) continue;
-    for (const [agent, sign] of [
-      [cause.agent, 1],
-      [effect.agent, -1],
-    ] as const) {
-      const known = blamed.get(agent) ?? { count: 0, driftMs: 0 };
-      const driftMs = Math.abs(known.driftMs) > byMs ? known.driftMs : sign * byMs;
-      blamed.set(agent, { count: known.count + 1, driftMs });
-    }
+    blame(cause, byMs);
+    blame(effect, -byMs);
   }
   const ranked = [...blamed].sort(([, a], [, b]) => b.count - a.count);
   if (ranked.length === 0 || ranked[0][1].count === ranked[1]?.[1].count) return undefined;

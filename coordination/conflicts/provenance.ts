@@ -36,13 +36,11 @@ export interface Preference {
 /** Applies the criteria; undefined if none of them decides. */
 export function preferStronger(expected: Provenance, received: Provenance): Preference | undefined {
   /** `lead` is above 0 if the expected value wins. */
-  const prefer = (lead: number, reason: string, show: (of: Provenance) => unknown): Preference =>
-    lead > 0
-      ? { preferred: "expected", because: `${reason}: ${show(expected)} against ${show(received)}` }
-      : {
-          preferred: "received",
-          because: `${reason}: ${show(received)} against ${show(expected)}`,
-        };
+  const prefer = (lead: number, reason: string, show: (of: Provenance) => unknown): Preference => {
+    const [winner, loser] = lead > 0 ? [expected, received] : [received, expected];
+    const because = `${reason}: ${show(winner)} against ${show(loser)}`;
+    return { preferred: lead > 0 ? "expected" : "received", because };
+  };
   const sources = expected.sources.length - received.sources.length;
   if (sources !== 0) return prefer(sources, "more independent sources", (of) => of.sources.length);
   if (!expected.traced || !received.traced) return undefined;

@@ -4,14 +4,16 @@
  * compared.
  */
 
-/** Tags for the types that JSON lacks. An object whose only property is a tag name is escaped with `$object`. */
-const DATE = "$date";
-const BYTES = "$bytes";
-const BIGINT = "$bigint";
-const NUMBER = "$number";
-const UNDEFINED = "$undefined";
-const OBJECT = "$object";
-const TAGS: readonly string[] = [DATE, BYTES, BIGINT, NUMBER, UNDEFINED, OBJECT];
+/** How to read each tag. An object whose only property is a tag name is escaped with `$object`. */
+const TAGS: Readonly<Record<string, (inner: never) => unknown>> = {
+  // JSON writes the time of an invalid date as null.
+  $date: (ms: number | null) => new Date(ms ?? Number.NaN),
+  $bytes: (base64: string) => Buffer.from(base64, "base64"),
+  $bigint: BigInt,
+  $number: Number,
+  $undefined: () => undefined,
+  $object: (inner: object) => (Array.isArray(inner) ? revivedInstance(inner) : members(inner)),
+};
 
 /** Deepest nesting allowed. The limit also catches circular values. */
 const MAX_DEPTH = 200;
@@ -71,13 +73,12 @@ export function readValue(text: string): unknown {
 function plain(value: unknown, isExact: boolean): unknown {
   switch (typeof value) {
     case "number":
-      return Number.isFinite(value) && !Object.is(value, -0)
-        ? value
-        : { [NUMBER]: formatNumber(value) };
+      if (Object.is(value, -0)) return { $number: "-0" };
+      return Number.isFinite(value) ? value : { $number: String(value) };
     case "bigint":
-      return { [BIGINT]: String(value) };
+      return { $bigint: String(value) };
     case "undefined":
-      return { [UNDEFINED]: true };
+      return { $undefined: true };
     case "object":
       return value === null ? null : plainObject(value, isExact);
     default:
@@ -85,26 +86,23 @@ function plain(value: unknown, isExact: boolean): unknown {
   }
 }
 
-function formatNumber(value: number): string {
-  return Object.is(value, -0) ? "-0" : String(value);
-}
-
 function plainObject(value: object, isExact: boolean): unknown {
-  if (value instanceof Date) return { [DATE]: value.getTime() };
-  if (value instanceof Uint8Array) return { [BYTES]: bytesOf(value).toString("base64") };
+  if (value instanceof Date) return { $date: value.getTime() };
+  if (value instanceof Uint8Array) return { $bytes: bytesOf(value).toString("base64") };
   if (Array.isArray(value)) return Array.from(value, (item) => plain(item, isExact));
   const instance = plainInstance(value, isExact);
-  if (instance !== undefined) return { [OBJECT]: instance };
+  if (instance !== undefined) return { $object: instance };
   const given = value as Readonly<Record<string, unknown>>;
   const names = Object.keys(given)
     .filter((name) => isExact || given[name] !== undefined)
     .sort();
-  const members: Record<string, unknown> = {};
-  for (const name of names) {
-    // Define an own property, so that a name such as `__proto__` is safe.
-    Object.defineProperty(members, name, { value: plain(given[name], isExact), enumerable: true });
-  }
-  return names.length === 1 && TAGS.includes(names[0]) ? { [OBJECT]: members } : members;
+  // This defines own properties, so a name such as `__proto__` is safe.
+  const object = Object.fromEntries(names.map((name) => [name, plain(given[name], isExact)]));
+  return isTag(names) ? { $object: object } : object;
+}
+
+function isTag(names: readonly string[]): boolean {
+  return names.length === 1 && Object.hasOwn(TAGS, names[0]);
 }
 
 /** A built-in type as its name and parts. No other `$object` holds a list, so older texts still parse the same. */
@@ -118,12 +116,8 @@ function plainInstance(value: object, isExact: boolean): unknown[] | undefined {
   if (!(value instanceof Map || value instanceof Set)) return undefined;
   const items = Array.from<unknown, unknown>(value, (item) => plain(item, isExact));
   // Insertion order is stored, but ignored for comparison.
-  const listed = isExact
-    ? items
-    : items
-        .map((item) => JSON.stringify(item))
-        .sort()
-        .map((text) => JSON.parse(text));
+  const texts = isExact ? undefined : items.map((item) => JSON.stringify(item)).sort();
+  const listed = texts?.map((text) => JSON.parse(text)) ?? items;
   return [value instanceof Map ? "Map" : "Set", ...listed];
 }
 
@@ -156,30 +150,10 @@ function bytesOf(value: ArrayBuffer | ArrayBufferView): Buffer {
 function revived(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map(revived);
-  const entries = Object.entries(value);
-  if (entries.length === 1) {
-    const [name, inner] = entries[0];
-    switch (name) {
-      case DATE:
-        // JSON writes the time of an invalid date as null.
-        return new Date((inner as number | null) ?? Number.NaN);
-      case BYTES:
-        return Buffer.from(inner as string, "base64");
-      case BIGINT:
-        return BigInt(inner as string);
-      case NUMBER:
-        return Number(inner as string);
-      case UNDEFINED:
-        return undefined;
-      case OBJECT:
-        return Array.isArray(inner)
-          ? revivedInstance(inner)
-          : members(Object.entries(inner as object));
-    }
-  }
-  return members(entries);
+  const names = Object.keys(value);
+  return isTag(names) ? TAGS[names[0]](Object.values(value)[0] as never) : members(value);
 }
 
-function members(entries: readonly (readonly [string, unknown])[]): Record<string, unknown> {
-  return Object.fromEntries(entries.map(([name, inner]) => [name, revived(inner)]));
+function members(object: object): Record<string, unknown> {
+  return Object.fromEntries(Object.entries(object).map(([name, inner]) => [name, revived(inner)]));
 }

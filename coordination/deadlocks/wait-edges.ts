@@ -38,13 +38,13 @@ export function waitGraphBytes(size: WaitGraphSize): number {
   return 4 * (size.rows + EDGE_WORDS * size.threads * size.edgesPerThread);
 }
 
-/** One thread's view of the edges. */
-export class WaitEdges {
-  readonly rows: number;
+/** One thread's view of the edges. `WaitGraph` adds the search for cycles. */
+export abstract class WaitEdges {
+  protected readonly rows: number;
   /** The fields of the edge last read by {@link read}. */
-  version = 0;
-  target = 0;
-  next: number = NO_EDGE;
+  protected version = 0;
+  protected target = 0;
+  protected next: number = NO_EDGE;
 
   readonly #words: Int32Array;
   readonly #edges: number;
@@ -91,12 +91,15 @@ export class WaitEdges {
     );
   }
 
-  /** Edges of this thread in use. */
+  /** Asks of this thread that are being watched. */
   get open(): number {
     return this.#fresh - this.#firstEdge - this.#freeCount;
   }
 
-  /** Adds an edge from `asker`, which this thread owns. Returns NO_EDGE if the region is full. */
+  /**
+   * Records that `asker`, which this thread owns, waits for `target`. Returns the edge to remove when the wait ends, or
+   * NO_EDGE if the thread's region is full. Indices must be within the topology.
+   */
   add(asker: number, target: number): number {
     const edge = this.#take();
     if (edge === NO_EDGE) return NO_EDGE;
@@ -121,7 +124,7 @@ export class WaitEdges {
     return this.#fresh < this.#firstEdge + this.#free.length ? this.#fresh++ : NO_EDGE;
   }
 
-  /** Removes an edge returned by {@link add} from its asker's list. An edge that is not in the list is ignored. */
+  /** Records that a wait has ended, with or without an answer. Ignores an edge that is not in the asker's list. */
   remove(asker: number, edge: number): void {
     const words = this.#words;
     const place = edge - this.#firstEdge;
@@ -135,7 +138,7 @@ export class WaitEdges {
     this.#release(edge);
   }
 
-  /** Ends all edges of `asker`, which this thread owns. They stay in its list until they are removed. */
+  /** Ends all waits of `asker`, which this thread owns, when its turn ends. Its edges must still be removed. */
   endAll(asker: number): void {
     const words = this.#words;
     for (
@@ -151,13 +154,19 @@ export class WaitEdges {
     }
   }
 
-  /** Ends the live edge `edge` from `asker` to `target`, which this thread owns. False if there is no such edge. */
+  /**
+   * Records that `target`, which this thread owns, is about to answer `asker`. Call before sending the answer. `edge`
+   * came with the ask. Returns false if the wait was abandoned or never tracked.
+   */
   settle(asker: number, target: number, edge: number): boolean {
     if (this.#checked(edge) === NO_EDGE || !this.read(asker, edge)) return false;
     return this.target === target && (this.version & 1) === 1 && this.#end(edge, this.version);
   }
 
-  /** Points the live edge from `asker` to `from` at `to`; this thread owns both. False if there is no such edge. */
+  /**
+   * Records that an ask that was sent to `from` has been passed on to `to`; this thread owns both. Like {@link add}, it
+   * may close a cycle. Returns false if the wait was abandoned or never tracked.
+   */
   retarget(asker: number, edge: number, from: number, to: number): boolean {
     if (this.#checked(edge) === NO_EDGE || !this.read(asker, edge) || (this.version & 1) === 0)
       return false;
@@ -165,12 +174,12 @@ export class WaitEdges {
   }
 
   /** First edge of an actor's list, or NO_EDGE. */
-  first(actor: number): number {
+  protected first(actor: number): number {
     return this.#checked(Atomics.load(this.#words, actor) - 1);
   }
 
   /** Reads an edge of `actor`'s list into `version`, `target` and `next`. False if it changed or left the list. */
-  read(actor: number, edge: number): boolean {
+  protected read(actor: number, edge: number): boolean {
     const words = this.#words;
     const at = this.#wordOf(edge);
     this.version = Atomics.load(words, at + VERSION);
@@ -180,7 +189,7 @@ export class WaitEdges {
     return asker === actor && Atomics.load(words, at + VERSION) === this.version;
   }
 
-  /** The version of an edge now. */
+  /** A number that is odd while the wait lasts, and changes when it ends. */
   versionOf(edge: number): number {
     return Atomics.load(this.#words, this.#wordOf(edge) + VERSION);
   }

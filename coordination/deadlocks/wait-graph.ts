@@ -28,8 +28,7 @@ const MAX_EDGES_READ = 8_192;
 const MAX_ATTEMPTS = 3;
 
 /** One thread's view of the wait graph. */
-export class WaitGraph {
-  readonly #edges: WaitEdges;
+export class WaitGraph extends WaitEdges {
   #edgesRead = 0;
 
   // Search state: the actors in the order in which they were reached, and how each was reached.
@@ -47,52 +46,8 @@ export class WaitGraph {
    * incarnation left. Throws RangeError if the buffer is too small.
    */
   constructor(buffer: ArrayBufferLike, size: WaitGraphSize, thread: number) {
-    this.#edges = new WaitEdges(buffer, size, thread);
+    super(buffer, size, thread);
     this.#seenIn = new Uint32Array(size.rows);
-  }
-
-  /** Asks of this thread that are being watched. */
-  get open(): number {
-    return this.#edges.open;
-  }
-
-  /**
-   * Records that `asker`, which this thread owns, waits for `target`. Returns the edge to remove when the wait ends, or
-   * NO_EDGE if the thread's region is full. Indices must be within the topology.
-   */
-  add(asker: number, target: number): number {
-    return this.#edges.add(asker, target);
-  }
-
-  /** Records that the wait has ended, with or without an answer. `edge` is the result of {@link add}. */
-  remove(asker: number, edge: number): void {
-    if (edge !== NO_EDGE) this.#edges.remove(asker, edge);
-  }
-
-  /** Records that `asker`, which this thread owns, awaits none of its open asks: its turn has ended. */
-  endAll(asker: number): void {
-    this.#edges.endAll(asker);
-  }
-
-  /** A number that is odd while the wait lasts, and changes when it ends. */
-  versionOf(edge: number): number {
-    return this.#edges.versionOf(edge);
-  }
-
-  /**
-   * Records that `target`, which this thread owns, is about to answer `asker`. Call before sending the answer. `edge`
-   * came with the ask. Returns false if the wait was abandoned or never tracked.
-   */
-  settle(asker: number, target: number, edge: number): boolean {
-    return this.#edges.settle(asker, target, edge);
-  }
-
-  /**
-   * Records that an ask that was sent to `from` has been passed on to `to`; this thread owns both. Like {@link add}, it
-   * may close a cycle. Returns false if the wait was abandoned or never tracked.
-   */
-  retarget(asker: number, edge: number, from: number, to: number): boolean {
-    return this.#edges.retarget(asker, edge, from, to);
   }
 
   /**
@@ -112,26 +67,25 @@ export class WaitGraph {
 
   /** Breadth-first search from `target`. Returns the position at which `asker` was reached, or −1. */
   #searchFor(asker: number, target: number): number {
-    const edges = this.#edges;
     this.#beginSearch();
     this.#reach(0, target, -1, NO_EDGE, 0);
     let end = 1;
     for (let place = 0; place < end && this.#depths[place] < MAX_DEPTH; place++) {
       const actor = this.#reached[place];
-      let edge = edges.first(actor);
+      let edge = this.first(actor);
       while (edge !== NO_EDGE) {
         if (++this.#edgesRead > MAX_EDGES_READ || end === MAX_VISITS) return -1;
-        if (!edges.read(actor, edge)) {
+        if (!this.read(actor, edge)) {
           // The list changed. Restart from its head, within the same read budget.
-          edge = edges.first(actor);
+          edge = this.first(actor);
           continue;
         }
-        if (edges.version & 1 && this.#isNew(edges.target)) {
-          this.#reach(end, edges.target, place, edge, edges.version);
-          if (edges.target === asker) return end;
+        if (this.version & 1 && this.#isNew(this.target)) {
+          this.#reach(end, this.target, place, edge, this.version);
+          if (this.target === asker) return end;
           end++;
         }
-        edge = edges.next;
+        edge = this.next;
       }
     }
     return -1;
@@ -146,7 +100,7 @@ export class WaitGraph {
   }
 
   #isNew(actor: number): boolean {
-    return actor >= 0 && actor < this.#edges.rows && this.#seenIn[actor] !== this.#search;
+    return actor >= 0 && actor < this.rows && this.#seenIn[actor] !== this.#search;
   }
 
   #reach(place: number, actor: number, from: number, edge: number, version: number): void {
@@ -160,7 +114,7 @@ export class WaitGraph {
 
   #isPathCurrent(last: number): boolean {
     for (let place = last; this.#reachedFrom[place] >= 0; place = this.#reachedFrom[place]) {
-      if (this.#edges.versionOf(this.#reachedBy[place]) !== this.#versions[place]) return false;
+      if (this.versionOf(this.#reachedBy[place]) !== this.#versions[place]) return false;
     }
     return true;
   }

@@ -234,7 +234,13 @@ export class KpiPeriod {
       ),
       cascadeLatencyP95: timeAtMost("cascade_latency_p95", CASCADE_TARGET_MS, cascadeMs, cascades),
       recoveryTime: this.#recoveryTime(),
-      arrivalErrorMs: this.#arrivalErrors(),
+      arrivalErrorMs: {
+        count: this.#errors?.count ?? 0,
+        mean: this.#errors?.mean,
+        p50: this.#errors?.quantile(0.5),
+        p90: this.#errors?.quantile(0.9),
+        p99: this.#errors?.quantile(0.99),
+      },
     };
   }
 
@@ -270,17 +276,6 @@ export class KpiPeriod {
     }
     const target = RECOVERY_TARGETS_MS[worst];
     return timeAtMost("recovery_time", target, this.#recoveries[worst].longestMs, count);
-  }
-
-  #arrivalErrors(): ArrivalErrors {
-    const errors = this.#errors;
-    return {
-      count: errors?.count ?? 0,
-      mean: errors?.mean,
-      p50: errors?.quantile(0.5),
-      p90: errors?.quantile(0.9),
-      p99: errors?.quantile(0.99),
-    };
   }
 }
 

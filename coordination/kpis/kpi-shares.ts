@@ -1,4 +1,5 @@
 /** Combines several nodes' measurements into the indicators of the whole mesh. */
+import { getOrCreate } from "../primitives/bounded-map.ts";
 import { KpiPeriod, type KpiPeriodJson } from "./kpi-period.ts";
 import { DAYS, HOURS, type Kpis, MINUTES, type OperationKpis, type PeriodKpis } from "./kpis.ts";
 
@@ -59,10 +60,8 @@ export class KpiShares {
     const others = [...this.#statsByNode.values()];
     for (const spans of [own.spans, ...others.map((stats) => stats.spans.values())]) {
       for (const { span, fromMs, tally } of spans) {
-        const key = `${span} ${fromMs}`;
-        const sum = sums.get(key) ?? { span, fromMs, period: new KpiPeriod() };
-        sums.set(key, sum);
-        sum.period.merge(tally);
+        const create = (): Sum => ({ span, fromMs, period: new KpiPeriod() });
+        getOrCreate(sums, `${span} ${fromMs}`, create).period.merge(tally);
       }
     }
     const all = sums.get("all 0")?.period ?? new KpiPeriod();

@@ -4,19 +4,14 @@
  * from the worker's first.
  */
 
-import { type Column, columnViews, tableBytes } from "../primitives/columns.ts";
+import { columnViews, tableBytes } from "../primitives/columns.ts";
 import { arrivalBytes, arrivalColumns, BINS, COUNT, FLOATS } from "./arrival-columns.ts";
 import { createPredictor, type Predictor } from "./prediction.ts";
 
 /** Actions with separate estimates. A further one replaces the one that was measured longest ago. */
 export const ESTIMATED_ACTIONS = 8;
 
-const EVIDENCE: readonly Column<Exclude<keyof Evidence, "forget">>[] = [
-  ["measuredMs", "f64"],
-  ["delayMs", "f32"],
-  ["latencyMs", "f32"],
-  ["skips", "u8"],
-];
+const EVIDENCE = { measuredMs: "f64", delayMs: "f32", latencyMs: "f32", skips: "u8" } as const;
 
 /** The latest measurement of each agent. It is not stored, so an estimate that was restored has none. */
 export class Evidence {
@@ -30,7 +25,7 @@ export class Evidence {
   readonly skips: Uint8Array;
 
   constructor(buffer: ArrayBufferLike, agents: number) {
-    const views = columnViews<Omit<Evidence, "forget">>(EVIDENCE, buffer, agents);
+    const views = columnViews(EVIDENCE, buffer, agents);
     this.measuredMs = views.measuredMs;
     this.delayMs = views.delayMs;
     this.latencyMs = views.latencyMs;

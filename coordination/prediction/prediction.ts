@@ -77,15 +77,17 @@ export interface PredictorOptions {
 /** Bytes of a buffer for a predictor's whole state. */
 export function predictorBytes(options: Pick<PredictorOptions, "agents" | "kind">): number {
   const agents = wholeNumber("agents", options.agents, 0, 0x7fff_ffff);
-  const kind = knownKind(options.kind ?? "arrival");
+  const kind = options.kind ?? "arrival";
+  if (!PREDICTOR_KINDS.includes(kind))
+    throw new RangeError(`kind: expected one of ${PREDICTOR_KINDS.join(", ")}, got ${kind}`);
   return kind === "arrival" ? arrivalBytes(agents) : plainPredictorBytes(kind, agents);
 }
 
 /** Creates a predictor, or a view of an existing one's state. A RangeError names any invalid field. */
 export function createPredictor(options: PredictorOptions): Predictor {
-  const agents = wholeNumber("agents", options.agents, 0, 0x7fff_ffff);
-  const kind = knownKind(options.kind ?? "arrival");
-  const needed = predictorBytes({ agents, kind });
+  const needed = predictorBytes(options);
+  const { agents } = options;
+  const kind = options.kind ?? "arrival";
   const buffer = options.buffer ?? new ArrayBuffer(needed);
   if (buffer.byteLength < needed)
     throw new RangeError(`buffer: expected at least ${needed} bytes, got ${buffer.byteLength}`);
@@ -93,11 +95,6 @@ export function createPredictor(options: PredictorOptions): Predictor {
   if (kind !== "arrival") return plainPredictor(kind, buffer, classOf);
   upgradeArrivals(buffer, agents);
   return new AgentArrivals(buffer, classOf, readClusters(options.clusterOf, agents));
-}
-
-function knownKind(kind: string): PredictorKind {
-  if ((PREDICTOR_KINDS as readonly string[]).includes(kind)) return kind as PredictorKind;
-  throw new RangeError(`kind: expected one of ${PREDICTOR_KINDS.join(", ")}, got ${kind}`);
 }
 
 function readClasses(classes: PredictorOptions["classes"], agents: number): Uint8Array {

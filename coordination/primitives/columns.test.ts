@@ -1,17 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { bytesPerRow, type Column, columnViews, tableBytes } from "./columns.ts";
+import { bytesPerRow, columnViews, tableBytes } from "./columns.ts";
 
-const LAYOUT: readonly Column<"at" | "level" | "mark">[] = [
-  ["mark", "u8"],
-  ["at", "f64"],
-  ["level", "f32"],
-];
-
-type Views = { mark: Uint8Array; at: Float64Array; level: Float32Array };
+const LAYOUT = { mark: "u8", at: "f64", level: "f32" } as const;
 
 describe("columns", () => {
   test("every column starts on a cache line, whatever precedes it", () => {
-    const views = columnViews<Views>(LAYOUT, new ArrayBuffer(tableBytes(LAYOUT, 3)), 3);
+    const views = columnViews(LAYOUT, new ArrayBuffer(tableBytes(LAYOUT, 3)), 3);
     expect(views.mark.byteOffset).toBe(0);
     expect(views.at.byteOffset).toBe(64);
     expect(views.level.byteOffset).toBe(128);
@@ -21,12 +15,12 @@ describe("columns", () => {
 
   test("two views of one buffer are the same table", () => {
     const buffer = new SharedArrayBuffer(tableBytes(LAYOUT, 100));
-    columnViews<Views>(LAYOUT, buffer, 100).at[99] = 7;
-    expect(columnViews<Views>(LAYOUT, buffer, 100).at[99]).toBe(7);
+    columnViews(LAYOUT, buffer, 100).at[99] = 7;
+    expect(columnViews(LAYOUT, buffer, 100).at[99]).toBe(7);
   });
 
   test("a buffer that is too small is refused with both sizes", () => {
-    expect(() => columnViews<Views>(LAYOUT, new ArrayBuffer(191), 3)).toThrow(
+    expect(() => columnViews(LAYOUT, new ArrayBuffer(191), 3)).toThrow(
       "buffer: expected at least 192 bytes for 3 rows, got 191",
     );
   });

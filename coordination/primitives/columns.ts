@@ -5,11 +5,20 @@
  */
 import { wholeNumber } from "./check.ts";
 
-/** A column's element type. */
-export type ColumnType = "f64" | "f32" | "i32" | "u32" | "u8";
+/** The typed array of each element type. */
+interface ColumnArrays {
+  f64: Float64Array;
+  f32: Float32Array;
+  i32: Int32Array;
+  u32: Uint32Array;
+  u8: Uint8Array;
+}
 
-/** Name and type of one column. */
-export type Column<Name extends string = string> = readonly [name: Name, type: ColumnType];
+/** The element type of each column, in the order of their memory. */
+export type Layout = Readonly<Record<string, keyof ColumnArrays>>;
+
+/** The typed arrays of a table with this layout. */
+export type Columns<Of extends Layout> = { readonly [Name in keyof Of]: ColumnArrays[Of[Name]] };
 
 const LINE_BYTES = 64;
 const ARRAYS = {
@@ -21,22 +30,22 @@ const ARRAYS = {
 };
 
 /** Bytes of one row of a layout, padding between columns not counted. */
-export function bytesPerRow(layout: readonly Column[]): number {
-  return layout.reduce((bytes, [, type]) => bytes + ARRAYS[type].BYTES_PER_ELEMENT, 0);
+export function bytesPerRow(layout: Layout): number {
+  return Object.values(layout).reduce((bytes, type) => bytes + ARRAYS[type].BYTES_PER_ELEMENT, 0);
 }
 
 /** Bytes of a table with `rows` rows. */
-export function tableBytes(layout: readonly Column[], rows: number): number {
+export function tableBytes(layout: Layout, rows: number): number {
   wholeNumber("rows", rows, 0, 0x7fff_ffff);
-  return layout.reduce((bytes, [, type]) => bytes + columnBytes(type, rows), 0);
+  return Object.values(layout).reduce((bytes, type) => bytes + columnBytes(type, rows), 0);
 }
 
 /** A table's typed arrays, by the names in its layout. RangeError when the buffer is too small for `rows`. */
-export function columnViews<Views>(
-  layout: readonly Column<keyof Views & string>[],
+export function columnViews<Of extends Layout>(
+  layout: Of,
   buffer: ArrayBufferLike,
   rows: number,
-): Views {
+): Columns<Of> {
   const needed = tableBytes(layout, rows);
   if (buffer.byteLength < needed) {
     throw new RangeError(
@@ -44,7 +53,7 @@ export function columnViews<Views>(
     );
   }
   let offset = 0;
-  const views = layout.map(([name, type]) => {
+  const views = Object.entries(layout).map(([name, type]) => {
     const view = new ARRAYS[type](buffer as ArrayBuffer, offset, rows);
     offset += columnBytes(type, rows);
     return [name, view];
@@ -52,7 +61,7 @@ export function columnViews<Views>(
   return Object.fromEntries(views);
 }
 
-function columnBytes(type: ColumnType, rows: number): number {
+function columnBytes(type: keyof ColumnArrays, rows: number): number {
   return Math.ceil((ARRAYS[type].BYTES_PER_ELEMENT * rows) / LINE_BYTES) * LINE_BYTES;
 }
 

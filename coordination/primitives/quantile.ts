@@ -15,28 +15,20 @@ export function p95Needs(count: number): number {
 export function p95OfTop(top: Float64Array, count: number): number {
   if (count < 2) return count === 1 ? top[0] : 0;
   const rank = lowerRank(count);
-  return between(top[count - rank], top[count - rank - 1], rank, count);
+  // Twentieths of the way from the lower neighbour to the upper. With fewer than 19 values this exceeds 20, because the
+  // exclusive method extrapolates above the largest value.
+  const above = 19 * (count + 1) - 20 * rank;
+  return (top[count - rank] * (20 - above) + top[count - rank - 1] * above) / 20;
 }
 
-/** 95th percentile of values in any order; sorts them. */
+/** 95th percentile of values in any order; reorders them. */
 export function p95InPlace(values: Float64Array): number {
-  const count = values.length;
-  if (count < 2) return count === 1 ? values[0] : 0;
-  values.sort();
-  const rank = lowerRank(count);
-  return between(values[rank - 1], values[rank], rank, count);
+  return p95OfTop(values.sort().reverse(), values.length);
 }
 
 /** 1-based rank, from the bottom, of the lower of the two neighbours. */
 function lowerRank(count: number): number {
   return Math.max(1, Math.min(count - 1, Math.floor((19 * (count + 1)) / 20)));
-}
-
-function between(lower: number, upper: number, rank: number, count: number): number {
-  // Twentieths of the way from lower to upper. With fewer than 19 values this exceeds 20, because the exclusive method
-  // extrapolates above the largest value.
-  const above = 19 * (count + 1) - 20 * rank;
-  return (lower * (20 - above) + upper * above) / 20;
 }
 
 /** The index of the first item of a sorted list for which `isAfter` is true; the length if there is none. */

@@ -62,6 +62,7 @@ export function readRow(
   const cluster = clusterOf(topology, index);
   const sector = sectorOf(topology, index);
   const contextHash = registry.contextHash[index];
+  const heartbeatMs = registry.lastHeartbeatMs[index];
   const state = reportedState(registry, index);
   const isFlagged = state === ACTIVE && (registry.flags[index] & FLAG_DEGRADED) !== 0;
   return {
@@ -73,7 +74,7 @@ export function readRow(
     currentLatencyMs: registry.latencyMs[index],
     currentProcessingMs: registry.processingMs[index],
     currentQueueDepth: queuedAt(registry, index),
-    lastHeartbeat: isoTime(registry.lastHeartbeatMs[index]),
+    lastHeartbeat: heartbeatMs === 0 ? null : new Date(heartbeatMs).toISOString(),
     impedanceScore: registry.score[index],
     lastingScore,
     usualScore: usualScore(registry, index),
@@ -99,9 +100,4 @@ export function totalDelayOf(registry: Registry, index: number): number | undefi
   const isMeasured = (flags[index] & (FLAG_LATENCY_MEASURED | FLAG_PROCESSING_MEASURED)) !== 0;
   if (!isMeasured && queueDepth[index] === 0 && currentSinceMs[index] === 0) return undefined;
   return totalDelayMs(latencyMs[index], processingMs[index], queueDepth[index]);
-}
-
-/** ISO 8601 of a time in ms since the epoch; null for 0, which stands for "never". */
-export function isoTime(timeMs: number): string | null {
-  return timeMs === 0 ? null : new Date(timeMs).toISOString();
 }

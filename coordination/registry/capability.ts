@@ -52,11 +52,9 @@ export function setCapabilities(
   table: CapabilityTable,
   names: Iterable<string>,
 ): void {
-  const [low, high] = wordsOf(
-    table,
-    names,
-    (name) => `capability: expected one of ${table.names.join(", ")}, got ${JSON.stringify(name)}`,
-  );
+  const unknown = (name: string): string =>
+    `capability: expected one of ${table.names.join(", ")}, got ${JSON.stringify(name)}`;
+  const [low, high] = bitsOf(table, names, unknown);
   registry.capabilitiesLow[row] = low;
   registry.capabilitiesHigh[row] = high;
 }
@@ -73,24 +71,13 @@ export function capabilitiesOf(registry: Registry, row: number, table: Capabilit
   return table.names.filter((_, bit) => hasCapability(registry, row, bit));
 }
 
-/** Bits of several capabilities, low and high word; RangeError for a name that no agent of the mesh has. */
+/** Bits of several capabilities. RangeError, with the text of `unknown`, for a name that no agent of the mesh has. */
 export function bitsOf(
   table: CapabilityTable,
-  names: readonly string[],
-): readonly [low: number, high: number] {
-  return wordsOf(
-    table,
-    names,
-    (name) =>
-      `requiresCapabilities: expected some of ${table.names.join(", ") || "none"}, got ${name}`,
-  );
-}
-
-function wordsOf(
-  table: CapabilityTable,
   names: Iterable<string>,
-  unknown: (name: string) => string,
-): [number, number] {
+  unknown = (name: string): string =>
+    `requiresCapabilities: expected some of ${table.names.join(", ") || "none"}, got ${name}`,
+): readonly [low: number, high: number] {
   let low = 0;
   let high = 0;
   for (const name of names) {

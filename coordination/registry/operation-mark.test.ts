@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { MARK_PLANNED, MARK_READY, markByte, markIn, OPERATION_MARKS } from "./operation-mark.ts";
+import { MARK_PLANNED, MARK_READY, markByte, markIn } from "./operation-mark.ts";
 
 /** An operation number consists of an epoch and a counter. */
 const FIRST = 3 * 2 ** 40;
 
 test("a mark is found by its own operation, and by no other", () => {
-  for (let mark = 1; mark < OPERATION_MARKS.length; mark++) {
+  for (let mark = 1; mark <= MARK_PLANNED; mark++) {
     for (let nth = 0; nth < 100; nth++) {
       const byte = markByte(FIRST + nth, mark as 1);
       expect(byte).toBeLessThan(256);

@@ -35,18 +35,6 @@ export type OperationMark =
   | typeof MARK_SKIPPED
   | typeof MARK_PLANNED;
 
-/** Names of the marks by code. */
-export const OPERATION_MARKS: readonly string[] = Object.freeze([
-  "none",
-  "sent",
-  "ready",
-  "acted",
-  "conflict",
-  "failed",
-  "skipped",
-  "planned",
-]);
-
 /** The mark occupies this many low bits of the byte. */
 const MARK_BITS = 3;
 

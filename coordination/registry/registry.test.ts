@@ -11,7 +11,7 @@ describe("registry", () => {
   test("every column of the layout is a field, and every field a column", () => {
     const registry = createRegistry(new SharedArrayBuffer(registryBytes(10)), 10);
     const fields = Object.keys(registry).filter((name) => name !== "rows" && name !== "unused");
-    expect(fields.sort()).toEqual(REGISTRY_LAYOUT.map(([name]) => name).sort());
+    expect(fields.sort()).toEqual(Object.keys(REGISTRY_LAYOUT).sort());
   });
 
   test("no two columns share a cache line", () => {
@@ -19,7 +19,7 @@ describe("registry", () => {
     const { rows, unused: _, ...columns } = createRegistry(buffer, 1);
     const offsets = Object.values(columns).map((column) => column.byteOffset);
     expect(rows).toBe(1);
-    expect(new Set(offsets).size).toBe(REGISTRY_LAYOUT.length);
+    expect(new Set(offsets).size).toBe(Object.keys(REGISTRY_LAYOUT).length);
     for (const offset of offsets) expect(offset % 64).toBe(0);
   });
 

@@ -167,8 +167,7 @@ export class RouteMarks {
   /** Marks a row as revoked or reinstated. Its earlier messages stay void after reinstatement. Main only. */
   setRevoked(row: number, on: boolean): void {
     this.noteAvoiding();
-    if (on) Atomics.or(this.marks, row, RouteMark.REVOKED);
-    else Atomics.and(this.marks, row, ~RouteMark.REVOKED);
+    setBits(this.marks, row, RouteMark.REVOKED, on);
   }
 
   /** Index of the operating mode in `MODES`; 0 is FULL. */
@@ -289,7 +288,7 @@ export class RouteTable {
     if (state !== "HALF_OPEN") return;
     const step = Math.min(stride, agentsPerCluster);
     for (let row = from; row < from + size; row++) {
-      if (((row % agentsPerCluster) + attempt) % step === 0) this.#mark(row, 1, mark, false);
+      if (((row % agentsPerCluster) + attempt) % step === 0) this.setMark(row, 1, mark, false);
     }
   }
 
@@ -308,7 +307,7 @@ export class RouteTable {
 
   /** Sets or clears a mark on `count` rows starting at `from`. */
   setMark(from: number, count: number, mark: number, on: boolean): void {
-    this.#mark(from, count, mark, on);
+    for (let row = from; row < from + count; row++) setBits(this.#marks.marks, row, mark, on);
     this.#marks.noteAvoiding();
   }
 
@@ -338,9 +337,10 @@ export class RouteTable {
   #set(target: string, bit: number | undefined, on: boolean): void {
     const index = IMPEDANCE_CLASSES.findIndex(({ name }) => name === target);
     if (index >= 0) {
-      if (bit === undefined) this.#setWord(0, index, on);
+      const { words } = this.#marks;
+      if (bit === undefined) setBits(words, 0, 1 << index, on);
       else if (Number.isInteger(bit) && bit >= 0 && bit < 64)
-        this.#setWord(1 + 2 * index + (bit >>> 5), bit & 31, on);
+        setBits(words, 1 + 2 * index + (bit >>> 5), 1 << (bit & 31), on);
       else throw new RangeError(`capabilityBit: expected 0 to 63, got ${bit}`);
       return;
     }
@@ -349,11 +349,6 @@ export class RouteTable {
         `target: expected an impedance class (only a class can be avoided for one capability), got ${target}`,
       );
     this.#setMarks(target, on);
-  }
-
-  #setWord(word: number, bit: number, on: boolean): void {
-    if (on) Atomics.or(this.#marks.words, word, 1 << bit);
-    else Atomics.and(this.#marks.words, word, ~(1 << bit));
   }
 
   #setMarks(target: string, on: boolean): void {
@@ -366,21 +361,14 @@ export class RouteTable {
       );
     const { from, to } = agentsInScope(topology, target) ?? { from: row, to: row + 1 };
     const groupMark = kind === "lead" ? RouteMark.CLUSTER : RouteMark.SECTOR;
-    this.#mark(
-      from,
-      to - from,
-      kind === "agent" || kind === "spawned" ? RouteMark.AGENT : groupMark,
-      on,
-    );
+    const isAgent = kind === "agent" || kind === "spawned";
+    this.setMark(from, to - from, isAgent ? RouteMark.AGENT : groupMark, on);
   }
+}
 
-  #mark(from: number, count: number, mark: number, on: boolean): void {
-    const { marks } = this.#marks;
-    for (let row = from; row < from + count; row++) {
-      if (on) Atomics.or(marks, row, mark);
-      else Atomics.and(marks, row, ~mark);
-    }
-  }
+function setBits(words: Uint16Array | Int32Array, at: number, bits: number, on: boolean): void {
+  if (on) Atomics.or(words, at, bits);
+  else Atomics.and(words, at, ~bits);
 }
 
 type AvoidedKey = Pick<AvoidedTarget, "target" | "capabilityBit" | "conflictId">;

@@ -8,7 +8,7 @@
  */
 
 import { setNewest } from "../primitives/bounded-map.ts";
-import type { Topology } from "../topology/topology.ts";
+import { clustersOfSector, type Topology } from "../topology/topology.ts";
 
 /** Weak anomalies, each possibly a mistake, that make an agent rogue within the window. */
 const WEAK_TO_ROGUE = 3;
@@ -50,23 +50,24 @@ export class AnomalyTree {
     this.#forget(nowMs);
     if (!isStrong && !this.#recordWeakAnomaly(agent, nowMs)) return [];
     const found: Escalation[] = [];
-    if (this.#mark(this.#rogues, agent, nowMs)) found.push({ level: "agent", index: agent });
-    const cluster = Math.floor(agent / agentsPerCluster);
-    // A cluster of two agents is compromised when both are.
-    const mostAgents = Math.min(TO_COMPROMISE, agentsPerCluster);
-    if (countWithin(this.#rogues, cluster, agentsPerCluster) < mostAgents) return found;
-    if (this.#mark(this.#clusters, cluster, nowMs))
-      found.push({ level: "cluster", index: cluster });
-    const sector = Math.floor(cluster / clustersPerSector);
-    const mostClusters = Math.min(TO_COMPROMISE, clustersPerSector);
-    if (countWithin(this.#clusters, sector, clustersPerSector) < mostClusters) return found;
-    if (this.#mark(this.#sectors, sector, nowMs)) found.push({ level: "sector", index: sector });
+    let index = agent;
+    for (const [level, since, siblings] of [
+      ["agent", this.#rogues, agentsPerCluster],
+      ["cluster", this.#clusters, clustersPerSector],
+      ["sector", this.#sectors, 1],
+    ] as const) {
+      if (!since.has(index)) found.push({ level, index });
+      setNewest(since, index, nowMs, MAX_AGENTS);
+      index = Math.floor(index / siblings);
+      // A cluster of two agents is compromised when both are.
+      if (countWithin(since, index, siblings) < Math.min(TO_COMPROMISE, siblings)) break;
+    }
     return found;
   }
 
   /** Clears the findings for an agent, cluster or sector after a person has reviewed them. */
   clearFindings({ level, index }: Escalation): void {
-    const { agentsPerCluster, agentsPerSector, clustersPerSector } = this.#topology;
+    const { agentsPerCluster, agentsPerSector } = this.#topology;
     const size = { agent: 1, cluster: agentsPerCluster, sector: agentsPerSector }[level];
     for (let agent = index * size; agent < (index + 1) * size; agent++) {
       this.#rogues.delete(agent);
@@ -75,8 +76,7 @@ export class AnomalyTree {
     if (level === "cluster") this.#clusters.delete(index);
     if (level !== "sector") return;
     this.#sectors.delete(index);
-    for (let nth = 0; nth < clustersPerSector; nth++)
-      this.#clusters.delete(index * clustersPerSector + nth);
+    for (const cluster of clustersOfSector(this.#topology, index)) this.#clusters.delete(cluster);
   }
 
   /** Records a weak anomaly and returns whether it reaches the threshold. */
@@ -87,12 +87,6 @@ export class AnomalyTree {
     if (times.length >= WEAK_TO_ROGUE) return true;
     setNewest(this.#weak, agent, times, MAX_AGENTS);
     return false;
-  }
-
-  #mark(since: Since, index: number, nowMs: number): boolean {
-    const isNew = !since.has(index);
-    setNewest(since, index, nowMs, MAX_AGENTS);
-    return isNew;
   }
 
   #forget(nowMs: number): void {

@@ -255,12 +255,8 @@ export class BreakerTree {
     // While the global breaker is HALF_OPEN, each sector that opens counts as a failure.
     const { state } = this.circuit(GLOBAL);
     if (state === "HALF_OPEN") this.#fail(GLOBAL, nowMs, reason);
-    else if (
-      state === "CLOSED" &&
-      open > this.#settings.globalSectors &&
-      this.#mayOpen(GLOBAL, nowMs)
-    )
-      this.trip(GLOBAL, nowMs, reason);
+    const isExceeded = state === "CLOSED" && open > this.#settings.globalSectors;
+    if (isExceeded && this.#mayOpen(GLOBAL, nowMs)) this.trip(GLOBAL, nowMs, reason);
   }
 
   #counts(agent: number, nowMs: number): boolean {

@@ -100,25 +100,16 @@ export class Circuit {
    * opening. O(1), allocates nothing.
    */
   fail(nowMs: number, mayOpen?: () => boolean): boolean {
-    switch (this.#state) {
-      case "CLOSED": {
-        // The next slot then holds the oldest of the last limit + 1 failures. If it is in the window, open.
-        this.#failures[this.#next] = nowMs;
-        this.#next = (this.#next + 1) % this.#failures.length;
-        if (nowMs - this.#failures[this.#next] >= this.#times.windowMs) return false;
-        if (mayOpen?.() === false) return false;
-        this.#open(nowMs, this.#times.probeAfterMs);
-        return true;
-      }
-      case "HALF_OPEN":
-        this.#trialFailures++;
-        if (this.#trialFailures <= Math.floor(this.limit * this.#times.share)) return false;
-        if (mayOpen?.() === false) return false;
-        this.#open(nowMs, this.#times.retryMs);
-        return true;
-      case "OPEN":
-        return false;
-    }
+    const { windowMs, share, probeAfterMs, retryMs } = this.#times;
+    if (this.#state === "OPEN") return false;
+    if (this.#state === "CLOSED") {
+      // The next slot then holds the oldest of the last limit + 1 failures. If it is in the window, open.
+      this.#failures[this.#next] = nowMs;
+      this.#next = (this.#next + 1) % this.#failures.length;
+      if (nowMs - this.#failures[this.#next] >= windowMs) return false;
+    } else if (++this.#trialFailures <= Math.floor(this.limit * share)) return false;
+    if (mayOpen?.() === false) return false;
+    return this.trip(nowMs, this.#state === "CLOSED" ? probeAfterMs : retryMs);
   }
 
   /** The action due now: send a probe ({@link beginProbe}), or {@link close} after a successful trial. */
@@ -142,52 +133,36 @@ export class Circuit {
       this.#dueMs = nowMs + this.#times.retryMs;
       return false;
     }
-    this.#transitionTo("HALF_OPEN", nowMs);
+    this.#transitionTo("HALF_OPEN", nowMs, this.#times.halfOpenMs);
     this.#trialFailures = 0;
-    this.#dueMs = nowMs + this.#times.halfOpenMs;
     return true;
   }
 
   /** Closes the breaker if its trial has ended; otherwise returns false. */
   close(nowMs: number): boolean {
-    if (this.due(nowMs) !== "close") return false;
-    this.#close(nowMs);
-    return true;
+    return this.due(nowMs) === "close" && this.reset(nowMs);
   }
 
   /** Forces the breaker open. If it is already open, restarts the wait for the probe and returns false. */
   trip(nowMs: number, probeInMs: number = this.#times.probeAfterMs): boolean {
-    const wasOpen = this.#state === "OPEN";
-    if (wasOpen) this.#dueMs = nowMs + probeInMs;
-    else this.#open(nowMs, probeInMs);
-    this.#probe = 0;
-    return !wasOpen;
+    if (this.#state !== "OPEN") this.#openings++;
+    return this.#transitionTo("OPEN", nowMs, probeInMs);
   }
 
   /** Forces the breaker closed and clears its failures. False if it was already closed. */
   reset(nowMs: number): boolean {
-    const wasClosed = this.#state === "CLOSED";
-    this.#failures.fill(-Infinity);
-    if (!wasClosed) this.#close(nowMs);
-    return !wasClosed;
-  }
-
-  #open(nowMs: number, probeAfterMs: number): void {
-    this.#transitionTo("OPEN", nowMs);
-    this.#openings++;
-    this.#dueMs = nowMs + probeAfterMs;
-  }
-
-  #close(nowMs: number): void {
-    this.#transitionTo("CLOSED", nowMs);
-    this.#dueMs = Infinity;
     // Failures from before it closed must not reopen it.
     this.#failures.fill(-Infinity);
+    return this.#transitionTo("CLOSED", nowMs, Infinity);
   }
 
-  #transitionTo(state: CircuitState, nowMs: number): void {
+  /** Discards any outstanding probe and sets the next due time. Returns whether the state is a new one. */
+  #transitionTo(state: CircuitState, nowMs: number, dueInMs: number): boolean {
+    this.#probe = 0;
+    this.#dueMs = nowMs + dueInMs;
+    if (state === this.#state) return false;
     this.#state = state;
     this.#sinceMs = nowMs;
-    this.#probe = 0;
+    return true;
   }
 }

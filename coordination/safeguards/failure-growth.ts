@@ -32,12 +32,10 @@ export class FailureGrowth {
   }
 
   #spreads(): boolean {
-    const counts = this.#counts;
-    if (counts[0] < MIN_FAILURES) return false;
-    for (let i = 0; i < DOUBLINGS; i++) {
-      if (counts[i + 1] === 0 || counts[i] < 2 * counts[i + 1]) return false;
-    }
-    return true;
+    const [latest, ...earlier] = this.#counts;
+    const isDoubled = (count: number, i: number): boolean =>
+      count > 0 && this.#counts[i] >= 2 * count;
+    return latest >= MIN_FAILURES && earlier.every(isDoubled);
   }
 
   #slide(nowMs: number): void {

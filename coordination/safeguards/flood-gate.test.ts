@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import { FLOOD_SETTINGS, FloodGate } from "./flood-gate.ts";
+import { FloodGate } from "./flood-gate.ts";
 
-const SETTINGS = { ...FLOOD_SETTINGS, leastUsual: 10 };
+const MIN_USUAL = 10;
 let gate: FloodGate;
 
 beforeEach(() => {
-  gate = new FloodGate(100, 10, 10, SETTINGS);
+  gate = new FloodGate(100, 10, 10, MIN_USUAL);
 });
 
 /** How many of these messages are admitted, from different senders to different clusters. */
@@ -83,7 +83,7 @@ describe("flood gate", () => {
     );
     fc.assert(
       fc.property(fc.array(message, { maxLength: 300 }), (messages) => {
-        const gates = [0, 1, 2].map(() => new FloodGate(100, 10, 10, SETTINGS));
+        const gates = [0, 1, 2].map(() => new FloodGate(100, 10, 10, MIN_USUAL));
         let nowMs = 0;
         for (const [sender, target, waitMs, fill] of messages) {
           nowMs += waitMs;

@@ -9,28 +9,16 @@
  * Priority 3 bypasses this gate, so that control messages always get through. `urgent-share.ts` limits it per agent.
  */
 
-/** Thresholds of the flood gate; tests may override them. */
-export interface FloodSettings {
-  /** Backlog share at which a thread becomes overloaded. Overload ends below half of this. */
-  readonly pressed: number;
-  /** Backlog shares at which messages of priority 0, 1 and 2 are rejected. */
-  readonly fullAt: readonly [number, number, number];
-  /** Multiple of the usual rate that counts as a flood. */
-  readonly factor: number;
-  /** Floor of the usual rate, in messages per slice. */
-  readonly leastUsual: number;
-  /** Share of the bucket that one sender or one target cluster may use. */
-  readonly share: number;
-}
-
-export const FLOOD_SETTINGS: FloodSettings = {
-  pressed: 0.25,
-  fullAt: [0.5, 0.875, 0.9375],
-  factor: 10,
-  leastUsual: 6_554,
-  share: 0.25,
-};
-
+/** Backlog share at which a thread becomes overloaded. Overload ends below half of this. */
+const OVERLOADED_AT = 0.25;
+/** Backlog shares at which messages of priority 0, 1 and 2 are rejected. */
+const FULL_AT = [0.5, 0.875, 0.9375];
+/** Multiple of the usual rate that counts as a flood. */
+const FACTOR = 10;
+/** Floor of the usual rate, in messages per slice. */
+const MIN_USUAL = 6_554;
+/** Share of the bucket that one sender or one target cluster may use. */
+const SHARE = 0.25;
 /** Length of a slice, ms. */
 const SLICE_MS = 100;
 /** Weight of one slice in the usual rate, which adapts within about a minute. */
@@ -40,7 +28,7 @@ const LEARNED = 1 / 600;
 export class FloodGate {
   /** Called when a sender exceeds its share, at most once per slice. */
   onCutOff: (sender: number) => void = () => {};
-  readonly #settings: FloodSettings;
+  readonly #leastUsual: number;
   readonly #senders: Int32Array;
   readonly #clusters: Int32Array;
   readonly #agentsPerCluster: number;
@@ -56,14 +44,14 @@ export class FloodGate {
     rows: number,
     clusters: number,
     agentsPerCluster: number,
-    settings: FloodSettings = FLOOD_SETTINGS,
+    leastUsual: number = MIN_USUAL,
   ) {
-    this.#settings = settings;
+    this.#leastUsual = leastUsual;
     this.#senders = new Int32Array(rows);
     // Spawned children, as targets, count as one extra cluster.
     this.#clusters = new Int32Array(clusters + 1);
     this.#agentsPerCluster = agentsPerCluster;
-    this.#baseline = settings.leastUsual;
+    this.#baseline = leastUsual;
   }
 
   /** The usual rate, in messages per slice. */
@@ -79,7 +67,7 @@ export class FloodGate {
   admits(sender: number, target: number, priority: number, nowMs: number, fill: number): boolean {
     if (nowMs >= this.#nextMs) this.#turn(nowMs);
     this.#count++;
-    if (fill >= this.#settings.pressed) this.#isOverloaded = true;
+    if (fill >= OVERLOADED_AT) this.#isOverloaded = true;
     return !this.#isOverloaded || this.#shouldAdmit(sender, target, priority, fill);
   }
 
@@ -91,20 +79,19 @@ export class FloodGate {
   }
 
   #shouldAdmit(sender: number, target: number, priority: number, fill: number): boolean {
-    const { fullAt, factor, pressed, share } = this.#settings;
-    if (fill < pressed / 2) {
+    if (fill < OVERLOADED_AT / 2) {
       this.#isOverloaded = false;
       return true;
     }
-    if (fill >= fullAt[priority]) return false;
+    if (fill >= FULL_AT[priority]) return false;
     // Background messages get half of the bucket.
-    const bucket = this.#baseline * factor * (priority === 0 ? 0.5 : 1);
+    const bucket = this.#baseline * FACTOR * (priority === 0 ? 0.5 : 1);
     const cluster = Math.min(
       Math.floor(target / this.#agentsPerCluster),
       this.#clusters.length - 1,
     );
     if (this.#count > bucket) return false;
-    const most = Math.floor(bucket * share);
+    const most = Math.floor(bucket * SHARE);
     this.#sendersEnd = Math.max(this.#sendersEnd, sender + 1);
     // External senders cannot be told apart, so they have no per-sender limit.
     if (sender >= 0 && ++this.#senders[sender] > most) {
@@ -121,7 +108,7 @@ export class FloodGate {
       const mean = this.#count / slices;
       const learned = 1 - (1 - LEARNED) ** slices;
       this.#baseline += (mean - this.#baseline) * learned;
-      this.#baseline = Math.max(this.#settings.leastUsual, this.#baseline);
+      this.#baseline = Math.max(this.#leastUsual, this.#baseline);
     } else if (this.#isOverloaded) {
       this.#senders.fill(0, 0, this.#sendersEnd);
       this.#sendersEnd = 0;

@@ -34,115 +34,84 @@ export interface CoordinatedMove {
   readonly clusters: number;
 }
 
-type Column = keyof ReportCounts;
-const COLUMNS: readonly Column[] = ["reports", "faster", "slower"];
-
 /** Tracks the report counts of all clusters. Reads no clock. */
 export class ImpedanceWatch {
   readonly #clusters: number;
-  /** For each column and cluster: the last count read, the increase per slot, and the sum over the window. */
-  readonly #last: Record<Column, Uint32Array>;
-  readonly #slots: Record<Column, Uint32Array>;
-  readonly #window: Record<Column, Uint32Array>;
+  /** The counters at the start of each slot of the window, oldest first, and at the last check. */
+  #starts: ReportCounts[] = [];
+  #last: ReportCounts | undefined;
   readonly #baseline = { faster: 0, slower: 0 };
   /** Number of reports that the usual shares were learned from. */
   #learned = 0;
   /** Whether the last check detected something. */
   #isFound = false;
-  #slot = 0;
-  #slotMs = Number.NaN;
+  #slotMs = 0;
 
   constructor(clusters: number) {
     this.#clusters = clusters;
-    const of = (size: number): Record<Column, Uint32Array> => ({
-      reports: new Uint32Array(size),
-      faster: new Uint32Array(size),
-      slower: new Uint32Array(size),
-    });
-    this.#last = of(clusters);
-    this.#slots = of(clusters * SLOTS);
-    this.#window = of(clusters);
   }
 
   /** Reads the current counts and returns a coordinated shift, if there is one. */
   check(counts: ReportCounts, nowMs: number): CoordinatedMove | undefined {
     const slotMs = WINDOW_MS / SLOTS;
-    if (Number.isNaN(this.#slotMs)) {
+    const last = this.#last;
+    const now = byColumn((column) => counts[column].slice());
+    this.#last = now;
+    if (last === undefined) {
       this.#slotMs = nowMs;
-      for (const column of COLUMNS) this.#last[column].set(counts[column]);
+      this.#starts = Array(SLOTS).fill(now);
       return undefined;
     }
     // After a long pause, expire each slot only once.
     const due = Math.min(SLOTS, Math.floor((nowMs - this.#slotMs) / slotMs));
-    for (let advanced = 0; advanced < due; advanced++) this.#advanceSlot();
+    for (let advanced = 0; advanced < due; advanced++) {
+      // Learn only from the slot that leaves the window, so that a starting attack does not raise the usual share.
+      const [oldest, next] = this.#starts;
+      if (!this.#isFound) this.#learn(increase(oldest, next), increase(oldest, last));
+      this.#starts = [...this.#starts.slice(1), last];
+    }
     if (due > 0) this.#slotMs = due === SLOTS ? nowMs : this.#slotMs + due * slotMs;
-    this.#add(counts);
-    const reports = sumOf(this.#window.reports);
+    const window = increase(this.#starts[0], now);
     const isKnown = this.#learned >= LEARNING;
     const found = isKnown
-      ? (this.#coordinatedMove("faster", reports) ?? this.#coordinatedMove("slower", reports))
+      ? (this.#coordinatedMove("faster", window) ?? this.#coordinatedMove("slower", window))
       : undefined;
     this.#isFound = found !== undefined;
     return found;
   }
 
-  #learn(slot: number): void {
-    const sumOfSlot = (column: Column): number => {
-      const from = slot * this.#clusters;
-      return sumOf(this.#slots[column].subarray(from, from + this.#clusters));
-    };
-    const reports = sumOfSlot("reports");
+  #learn(slot: ReportCounts, window: ReportCounts): void {
+    const reports = sumOf(slot.reports);
     if (reports === 0) return;
-    const most = LEARNED_WINDOWS * sumOf(this.#window.reports);
+    const most = LEARNED_WINDOWS * sumOf(window.reports);
     this.#learned = Math.min(this.#learned + reports, Math.max(most, LEARNING));
     for (const way of ["faster", "slower"] as const) {
-      const share = sumOfSlot(way) / reports;
+      const share = sumOf(slot[way]) / reports;
       this.#baseline[way] += ((share - this.#baseline[way]) * reports) / this.#learned;
     }
   }
 
-  #coordinatedMove(way: "faster" | "slower", reports: number): CoordinatedMove | undefined {
-    const column = this.#window[way];
-    const moved = sumOf(column);
+  #coordinatedMove(way: "faster" | "slower", window: ReportCounts): CoordinatedMove | undefined {
+    const reports = sumOf(window.reports);
+    const moved = sumOf(window[way]);
     const usual = Math.max(MIN_USUAL, this.#baseline[way]);
     const excess = moved - usual * reports;
     if (moved < MIN_MOVES || excess < MIN_SHARE * reports) return undefined;
     if (deviationsOf(moved, reports, usual) < MIN_DEVIATIONS) return undefined;
-    let clusters = 0;
-    for (const count of column) if (count > 0) clusters++;
+    const clusters = window[way].filter((count) => count > 0).length;
     // A small mesh may have fewer clusters than the threshold.
     if (clusters < Math.min(MIN_CLUSTERS, this.#clusters)) return undefined;
     return { way, moved, reports, clusters };
   }
+}
 
-  #advanceSlot(): void {
-    this.#slot = (this.#slot + 1) % SLOTS;
-    // Learn only from the slot that leaves the window, so that a starting attack does not raise the usual share.
-    if (!this.#isFound) this.#learn(this.#slot);
-    const from = this.#slot * this.#clusters;
-    for (const column of COLUMNS) {
-      const slots = this.#slots[column];
-      const window = this.#window[column];
-      for (let cluster = 0; cluster < this.#clusters; cluster++) {
-        window[cluster] -= slots[from + cluster];
-        slots[from + cluster] = 0;
-      }
-    }
-  }
+function byColumn(of: (column: keyof ReportCounts) => Uint32Array): ReportCounts {
+  return { reports: of("reports"), faster: of("faster"), slower: of("slower") };
+}
 
-  #add(counts: ReportCounts): void {
-    const from = this.#slot * this.#clusters;
-    for (const column of COLUMNS) {
-      const now = counts[column];
-      const last = this.#last[column];
-      for (let cluster = 0; cluster < this.#clusters; cluster++) {
-        const more = (now[cluster] - last[cluster]) >>> 0;
-        last[cluster] = now[cluster];
-        this.#slots[column][from + cluster] += more;
-        this.#window[column][cluster] += more;
-      }
-    }
-  }
+/** The counts between two readings. A Uint32Array wraps the difference as it does the counters. */
+function increase(from: ReportCounts, to: ReportCounts): ReportCounts {
+  return byColumn((column) => to[column].map((count, cluster) => count - from[column][cluster]));
 }
 
 /**

@@ -44,16 +44,13 @@ export class RateWatch {
   check(count: number, refused: number, nowMs: number): RateAlert | undefined {
     // Called about once a second, first after the mesh has run for one second with counters starting at 0.
     const seconds = Number.isNaN(this.#atMs) ? 1 : (nowMs - this.#atMs) / 1000;
-    const before = this.#count;
+    if (seconds <= 0) return undefined;
     const hasNewRefusals = refused > this.#refused;
-    if (!(seconds <= 0)) {
-      this.#count = count;
-      this.#refused = refused;
-      this.#atMs = nowMs;
-    }
-    if (!(seconds > 0)) return undefined;
     // A counter that fell belongs to a restarted mesh.
-    const rate = Math.max(0, count - before) / seconds;
+    const rate = Math.max(0, count - this.#count) / seconds;
+    this.#count = count;
+    this.#refused = refused;
+    this.#atMs = nowMs;
     const limit = FACTOR * this.#baseline;
     // A rejection may be counted one check later than its send.
     const peak = Math.max(rate, this.#lastRate);

@@ -34,13 +34,6 @@ const MAX_COUNT = 255;
 /** Keeps the reciprocal of a time finite. */
 const MIN_MS = 0.001;
 
-/** Usual value, spread and count, by agent. */
-interface Tracked {
-  readonly centres: Float32Array;
-  readonly spreads: Float32Array;
-  readonly counts: Uint8Array;
-}
-
 /** The direction of a move: faster, none, slower. */
 export type Move = -1 | 0 | 1;
 
@@ -57,9 +50,9 @@ export class SelfReports {
   readonly #isSkipped: Uint8Array;
 
   constructor(agents: number) {
-    this.#reported = tracked(agents);
-    this.#measured = tracked(agents);
-    this.#asked = tracked(agents);
+    this.#reported = new Tracked(agents);
+    this.#measured = new Tracked(agents);
+    this.#asked = new Tracked(agents);
     this.#slowest = new Extremes(agents);
     this.#fastest = new Extremes(agents);
     this.#seenAtMs = new Float64Array(agents);
@@ -74,9 +67,8 @@ export class SelfReports {
   take(agent: number, ms: number, nowMs: number): Move | undefined {
     if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY)) return undefined;
     const reported = this.#reported;
-    const move =
-      reported.counts[agent] < KNOWN_REPORTS ? undefined : moveOf(reported, agent, ms, FAR_FACTOR);
-    track(reported, agent, ms, move !== undefined && move !== 0);
+    const move = reported.counts[agent] < KNOWN_REPORTS ? undefined : reported.moveOf(agent, ms);
+    reported.track(agent, ms, move !== undefined && move !== 0);
     const isSlowest = this.#slowest.take(agent, ms, move === 1);
     const isFastest = this.#fastest.take(agent, 1 / Math.max(ms, MIN_MS), move === -1);
     if (move === 0 || move === undefined) return move;
@@ -88,10 +80,10 @@ export class SelfReports {
   recordMeasurement(agent: number, of: "operation" | "ask", ms: number, nowMs: number): void {
     if (!(ms >= 0 && ms < Number.POSITIVE_INFINITY)) return;
     const seen = of === "operation" ? this.#measured : this.#asked;
-    this.#seenMove[agent] = seen.counts[agent] < KNOWN ? 0 : wayOf(seen, agent, ms, SEEN_FACTOR);
+    this.#seenMove[agent] = seen.counts[agent] < KNOWN ? 0 : seen.wayOf(agent, ms, SEEN_FACTOR);
     this.#seenAtMs[agent] = nowMs;
     this.#isSkipped[agent] = 0;
-    track(seen, agent, ms, false);
+    seen.track(agent, ms, false);
   }
 
   /** Records that an operation skipped the agent, and so did not measure it. */
@@ -142,43 +134,43 @@ class Extremes {
   }
 }
 
-function tracked(agents: number): Tracked {
-  return {
-    centres: new Float32Array(agents),
-    spreads: new Float32Array(agents),
-    counts: new Uint8Array(agents),
-  };
-}
+/** Each agent's usual time, its spread and the number of samples. */
+class Tracked {
+  readonly centres: Float32Array;
+  readonly counts: Uint8Array;
+  readonly #spreads: Float32Array;
 
-function moveOf(values: Tracked, agent: number, ms: number, factor: number): Move {
-  const off = Math.abs(ms - values.centres[agent]);
-  if (off < FAR_MS || off < FAR_SPREADS * values.spreads[agent]) return 0;
-  return wayOf(values, agent, ms, factor);
-}
-
-function wayOf({ centres }: Tracked, agent: number, ms: number, factor: number): Move {
-  const centre = centres[agent];
-  if (ms > centre * factor) return 1;
-  return ms * factor < centre ? -1 : 0;
-}
-
-/** A moved value shifts the centre slightly but not the spread, so that repeated lies do not soon become normal. */
-function track(
-  { centres, spreads, counts }: Tracked,
-  agent: number,
-  ms: number,
-  hasMoved: boolean,
-): void {
-  if (counts[agent] === 0) {
-    centres[agent] = ms;
-    spreads[agent] = ms * FIRST_SPREAD;
-  } else {
-    const spread = spreads[agent];
-    const off = ms - centres[agent];
-    const step = spread * CENTRE_STEP;
-    centres[agent] = Math.max(0, centres[agent] + Math.max(-step, Math.min(step, off)));
-    const distance = Math.min(Math.abs(off), CLIP_SPREADS * spread + 1);
-    if (!hasMoved) spreads[agent] = spread + (distance - spread) * SPREAD_SHARE;
+  constructor(agents: number) {
+    this.centres = new Float32Array(agents);
+    this.counts = new Uint8Array(agents);
+    this.#spreads = new Float32Array(agents);
   }
-  if (counts[agent] < MAX_COUNT) counts[agent]++;
+
+  moveOf(agent: number, ms: number): Move {
+    const off = Math.abs(ms - this.centres[agent]);
+    if (off < FAR_MS || off < FAR_SPREADS * this.#spreads[agent]) return 0;
+    return this.wayOf(agent, ms, FAR_FACTOR);
+  }
+
+  wayOf(agent: number, ms: number, factor: number): Move {
+    if (ms > this.centres[agent] * factor) return 1;
+    return ms * factor < this.centres[agent] ? -1 : 0;
+  }
+
+  /** A moved value shifts the centre slightly but not the spread, so that repeated lies do not soon become normal. */
+  track(agent: number, ms: number, hasMoved: boolean): void {
+    const { centres, counts } = this;
+    if (counts[agent] === 0) {
+      centres[agent] = ms;
+      this.#spreads[agent] = ms * FIRST_SPREAD;
+    } else {
+      const spread = this.#spreads[agent];
+      const off = ms - centres[agent];
+      const step = spread * CENTRE_STEP;
+      centres[agent] = Math.max(0, centres[agent] + Math.max(-step, Math.min(step, off)));
+      const distance = Math.min(Math.abs(off), CLIP_SPREADS * spread + 1);
+      if (!hasMoved) this.#spreads[agent] = spread + (distance - spread) * SPREAD_SHARE;
+    }
+    if (counts[agent] < MAX_COUNT) counts[agent]++;
+  }
 }

@@ -7,7 +7,7 @@
 import { getOrCreate } from "../primitives/bounded-map.ts";
 import { firstAfter } from "../primitives/quantile.ts";
 import type { IndexRange } from "./placement.ts";
-import { isNamedRow, type Topology } from "./topology.ts";
+import { agentsOfCluster, isNamedRow, type Topology } from "./topology.ts";
 
 /** What the plans read. */
 export interface PlacesView {
@@ -47,27 +47,28 @@ export function planGrowth(
   const { sectors, inUse } = survey(view, only);
   const plan: ClusterPlaces[] = [];
   let left = count;
-  const take = (cluster: number, places: readonly number[], whole: boolean): void => {
+  const take = (
+    room: SectorRoom,
+    cluster: number,
+    places: readonly number[],
+    whole: boolean,
+  ): void => {
     const agents = places.slice(0, left);
     left -= agents.length;
+    room.agents += agents.length;
     plan.push({ cluster, agents, whole });
   };
-  const byLoad = [...inUse].sort(
-    (a, b) => view.loadOf(a.sector) - view.loadOf(b.sector) || a.cluster - b.cluster,
-  );
-  for (const { cluster, vacant, sector } of byLoad) {
+  inUse.sort((a, b) => a.room.load - b.room.load || a.cluster - b.cluster);
+  for (const { cluster, vacant, room } of inUse) {
     if (left === 0) return plan;
-    sectors[sector].agents += Math.min(left, vacant.length);
-    take(cluster, vacant, false);
+    take(room, cluster, vacant, false);
   }
   const rooms = sectors.filter(({ empty }) => empty.length > 0);
   rooms.sort(lessLoaded);
   while (left > 0 && rooms.length > 0) {
     const room = rooms.shift() as SectorRoom;
     const cluster = room.empty.pop() as number;
-    const places = vacantOf(view, cluster, only);
-    room.agents += Math.min(left, places.length);
-    take(cluster, places, true);
+    take(room, cluster, vacantOf(view, cluster, only), true);
     const place = firstAfter(rooms, (other) => lessLoaded(other, room) >= 0);
     if (room.empty.length > 0) rooms.splice(place, 0, room);
   }
@@ -95,15 +96,29 @@ export function planShrink(
       for (let agent = from + agentsPerCluster - 1; agent >= from; agent--) choose(agent);
     }
   }
-  const byCluster = new Map<number, number[]>();
-  for (const agent of chosen) {
-    const cluster = Math.floor(agent / agentsPerCluster);
-    getOrCreate(byCluster, cluster, () => []).push(agent);
-  }
-  return [...byCluster].map(([cluster, agents]) => {
+  return groupByCluster(topology, chosen).map(({ cluster, agents }) => {
     const whole = occupiedIn(view, cluster) === agents.length;
-    return { cluster, agents: agents.sort((a, b) => a - b), whole };
+    return { cluster, agents: agents.toSorted((a, b) => a - b), whole };
   });
+}
+
+/** Groups agents by cluster, keeping their order. No cluster is marked as `whole`. */
+export function groupByCluster(topology: Topology, agents: Iterable<number>): ClusterPlaces[] {
+  const groups = new Map<number, number[]>();
+  for (const agent of agents)
+    getOrCreate(groups, Math.floor(agent / topology.agentsPerCluster), () => []).push(agent);
+  return Array.from(groups, ([cluster, agents]) => ({ cluster, agents, whole: false }));
+}
+
+/** Splits a range of agents at the boundaries of clusters. */
+export function splitAtClusters({ agentsPerCluster }: Topology, range: IndexRange): IndexRange[] {
+  const parts: IndexRange[] = [];
+  for (let from = range.from; from < range.to; ) {
+    const to = Math.min(range.to, (Math.floor(from / agentsPerCluster) + 1) * agentsPerCluster);
+    parts.push({ from, to });
+    from = to;
+  }
+  return parts;
 }
 
 /** Groups agents into contiguous ranges (`to` exclusive), each of which one command can name. */
@@ -119,7 +134,7 @@ export function runsOf(agents: readonly number[]): readonly IndexRange[] {
 
 interface PartlyUsed {
   readonly cluster: number;
-  readonly sector: number;
+  readonly room: SectorRoom;
   readonly vacant: readonly number[];
 }
 
@@ -138,14 +153,13 @@ function survey(
   }));
   const inUse: PartlyUsed[] = [];
   for (let cluster = topology.clusters - 1; cluster >= 0; cluster--) {
-    const sector = Math.floor(cluster / clustersPerSector);
-    const room = sectors[sector];
+    const room = sectors[Math.floor(cluster / clustersPerSector)];
     const occupied = occupiedIn(view, cluster);
     room.agents += occupied;
     const vacant = occupied === agentsPerCluster ? [] : vacantOf(view, cluster, only);
     if (vacant.length === 0) continue;
     if (occupied === 0) room.empty.push(cluster);
-    else inUse.push({ cluster, sector, vacant });
+    else inUse.push({ cluster, room, vacant });
   }
   return { sectors, inUse };
 }
@@ -159,13 +173,10 @@ function occupiedIn(view: PlacesView, cluster: number): number {
 }
 
 function vacantOf(view: PlacesView, cluster: number, { from, to }: IndexRange): readonly number[] {
-  const { agentsPerCluster } = view.topology;
-  const first = cluster * agentsPerCluster;
-  const vacant: number[] = [];
-  for (let agent = first; agent < first + agentsPerCluster; agent++)
-    if (agent >= from && agent < to && view.isVacant(agent) && !isNamedRow(view.topology, agent))
-      vacant.push(agent);
-  return vacant;
+  return agentsOfCluster(view.topology, cluster).filter(
+    (agent) =>
+      agent >= from && agent < to && view.isVacant(agent) && !isNamedRow(view.topology, agent),
+  );
 }
 
 function lessLoaded(a: SectorRoom, b: SectorRoom): number {

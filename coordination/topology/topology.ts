@@ -261,6 +261,16 @@ export function sectorOf(topology: Topology, index: number): number {
   return index < topology.orchestrator ? index - topology.coordinatorBase : -1;
 }
 
+/** The agent slots of a cluster, given its mesh-wide index. Allocates a list. */
+export function agentsOfCluster({ agentsPerCluster }: Topology, cluster: number): number[] {
+  return Array.from({ length: agentsPerCluster }, (_, i) => cluster * agentsPerCluster + i);
+}
+
+/** The mesh-wide indices of a sector's clusters. Allocates a list. */
+export function clustersOfSector({ clustersPerSector }: Topology, sector: number): number[] {
+  return Array.from({ length: clustersPerSector }, (_, i) => sector * clustersPerSector + i);
+}
+
 /** Index of a cluster's lead, given the mesh-wide cluster index. */
 export function leadOf(topology: Topology, cluster: number): number {
   return topology.leadBase + cluster;

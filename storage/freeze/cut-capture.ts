@@ -23,7 +23,11 @@ import {
 import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
 import type { ArrivalShare } from "../../coordination/prediction/arrival-move.ts";
 import { mapWords, popCount } from "../../coordination/primitives/bitmap.ts";
-import { REGISTRY_LAYOUT, type Registry, rowsInUse } from "../../coordination/registry/registry.ts";
+import {
+  REGISTRY_COLUMNS,
+  type Registry,
+  rowsInUse,
+} from "../../coordination/registry/registry.ts";
 import { defaultSpawnCapacity } from "../../coordination/topology/spawn-capacity.ts";
 import {
   BASE_SPAWN_CAPACITY,
@@ -275,7 +279,7 @@ function readFrame({ words, doubles }: Memory, word: number, topology: Topology)
 
 function readRegistry(registry: Registry, rows: number): CutRegistry {
   const columns: Record<string, Uint8Array> = {};
-  for (const [name] of REGISTRY_LAYOUT) {
+  for (const name of REGISTRY_COLUMNS) {
     if (PASSING.has(name)) continue;
     const { buffer, byteOffset, byteLength } = registry[name].subarray(0, rows);
     columns[name] = new Uint8Array(buffer, byteOffset, byteLength).slice();
@@ -293,15 +297,13 @@ function readArrivals(plan: MeshPlan, view: ThreadView): ArrivalShare[] {
 }
 
 function readTotals(plan: MeshPlan, inCustody: number, onLanes: number): CutCounts {
-  const counts = new Float64Array(COUNT_COUNT);
-  const sums = new Float64Array(COUNT_COUNT);
-  // Messages that main holds for remote agents are in those nodes' cuts.
-  readCounts(controlDoublesOf(plan.memory.control, 0), counts);
-  const elsewhere = counts[Count.IN_FLIGHT];
-  for (let thread = 0; thread < plan.threads; thread++) {
+  const threads = Array.from({ length: plan.threads }, (_, thread) => {
+    const counts = new Float64Array(COUNT_COUNT);
     readCounts(controlDoublesOf(plan.memory.control, thread), counts);
-    for (let i = 0; i < COUNT_COUNT; i++) sums[i] += counts[i];
-  }
-  const accepted = sums[Count.ACCEPTED] - elsewhere + onLanes;
-  return { ...cutCounts((name) => sums[COUNTERS[name]]), accepted, inFlight: inCustody + onLanes };
+    return counts;
+  });
+  const sums = cutCounts((name) => threads.reduce((sum, of) => sum + of[COUNTERS[name]], 0));
+  // Messages that main holds for remote agents are in those nodes' cuts.
+  const accepted = sums.accepted - threads[0][Count.IN_FLIGHT] + onLanes;
+  return { ...sums, accepted, inFlight: inCustody + onLanes };
 }

@@ -8,6 +8,7 @@ import {
   type CutSnapshot,
   checkCut,
 } from "../../api/mesh/cut.ts";
+import type { ArrivalShare } from "../../coordination/prediction/arrival-move.ts";
 import { type ActorResource, resourceOf, rowOf } from "../../mailbox/actor-resource.ts";
 import { bytesOfFirstName, FIRST_NAME_BYTES, firstNameOf } from "../../mailbox/origin-id.ts";
 
@@ -79,11 +80,7 @@ type About = Omit<Cut, SectionName | "deadLetters"> & {
   readonly registry: { readonly rows: number; readonly columns: readonly [string, number][] };
   readonly arrivals: {
     readonly kind: string;
-    readonly shares: readonly {
-      readonly from: number;
-      readonly to: number;
-      readonly bytes: number;
-    }[];
+    readonly shares: readonly (Omit<ArrivalShare, "bytes"> & { readonly bytes: number })[];
   };
 };
 
@@ -143,6 +140,7 @@ export function decodeCut(bytes: Buffer, stored?: StoredSection): Cut {
   const sections = readTable(bytes, stored);
   const { deadLetters, ...about } = readAbout(sections.about);
   const { registry, arrivals } = about;
+  const sized = arrivals.shares.map((share) => [share, share.bytes] as const);
   const cut: Cut = {
     ...about,
     ...(deadLetters !== undefined && { deadLetters: deadLetters.map(readLetter) }),
@@ -156,17 +154,11 @@ export function decodeCut(bytes: Buffer, stored?: StoredSection): Cut {
     gathers: decodeGathers(sections.gathers),
     registry: {
       rows: registry.rows,
-      columns: Object.fromEntries(
-        split("registry", sections, registry.columns, ([, length]) => length).map(
-          ([[name], bytes]) => [name, bytes],
-        ),
-      ),
+      columns: Object.fromEntries(split("registry", sections, registry.columns)),
     },
     arrivals: {
       kind: arrivals.kind,
-      shares: split("arrivals", sections, arrivals.shares, (share) => share.bytes).map(
-        ([share, bytes]) => ({ ...share, bytes }),
-      ),
+      shares: split("arrivals", sections, sized).map(([share, bytes]) => ({ ...share, bytes })),
     },
   };
   checkCut(cut);
@@ -319,7 +311,7 @@ function formOf(payload: CutMessage["payload"]): number {
 /** The sections by name, each verified against its digest. */
 function readTable(bytes: Buffer, stored: StoredSection | undefined): Sections {
   const size = bytes.length + (stored?.length ?? 0);
-  if (bytes.length < HEADER_BYTES || !bytes.subarray(0, MAGIC.length).equals(MAGIC))
+  if (bytes.length < HEADER_BYTES || !isCut(bytes))
     throw new CutError("header", "this is not a frozen mesh");
   const version = bytes.readUInt32LE(8);
   if (version !== CUT_FILE_VERSION)
@@ -419,15 +411,13 @@ function readAbout(section: Buffer): About {
 function split<T>(
   part: "registry" | "arrivals",
   { [part]: section }: Sections,
-  items: readonly T[],
-  bytesOf: (item: T) => number,
+  items: readonly (readonly [item: T, length: number])[],
 ): (readonly [T, Uint8Array])[] {
   let at = 0;
-  const pieces = items.map((item) => {
-    const from = at;
-    at += bytesOf(item);
+  const pieces = items.map(([item, length]) => {
+    at += length;
     // Copy, so that the piece is aligned for any column type.
-    return [item, new Uint8Array(section.subarray(from, at))] as const;
+    return [item, copyOf(section, at - length, length)] as const;
   });
   if (at === section.length) return pieces;
   throw new CutError(part, `expected ${at} bytes, got ${section.length}`);

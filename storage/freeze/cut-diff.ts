@@ -80,14 +80,12 @@ function diffAgents(topology: Topology, first: Cut, second: Cut, limit: number):
     // Skip the roles, which have no state; spawned children come after them.
     if (agent === topology.agents) agent = topology.spawnBase;
     if (agent >= topology.rows) break;
-    const states = [first, second].map((cut) => stateOf(cut, agent));
-    const change = changeOf(before(agent), after(agent), states[0] !== states[1]);
+    const [from, to] = [stateOf(first, agent), stateOf(second, agent)];
+    const change = changeOf(before(agent), after(agent), from !== to);
     if (change === undefined) continue;
     counts[change]++;
     if (changes.length >= limit) continue;
-    const address = addressOf(topology, agent);
-    const moved = states[0] !== states[1] && { from: states[0], to: states[1] };
-    changes.push({ address, change, ...moved });
+    changes.push({ address: addressOf(topology, agent), change, ...(from !== to && { from, to }) });
   }
   return { counts, changes };
 }
@@ -108,13 +106,10 @@ function snapshotsOf(cut: Cut): (agent: number) => string | undefined {
   const byAgent = new Map(cut.snapshots.map(({ agent, bytes }) => [agent, bytes]));
   return (agent) => {
     const bytes = byAgent.get(agent);
-    return bytes && textOf(codec, bytes);
+    if (bytes === undefined) return undefined;
+    const length = codec.encodeKeyed(codec.decodeBytes(bytes));
+    return Buffer.from(codec.bytes.subarray(0, length)).toString("latin1");
   };
-}
-
-function textOf(codec: PayloadCodec, bytes: Uint8Array): string {
-  const length = codec.encodeKeyed(codec.decodeBytes(bytes));
-  return Buffer.from(codec.bytes.subarray(0, length)).toString("latin1");
 }
 
 function stateOf(cut: Cut, agent: number): string {
@@ -157,21 +152,16 @@ const REPORTED_COLUMNS: ReadonlySet<string> = new Set(["state", "lastHeartbeatMs
 
 function diffEstimates(topology: Topology, first: Cut, second: Cut): Record<string, number> {
   const differ: Record<string, number> = {};
-  for (const [name, type] of REGISTRY_LAYOUT) {
+  for (const [name, type] of Object.entries(REGISTRY_LAYOUT)) {
     const column = first.registry.columns[name];
     const other = second.registry.columns[name];
     // State changes are reported per agent, and heartbeat times always differ.
     if (column === undefined || other === undefined || REPORTED_COLUMNS.has(name)) continue;
-    const bytes = bytesPerRow([[name, type]]);
-    let agents = 0;
-    for (let agent = 0; agent < topology.agents; agent++) {
-      for (let at = agent * bytes; at < (agent + 1) * bytes; at++) {
-        if (column[at] === other[at]) continue;
-        agents++;
-        break;
-      }
-    }
-    if (agents > 0) differ[name] = agents;
+    const bytes = bytesPerRow({ [name]: type });
+    const agents = new Set<number>();
+    for (let at = 0; at < topology.agents * bytes; at++)
+      if (column[at] !== other[at]) agents.add(Math.floor(at / bytes));
+    if (agents.size > 0) differ[name] = agents.size;
   }
   return differ;
 }

@@ -8,7 +8,7 @@ import type { ActorResource } from "../../mailbox/actor-resource.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import type { Shape } from "../../mailbox/values/shapes.ts";
 import { cutCounts } from "./cut-counts.ts";
-import { withChildRows } from "./cut-rows.ts";
+import { ownerOf, withChildRows } from "./cut-rows.ts";
 
 /** One node's cut and the sectors that the node ran. The cut has nothing valid about other sectors. */
 export interface CutPart {
@@ -56,46 +56,32 @@ function partOf(
   const own = new Set([...sectors, -1]);
   // A node that has restarted still has its journal's states of sectors that others have continued since.
   const isOwn = (agent: number): boolean => agent < spawnBase && own.has(sectorOf(topology, agent));
+  const isKept = (resource: ActorResource): boolean => {
+    // A note of a turn's sends travels with its message.
+    if (resource.kind === "sent") return resource.agent < spawnBase;
+    return resource.kind !== "child" && isOwn(ownerOf(resource));
+  };
+  const readableMessage = <M extends Pick<CutMessage, "payload" | "sender">>(message: M): M => {
+    const { payload, sender } = message;
+    return {
+      ...message,
+      sender: sender < spawnBase ? sender : -1,
+      payload: payload && "bytes" in payload ? { bytes: readable(payload.bytes) } : payload,
+    };
+  };
   return {
     snapshots: cut.snapshots
       .filter(({ agent }) => isOwn(agent))
       .map(({ agent, bytes }) => ({ agent, bytes: readable(bytes) })),
-    messages: cut.messages
-      .filter(({ target }) => target < spawnBase)
-      .map((message) => readableMessage(message, readable, spawnBase)),
+    messages: cut.messages.filter(({ target }) => target < spawnBase).map(readableMessage),
     // It may be a dead letter because it cannot be decoded.
     deadLetters: (cut.deadLetters ?? []).map((letter) =>
-      attempt(() => readableMessage(letter, readable, spawnBase), letter),
+      attempt(() => readableMessage(letter), letter),
     ),
     belongings: cut.belongings
-      .filter((resource) => isKept(resource, isOwn, spawnBase))
+      .filter(isKept)
       .map((one) => (one.kind === "timer" ? { ...one, bytes: readable(one.bytes) } : one)),
   };
-}
-
-function readableMessage<Message extends Pick<CutMessage, "payload" | "sender">>(
-  message: Message,
-  readable: (bytes: Uint8Array) => Uint8Array,
-  spawnBase: number,
-): Message {
-  const { payload, sender } = message;
-  return {
-    ...message,
-    sender: sender < spawnBase ? sender : -1,
-    payload:
-      payload !== undefined && "bytes" in payload ? { bytes: readable(payload.bytes) } : payload,
-  };
-}
-
-function isKept(
-  resource: ActorResource,
-  isOwn: (agent: number) => boolean,
-  spawnBase: number,
-): boolean {
-  if (resource.kind === "child") return false;
-  // A note of a turn's sends travels with its message.
-  if (resource.kind === "sent") return resource.agent < spawnBase;
-  return isOwn(resource.kind === "watch" ? resource.watcher : resource.agent);
 }
 
 /** Returns a function that re-encodes payloads with their keys instead of these shapes' numbers. */

@@ -19,7 +19,7 @@ import {
 import { moveArrivals } from "../../coordination/prediction/arrival-move.ts";
 import { NOT_STARTED } from "../../coordination/registry/agent-state.ts";
 import { applyPriors } from "../../coordination/registry/profile.ts";
-import { REGISTRY_LAYOUT, type Registry, useRows } from "../../coordination/registry/registry.ts";
+import { REGISTRY_COLUMNS, type Registry, useRows } from "../../coordination/registry/registry.ts";
 import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
 import { type ActorResource, keepResource } from "../../mailbox/actor-resource.ts";
 import { type Custody, MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
@@ -40,7 +40,7 @@ import { FULL } from "../../mailbox/ring.ts";
 import { ShapeTable } from "../../mailbox/values/shapes.ts";
 import { carriedOperations } from "./carried-operations.ts";
 import { COUNTERS, countsOfHeld } from "./cut-counts.ts";
-import { spawnRowsNeeded } from "./cut-rows.ts";
+import { ownerOf, spawnRowsNeeded } from "./cut-rows.ts";
 
 /** Share of the custody not used by states that restored messages fill. The others go to the overflow. */
 const RESTORED_SHARE = 1 / 2;
@@ -135,12 +135,6 @@ export function restoreCut(plan: MeshPlan, whole: Cut, nowMs: number, isShared =
   restoreCounts(plan, cut, carriedOperations(cut, view.topology).parts);
 }
 
-/** The agent on whose thread a belonging must be restored. */
-function ownerOf(resource: ActorResource): number {
-  if (resource.kind === "child") return resource.parent;
-  return resource.kind === "watch" ? resource.watcher : resource.agent;
-}
-
 function checkTopology(plan: MeshPlan, cut: Cut): void {
   const current = createTopology(plan.topology);
   const stored = createTopology(cut.topology);
@@ -174,7 +168,7 @@ function restoreRegistry(registry: Registry, cut: Cut, spawnBase: number): void 
   const used = Math.max(started + 1, spawnBase + spawnRowsNeeded(cut, spawnBase));
   const rows = Math.min(used, registry.rows);
   useRows(registry, rows);
-  for (const [name] of REGISTRY_LAYOUT) {
+  for (const name of REGISTRY_COLUMNS) {
     const bytes = cut.registry.columns[name];
     // A column that an older cut does not have keeps its zeros.
     if (bytes === undefined) continue;
@@ -216,11 +210,8 @@ function allocate(custody: Custody, bytes: number): number {
 }
 
 function noRoom(custodyBytes: number): InvalidOptionError {
-  return new InvalidOptionError(
-    "custodyBytes",
-    custodyBytes,
-    "a larger size, because the contents of the mesh snapshot do not fit",
-  );
+  const expected = "a larger size, because the contents of the mesh snapshot do not fit";
+  return new InvalidOptionError("custodyBytes", custodyBytes, expected);
 }
 
 function noOverflow(limitBytes: number, fault: unknown): InvalidOptionError {

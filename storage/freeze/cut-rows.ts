@@ -1,5 +1,6 @@
 import type { Cut } from "../../api/mesh/cut.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
+import type { ActorResource } from "../../mailbox/actor-resource.ts";
 
 type Entries = Pick<Cut, "snapshots" | "messages" | "belongings" | "deadLetters">;
 
@@ -15,6 +16,12 @@ export function spawnRowsNeeded(entries: Entries, spawnBase: number): number {
     else last = Math.max(last, resource.agent);
   }
   return last + 1 - spawnBase;
+}
+
+/** The agent on whose thread a belonging must be restored. */
+export function ownerOf(resource: ActorResource): number {
+  if (resource.kind === "child") return resource.parent;
+  return resource.kind === "watch" ? resource.watcher : resource.agent;
 }
 
 /** The cut with enough rows for the children that it names. Added rows are unused. */

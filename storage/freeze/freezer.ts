@@ -1,4 +1,5 @@
 import type { Hooks } from "../../actors/hooks.ts";
+import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { Outbox } from "../../actors/sending/outbox.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
@@ -34,7 +35,6 @@ import {
 } from "../../mailbox/layout.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
-import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
 import { type MainState, takeCut } from "./cut-capture.ts";
 import { assertReplaceable, frozenFile, writeCut } from "./cut-file.ts";
 import { countStates } from "./cut-states.ts";
@@ -64,7 +64,7 @@ export interface FreezerPorts {
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "cycle">;
   readonly outbox: Outbox;
-  readonly adminActions: AdminActions;
+  readonly requests: ControlSender;
   /** Directory for persistent data; undefined when nothing is persisted. */
   readonly dataDir: string | undefined;
   readonly later: Scheduler;
@@ -96,14 +96,12 @@ export class Freezer {
 
   constructor(ports: FreezerPorts) {
     this.#ports = ports;
-    const { thread, adminActions } = ports;
-    this.parts = new PausedParts(thread.view, adminActions, () => this.#now());
+    this.parts = new PausedParts(ports.thread.view, ports.requests, () => this.#now());
   }
 
   /** What is frozen: the whole mesh first, then parts of it. */
   get frozen(): readonly Frozen[] {
-    const { parts } = this;
-    return this.#frozen === undefined ? parts.list() : [this.#frozen, ...parts.list()];
+    return this.#frozen === undefined ? this.parts.list() : [this.#frozen, ...this.parts.list()];
   }
 
   /** Whether the whole mesh is paused, by a freeze or for a live cut. */
@@ -157,9 +155,7 @@ export class Freezer {
     this.#assertNotBusy("thaw");
     const { parts } = this;
     if (scope !== ALL)
-      return this.#emitThawed(
-        await parts.thaw(scope, WORKER_TIMEOUT_MS, this.#frozen !== undefined),
-      );
+      return this.#emitThawed(await parts.thaw(scope, WORKER_TIMEOUT_MS, this.isPaused));
     this.#ports.assertCanThaw();
     const whole = this.#frozen;
     if (whole !== undefined)
@@ -174,7 +170,6 @@ export class Freezer {
     return this.#emitThawed(thawedTogether(await parts.thawAll(WORKER_TIMEOUT_MS), agents));
   }
 
-  /** Emits the event for thawed parts. */
   #emitThawed(result: ThawResult): ThawResult {
     this.#ports.listeners.emit("thawed", result);
     return result;
@@ -395,7 +390,7 @@ export class Freezer {
 
   async #thawAll(whole: Frozen): Promise<ThawResult> {
     const startMs = this.#now();
-    const { thread, outbox, listeners } = this.#ports;
+    const { thread, outbox } = this.#ports;
     const stoodMs = startMs - whole.sinceMs;
     this.#isResuming = true;
     this.#stored = undefined;
@@ -412,10 +407,8 @@ export class Freezer {
     outbox.unsent.releaseHeld(stoodMs);
     thread.nudge();
     const thawMs = this.#now() - startMs;
-    const result: ThawResult = { scope: ALL, agents: whole.agents, stoodMs, thawMs };
     if (this.#ports.state() === "frozen") this.#ports.setState("running");
-    listeners.emit("thawed", result);
-    return result;
+    return this.#emitThawed({ scope: ALL, agents: whole.agents, stoodMs, thawMs });
   }
 
   /** Waits until `predicate` is true of every worker; false on timeout. */
@@ -425,11 +418,11 @@ export class Freezer {
   ): Promise<boolean> {
     const endMs = this.#now() + timeoutMs;
     const threads = this.#threads();
-    for (;;) {
-      if (threads.every(({ control }, place) => predicate(control, place))) return true;
+    while (!threads.every(({ control }, place) => predicate(control, place))) {
       if (this.#now() >= endMs) return false;
       await this.#waitOneTick();
     }
+    return true;
   }
 
   /** Waits one polling interval. */

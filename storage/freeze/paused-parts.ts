@@ -1,13 +1,13 @@
+import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import type { ThreadView } from "../../actors/thread/memory.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { PausedPart } from "../../api/mesh/node-api.ts";
 import type { Frozen, LateWorker, ThawResult } from "../../api/services/freeze-api.ts";
 import { isOver } from "../../coordination/registry/agent-state.ts";
-import { RouteMark, type RouteMarks } from "../../coordination/routing/routes.ts";
+import { RouteMark } from "../../coordination/routing/routes.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { sectorOf } from "../../coordination/topology/topology.ts";
-import type { AdminActions } from "../../supervisors/healing/admin-actions.ts";
 
 interface Part extends Frozen {
   readonly ranges: readonly AgentRange[];
@@ -22,13 +22,13 @@ const MAX_PARTS = 1000;
  */
 export class PausedParts {
   readonly #view: ThreadView;
-  readonly #adminActions: AdminActions;
+  readonly #requests: ControlSender;
   readonly #now: () => number;
   readonly #parts = new Map<string, Part>();
 
-  constructor(view: ThreadView, adminActions: AdminActions, now: () => number) {
+  constructor(view: ThreadView, requests: ControlSender, now: () => number) {
     this.#view = view;
-    this.#adminActions = adminActions;
+    this.#requests = requests;
     this.#now = now;
   }
 
@@ -80,16 +80,13 @@ export class PausedParts {
     const ranges = selectRange(this.#view.topology, scope);
     const part: Part = { scope, sinceMs, agents: this.#count(ranges), late: [], ranges };
     this.#parts.set(scope, part);
-    this.#mark(this.#view.routes);
+    this.#mark();
     const late: LateWorker[] = [];
     let suspended = 0;
     const asked = ranges.map(async ({ from, to }) => {
-      const reply = await this.#adminActions.request(from, { verb: "pause", from, to }, timeoutMs);
-      if (reply === undefined)
-        late.push({
-          worker: `worker-${this.#view.placement[from]}`,
-          sinceMs: this.#now() - sinceMs,
-        });
+      const reply = await this.#requests.ask(from, { verb: "pause", from, to }, timeoutMs);
+      const worker = `worker-${this.#view.placement[from]}`;
+      if (reply === undefined) late.push({ worker, sinceMs: this.#now() - sinceMs });
       else suspended += (reply as { suspended: number }).suspended;
     });
     await Promise.all(asked);
@@ -113,9 +110,9 @@ export class PausedParts {
     }
     const startMs = this.#now();
     this.#parts.delete(scope);
-    this.#mark(this.#view.routes);
+    this.#mark();
     const asked = part.ranges.map(({ from, to }) =>
-      this.#adminActions.request(from, { verb: "resume", from, to }, Math.max(1, timeoutMs)),
+      this.#requests.ask(from, { verb: "resume", from, to }, Math.max(1, timeoutMs)),
     );
     // No need to wait while the whole mesh is frozen: the workers see the change when it resumes.
     if (timeoutMs > 0) await Promise.all(asked);
@@ -131,8 +128,8 @@ export class PausedParts {
   }
 
   /** Rewrites the bits of all parts, because parts may overlap. */
-  #mark(routes: RouteMarks): void {
-    const { placement, topology } = this.#view;
+  #mark(): void {
+    const { placement, routes, topology } = this.#view;
     const { rows, agents } = topology;
     const paused = this.#pausedRows();
     routes.noteAvoiding();

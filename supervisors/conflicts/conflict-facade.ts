@@ -106,8 +106,7 @@ export class ConflictFacade {
 
   async #open(): Promise<void> {
     const { nowMs } = this.#ports;
-    const open = this.#ports.openLog ?? (() => this.#openOwn());
-    const log = await open();
+    const log = await (this.#ports.openLog?.() ?? this.#openOwn());
     this.#log = log;
     const { count } = await log.head();
     const logId = randomBytes(16).toString("hex");

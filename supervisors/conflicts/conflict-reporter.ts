@@ -41,6 +41,8 @@ export function agentInConflict(report: unknown, reporter: number): number {
   return agent !== undefined && detail?.type === "CAPABILITY_MISMATCH" ? agent : reporter;
 }
 
+type OperationFacts = Pick<ConflictReport, "causationId" | "operationId" | "requires">;
+
 /** Maximum length of the error text for a message that cannot be decoded. */
 const MAX_TEXT = 200;
 
@@ -130,9 +132,7 @@ export class ConflictReporter implements ConflictSink {
     const sequence = Frame.sequence(doubles, at);
     const isOperation = kind === FrameKind.OPERATION;
     const operation = isOperation ? this.#operationOf(slot, agent) : undefined;
-    const causationId = isOperation
-      ? operation?.causationId
-      : causationIdOf(view, source, sequence);
+    const causationId = isOperation ? undefined : causationIdOf(view, source, sequence);
     return {
       atMs: nowMs,
       detail,
@@ -143,25 +143,22 @@ export class ConflictReporter implements ConflictSink {
       createdMs: Frame.createdMs(doubles, at),
       lamport: ++this.#parts.thread.lamport,
       ...(causationId !== undefined && { causationId }),
-      ...(operation && { operationId: operation.messageId, requires: operation.requires }),
+      ...operation,
       ...(this.#unnamed > 0 && { unnamed: this.#unnamed }),
     };
   }
 
-  #operationOf(
-    slot: number,
-    agent: number,
-  ): { messageId: string; causationId: string; requires: readonly string[] } | undefined {
+  #operationOf(slot: number, agent: number): OperationFacts | undefined {
     const { view } = this.#parts.thread;
     if (!this.#parts.sectorCoordinator.has(slot)) return undefined;
     try {
       const facts = this.#parts.payloads.factsAt(view.custody.words, slot + SLOT_FRAME);
       const { messageId, causationId, requiresCapabilities } = facts;
-      return { messageId, causationId, requires: requiresCapabilities };
+      return { causationId, operationId: messageId, requires: requiresCapabilities };
     } catch {
       // The payload is corrupted, and the ids are part of it.
       const { operation } = this.#parts.sectorCoordinator.partIn(slot) ?? { operation: agent };
-      return { messageId: `operation ${operation}`, causationId: "", requires: [] };
+      return { causationId: "", operationId: `operation ${operation}`, requires: [] };
     }
   }
 

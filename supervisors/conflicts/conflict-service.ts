@@ -23,9 +23,9 @@ import {
   conflictPriority,
   dueMs,
   MESH_PRIORITY,
-  REVIEW_ONLY,
   type ResolutionMethod,
   SECTOR_PRIORITY,
+  STRATEGIES,
   suggestStrategy,
 } from "../../coordination/conflicts/conflict.ts";
 import type { ConflictRecord, Resolution } from "../../coordination/conflicts/conflict-entry.ts";
@@ -106,7 +106,7 @@ export class ConflictService implements Conflicts {
       ...this.#recordOf(agent, { ...item, detail }),
       ...(missing.length > 0 && { missing: missing.join("; ") }),
       // A strategy would mistake the truncated data for the whole.
-      ...(leftOut.length > 0 && { strategy: REVIEW_ONLY }),
+      ...(leftOut.length > 0 && { strategy: STRATEGIES.HUMAN_REVIEW }),
     };
     const data = held !== undefined && "data" in held ? { data: held.data } : {};
     recorder.add({ entry: { kind: "conflict", record }, ...data }, (error) => {
@@ -146,16 +146,15 @@ export class ConflictService implements Conflicts {
   }
 
   #escalate(record: ConflictRecord): void {
-    const { topology } = this.#ports;
+    const { topology, incidents } = this.#ports;
     this.#escalated++;
     const sector = sectorOf(topology, indexOfAddress(topology, record.agent));
-    if (sector >= 0) this.#putBefore(sectorAddress(sector), record);
-    if (record.priority >= MESH_PRIORITY || sector < 0) this.#putBefore("orchestrator", record);
-  }
-
-  #putBefore(to: string, record: ConflictRecord): void {
-    this.#ports.incidents.raise(record.atMs, to, "escalate", summaryOf(record));
-    this.#listeners.emit("escalated", { record, to });
+    const recipients = sector >= 0 ? [sectorAddress(sector)] : [];
+    if (record.priority >= MESH_PRIORITY || sector < 0) recipients.push("orchestrator");
+    for (const to of recipients) {
+      incidents.raise(record.atMs, to, "escalate", summaryOf(record));
+      this.#listeners.emit("escalated", { record, to });
+    }
   }
 
   #onRecorded(record: ConflictRecord): void {
@@ -220,12 +219,10 @@ export class ConflictService implements Conflicts {
     while (!this.#isLogUnreadable) {
       const record = this.#queue.shift((priority) => hasPlace(priority) && mayBegin(priority));
       if (record === undefined) return;
-      this.#inTurn(record.conflictId, () => this.#resolveAutomatically(record)).catch(
-        (error: Error) => {
-          const { conflictId: conflict } = record;
-          this.#ports.lines.warn({ conflict, error: error.message }, "not resolved");
-        },
-      );
+      const conflict = record.conflictId;
+      this.#inTurn(conflict, () => this.#resolveAutomatically(record)).catch((error: Error) => {
+        this.#ports.lines.warn({ conflict, error: error.message }, "not resolved");
+      });
     }
   }
 

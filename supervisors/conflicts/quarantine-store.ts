@@ -33,7 +33,6 @@ export interface QuarantinePorts {
   /** Resends a message to an agent. With a data directory, `accepted` means that it is on disk. */
   readonly tell: (address: string, message: unknown, priority: Priority) => Receipt;
   readonly maxCount?: number;
-  readonly maxBytes?: number;
 }
 
 /** A conflict's quarantined value, and whether it is the message itself. */
@@ -48,7 +47,6 @@ type Found = Omit<QuarantinedData, "value"> & { readonly content: Content };
 export class QuarantineStore implements Quarantine {
   readonly #ports: QuarantinePorts;
   readonly #maxCount: number;
-  readonly #maxBytes: number;
   /** Conflicts whose data is being released or discarded. */
   readonly #claimed = new Set<string>();
   #held = 0;
@@ -59,7 +57,6 @@ export class QuarantineStore implements Quarantine {
   constructor(ports: QuarantinePorts) {
     this.#ports = ports;
     this.#maxCount = ports.maxCount ?? MAX_COUNT;
-    this.#maxBytes = ports.maxBytes ?? MAX_BYTES;
   }
 
   /** Recounts the stored and pending data, because accepted data may be dropped while the log cannot be written. */
@@ -85,18 +82,15 @@ export class QuarantineStore implements Quarantine {
     if (why !== undefined) return { missing: `its data cannot be quarantined: ${why}` };
     const data = writeValue(content);
     const bytes = Buffer.byteLength(data);
-    if (this.#held >= this.#maxCount || this.#bytes + bytes > this.#maxBytes) {
+    if (this.#held >= this.#maxCount || this.#bytes + bytes > MAX_BYTES) {
       this.#rejectedCount++;
       this.#makeRoom();
       return { missing: "the quarantine is full of data from open conflicts" };
     }
     this.#held++;
     this.#bytes += bytes;
-    if (
-      this.#held > this.#maxCount * (1 - ROOM_AT_ONCE) ||
-      this.#bytes > this.#maxBytes * (1 - ROOM_AT_ONCE)
-    )
-      this.#makeRoom();
+    const most = 1 - ROOM_AT_ONCE;
+    if (this.#held > this.#maxCount * most || this.#bytes > MAX_BYTES * most) this.#makeRoom();
     return { data };
   }
 
@@ -195,7 +189,7 @@ export class QuarantineStore implements Quarantine {
   async #evict(): Promise<void> {
     const { log, recorder, nowMs } = this.#ports;
     const share = 1 - 2 * ROOM_AT_ONCE;
-    const surplus = await log.surplus(this.#maxCount * share, this.#maxBytes * share);
+    const surplus = await log.surplus(this.#maxCount * share, MAX_BYTES * share);
     if (surplus.length === 0) return;
     const outcome = "evicted: its conflict was resolved";
     await Promise.all(

@@ -1,10 +1,8 @@
 import type { StatusReader } from "../../actors/inspection/status.ts";
-import { ControlSender, REQUEST_MS } from "../../actors/messaging/control-sender.ts";
-import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
+import { REQUEST_MS } from "../../actors/messaging/control-sender.ts";
 import { selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import { resolve } from "../../actors/resolve.ts";
-import type { Outbox } from "../../actors/sending/outbox.ts";
-import type { InspectReply, Request } from "../../actors/thread/control-requests.ts";
+import type { InspectReply } from "../../actors/thread/control-requests.ts";
 import { InvalidOptionError, MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { Inspection } from "../../api/mesh/mesh-api.ts";
 import type { HealOptions, HealResult } from "../../api/services/heal-api.ts";
@@ -16,17 +14,17 @@ import { VACANT_SLOT } from "../../coordination/registry/agent-state.ts";
 import type { CapabilityTable } from "../../coordination/registry/capability.ts";
 import { addressOf, indexOfAddress } from "../../coordination/topology/address.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology/topology.ts";
-import { MeshRoles } from "../mesh-roles.ts";
+import { SerialTasks } from "../../platform/promises.ts";
+import { meshRoles } from "../mesh-roles.ts";
 import type { RestartReply } from "../operator-restarts.ts";
+import { threadOfWorker } from "./diagnostics.ts";
 import { Healer, type HealPorts } from "./healer.ts";
 
 /** How long `inspect` waits for the agent's shard to print its state, ms. */
 const INSPECT_MS = 250;
 
 /** The parts of the mesh that administrative actions use. */
-export interface InterventionPorts extends Omit<HealPorts, "requests"> {
-  readonly outbox: Outbox;
-  readonly asks: PendingAsks;
+export interface InterventionPorts extends HealPorts {
   readonly status: StatusReader;
   readonly capabilities: CapabilityTable;
   readonly isHalted: () => boolean;
@@ -37,22 +35,19 @@ export interface InterventionPorts extends Omit<HealPorts, "requests"> {
 /** An operator's actions on individual actors and workers: inspect, restart, kill and heal. */
 export class AdminActions {
   readonly #ports: InterventionPorts;
-
   readonly roles: Roles;
-  readonly #requests: ControlSender;
-  readonly #healer: Healer;
+  /** Heals run one at a time, because two would restart the same agents twice. */
+  readonly #heals = new SerialTasks();
   #restarts = 0;
 
   constructor(ports: InterventionPorts) {
     this.#ports = ports;
-    this.#requests = new ControlSender(ports.thread, ports.outbox, ports.asks, ports.isHalted);
-    this.roles = new MeshRoles(ports.thread, ports.outbox, this.#requests);
-    this.#healer = new Healer({ ...ports, requests: this.#requests });
+    this.roles = meshRoles(ports.thread, ports.requests);
   }
 
   async heal(target: string, options: HealOptions | undefined): Promise<HealResult> {
     if (options?.dryRun !== true) this.#ports.assertNotFrozen("heal");
-    return this.#healer.heal(target, options);
+    return this.#heals.run(() => new Healer(this.#ports, target).run(options));
   }
 
   /** The registry's data for an address. */
@@ -82,7 +77,8 @@ export class AdminActions {
 
   /** The shard's report on an agent; undefined when it does not answer within `INSPECT_MS`. */
   async requestReport(index: number): Promise<InspectReply | undefined> {
-    return (await this.request(index, { verb: "inspect" }, INSPECT_MS)) as InspectReply | undefined;
+    const reply = await this.#ports.requests.ask(index, { verb: "inspect" }, INSPECT_MS);
+    return reply as InspectReply | undefined;
   }
 
   #rolesOf(index: number): { lead?: LeadReport; coordinator?: CoordinatorReport } {
@@ -96,7 +92,7 @@ export class AdminActions {
 
   /** See `Mesh.restart`. */
   async restart(address: string, options: RestartOptions = {}): Promise<RestartResult> {
-    const { thread, status, assertNotFrozen } = this.#ports;
+    const { thread, status, requests, assertNotFrozen } = this.#ports;
     const order = restartOrder(options);
     assertNotFrozen("restart");
     const resetId = `reset-${Math.round(thread.ports.clock.nowMs()).toString(36)}-${++this.#restarts}`;
@@ -105,7 +101,7 @@ export class AdminActions {
     const unknown = new Set<string>();
     for (const range of selectRange(thread.view.topology, address)) {
       const request = { ...order, ...range, resetId };
-      const reply = (await this.request(range.from, request, REQUEST_MS)) as
+      const reply = (await requests.ask(range.from, request, REQUEST_MS)) as
         | RestartReply
         | undefined;
       if (reply === undefined) {
@@ -135,31 +131,19 @@ export class AdminActions {
   }
 
   async kill(target: string): Promise<void> {
-    const { thread, status, pool, assertNotFrozen } = this.#ports;
-    const worker = /^worker-(\d+)$/.exec(target);
-    if (worker !== null) {
-      const threadId = Number(worker[1]);
-      const { threads } = thread.plan;
-      if (threadId < 1 || threadId >= threads)
-        throw new UnknownActorError(target, `worker-1 to worker-${threads - 1}`);
-      pool.kill(threadId, BY_OPERATOR);
-      return;
-    }
+    const { thread, status, pool, requests, assertNotFrozen } = this.#ports;
+    const worker = threadOfWorker(target, thread.plan.threads);
+    if (worker !== undefined) return pool.kill(worker, BY_OPERATOR);
     assertNotFrozen("kill");
     const index = this.#holderOf(target) ?? resolve(thread, target);
     if (thread.view.registry.state[index] === VACANT_SLOT)
       throw new UnknownActorError(target, "an agent: this slot is vacant");
-    const reply = await this.request(index, { verb: "kill" }, REQUEST_MS);
+    const reply = await requests.ask(index, { verb: "kill" }, REQUEST_MS);
     if (reply === undefined)
       throw new MeshError(
         "MESH_NO_ANSWER",
         `${status.workerOf(index)} did not answer; kill the worker instead`,
       );
-  }
-
-  /** Sends a request to the shard of `target`; undefined when it does not answer in time. */
-  request(target: number, request: Request, timeoutMs: number): Promise<unknown> {
-    return this.#requests.ask(target, request, timeoutMs);
   }
 
   /** Index of a lead or coordinator by the address of its cluster or sector; undefined for any other address. */

@@ -3,6 +3,7 @@ import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { SharedContext } from "../../actors/thread/control-requests.ts";
 import { ACTIVE } from "../../coordination/registry/agent-state.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
+import type { Topology } from "../../coordination/topology/topology.ts";
 import { clusterOf, sectorOf } from "../../coordination/topology/topology.ts";
 import type { NoContext } from "./repair-handler.ts";
 
@@ -15,87 +16,77 @@ export interface Loan extends SharedContext {
   readonly from: string;
 }
 
+/** Gets a context for an agent that has lost its own; undefined when no nearby agent shares one. */
+export type ContextDonors = (agent: number) => Promise<Loan | undefined>;
+
 /**
  * Finds a healthy agent of the same module to share its context. It prefers the nearest (same cluster, same sector,
- * then sectors by distance), and within each of those an agent of the same class.
+ * then sectors by distance), and within each of those an agent of the same class. It remembers what it has found for
+ * each sector and module, so it serves one heal only.
  */
-export class ContextDonors {
-  readonly #thread: ThreadContext;
-  readonly #requests: ControlSender;
-  /** Contexts found during one heal, by sector and module. */
-  readonly #found = new Map<string, Loan | undefined>();
+export function contextDonors(thread: ThreadContext, requests: ControlSender): ContextDonors {
+  const found = new Map<string, Loan | undefined>();
+  return async (agent) => {
+    const key = `${sectorOf(thread.view.topology, agent)}/${thread.plan.moduleOf?.[agent] ?? 0}`;
+    if (!found.has(key)) found.set(key, await borrow(thread, requests, agent));
+    return found.get(key);
+  };
+}
 
-  constructor(thread: ThreadContext, requests: ControlSender) {
-    this.#thread = thread;
-    this.#requests = requests;
+async function borrow(
+  thread: ThreadContext,
+  requests: ControlSender,
+  agent: number,
+): Promise<Loan | undefined> {
+  const { topology } = thread.view;
+  let attempts = 0;
+  for (const [from, count] of surroundings(topology, agent)) {
+    const donor = donorAmong(thread, agent, from, count);
+    if (donor < 0) continue;
+    if (++attempts > ATTEMPTS) break;
+    const shared = (await requests
+      .ask(donor, { verb: "share-context" }, SHARE_MS)
+      .catch(() => undefined)) as SharedContext | NoContext | undefined;
+    if (shared === undefined) continue;
+    if (!("none" in shared)) return { ...shared, from: placeOf(topology, donor, agent) };
+    if (shared.none === "ever") break;
   }
+  return undefined;
+}
 
-  /** A context for an agent that has lost its own; undefined when no nearby agent shares one. */
-  async loanFor(agent: number): Promise<Loan | undefined> {
-    const { topology } = this.#thread.view;
-    const key = `${sectorOf(topology, agent)}/${this.#moduleOf(agent)}`;
-    if (!this.#found.has(key)) this.#found.set(key, await this.#ask(agent));
-    return this.#found.get(key);
-  }
+/** The rows of the agent's cluster, and then those of each sector, the nearest first. */
+function surroundings(topology: Topology, agent: number): [from: number, count: number][] {
+  const { agentsPerCluster, agentsPerSector, sectors } = topology;
+  const distance = (sector: number): number => Math.abs(sector - sectorOf(topology, agent));
+  const nearest = [...Array(sectors).keys()].sort((a, b) => distance(a) - distance(b));
+  return [
+    [clusterOf(topology, agent) * agentsPerCluster, agentsPerCluster],
+    ...nearest.map((sector): [number, number] => [sector * agentsPerSector, agentsPerSector]),
+  ];
+}
 
-  async #ask(agent: number): Promise<Loan | undefined> {
-    let attempts = 0;
-    for (const donor of this.#candidates(agent)) {
-      if (++attempts > ATTEMPTS) return undefined;
-      const shared = (await this.#requests
-        .ask(donor, { verb: "share-context" }, SHARE_MS)
-        .catch(() => undefined)) as SharedContext | NoContext | undefined;
-      if (shared === undefined) continue;
-      if ("none" in shared) {
-        if (shared.none === "ever") return undefined;
-        continue;
-      }
-      return { context: shared.context, hash: shared.hash, from: this.#placeOf(donor, agent) };
-    }
-    return undefined;
+/** An active agent of the same module, and of the same class if possible; −1 if there is none. */
+function donorAmong(
+  { view, plan }: ThreadContext,
+  agent: number,
+  from: number,
+  count: number,
+): number {
+  const { classOf } = view.topology;
+  let other = -1;
+  for (let donor = from; donor < from + count; donor++) {
+    const isAlike = (plan.moduleOf?.[donor] ?? 0) === (plan.moduleOf?.[agent] ?? 0);
+    if (view.registry.state[donor] !== ACTIVE || !isAlike) continue;
+    if (classOf[donor] === classOf[agent]) return donor;
+    if (other < 0) other = donor;
   }
+  return other;
+}
 
-  /** Active agents of the same module, the nearest first. */
-  *#candidates(agent: number): Iterable<number> {
-    const { topology } = this.#thread.view;
-    const { agentsPerCluster, agentsPerSector, sectors } = topology;
-    const cluster = clusterOf(topology, agent);
-    const sector = sectorOf(topology, agent);
-    yield* this.#fitting(agent, cluster * agentsPerCluster, agentsPerCluster);
-    for (let distance = 0; distance < sectors; distance++) {
-      for (const near of distance === 0 ? [sector] : [sector - distance, sector + distance]) {
-        if (near < 0 || near >= sectors) continue;
-        yield* this.#fitting(agent, near * agentsPerSector, agentsPerSector);
-      }
-    }
-  }
-
-  /** One donor from a range: of the same class if possible, otherwise of another. */
-  *#fitting(agent: number, from: number, count: number): Iterable<number> {
-    const { classOf } = this.#thread.view.topology;
-    const { state } = this.#thread.view.registry;
-    let other = -1;
-    for (let donor = from; donor < from + count; donor++) {
-      if (state[donor] !== ACTIVE || this.#moduleOf(donor) !== this.#moduleOf(agent)) continue;
-      if (classOf[donor] === classOf[agent]) {
-        yield donor;
-        return;
-      }
-      if (other < 0) other = donor;
-    }
-    if (other >= 0) yield other;
-  }
-
-  #moduleOf(agent: number): number {
-    return this.#thread.plan.moduleOf?.[agent] ?? 0;
-  }
-
-  #placeOf(donor: number, agent: number): string {
-    const { topology } = this.#thread.view;
-    const sector = sectorOf(topology, donor);
-    if (sector !== sectorOf(topology, agent)) return sectorAddress(sector);
-    const cluster = clusterOf(topology, donor);
-    if (cluster !== clusterOf(topology, agent)) return clusterAddress(topology, cluster);
-    return addressOf(topology, donor);
-  }
+function placeOf(topology: Topology, donor: number, agent: number): string {
+  const sector = sectorOf(topology, donor);
+  if (sector !== sectorOf(topology, agent)) return sectorAddress(sector);
+  const cluster = clusterOf(topology, donor);
+  if (cluster !== clusterOf(topology, agent)) return clusterAddress(topology, cluster);
+  return addressOf(topology, donor);
 }

@@ -1,6 +1,7 @@
 import { type AgentRange, selectRange } from "../../actors/operations/orchestrator/selection.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
+import type { ThreadView } from "../../actors/thread/memory.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { DeadLetters, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import type { HealFinding } from "../../api/services/heal-api.ts";
@@ -11,7 +12,9 @@ import {
   VACANT_SLOT,
 } from "../../coordination/registry/agent-state.ts";
 import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
-import { sectorOf } from "../../coordination/topology/topology.ts";
+import { splitAtClusters } from "../../coordination/topology/growth-plan.ts";
+import { clusterOf, sectorOf } from "../../coordination/topology/topology.ts";
+import type { MeshCircuits } from "../safeguards/circuits.ts";
 
 /** A turn that has run longer than this blocks its worker, and `heal` replaces the worker, ms. */
 const BLOCKED_MS = 1000;
@@ -19,28 +22,12 @@ const BLOCKED_MS = 1000;
 /** Targets that mean the whole mesh. */
 export const WHOLE_MESH: ReadonlySet<string> = new Set(["auto", "mesh", "orchestrator"]);
 
-/** A circuit breaker that healing leaves open. */
-export interface LeftCircuit {
-  readonly address: string;
-  readonly why: string;
-}
-
-/** The circuit breaker operations that healing needs. */
-export interface HealCircuits {
-  /** Addresses of the non-closed breakers at or below any of these places (`mesh`, or an address). */
-  open(places: readonly string[]): readonly string[];
-  /** Other breakers that block traffic to these places, and why they stay open. */
-  left(places: readonly string[]): readonly LeftCircuit[];
-  /** Closes a breaker. */
-  reset(address: string): void | Promise<void>;
-}
-
 /** What an examination reads. */
 export interface ExaminationPorts {
   readonly thread: ThreadContext;
   readonly workers: () => readonly WorkerStatus[];
   readonly deadLetters: DeadLetters;
-  readonly circuits: () => HealCircuits | undefined;
+  readonly circuits: () => MeshCircuits;
 }
 
 /** The scope of a heal: agent ranges, each within one sector, and the workers that run them. */
@@ -60,118 +47,126 @@ export interface Diagnosis {
   readonly awaited: readonly number[];
   /** Clusters with work to do. */
   readonly sick: readonly AgentRange[];
+  /** Breakers to close: those at or below the scope, unless a threat holds them. */
   readonly circuits: readonly string[];
-  readonly left: readonly LeftCircuit[];
+  /** Other breakers that block traffic to the scope. */
+  readonly left: readonly string[];
+}
+
+/** The thread of a name like `worker-1`; undefined for other names. Throws UnknownActorError if there is none. */
+export function threadOfWorker(
+  name: string,
+  threads: number,
+  given: string = name,
+): number | undefined {
+  const worker = /^worker-(\d+)$/.exec(name);
+  if (worker === null) return undefined;
+  const thread = Number(worker[1]);
+  if (thread >= 1 && thread < threads) return thread;
+  throw new UnknownActorError(given, `worker-1 to worker-${threads - 1}`);
+}
+
+/** Parses a target: `auto`, a case-insensitive address or `worker-1`. Throws UnknownActorError for anything else. */
+export function scopeOf({ view, plan }: ThreadContext, given: string): HealScope {
+  const { topology, placement } = view;
+  const target = given.toLowerCase();
+  const all = selectRange(topology, "orchestrator");
+  const thread = threadOfWorker(target, plan.threads, given);
+  if (thread !== undefined) {
+    const ranges = all.filter(({ from }) => placement[from] === thread);
+    const places = ranges.map(({ from }) => sectorAddress(sectorOf(topology, from)));
+    return { target, ranges, threads: new Set([thread]), places };
+  }
+  const isMesh = WHOLE_MESH.has(target);
+  const named = isMesh ? all : selectRange(topology, target);
+  if (named[0].from >= topology.agents)
+    throw new UnknownActorError(given, "auto, a sector, a cluster, an agent or a worker");
+  // Remote sectors are placed on thread 0 here, and are healed by their own node.
+  const ranges = named.filter(({ from }) => placement[from] !== 0);
+  if (!isMesh && ranges.length === 0)
+    throw new MeshError("MESH_NODE_SILENT", `heal: ${target} is migrating to another node`);
+  const threads = new Set(ranges.map(({ from }) => placement[from]));
+  const name = isMesh ? "mesh" : target;
+  return { target: name, ranges, threads, places: [name] };
 }
 
 /** Diagnoses a part of the mesh from shared memory alone, without sending messages. */
-export class Diagnostics {
-  readonly #ports: ExaminationPorts;
-
-  constructor(ports: ExaminationPorts) {
-    this.#ports = ports;
+export function diagnose(ports: ExaminationPorts, scope: HealScope): Diagnosis {
+  const { view } = ports.thread;
+  const findings: HealFinding[] = [];
+  const replace: number[] = [];
+  const awaited: number[] = [];
+  const workers = ports.workers();
+  for (const thread of scope.threads) {
+    const status = workers[thread - 1];
+    const problem = problemOf(status);
+    if (problem === undefined) continue;
+    const remedy = problem === "restarting" ? "wait" : "replace-worker";
+    (remedy === "wait" ? awaited : replace).push(thread);
+    findings.push({ subject: status.name, problem, remedy });
   }
-
-  /** Parses a target: `auto`, a case-insensitive address or `worker-1`. Throws UnknownActorError for anything else. */
-  scopeOf(given: string): HealScope {
-    const { view, plan } = this.#ports.thread;
-    const { topology, placement } = view;
-    const target = given.toLowerCase();
-    const all = selectRange(topology, "orchestrator");
-    const worker = /^worker-(\d+)$/.exec(target);
-    if (worker !== null) {
-      const thread = Number(worker[1]);
-      if (thread < 1 || thread >= plan.threads)
-        throw new UnknownActorError(given, `worker-1 to worker-${plan.threads - 1}`);
-      const ranges = all.filter(({ from }) => placement[from] === thread);
-      const places = ranges.map(({ from }) => sectorAddress(sectorOf(topology, from)));
-      return { target, ranges, threads: new Set([thread]), places };
-    }
-    const isMesh = WHOLE_MESH.has(target);
-    const named = isMesh ? all : selectRange(topology, target);
-    if (named[0].from >= topology.agents)
-      throw new UnknownActorError(given, "auto, a sector, a cluster, an agent or a worker");
-    // Remote sectors are placed on thread 0 here, and are healed by their own node.
-    const ranges = named.filter(({ from }) => placement[from] !== 0);
-    if (!isMesh && ranges.length === 0)
-      throw new MeshError("MESH_NODE_SILENT", `heal: ${target} is migrating to another node`);
-    const threads = new Set(ranges.map(({ from }) => placement[from]));
-    const name = isMesh ? "mesh" : target;
-    return { target: name, ranges, threads, places: [name] };
+  const away = new Set([...replace, ...awaited]);
+  const sick: AgentRange[] = [];
+  for (const part of scope.ranges.flatMap((range) => splitAtClusters(view.topology, range))) {
+    const found = examineCluster(view, part, away.has(view.placement[part.from]));
+    if (found.length > 0) sick.push(part);
+    findings.push(...found);
   }
-
-  diagnose(scope: HealScope): Diagnosis {
-    const findings: HealFinding[] = [];
-    const replace: number[] = [];
-    const awaited: number[] = [];
-    const workers = this.#ports.workers();
-    for (const thread of scope.threads) {
-      const status = workers[thread - 1];
-      const problem = problemOf(status);
-      if (problem === undefined) continue;
-      const remedy = problem === "restarting" ? "wait" : "replace-worker";
-      (remedy === "wait" ? awaited : replace).push(thread);
-      findings.push({ subject: status.name, problem, remedy });
-    }
-    const away = new Set([...replace, ...awaited]);
-    const sick = scope.ranges.flatMap((range) => this.#examine(range, away, findings));
-    const circuits = this.#ports.circuits()?.open(scope.places) ?? [];
-    for (const subject of circuits)
-      findings.push({ subject, problem: "circuit-open", remedy: "reset-circuit" });
-    const left = this.#ports.circuits()?.left(scope.places) ?? [];
-    for (const { address } of left)
-      findings.push({ subject: address, problem: "circuit-open", remedy: "leave-open" });
-    this.#findPoison(scope, findings);
-    return { findings, replace, awaited, sick, circuits, left };
+  const { circuits, left } = examineBreakers(ports.circuits(), scope);
+  for (const subject of circuits)
+    findings.push({ subject, problem: "circuit-open", remedy: "reset-circuit" });
+  for (const subject of left)
+    findings.push({ subject, problem: "circuit-open", remedy: "leave-open" });
+  const held = ports.deadLetters.list({ reason: "poison", limit: 1000 });
+  for (const subject of new Set(held.map(({ target }) => target))) {
+    if (!subject.startsWith("sector-")) continue;
+    const [{ from }] = selectRange(view.topology, subject);
+    if (scope.ranges.some((range) => from >= range.from && from < range.to))
+      findings.push({ subject, problem: "poison-held", remedy: "none" });
   }
+  return { findings, replace, awaited, sick, circuits, left };
+}
 
-  /** Whether a worker has been in one turn long enough to be replaced. */
-  isBlocked(thread: number): boolean {
-    return problemOf(this.#ports.workers()[thread - 1]) === "blocked";
+/** The problems of agents in one cluster. `isAway` means that their worker is down: most come back with it. */
+function examineCluster(
+  view: ThreadView,
+  { from, to }: AgentRange,
+  isAway: boolean,
+): HealFinding[] {
+  const { topology, registry, roleTable } = view;
+  const findings: HealFinding[] = [];
+  const cluster = clusterOf(topology, from);
+  if (roleTable.adopterOf(cluster) >= 0) {
+    const subject = clusterAddress(topology, cluster);
+    findings.push({ subject, problem: "adopted", remedy: "bring-home" });
   }
+  for (let agent = from; agent < to; agent++) {
+    const state = registry.state[agent];
+    if (isUp(state) || state === VACANT_SLOT) continue;
+    if (isAway && state !== QUARANTINED && state !== STOPPED) continue;
+    findings.push(findingOf(addressIn(view, agent), state));
+  }
+  return findings;
+}
 
-  /** The clusters that need repair, clipped to the range. */
-  #examine(
-    range: AgentRange,
-    away: ReadonlySet<number>,
-    findings: HealFinding[],
-  ): readonly AgentRange[] {
-    const { topology, registry, placement, roleTable } = this.#ports.thread.view;
-    const { agentsPerCluster } = topology;
-    const sick: AgentRange[] = [];
-    // Agents of a worker that is down come back with it.
-    const isAway = away.has(placement[range.from]);
-    for (let from = range.from; from < range.to; ) {
-      const cluster = Math.floor(from / agentsPerCluster);
-      const to = Math.min(range.to, (cluster + 1) * agentsPerCluster);
-      const before = findings.length;
-      if (roleTable.adopterOf(cluster) >= 0) {
-        const subject = clusterAddress(topology, cluster);
-        findings.push({ subject, problem: "adopted", remedy: "bring-home" });
-      }
-      for (let agent = from; agent < to; agent++) {
-        const state = registry.state[agent];
-        if (isUp(state) || state === VACANT_SLOT) continue;
-        if (isAway && state !== QUARANTINED && state !== STOPPED) continue;
-        findings.push(findingOf(addressIn(this.#ports.thread.view, agent), state));
-      }
-      if (findings.length > before) sick.push({ from, to });
-      from = to;
-    }
-    return sick;
+function examineBreakers(
+  breakers: MeshCircuits,
+  { places }: HealScope,
+): Pick<Diagnosis, "circuits" | "left"> {
+  const circuits: string[] = [];
+  const left: string[] = [];
+  for (const { target } of breakers.list()) {
+    const isInside = places.some((place) => isWithin(place, target));
+    if (isInside && breakers.heldFor(target) === undefined) circuits.push(target);
+    else if (isInside || places.some((place) => isWithin(target, place))) left.push(target);
   }
+  return { circuits, left };
+}
 
-  #findPoison({ ranges }: HealScope, findings: HealFinding[]): void {
-    const { topology } = this.#ports.thread.view;
-    const held = this.#ports.deadLetters.list({ reason: "poison", limit: 1000 });
-    const targets = new Set(held.map(({ target }) => target));
-    for (const subject of targets) {
-      if (!subject.startsWith("sector-")) continue;
-      const [{ from }] = selectRange(topology, subject);
-      if (ranges.some((range) => from >= range.from && from < range.to))
-        findings.push({ subject, problem: "poison-held", remedy: "none" });
-    }
-  }
+/** Whether the address is the place or below it. */
+export function isWithin(place: string, address: string): boolean {
+  if (place === "mesh" || place === "orchestrator") return true;
+  return address === place || address.startsWith(`${place}/`);
 }
 
 function findingOf(subject: string, state: number): HealFinding {
@@ -179,7 +174,8 @@ function findingOf(subject: string, state: number): HealFinding {
   return { subject, problem: state === STOPPED ? "stopped" : "offline", remedy: "restart" };
 }
 
-function problemOf(status: WorkerStatus): "blocked" | "restarting" | "given-up" | undefined {
+/** What is wrong with a worker. It is `blocked` if it has been in one turn long enough to be replaced. */
+export function problemOf(status: WorkerStatus): "blocked" | "restarting" | "given-up" | undefined {
   const { state, current } = status;
   if (state === "restarting" || state === "starting") return "restarting";
   if (state === "stopped") return "given-up";

@@ -6,16 +6,18 @@ import { clusterAddress } from "../../coordination/topology/address.ts";
 import { clusterOf } from "../../coordination/topology/topology.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_STATE, ThreadState } from "../../mailbox/layout.ts";
-import { SerialTasks } from "../../platform/promises.ts";
+import { realPause } from "../../platform/scheduler.ts";
 import type { WorkerHost } from "../worker-host.ts";
-import { ContextDonors, type Loan } from "./context-donors.ts";
+import { type ContextDonors, contextDonors, type Loan } from "./context-donors.ts";
 import {
   type Diagnosis,
-  Diagnostics,
+  diagnose,
   type ExaminationPorts,
   type HealScope,
+  isWithin,
+  problemOf,
+  scopeOf,
 } from "./diagnostics.ts";
-import { isWithin } from "./heal-circuits.ts";
 import type { Treated } from "./repair-handler.ts";
 
 /** Maximum findings, and maximum failures, listed in a result. */
@@ -36,97 +38,72 @@ export interface HealPorts extends ExaminationPorts {
   readonly recovered: (endedMs: number, ms: number, scope: "agent" | "cluster" | "sector") => void;
 }
 
-/** The progress of one heal. */
-class Course {
-  readonly scope: HealScope;
-  restarted = 0;
-  replaced = 0;
-  readonly workers: string[] = [];
-  /** The number of agents given a context, by its source. */
-  readonly contexts = new Map<string, number>();
-  readonly broughtHome: string[] = [];
-  readonly circuits: string[] = [];
-  readonly failed = new Map<string, string>();
-  /** Agents that must answer a probe afterwards. */
-  readonly treated: number[] = [];
-
-  constructor(scope: HealScope) {
-    this.scope = scope;
-  }
-}
-
-/**
- * Repairs a part of the mesh: reports its plan, carries it out and verifies the result. Heals run one at a time,
- * because two would restart the same agents twice.
- */
+/** One repair of a part of the mesh: reports its plan, carries it out and verifies the result. */
 export class Healer {
   readonly #ports: HealPorts;
-  readonly #examination: Diagnostics;
-  readonly #healings = new SerialTasks();
+  readonly #scope: HealScope;
+  readonly #donors: ContextDonors;
+  #restarted = 0;
+  #replaced = 0;
+  readonly #workers = new Set<string>();
+  /** The number of agents given a context, by its source. */
+  readonly #contexts = new Map<string, number>();
+  readonly #broughtHome: string[] = [];
+  readonly #circuits: string[] = [];
+  readonly #failed = new Map<string, string>();
+  /** Agents that must answer a probe afterwards. */
+  readonly #treated: number[] = [];
 
-  constructor(ports: HealPorts) {
+  constructor(ports: HealPorts, target: string) {
     this.#ports = ports;
-    this.#examination = new Diagnostics(ports);
+    this.#scope = scopeOf(ports.thread, target);
+    this.#donors = contextDonors(ports.thread, ports.requests);
   }
 
-  heal(target: string, options: HealOptions = {}): Promise<HealResult> {
-    return this.#healings.run(() => this.#heal(target, options));
-  }
-
-  async #heal(target: string, options: HealOptions): Promise<HealResult> {
+  async run(options: HealOptions = {}): Promise<HealResult> {
     const { clock } = this.#ports.thread.ports;
-    const scope = this.#examination.scopeOf(target);
-    const course = new Course(scope);
+    const { target } = this.#scope;
     const startMs = clock.nowMs();
-    const diagnosis = this.#examination.diagnose(scope);
+    const diagnosis = diagnose(this.#ports, this.#scope);
     options.onPlan?.(diagnosis.findings.slice(0, MAX_LISTED));
     if (options.dryRun !== true && diagnosis.findings.length > 0) {
-      await this.#act(course, diagnosis);
-      await this.#verify(course);
+      await this.#act(diagnosis);
+      await this.#verify();
     }
     const elapsedMs = clock.nowMs() - startMs;
     const needsRepair = diagnosis.findings.some(({ remedy }) => remedy !== "none");
-    const healthy = options.dryRun === true ? !needsRepair : course.failed.size === 0;
-    if (needsRepair && healthy)
-      this.#ports.recovered(clock.nowMs(), elapsedMs, scopeKind(scope.target));
+    const healthy = options.dryRun === true ? !needsRepair : this.#failed.size === 0;
+    if (needsRepair && healthy) this.#ports.recovered(clock.nowMs(), elapsedMs, scopeKind(target));
     return {
-      target: scope.target,
+      target,
       dryRun: options.dryRun === true,
       plan: diagnosis.findings.slice(0, MAX_LISTED),
       found: diagnosis.findings.length,
-      restarted: course.restarted,
-      replaced: course.replaced,
-      workers: course.workers,
-      contexts: [...course.contexts].map(([from, agents]) => ({ from, agents })),
-      broughtHome: course.broughtHome,
-      circuits: course.circuits,
-      failed: [...course.failed].slice(0, MAX_LISTED).map(([subject, why]) => ({ subject, why })),
+      restarted: this.#restarted,
+      replaced: this.#replaced,
+      workers: [...this.#workers],
+      contexts: [...this.#contexts].map(([from, agents]) => ({ from, agents })),
+      broughtHome: this.#broughtHome,
+      circuits: this.#circuits,
+      failed: [...this.#failed].slice(0, MAX_LISTED).map(([subject, why]) => ({ subject, why })),
       healthy,
       elapsedMs,
     };
   }
 
-  async #act(course: Course, diagnosis: Diagnosis): Promise<void> {
-    await this.#healWorkers(course, diagnosis);
-    // Diagnose again: agents of the replaced workers have either recovered or show up now.
-    const { sick } =
-      diagnosis.replace.length + diagnosis.awaited.length === 0
-        ? diagnosis
-        : this.#examination.diagnose(course.scope);
-    const { thread, requests } = this.#ports;
-    const donors = new ContextDonors(thread, requests);
-    for (const range of sick) await this.#healRange(course, range, donors);
-  }
-
-  async #healWorkers(course: Course, { replace, awaited }: Diagnosis): Promise<void> {
+  async #act({ replace, awaited, sick }: Diagnosis): Promise<void> {
     for (const thread of replace) {
       if (!this.#ports.pool.revive(thread)) await this.#replace(thread);
-      course.workers.push(`worker-${thread}`);
+      this.#workers.add(`worker-${thread}`);
     }
     for (const thread of [...replace, ...awaited]) {
-      if (!(await this.#isWorkerRecovered(thread, course)))
-        course.failed.set(`worker-${thread}`, `is not back within ${WORKER_MS / 1000} s`);
+      if (!(await this.#isWorkerRecovered(thread)))
+        this.#failed.set(`worker-${thread}`, `is not back within ${WORKER_MS / 1000} s`);
     }
+    // Diagnose again: agents of the replaced workers have either recovered or show up now.
+    const left =
+      replace.length + awaited.length === 0 ? sick : diagnose(this.#ports, this.#scope).sick;
+    for (const range of left) await this.#healRange(range);
   }
 
   async #replace(thread: number): Promise<void> {
@@ -139,14 +116,11 @@ export class Healer {
    * Whether a worker is running turns again, or has been given up. It must answer twice: the message that blocked it is
    * redelivered until it becomes a dead letter, and one answer may slip in before it blocks again.
    */
-  async #isWorkerRecovered(
-    threadId: number,
-    { scope: { ranges }, workers }: Course,
-  ): Promise<boolean> {
-    const { thread, requests } = this.#ports;
+  async #isWorkerRecovered(threadId: number): Promise<boolean> {
+    const { thread, requests, workers } = this.#ports;
     const { clock } = thread.ports;
     const endMs = clock.nowMs() + WORKER_MS;
-    const run = ranges.find(({ from }) => thread.view.placement[from] === threadId);
+    const run = this.#scope.ranges.find(({ from }) => thread.view.placement[from] === threadId);
     const isSettled = (): boolean => {
       const state = this.#stateOf(threadId);
       return state === ThreadState.RUNNING || state === ThreadState.STOPPED;
@@ -157,9 +131,9 @@ export class Healer {
       const answer = await requests.ask(run.from, { verb: "clock" }, PROBE_MS);
       answers = answer === undefined ? 0 : answers + 1;
       if (answer === undefined && clock.nowMs() > endMs) return false;
-      if (answer === undefined && this.#examination.isBlocked(threadId)) {
+      if (answer === undefined && problemOf(workers()[threadId - 1]) === "blocked") {
         await this.#replace(threadId);
-        if (!workers.includes(`worker-${threadId}`)) workers.push(`worker-${threadId}`);
+        this.#workers.add(`worker-${threadId}`);
       }
     }
     return true;
@@ -174,26 +148,25 @@ export class Healer {
     const endMs = clock.nowMs() + withinMs;
     while (!predicate()) {
       if (clock.nowMs() > endMs) return false;
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+      await realPause(POLL_MS);
     }
     return true;
   }
 
   /** Heals the agents of one cluster, module by module. */
-  async #healRange(course: Course, { from, to }: AgentRange, donors: ContextDonors): Promise<void> {
+  async #healRange({ from, to }: AgentRange): Promise<void> {
     const { moduleOf = [] } = this.#ports.thread.plan;
     for (let first = from; first < to; first += AT_ONCE) {
       const range = { from: first, to: Math.min(to, first + AT_ONCE) };
       const modules = Array.from({ length: range.to - first }, (_, i) => moduleOf[first + i] ?? 0);
       for (const module of new Set(modules)) {
-        const loan = await donors.loanFor(first + modules.indexOf(module));
-        await this.#applyRepair(course, range, module, loan);
+        const loan = await this.#donors(first + modules.indexOf(module));
+        await this.#applyRepair(range, module, loan);
       }
     }
   }
 
   async #applyRepair(
-    course: Course,
     { from, to }: AgentRange,
     module: number,
     loan: Loan | undefined,
@@ -208,55 +181,56 @@ export class Healer {
       treated = (await requests.ask(from, request, REQUEST_MS)) as Treated | undefined;
     } catch (error) {
       // This includes a context too large for a message: no agent is restarted without the context it needs.
-      course.failed.set(subject, `could not be healed: ${String(error)}`);
+      this.#failed.set(subject, `could not be healed: ${String(error)}`);
       return;
     }
     if (treated === undefined) {
-      course.failed.set(subject, `did not respond within ${REQUEST_MS / 1000} s`);
+      this.#failed.set(subject, `did not respond within ${REQUEST_MS / 1000} s`);
       return;
     }
-    course.restarted += treated.restarted.length;
-    course.replaced += treated.replaced.length;
+    this.#restarted += treated.restarted.length;
+    this.#replaced += treated.replaced.length;
     for (const place of [...treated.restarted, ...treated.replaced])
-      course.treated.push(from + place);
-    if (treated.broughtHome) course.broughtHome.push(subject);
+      this.#treated.push(from + place);
+    if (treated.broughtHome) this.#broughtHome.push(subject);
     if (loan === undefined) return;
     const { informed, misinformed } = treated;
     if (informed.length > 0)
-      course.contexts.set(loan.from, (course.contexts.get(loan.from) ?? 0) + informed.length);
-    for (const place of misinformed)
-      course.failed.set(
-        addressIn(this.#ports.thread.view, from + place),
-        `did not adopt the context of ${loan.from}`,
-      );
+      this.#contexts.set(loan.from, (this.#contexts.get(loan.from) ?? 0) + informed.length);
+    const why = `did not adopt the context of ${loan.from}`;
+    for (const place of misinformed) this.#failed.set(addressIn(thread.view, from + place), why);
   }
 
   /** Checks that every repaired agent takes a turn and that the problems are gone, and only then restores traffic. */
-  async #verify(course: Course): Promise<void> {
+  async #verify(): Promise<void> {
     const { requests, thread } = this.#ports;
-    for (const agent of await requests.silentAmong(course.treated, PROBE_MS, AT_ONCE))
-      course.failed.set(addressIn(thread.view, agent), "does not answer");
-    const { findings, circuits, left } = this.#examination.diagnose(course.scope);
+    for (const agent of await requests.silentAmong(this.#treated, PROBE_MS, AT_ONCE))
+      this.#failed.set(addressIn(thread.view, agent), "does not answer");
+    const { findings, circuits, left } = diagnose(this.#ports, this.#scope);
     for (const { subject, problem, remedy } of findings) {
       // Findings without a remedy and open breakers do not count as failures here.
-      if (remedy === "none" || problem === "circuit-open" || course.failed.has(subject)) continue;
-      course.failed.set(subject, `is still ${problem}`);
+      if (remedy === "none" || problem === "circuit-open" || this.#failed.has(subject)) continue;
+      this.#failed.set(subject, `is still ${problem}`);
     }
-    await this.#closeHealthyBreakers(course, circuits);
+    await this.#closeHealthyBreakers(circuits);
     // Added last, so that these do not keep the other breakers from closing.
-    for (const { address, why } of left) course.failed.set(address, why);
+    for (const address of left) {
+      const threat = this.#ports.circuits().heldFor(address);
+      const hold = threat === undefined ? "" : `, held for ${threat}`;
+      this.#failed.set(address, `blocks traffic: its circuit is open${hold}`);
+    }
   }
 
   /** Closes the breakers with no failure at or below them. The others keep isolating what is broken. */
-  async #closeHealthyBreakers(course: Course, circuits: readonly string[]): Promise<void> {
-    const failed = [...course.failed.keys()];
+  async #closeHealthyBreakers(circuits: readonly string[]): Promise<void> {
+    const failed = [...this.#failed.keys()];
     for (const circuit of circuits) {
       if (failed.some((subject) => this.#isWithin(circuit, subject))) {
-        if (!course.failed.has(circuit)) course.failed.set(circuit, "its circuit stays open");
+        if (!this.#failed.has(circuit)) this.#failed.set(circuit, "its circuit stays open");
         continue;
       }
-      await this.#ports.circuits()?.reset(circuit);
-      course.circuits.push(circuit);
+      await this.#ports.circuits().reset(circuit);
+      this.#circuits.push(circuit);
     }
   }
 
@@ -270,6 +244,5 @@ export class Healer {
 }
 
 function scopeKind(target: string): "agent" | "cluster" | "sector" {
-  if (!target.startsWith("sector-")) return "sector";
   return target.includes("/agent-") ? "agent" : target.includes("/cluster-") ? "cluster" : "sector";
 }

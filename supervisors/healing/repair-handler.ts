@@ -14,17 +14,13 @@ export interface NoContext {
   readonly none: "now" | "ever";
 }
 
-/** The repairs made, as agent indices relative to `from`. */
-export interface Treated {
-  readonly restarted: readonly number[];
-  readonly replaced: readonly number[];
-  readonly informed: readonly number[];
-  /** Restarted or replaced agents whose context differs from the shared one. */
-  readonly misinformed: readonly number[];
+/** Agent indices relative to `from`. The `misinformed` were repaired, but their context differs from the shared one. */
+type Places = Readonly<Record<"restarted" | "replaced" | "informed" | "misinformed", number[]>>;
+
+/** The repairs made. */
+export interface Treated extends Places {
   readonly broughtHome: boolean;
 }
-
-type Places = Record<"restarted" | "replaced" | "informed" | "misinformed", number[]>;
 
 /** The collaborators of {@link RepairHandler}. */
 export interface RepairHandlerParts extends OperatorRestartsParts {

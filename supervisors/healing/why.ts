@@ -1,6 +1,6 @@
 import type { StatusReader } from "../../actors/inspection/status.ts";
 import { waitChainOf } from "../../actors/thread/addresses.ts";
-import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
+import type { ThreadContext } from "../../actors/thread/context.ts";
 import { UnknownActorError } from "../../api/actor/errors.ts";
 import type { Why } from "../../api/services/why-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
@@ -18,59 +18,46 @@ import type { AdminActions } from "./admin-actions.ts";
  * Reports what an agent is processing and what is blocking it.
  *
  * It follows a chain of at most 20 waiting agents. The stack of a worker that does not answer is sampled through the
- * inspector, which pauses that thread for some milliseconds.
+ * inspector, which pauses that thread for some milliseconds. It answers within two seconds, even if the worker hangs.
+ * Rejects with UnknownActorError for a non-agent address.
  */
-export class WhyReader {
-  readonly #plan: MeshPlan;
-  readonly #view: ThreadView;
-  readonly #status: StatusReader;
-  readonly #adminActions: AdminActions;
-
-  constructor(plan: MeshPlan, view: ThreadView, status: StatusReader, adminActions: AdminActions) {
-    this.#plan = plan;
-    this.#view = view;
-    this.#status = status;
-    this.#adminActions = adminActions;
-  }
-
-  /** Answers within two seconds, even if the worker hangs. Rejects with UnknownActorError for a non-agent address. */
-  async read(address: string): Promise<Why> {
-    const { topology, registry, placement } = this.#view;
-    const index = indexOfAddress(topology, address);
-    const kind = index < 0 ? undefined : kindOf(topology, index);
-    if (kind !== "agent" && kind !== "spawned")
-      throw new UnknownActorError(address, "the address of an agent");
-    const reply = await this.#adminActions.requestReport(index);
-    const current = this.#status.running(index);
-    const thread = placement[index];
-    const worker = this.#status.worker(thread);
-    const answers = reply !== undefined;
-    const stack = answers ? undefined : await this.#stackOf(thread);
-    return {
-      address,
-      agentClass: impedanceClassName(registry.class[index]),
-      state: operationalState(reportedState(registry, index)),
-      ...(registry.presence[index] !== PRESENT &&
-        registry.lastHeartbeatMs[index] > 0 && { lastHeardMs: registry.lastHeartbeatMs[index] }),
-      worker: this.#status.workerOf(index),
-      workerAnswers: answers,
-      ...(current !== undefined && {
-        current: {
-          sinceMs: current.sinceMs,
-          suspended: current.suspended,
-          ...defined({ message: reply?.message, waitsFor: reply?.waitsFor }),
-          waitsOn: waitChainOf(this.#view, index),
-        },
-      }),
-      ...(reply?.waitedFor !== undefined && { waitedFor: reply.waitedFor }),
-      queue: { depth: registry.queueDepth[index], ...defined({ head: reply?.head }) },
-      ...(!answers && worker.current !== undefined && { blockedBy: worker.current }),
-      ...(stack !== undefined && { stack }),
-    };
-  }
-
-  #stackOf(thread: number): Promise<readonly string[] | undefined> {
-    const id = Atomics.load(controlOf(this.#plan.memory.control, thread), CONTROL_THREAD_ID);
-    return id === 0 ? Promise.resolve(undefined) : stackOfThread(id);
-  }
+export async function readWhy(
+  { plan, view }: ThreadContext,
+  status: StatusReader,
+  admin: AdminActions,
+  address: string,
+): Promise<Why> {
+  const { topology, registry, placement } = view;
+  const index = indexOfAddress(topology, address);
+  const kind = index < 0 ? undefined : kindOf(topology, index);
+  if (kind !== "agent" && kind !== "spawned")
+    throw new UnknownActorError(address, "the address of an agent");
+  const reply = await admin.requestReport(index);
+  const current = status.running(index);
+  const thread = placement[index];
+  const worker = status.worker(thread);
+  const answers = reply !== undefined;
+  const threadId = Atomics.load(controlOf(plan.memory.control, thread), CONTROL_THREAD_ID);
+  const stack = answers || threadId === 0 ? undefined : await stackOfThread(threadId);
+  return {
+    address,
+    agentClass: impedanceClassName(registry.class[index]),
+    state: operationalState(reportedState(registry, index)),
+    ...(registry.presence[index] !== PRESENT &&
+      registry.lastHeartbeatMs[index] > 0 && { lastHeardMs: registry.lastHeartbeatMs[index] }),
+    worker: status.workerOf(index),
+    workerAnswers: answers,
+    ...(current !== undefined && {
+      current: {
+        sinceMs: current.sinceMs,
+        suspended: current.suspended,
+        ...defined({ message: reply?.message, waitsFor: reply?.waitsFor }),
+        waitsOn: waitChainOf(view, index),
+      },
+    }),
+    ...(reply?.waitedFor !== undefined && { waitedFor: reply.waitedFor }),
+    queue: { depth: registry.queueDepth[index], ...defined({ head: reply?.head }) },
+    ...(!answers && worker.current !== undefined && { blockedBy: worker.current }),
+    ...(stack !== undefined && { stack }),
+  };
 }

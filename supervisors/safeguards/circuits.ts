@@ -1,7 +1,5 @@
-import { ControlSender } from "../../actors/messaging/control-sender.ts";
-import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
+import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import { isSilent } from "../../actors/messaging/silent-agents.ts";
-import type { Outbox } from "../../actors/sending/outbox.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { CircuitBreakerMessage } from "../../api/actor/message.ts";
@@ -45,8 +43,7 @@ const ACTIONS: Readonly<Record<CircuitState, CircuitBreakerMessage["action"]>> =
 export interface CircuitPorts {
   readonly thread: ThreadContext;
   readonly nowMs: () => number;
-  readonly outbox: Outbox;
-  readonly asks: PendingAsks;
+  readonly requests: ControlSender;
   readonly routes: RouteTable;
   readonly log: Log;
   readonly peers: Peers;
@@ -60,7 +57,6 @@ export interface CircuitPorts {
  */
 export class MeshCircuits implements Circuits {
   readonly #ports: CircuitPorts;
-  readonly #requests: ControlSender;
   readonly #tree: BreakerTree;
   readonly #agents: FailingAgents;
   /** While HALF_OPEN, one agent in this many is let through. */
@@ -75,7 +71,6 @@ export class MeshCircuits implements Circuits {
 
   constructor(ports: CircuitPorts) {
     this.#ports = ports;
-    this.#requests = new ControlSender(ports.thread, ports.outbox, ports.asks, () => false);
     this.#stride = Math.max(1, Math.round(1 / (ports.settings.share ?? BREAKER_SETTINGS.share)));
     const { topology, registry } = ports.thread.view;
     const agents = new FailingAgents(registry, topology.agents);
@@ -291,7 +286,8 @@ export class MeshCircuits implements Circuits {
   /** Probes some of the breaker's agents; true when at least half of them answer. */
   async #probe(place: CircuitPlace): Promise<boolean> {
     const agents = this.#probed(place);
-    const signs = await Promise.all(agents.map((agent) => this.#requests.probe(agent, PROBE_MS)));
+    const { requests } = this.#ports;
+    const signs = await Promise.all(agents.map((agent) => requests.probe(agent, PROBE_MS)));
     const alive = signs.filter(Boolean).length;
     return alive > 0 && 2 * alive >= agents.length;
   }

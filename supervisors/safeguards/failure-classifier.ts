@@ -5,9 +5,8 @@ import { addressIn } from "../../actors/thread/addresses.ts";
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { FailureClass, FailureCount, FailureReport } from "../../api/services/failure-api.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import { BY_OPERATOR } from "../../api/services/incident-api.ts";
-import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
+import { getOrCreate, setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
 import { FLAG_SPIKING, type Registry } from "../../coordination/registry/registry.ts";
@@ -68,11 +67,11 @@ export class FailureClassifier implements FailureReport {
   }
 
   classes(): readonly FailureCount[] {
-    return FAILURE_CLASSES.map((entry) => {
-      const known = this.#counts.get(entry.class);
-      const { count = 0, escalated = 0 } = known ?? {};
-      return { ...entry, count, escalated, ...(known !== undefined && { lastMs: known.lastMs }) };
-    });
+    const none = { count: 0, escalated: 0 };
+    return FAILURE_CLASSES.map((entry) => ({
+      ...entry,
+      ...(this.#counts.get(entry.class) ?? none),
+    }));
   }
 
   /** Classifies a shard's incident. A kill by an operator, or an agent that is only watched, is not a failure. */
@@ -128,8 +127,7 @@ export class FailureClassifier implements FailureReport {
         if (isPerson(registry, agent) || share.has(ProgressMap.SKIPPED, bit)) continue;
         if ((routes.marks[agent] & RouteMark.FROZEN) !== 0) continue;
         const cluster = clusterOf(topology, agent);
-        const counts = asked.get(cluster) ?? { agents: [], all: 0 };
-        asked.set(cluster, counts);
+        const counts = getOrCreate(asked, cluster, () => ({ agents: [], all: 0 }));
         counts.all++;
         // A failed agent is already counted through its incident, and an absent one is not silent.
         if (!share.has(ProgressMap.DONE, bit) && isBeating(registry.state[agent]))
@@ -161,8 +159,7 @@ export class FailureClassifier implements FailureReport {
   contradicted(dissenters: readonly (readonly [agent: number, answer: string])[]): void {
     const { thread, outbox } = this.#ports;
     for (const [agent, answer] of dissenters) {
-      const evidence = answer.slice(0, EVIDENCE);
-      const reason = `its answer contradicts its peers: ${evidence}`;
+      const reason = `its answer contradicts its peers: ${answer.slice(0, EVIDENCE)}`;
       const failure: FailureClass = "BYZANTINE_BEHAVIOR";
       outbox.posts.control(agent, 0, { verb: "quarantine", reason, failure });
     }
@@ -206,8 +203,7 @@ export class FailureClassifier implements FailureReport {
   }
 
   #count(failure: FailureClass, escalated: boolean, atMs: number): void {
-    const known = this.#counts.get(failure) ?? { count: 0, escalated: 0, lastMs: 0 };
-    this.#counts.set(failure, known);
+    const known = getOrCreate(this.#counts, failure, () => ({ count: 0, escalated: 0, lastMs: 0 }));
     known.count++;
     if (escalated) known.escalated++;
     known.lastMs = atMs;

@@ -55,13 +55,6 @@ export interface OperationRequest {
   readonly signal: AbortSignal | undefined;
 }
 
-interface Waiting {
-  readonly request: OperationRequest;
-  readonly begin: () => void;
-  readonly refuse: (error: unknown) => void;
-  readonly forget: () => void;
-}
-
 /** The operating mode, on main. It follows the share of active agents and enforces each mode's restrictions. */
 export class MeshModes implements Modes {
   readonly #ports: ModePorts;
@@ -71,7 +64,8 @@ export class MeshModes implements Modes {
   #activeRate = 1;
   #isolatedRate = 0;
   #agents: number;
-  #queue: Waiting[] = [];
+  /** The work that waits for a better mode, in order: the function that ends its wait, and its priority. */
+  readonly #queue = new Map<() => void, number>();
   #approvals = 0;
   /** Aborts when the mode changes or the mesh stops, which withdraws pending approval requests. */
   #term = new AbortController();
@@ -121,7 +115,7 @@ export class MeshModes implements Modes {
       activeRate: this.#activeRate,
       ...(this.#isolatedRate > 0 && { isolatedRate: this.#isolatedRate }),
       forced: this.#forced,
-      queued: this.#queue.length,
+      queued: this.#queue.size,
     };
   }
 
@@ -155,9 +149,7 @@ export class MeshModes implements Modes {
     usualMs: number,
   ): O {
     if (this.mode === "FULL" || options?.timeoutMs !== undefined) return options as O;
-    const { patience } = this.limits;
-    if (patience === 1) return options as O;
-    return { ...options, timeoutMs: usualMs * patience } as O;
+    return { ...options, timeoutMs: usualMs * this.limits.patience } as O;
   }
 
   /**
@@ -207,10 +199,7 @@ export class MeshModes implements Modes {
   /** Rejects all waiting work; called when the mesh stops. */
   abandon(): void {
     this.#stopped = true;
-    for (const { refuse, forget } of this.#queue.splice(0)) {
-      forget();
-      refuse(new MeshStoppedError());
-    }
+    for (const endWait of this.#queue.keys()) endWait();
     this.#term.abort();
   }
 
@@ -218,19 +207,19 @@ export class MeshModes implements Modes {
     return new MeshError("MESH_MODE", `${message} in mode ${this.mode}`);
   }
 
-  #waitForRecovery(request: OperationRequest): Promise<void> {
-    if (this.#queue.length >= MAX_QUEUED)
-      throw this.#refusal(`${request.operation}: ${MAX_QUEUED} operations wait already`);
-    request.signal?.throwIfAborted();
-    return new Promise((begin, refuse) => {
-      const abort = (): void => {
-        this.#queue = this.#queue.filter((other) => other !== waiting);
-        refuse(request.signal?.reason);
+  #waitForRecovery({ operation, priority, signal }: OperationRequest): Promise<void> {
+    if (this.#queue.size >= MAX_QUEUED)
+      throw this.#refusal(`${operation}: ${MAX_QUEUED} operations wait already`);
+    signal?.throwIfAborted();
+    return new Promise((resolve, reject) => {
+      const endWait = (): void => {
+        this.#queue.delete(endWait);
+        signal?.removeEventListener("abort", endWait);
+        if (signal?.aborted) reject(signal.reason);
+        else resolve();
       };
-      const forget = (): void => request.signal?.removeEventListener("abort", abort);
-      const waiting: Waiting = { request, begin, refuse, forget };
-      this.#queue.push(waiting);
-      request.signal?.addEventListener("abort", abort, { once: true });
+      this.#queue.set(endWait, priority);
+      signal?.addEventListener("abort", endWait);
     });
   }
 
@@ -294,28 +283,23 @@ export class MeshModes implements Modes {
   /** Alerts operators, and saves the state before anything else happens to it. */
   #alert(mode: OperatingMode, atMs: number): void {
     const { onIncident, operators } = this.#ports;
-    const tell = (error: string): void =>
+    const tell = (text: string): void => {
+      const error = `mode ${mode}: ${text}`;
       onIncident({ atMs, subject: "orchestrator", error, decision: "escalate", delayMs: 0 });
+    };
     const share = `${(this.#activeRate * 100).toFixed(1)} % of the agents are active`;
-    tell(`mode ${mode}: ${share}; ${MODES[rankOf(mode)].restrictions.join("; ")}`);
-    if (operators.preserve === undefined) {
-      tell(`mode ${mode}: the state is not preserved, because no destination is configured`);
-      return;
-    }
-    operators.preserve(mode).catch((error) => {
-      tell(`mode ${mode}: the state could not be preserved: ${(error as Error).message}`);
-    });
+    tell(`${share}; ${MODES[rankOf(mode)].restrictions.join("; ")}`);
+    if (operators.preserve === undefined)
+      tell("the state is not preserved, because no destination is configured");
+    operators
+      .preserve?.(mode)
+      .catch(({ message }) => tell(`the state could not be preserved: ${message}`));
   }
 
   /** Releases the queued work that the mode now allows, in order. It is checked again, as are pending approvals. */
   #release(): void {
-    const { leastPriority } = this.limits;
-    const free = this.#queue.filter(({ request }) => request.priority >= leastPriority);
-    this.#queue = this.#queue.filter(({ request }) => request.priority < leastPriority);
-    for (const { begin, forget } of free) {
-      forget();
-      begin();
-    }
+    for (const [endWait, priority] of this.#queue)
+      if (priority >= this.limits.leastPriority) endWait();
     const term = this.#term;
     this.#term = new AbortController();
     term.abort();

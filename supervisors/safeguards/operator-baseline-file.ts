@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { attempt, parseJson } from "../../coordination/primitives/values.ts";
 import { replaceFile } from "../../platform/files/atomic-write.ts";
 import type { KeptBaseline } from "../../platform/trust/crypto/act-baseline.ts";
 
@@ -21,14 +22,10 @@ export class OperatorBaselineFile {
 
   /** The stored baselines; empty when the file is missing or unreadable. */
   read(): UsualActs {
-    try {
-      this.#written = readFileSync(this.#path, "utf8");
-      const kept: unknown = JSON.parse(this.#written);
-      // Malformed entries are ignored.
-      return Array.isArray(kept) ? (kept.filter(Array.isArray) as unknown as UsualActs) : [];
-    } catch {
-      return [];
-    }
+    this.#written = attempt(() => readFileSync(this.#path, "utf8"), "");
+    const kept = parseJson(this.#written);
+    // Malformed entries are ignored.
+    return Array.isArray(kept) ? (kept.filter(Array.isArray) as unknown as UsualActs) : [];
   }
 
   /** Writes the baselines if they have changed: at most once a minute, unless `isLast`. */

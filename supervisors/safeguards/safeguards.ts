@@ -1,4 +1,4 @@
-import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
+import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
@@ -13,7 +13,7 @@ import { ThreatResponder, type ThreatResponderPorts, type Traffic } from "./thre
 export interface SafeguardPorts
   extends Omit<ThreatResponderPorts, "circuits" | "onThreat" | "nowMs">,
     Omit<ModePorts, "onEvent" | "nowMs"> {
-  readonly asks: PendingAsks;
+  readonly requests: ControlSender;
   readonly listeners: MeshListeners;
   readonly breakers: Partial<BreakerSettings>;
 }

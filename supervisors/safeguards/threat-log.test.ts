@@ -19,7 +19,7 @@ test("the threat that holds the mesh stays in the log, however many rogue agents
   for (let agent = 0; agent < 300; agent++)
     threatLog.enter({ kind: "rogue_agent", subject: `agent-${agent}`, evidence: "contradicts" });
   expect(threatLog.list()).toHaveLength(256);
-  expect(threatLog.open("orchestrator_compromise")?.id).toBe(held.threat.id);
+  expect(threatLog.open("orchestrator_compromise", held.threat.subject)?.id).toBe(held.threat.id);
   // The oldest rogue agents were evicted, and the newest remain.
   expect(threatLog.open("rogue_agent", "agent-44")).toBeUndefined();
   expect(threatLog.open("rogue_agent", "agent-45")).toBeDefined();

@@ -57,11 +57,8 @@ export class ThreatLog {
   }
 
   /** The open threat of this kind and subject. */
-  open(kind: ThreatKind, subject?: string): Threat | undefined {
-    for (const threat of this.#threats.values())
-      if (threat.state === "open" && threat.kind === kind)
-        if (subject === undefined || threat.subject === subject) return threat;
-    return undefined;
+  open(kind: ThreatKind, subject: string): Threat | undefined {
+    return this.openThreats().find((threat) => threat.kind === kind && threat.subject === subject);
   }
 
   openThreats(): readonly Threat[] {

@@ -1,3 +1,4 @@
+import type { Request } from "../../actors/thread/control-requests.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
 import type { IsolatedPart } from "../../api/mesh/node-api.ts";
@@ -216,17 +217,16 @@ export class ThreatResponder implements Threats {
     if (failure !== "BYZANTINE_BEHAVIOR" || !(isStrong || decision === "watch")) return;
     const evidence = `BYZANTINE_BEHAVIOR: ${error}`;
     for (const escalation of this.#anomalies.note(subject, isStrong, this.#ports.nowMs())) {
-      if (!isStrong && escalation.level === "agent") this.#quarantine(subject, error);
+      // Until now its shard only watched the agent.
+      if (!isStrong && escalation.level === "agent")
+        this.#command(subject, { verb: "quarantine", reason: error, failure });
       this.#escalate(escalation, evidence);
     }
   }
 
-  /** Quarantines an agent with too many anomalies. Until now its shard only watched it. */
-  #quarantine(agent: number, reason: string): void {
-    const { thread, outbox } = this.#ports;
-    const failure = "BYZANTINE_BEHAVIOR";
-    outbox.posts.control(agent, 0, { verb: "quarantine", reason, failure });
-    thread.nudge();
+  #command(row: number, request: Request): void {
+    this.#ports.outbox.posts.control(row, 0, request);
+    this.#ports.thread.nudge();
   }
 
   /**
@@ -281,7 +281,9 @@ export class ThreatResponder implements Threats {
     const { threat, isNew } = this.#threatLog.enter({ ...found, decision: "isolate" });
     if (!isNew) return;
     this.#isolate(threat, escalation);
-    this.#retire(role);
+    // Removes the role's holder. Its decisions that have not been carried out become void.
+    this.#ports.thread.refreshClock();
+    this.#command(role, { verb: "kill" });
     this.#threatLog.respond(threat.id, response, true);
   }
 
@@ -290,14 +292,6 @@ export class ThreatResponder implements Threats {
     this.#places.set(id, place);
     this.#ports.circuits.hold(subject, `THREAT ${id}: ${kind}`);
     this.#threatLog.respond(id, `its circuit is open and stays so`, false);
-  }
-
-  /** Removes the role's holder. Its decisions that have not been carried out become void. */
-  #retire(role: number): void {
-    const { thread, outbox } = this.#ports;
-    thread.refreshClock();
-    outbox.posts.control(role, 0, { verb: "kill" });
-    thread.nudge();
   }
 
   #release({ id, subject }: Threat): void {
@@ -331,17 +325,13 @@ export class ThreatResponder implements Threats {
     const refused = dropped + (this.#sheddingTicks >= SHEDDING_TICKS ? shed : 0);
     this.#refused += refused;
     const alert = this.#rate.check(traffic.sent + traffic.shed, this.#refused, this.#ports.nowMs());
-    if (alert === undefined) return;
-    const threat = this.#threatLog.open("denial_of_service", "mesh");
-    if (alert.state === "ends") {
+    if (alert?.state === "ends") {
+      const threat = this.#threatLog.open("denial_of_service", "mesh");
       if (threat !== undefined)
         this.#threatLog.close(threat, { state: "over", liftedMs: this.#ports.nowMs() });
-      return;
-    }
-    const { rate, usual } = alert;
-    if (alert.state === "begins") {
+    } else if (alert?.state === "begins") {
       const evidence =
-        `${Math.round(rate)} messages a second, usually ${Math.round(usual)} at most, ` +
+        `${Math.round(alert.rate)} messages a second, usually ${Math.round(alert.usual)} at most, ` +
         `and no capacity for ${refused} of them`;
       const what = { kind: "denial_of_service", subject: "mesh", evidence } as const;
       const entered = this.#threatLog.enter({ ...what, decision: "shed" });

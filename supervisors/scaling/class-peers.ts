@@ -9,19 +9,14 @@ import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.t
 const PEERS = 0.99;
 const CLEARLY = 1.5;
 
-/** The highest values that are normal for a class; 0 for a class with no agents. */
-interface Usual {
-  readonly score: number;
-  readonly drift: number;
-}
-
 /**
  * The normal range of the existing agents, by class. Devices on a poor link are slow and erratic, so a new one that is
  * equally slow is acceptable. Only an agent that is clearly worse than its peers is faulty.
  */
 export class ClassPeers {
   readonly #registry: Registry;
-  readonly #baselines: readonly Usual[];
+  /** By class: the highest values that are normal; 0 for a class with no agents. */
+  readonly #baselines: readonly Record<"score" | "drift", number>[];
 
   /** `peers` are rows of the registry, and are read once. */
   constructor(registry: Registry, peers: readonly number[]) {

@@ -30,19 +30,18 @@ export async function drain(
   const markedMs = thread.ports.clock.nowMs();
   const total = agents.length;
   const idlePolls = new Map(agents.map((agent) => [agent, 0]));
-  let quiet: readonly number[] = [];
+  const isQuiet = (agent: number): boolean => (idlePolls.get(agent) ?? 0) >= IDLE_POLLS;
   for (let waitedMs = 0; ; waitedMs += POLL_MS) {
     // An operation that started earlier may still be in transit to any of them.
     const isClear = oldestOperationMs() > markedMs;
     for (const [agent, idle] of idlePolls)
       idlePolls.set(agent, isClear && isIdle(thread, agent) ? idle + 1 : 0);
-    quiet = agents.filter((agent) => (idlePolls.get(agent) ?? 0) >= IDLE_POLLS);
+    const quiet = agents.filter(isQuiet);
     tell({ action: "remove", phase: "draining", done: quiet.length, total, conflicts: 0 });
-    if (quiet.length === total || waitedMs >= drainMs) break;
+    if (quiet.length === total || waitedMs >= drainMs)
+      return { quiet, busy: agents.filter((agent) => !isQuiet(agent)) };
     await wait(POLL_MS);
   }
-  const done = new Set(quiet);
-  return { quiet, busy: agents.filter((agent) => !done.has(agent)) };
 }
 
 function isIdle({ view, plan }: ThreadContext, agent: number): boolean {

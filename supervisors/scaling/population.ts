@@ -37,7 +37,6 @@ export class Population {
   readonly #ports: PopulationPorts;
   /** The agents added since the start, newest first. */
   #latest: number[] = [];
-  /** True while a save is scheduled. */
   #isSaveScheduled = false;
 
   constructor(ports: PopulationPorts) {

@@ -21,15 +21,18 @@ import { NOT_STARTED, VACANT_SLOT } from "../../coordination/registry/agent-stat
 import { clusterAddress } from "../../coordination/topology/address.ts";
 import {
   type ClusterPlaces,
+  groupByCluster,
   type PlacesView,
   planGrowth,
   planShrink,
   runsOf,
+  splitAtClusters,
 } from "../../coordination/topology/growth-plan.ts";
+import { MAX_AGENTS } from "../../coordination/topology/shape.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { drain } from "./draining.ts";
-import { Onboarding } from "./onboarding.ts";
+import { type AdmissionPorts, onboard, type Stability } from "./onboarding.ts";
 import type { Population } from "./population.ts";
 
 /** Limits on the lists in a result or status, and the number of example agents. */
@@ -106,7 +109,7 @@ export class Scaling implements Scale {
 
   /** The slots that {@link add} would fill. Throws MESH_NO_ROOM when too few are free. */
   joiners(count: number, within: string | undefined): readonly ClusterPlaces[] {
-    checkCount(count);
+    checkWholeNumber("count", count, 1, MAX_AGENTS);
     const plan = planGrowth(this.#places, count, this.#rangeOf(within));
     const free = plan.reduce((sum, { agents }) => sum + agents.length, 0);
     if (free >= count) return plan;
@@ -124,7 +127,7 @@ export class Scaling implements Scale {
   /** The agents that {@link remove} would remove. Throws MESH_NO_ROOM when there are too few, or none would be left. */
   selectForRemoval(count: number, within: string | undefined): readonly ClusterPlaces[] {
     const { population } = this.#ports;
-    checkCount(count);
+    checkWholeNumber("count", count, 1, MAX_AGENTS);
     const plan = planShrink(this.#places, count, this.#rangeOf(within), population.latest);
     const found = plan.reduce((sum, { agents }) => sum + agents.length, 0);
     if (found >= count && found !== population.agents) return plan;
@@ -163,13 +166,7 @@ export class Scaling implements Scale {
   }
 
   #byCluster(agents: readonly number[]): readonly ClusterPlaces[] {
-    const { agentsPerCluster } = this.#ports.thread.view.topology;
-    const clusters = new Set(agents.map((agent) => Math.floor(agent / agentsPerCluster)));
-    return [...clusters].map((cluster) => ({
-      cluster,
-      whole: false,
-      agents: agents.filter((agent) => Math.floor(agent / agentsPerCluster) === cluster),
-    }));
+    return groupByCluster(this.#ports.thread.view.topology, agents);
   }
 
   async admit(options: GrowOptions & Chosen = {}): Promise<GrowResult> {
@@ -242,29 +239,32 @@ export class Scaling implements Scale {
   async #admit(
     action: "add" | "admit",
     agents: readonly number[],
-    { beats, timeoutMs }: Growth,
+    stability: Stability,
     tell: (progress: ScaleProgress) => void,
     planned: () => Planned,
   ): Promise<GrowResult> {
     const { population } = this.#ports;
     this.#watched = new Set(agents);
-    const admission = new Onboarding(
-      { ...this.#ports, conflictsOf: this.#conflictsOf, tell, wait: (ms) => this.#wait(ms) },
-      action,
-    );
-    const { admitted, heldBack, halted } = await admission.admit(agents, beats, timeoutMs);
+    const conflicts = (): number => [...this.#conflictsOf.values()].reduce((sum, n) => sum + n, 0);
+    const ports: AdmissionPorts = {
+      ...this.#ports,
+      conflictsOf: this.#conflictsOf,
+      tell: (phase, done) =>
+        tell({ action, phase, done, total: agents.length, conflicts: conflicts() }),
+      wait: (ms) => this.#wait(ms),
+    };
+    const { admitted, heldBack, halted } = await onboard(ports, agents, stability);
     const { state } = this.#ports.thread.view.registry;
     return {
       ...grown(planned(), action),
       started: agents.filter((agent) => state[agent] !== NOT_STARTED).length,
-      admitted: admitted.length,
+      admitted,
       heldBack: [...heldBack]
         .slice(0, MAX_LISTED)
         .map(([agent, why]) => ({ address: population.addressOf(agent), why })),
       ...(halted !== undefined && { halted }),
-      conflicts: [...this.#conflictsOf.values()].reduce((sum, each) => sum + each, 0),
-      complete:
-        halted === undefined && agents.length - admitted.length <= MAX_HELD_BACK * agents.length,
+      conflicts: conflicts(),
+      complete: halted === undefined && agents.length - admitted <= MAX_HELD_BACK * agents.length,
     };
   }
 
@@ -278,13 +278,13 @@ export class Scaling implements Scale {
     tell: (progress: ScaleProgress) => void,
   ): Promise<readonly number[]> {
     const { requests, thread } = this.#ports;
-    const { agentsPerCluster } = thread.view.topology;
     const { state } = thread.view.registry;
     const isDone = (agent: number): boolean =>
       verb === "join" ? state[agent] !== NOT_STARTED : state[agent] === VACANT_SLOT;
     let left = agents;
     for (let waitedMs = 0; left.length > 0 && waitedMs < START_MS; waitedMs += POLL_MS) {
-      const runs = runsOf(left).flatMap((run) => cut(run, agentsPerCluster));
+      // A command covers the agents of one lead.
+      const runs = runsOf(left).flatMap((run) => splitAtClusters(thread.view.topology, run));
       for (let first = 0; first < runs.length; first += ORDERS_AT_ONCE) {
         const batch = runs.slice(first, first + ORDERS_AT_ONCE);
         await Promise.all(
@@ -337,10 +337,10 @@ export class Scaling implements Scale {
     return () => ({
       dryRun: options.dryRun === true,
       asked,
-      clusters: plan.map(({ cluster, agents: added, whole: isWhole }) => ({
+      clusters: plan.map(({ cluster, agents, whole }) => ({
         cluster: clusterAddress(topology, cluster),
-        agents: added.length,
-        whole: isWhole,
+        agents: agents.length,
+        whole,
       })),
       examples: agents.slice(0, EXAMPLES).map((agent) => population.addressOf(agent)),
       inFlight: before,
@@ -361,29 +361,9 @@ function grown(planned: Planned, action: "add" | "admit"): GrowResult {
   return { ...planned, action, ...counts, complete: true };
 }
 
-interface Growth {
-  readonly beats: number;
-  readonly timeoutMs: number;
-}
-
-function readGrowth({ stableBeats = 3, timeoutMs = 600_000 }: GrowOptions): Growth {
+function readGrowth({ stableBeats = 3, timeoutMs = 600_000 }: GrowOptions): Stability {
   return {
     beats: checkWholeNumber("stableBeats", stableBeats, 1, 1_000),
     timeoutMs: checkWholeNumber("timeoutMs", timeoutMs, 1, 86_400_000),
   };
-}
-
-function checkCount(count: number): void {
-  checkWholeNumber("count", count, 1, 10_000_000);
-}
-
-/** Splits a range at cluster boundaries, because a command covers the agents of one lead. */
-function cut({ from, to }: AgentRange, agentsPerCluster: number): readonly AgentRange[] {
-  const runs: AgentRange[] = [];
-  for (let first = from; first < to; ) {
-    const end = Math.min(to, (Math.floor(first / agentsPerCluster) + 1) * agentsPerCluster);
-    runs.push({ from: first, to: end });
-    first = end;
-  }
-  return runs;
 }

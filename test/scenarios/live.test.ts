@@ -3,7 +3,6 @@ import { afterAll, assert, beforeAll, describe, test } from "vitest";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import type { BlastRadius } from "../../console/command/blast-radius.ts";
 import { runOnMesh } from "../../console/command/line.ts";
-import { OPERATION_MARKS } from "../../coordination/registry/operation-mark.ts";
 import type { GroupLoad, LiveOperation, Mesh } from "../../index.ts";
 import { SMALL, startMesh, until } from "../support/mesh.ts";
 
@@ -14,6 +13,18 @@ beforeAll(async () => {
   mesh = await startMesh("punctual", { topology });
 });
 afterAll(() => mesh.stop());
+
+/** Names of the marks by code. */
+const OPERATION_MARKS = [
+  "none",
+  "sent",
+  "ready",
+  "acted",
+  "conflict",
+  "failed",
+  "skipped",
+  "planned",
+];
 
 function marks(): string[] {
   const cells = new Uint8Array(mesh.topology.agents);

@@ -1,5 +1,6 @@
 // Two threads with a mesh's safeguards, on a test clock.
 
+import { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { MainSink } from "../../actors/thread/main-sink.ts";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
@@ -52,7 +53,7 @@ export class Guarded {
     it.guards = new Safeguards({
       thread: main.thread,
       outbox: main.outbox,
-      asks: main.asks,
+      requests: new ControlSender(main.thread, main.outbox, main.asks, () => false),
       routes: new RouteTable(main.view.routes, main.view.topology),
       log: silent,
       peers: NO_PEERS,

@@ -10,9 +10,6 @@ export interface CopyTask {
   readonly into: string;
 }
 
-/** The result of the copy thread. */
-export type CopyAnswer = { readonly entries: number } | { readonly fault: string };
-
 /**
  * Copies a data directory's conflict log and quarantined data to another directory, and verifies the copy's hash chain.
  * The mesh may keep writing meanwhile. Runs on a dedicated thread, so that the disk does not block the mesh. Resolves
@@ -24,11 +21,11 @@ export async function copyLog(dataDir: string, into: string): Promise<number | u
   const url = codeUrl("supervisors/conflicts/store/log-copy-thread.ts");
   const workerData: CopyTask = { dataDir, into };
   const worker = new Worker(url, { workerData, execArgv: loaderFlags() });
-  const answer = await new Promise<CopyAnswer>((resolve, reject) => {
+  return new Promise((resolve, reject) => {
+    const fail = (fault: string): void =>
+      reject(new MeshError("MESH_CONFLICT_LOG", `the conflict log could not be copied: ${fault}`));
     worker.once("message", resolve);
-    worker.once("error", reject);
-    worker.once("exit", (code) => resolve({ fault: `its thread exited with code ${code}` }));
+    worker.once("error", (error: Error) => fail(error.message));
+    worker.once("exit", (code) => fail(`its thread exited with code ${code}`));
   });
-  if ("entries" in answer) return answer.entries;
-  throw new MeshError("MESH_CONFLICT_LOG", `the conflict log could not be copied: ${answer.fault}`);
 }

@@ -21,6 +21,7 @@ import type {
   ConflictRecord,
   EntryKind,
   InboxNote,
+  LogEntry,
   QuarantineNote,
   Resolution,
 } from "../../../coordination/conflicts/conflict-entry.ts";
@@ -38,12 +39,12 @@ const KEPT = 50_000;
 /** Maximum bytes of entries kept. */
 const KEPT_BYTES = 64 * 1024 * 1024;
 
+const UNSIGNED = "this log is in memory: it is unsigned and has no head to compare";
+
 /** The acts that end an inbox item. */
 const ENDS: ReadonlySet<InboxNote["act"]> = new Set(["approved", "denied", "closed"]);
 
-interface Kept {
-  readonly number: number;
-  readonly hash: string;
+interface Kept extends ChainHead {
   readonly text: string;
 }
 
@@ -70,17 +71,17 @@ export class MemoryLog implements ConflictFile {
     const texts = entries.map(entryText);
     entries.forEach(({ entry }, i) => {
       this.#head = extendChain(this.#head, texts[i]);
-      this.#entries.push({ number: this.#head.count, hash: this.#head.hash, text: texts[i] });
+      this.#entries.push({ ...this.#head, text: texts[i] });
       this.#bytes += texts[i].length;
       this.#counts.set(entry.kind, (this.#counts.get(entry.kind) ?? 0) + 1);
-      this.#note(readValue(texts[i]) as Append["entry"]);
+      this.#note(readValue(texts[i]) as LogEntry);
     });
     for (const held of heldBy(entries)) this.#held.set(held.conflictId, held);
     this.#trim();
     return this.#head;
   }
 
-  #note(entry: Append["entry"]): void {
+  #note(entry: LogEntry): void {
     if (entry.kind === "conflict") {
       const { record } = entry;
       this.#conflicts.set(record.conflictId, { record, resolutions: [], quarantine: [] });
@@ -94,24 +95,18 @@ export class MemoryLog implements ConflictFile {
   /** Trims in large steps, so that a flood does not copy the whole list for each entry. */
   #trim(): void {
     if (this.#entries.length <= KEPT * 1.25 && this.#bytes <= KEPT_BYTES * 1.25) return;
-    let from = Math.max(0, this.#entries.length - KEPT);
-    let bytes = this.#bytes;
-    for (let i = 0; i < this.#entries.length; i++) {
-      if (i >= from && bytes <= KEPT_BYTES) break;
-      bytes -= this.#entries[i].text.length;
-      from = Math.max(from, i + 1);
-    }
-    this.#bytes = bytes;
-    for (const { text } of this.#entries.slice(0, from)) {
-      const entry = readValue(text) as Append["entry"];
+    let from = 0;
+    while (this.#entries.length - from > KEPT || this.#bytes > KEPT_BYTES) {
+      const { text, ...head } = this.#entries[from++];
+      this.#from = head;
+      this.#bytes -= text.length;
+      const entry = readValue(text) as LogEntry;
       if (entry.kind === "conflict") {
         this.#conflicts.delete(entry.record.conflictId);
         this.#held.delete(entry.record.conflictId);
       }
       if (entry.kind === "inbox") this.#notes.shift();
     }
-    const { number, hash } = this.#entries[from - 1];
-    this.#from = { count: number, hash };
     this.#entries = this.#entries.slice(from);
   }
 
@@ -179,22 +174,18 @@ export class MemoryLog implements ConflictFile {
   }
 
   operations(limit: number): readonly RecordedOperation[] {
-    return this.#newest(limit, (entry) =>
-      entry.kind === "operation" ? entry.operation : undefined,
-    );
+    return this.#newest("operation", limit).map(({ operation }) => operation);
   }
 
   audits(limit: number): readonly StoredAudit[] {
-    return this.#newest(limit, (entry) =>
-      entry.kind === "audit" ? { entry: entry.entry } : undefined,
-    );
+    return this.#newest("audit", limit).map(({ entry }) => ({ entry }));
   }
 
-  #newest<T>(limit: number, read: (entry: Append["entry"]) => T | undefined): readonly T[] {
-    const found: T[] = [];
+  #newest<Kind extends EntryKind>(kind: Kind, limit: number): Extract<LogEntry, { kind: Kind }>[] {
+    const found: Extract<LogEntry, { kind: Kind }>[] = [];
     for (let i = this.#entries.length - 1; i >= 0 && found.length < limit; i--) {
-      const one = read(readValue(this.#entries[i].text) as Append["entry"]);
-      if (one !== undefined) found.push(one);
+      const entry = readValue(this.#entries[i].text) as Extract<LogEntry, { kind: Kind }>;
+      if (entry.kind === kind) found.push(entry);
     }
     return found;
   }
@@ -212,8 +203,9 @@ export class MemoryLog implements ConflictFile {
   verify({ signers, head }: LogExpectation = {}): Verification {
     const startMs = systemClock.nowMs();
     const check = new ChainCheck(this.#head, this.#from);
-    for (const { number, text, hash } of this.#entries) if (!check.add(number, text, hash)) break;
-    const fault = check.end() ?? this.#heldFault() ?? unheld(signers ?? head);
+    for (const { count, text, hash } of this.#entries) if (!check.add(count, text, hash)) break;
+    const unmet = (signers ?? head) === undefined ? undefined : UNSIGNED;
+    const fault = check.end() ?? this.#heldFault() ?? unmet;
     const elapsedMs = systemClock.nowMs() - startMs;
     const found = { entries: check.head.count, head: check.head, elapsedMs };
     return fault === undefined ? { ok: true, ...found } : { ok: false, fault, ...found };
@@ -228,12 +220,6 @@ export class MemoryLog implements ConflictFile {
   }
 
   close(): void {}
-}
-
-/** The fault for an expected signer or head, which an in-memory log cannot have. */
-function unheld(expected: unknown): string | undefined {
-  if (expected === undefined) return undefined;
-  return "this log is in memory: it is unsigned and has no head to compare";
 }
 
 /** Breaks ties by id, as the other logs do. */

@@ -12,13 +12,7 @@ import {
 import { PgPool } from "../../../platform/databases/postgres-pool.ts";
 import { withinMs } from "../../../platform/promises.ts";
 import { lockNode, type NodeLock } from "./node-lock.ts";
-import {
-  migrate,
-  SCHEMA_NAME,
-  SCHEMA_VERSION,
-  schemaVersion,
-  serverFacts,
-} from "./postgres-schema.ts";
+import { migrate, SCHEMA_NAME, SCHEMA_VERSION, schemaVersion } from "./postgres-schema.ts";
 import { STORE_PASSWORD, type StorePlan } from "./store-plan.ts";
 
 /** Write timeout. The connection is dropped along with the write. */
@@ -63,6 +57,16 @@ export class PostgresConnections {
     } catch (error) {
       throw storeError(this.#plan, error);
     }
+  }
+
+  /** For read-only access: rejects with MESH_STORE unless the tables exist in this program's version. */
+  async assertReadable(): Promise<void> {
+    const version = await schemaVersion({
+      query: async (text) => ({ rows: await this.read(text) }),
+    });
+    if (version === SCHEMA_VERSION) return;
+    const got = version === 0 ? "none" : `version ${version}`;
+    throw this.#error(`expected the tables of a mesh (version ${SCHEMA_VERSION}), got ${got}`);
   }
 
   /** The write connection, if it is open. */
@@ -127,7 +131,11 @@ export class PostgresConnections {
   }
 
   async #checkServer(client: PgClient): Promise<void> {
-    const { encoding, version, replica } = await serverFacts(client);
+    const { rows } = await client.query(
+      `SELECT current_setting('server_encoding') AS encoding,
+         current_setting('server_version_num') AS version, pg_is_in_recovery() AS replica`,
+    );
+    const [{ encoding, version, replica }] = rows;
     if (Number(version) < MIN_SERVER)
       throw this.#error(
         `expected PostgreSQL 13 or later, got ${Math.floor(Number(version) / 1e4)}`,
@@ -238,17 +246,4 @@ function errorTextFor({ code = "", message }: PgFailure, hasPassword: boolean): 
 function numbered(text: string): string {
   let place = 0;
   return text.replaceAll("?", () => `$${++place}`);
-}
-
-/** For read-only access: rejects with MESH_STORE unless the tables exist in this program's version. */
-export async function assertReadable(link: PostgresConnections, shown: string): Promise<void> {
-  const version = await schemaVersion({
-    query: async (text) => ({ rows: await link.read(text) }),
-  });
-  if (version === SCHEMA_VERSION) return;
-  const got = version === 0 ? "none" : `version ${version}`;
-  throw new MeshError(
-    "MESH_STORE",
-    `store ${shown}: expected the tables of a mesh (version ${SCHEMA_VERSION}), got ${got}`,
-  );
 }

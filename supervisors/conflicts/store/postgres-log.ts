@@ -28,7 +28,7 @@ import {
   readAnchor,
 } from "../../../platform/trust/logs/chain-anchor.ts";
 import { SignedCheck } from "../../../platform/trust/logs/signed-check.ts";
-import { assertReadable, type LinkListener, PostgresConnections } from "./postgres-connections.ts";
+import { type LinkListener, PostgresConnections } from "./postgres-connections.ts";
 import { columnsOf, POSTGRES_DIALECT, SCHEMA_NAME } from "./postgres-schema.ts";
 import {
   type ChainedEntry,
@@ -139,7 +139,7 @@ export class PostgresLog extends SqlLog<true> implements ConflictLog {
   static async openToRead(task: PostgresTask): Promise<PostgresLog> {
     const name = task.store.node ?? (task.dataDir && readName(task.dataDir)) ?? "";
     const log = new PostgresLog(task, name, true);
-    await log.#closeOnFailure(assertReadable(log.#link, task.store.shown));
+    await log.#closeOnFailure(log.#link.assertReadable());
     return log;
   }
 

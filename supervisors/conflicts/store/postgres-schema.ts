@@ -10,7 +10,7 @@
  */
 
 import { MeshError } from "../../../api/actor/errors.ts";
-import type { PgClient, PgFailure, PgRow } from "../../../platform/databases/postgres.ts";
+import type { PgClient, PgFailure } from "../../../platform/databases/postgres.ts";
 import { entryOf, type LogDialect } from "./sql-log.ts";
 
 export const SCHEMA_NAME = "mesh_30k";
@@ -225,15 +225,6 @@ async function mustKnow(db: Pick<PgClient, "query">, schema: Schema): Promise<nu
     "MESH_STORE",
     `store: expected tables of version ${known} or less, got ${version}: a newer mesh-30k created them`,
   );
-}
-
-/** The server settings that a store checks: `encoding`, `version`, `replica`. */
-export async function serverFacts(db: Pick<PgClient, "query">): Promise<PgRow> {
-  const { rows } = await db.query(
-    `SELECT current_setting('server_encoding') AS encoding,
-       current_setting('server_version_num') AS version, pg_is_in_recovery() AS replica`,
-  );
-  return rows[0];
 }
 
 /** The search columns of an entry, derived from its stored text, so that they always agree with it. */

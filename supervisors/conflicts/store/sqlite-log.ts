@@ -277,7 +277,10 @@ export class SqliteLog extends SqlLog<false> implements ConflictFile {
       check.end() ??
       (unanchored ? `${this.#anchorPath}: expected a signed head, got none` : this.#heldFault());
     const elapsedMs = systemClock.nowMs() - startMs;
-    const takenOver = this.#earlierEntries();
+    const adopted = this.#sql(
+      "SELECT json_extract(body, '$.entries') AS entries FROM log WHERE kind = 'taken-over' ORDER BY seq DESC",
+    ).get();
+    const takenOver = adopted && { takenOver: Number(adopted.entries) };
     const found = { entries: head.count, head, signer, ...takenOver, elapsedMs };
     return fault === undefined ? { ok: true, ...found } : { ok: false, fault, ...found };
   }
@@ -296,13 +299,6 @@ export class SqliteLog extends SqlLog<false> implements ConflictFile {
       if (!whole || rows.length < PAGE) return;
       after = Number(rows[rows.length - 1].seq);
     }
-  }
-
-  #earlierEntries(): Pick<Verification, "takenOver"> {
-    const row = this.#sql(
-      "SELECT json_extract(body, '$.entries') AS entries FROM log WHERE kind = 'taken-over' ORDER BY seq DESC",
-    ).get();
-    return row === undefined ? {} : { takenOver: Number(row.entries) };
   }
 
   /** Checks quarantined data against the hashes in the conflict records. Returns the first fault. */

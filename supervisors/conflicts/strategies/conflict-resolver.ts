@@ -54,12 +54,7 @@ export interface StrategyPorts {
 }
 
 /** The result of a strategy: a resolution without its author, time and method. */
-export interface Finding {
-  readonly state: Resolution["state"];
-  readonly outcome: string;
-  readonly value?: unknown;
-  readonly steps: readonly ResolutionStep[];
-}
+export type Finding = Pick<Resolution, "state" | "outcome" | "value" | "steps">;
 
 /** The context of a strategy that works on one conflict. */
 export interface Case {

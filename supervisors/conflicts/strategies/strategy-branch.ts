@@ -3,7 +3,7 @@ import {
   compareBranches,
 } from "../../../coordination/conflicts/branch-comparison.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
-import { clusterOf } from "../../../coordination/topology/topology.ts";
+import { agentsOfCluster, clusterOf } from "../../../coordination/topology/topology.ts";
 import { type Case, review, type Verdict } from "./conflict-resolver.ts";
 
 /** Number of agents in which both branches are run, including the reporting one. */
@@ -74,11 +74,8 @@ function sample({ agent, ports }: Case): readonly number[] {
   const { topology } = ports.view;
   const cluster = agent < 0 ? -1 : clusterOf(topology, agent);
   if (cluster < 0) return agent < 0 ? [] : [agent];
-  const chosen = [agent];
-  const first = cluster * topology.agentsPerCluster;
-  for (let i = 0; i < topology.agentsPerCluster && chosen.length < SAMPLE; i++)
-    if (first + i !== agent) chosen.push(first + i);
-  return chosen;
+  const others = agentsOfCluster(topology, cluster).filter((other) => other !== agent);
+  return [agent, ...others].slice(0, SAMPLE);
 }
 
 function format({ same, contradictions, onlyExpected, onlyReceived }: BranchComparison): string {
@@ -89,9 +86,7 @@ function format({ same, contradictions, onlyExpected, onlyReceived }: BranchComp
 }
 
 function placesOf(torn: readonly Run[]): readonly string[] {
-  const places = new Set<string>();
-  for (const { comparison } of torn)
-    for (const { path } of comparison.contradictions) places.add(path === "" ? "the whole" : path);
-  const all = [...places];
+  const paths = torn.flatMap(({ comparison }) => comparison.contradictions.map(({ path }) => path));
+  const all = [...new Set(paths.map((path) => path || "the whole"))];
   return all.length <= NAMED ? all : [...all.slice(0, NAMED), `${all.length - NAMED} more`];
 }

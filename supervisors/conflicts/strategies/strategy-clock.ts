@@ -2,7 +2,7 @@ import { walkCauses } from "../../../actors/inspection/causal-walk.ts";
 import { isOutside } from "../../../actors/thread/message-id.ts";
 import type { ClockReading } from "../../../coordination/clocks/clock-offset.ts";
 import type { StampedEvent } from "../../../coordination/conflicts/conflict.ts";
-import { type KnownOffset, orderEvents } from "../../../coordination/conflicts/event-order.ts";
+import { orderEvents } from "../../../coordination/conflicts/event-order.ts";
 import { addressOf, indexOfAddress } from "../../../coordination/topology/address.ts";
 import type { Case, Verdict } from "./conflict-resolver.ts";
 
@@ -59,8 +59,8 @@ function chainOf({ record, ports }: Case): readonly StampedEvent[] {
 async function offsetsOf(
   { ports }: Case,
   events: readonly StampedEvent[],
-): Promise<ReadonlyMap<string, KnownOffset>> {
-  const offsets = new Map<string, KnownOffset>();
+): Promise<ReadonlyMap<string, ClockReading>> {
+  const offsets = new Map<string, ClockReading>();
   const agents = [...new Set(events.map(({ agent }) => agent))].slice(0, MAX_AGENTS);
   await Promise.all(
     agents.map(async (agent) => {

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { type BinaryLike, createHash } from "node:crypto";
 import { writeValue } from "../../../coordination/conflicts/written-value.ts";
 import { type Case, review, type Verdict } from "./conflict-resolver.ts";
 
@@ -75,10 +75,7 @@ async function holdOperation(at: Case, operation: number): Promise<Verdict> {
 
 /** SHA-256 of a string or bytes directly, or of any other value's serialized form. */
 function hashOf(payload: unknown): string {
-  const hash = createHash("sha256");
-  if (typeof payload === "string") hash.update(payload);
-  else if (ArrayBuffer.isView(payload))
-    hash.update(new Uint8Array(payload.buffer, payload.byteOffset, payload.byteLength));
-  else hash.update(writeValue(payload));
-  return hash.digest("hex");
+  const isRaw = typeof payload === "string" || ArrayBuffer.isView(payload);
+  const data = isRaw ? (payload as BinaryLike) : writeValue(payload);
+  return createHash("sha256").update(data).digest("hex");
 }

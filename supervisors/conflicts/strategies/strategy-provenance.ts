@@ -1,4 +1,5 @@
 import { walkCauses } from "../../../actors/inspection/causal-walk.ts";
+import type { ConflictRecord } from "../../../coordination/conflicts/conflict-entry.ts";
 import { type Provenance, preferStronger } from "../../../coordination/conflicts/provenance.ts";
 import { writeValue } from "../../../coordination/conflicts/written-value.ts";
 import { addressOf, indexOfAddress } from "../../../coordination/topology/address.ts";
@@ -31,9 +32,9 @@ export async function strategyProvenance(at: Case): Promise<Verdict> {
   if (!("expected" in record) || !("received" in record))
     return review("a value is missing: the conflict names only one, or none");
   const { conflictId, expectedFrom, receivedFrom = [record.messageId] } = record;
-  const others = await corroborators(at);
-  const expected = await traceOf(at, record.expected, expectedFrom, others.expected);
-  const received = await traceOf(at, record.received, receivedFrom, others.received);
+  const others = await sameFact(at);
+  const expected = await traceOf(at, record.expected, expectedFrom, others);
+  const received = await traceOf(at, record.received, receivedFrom, others);
   step(0, `expected: ${expected.description}; received: ${received.description}`);
   step(1, divergenceOf(expected, received));
   const preference = preferStronger(expected, received);
@@ -54,41 +55,36 @@ export async function strategyProvenance(at: Case): Promise<Verdict> {
   return { state: "resolved", outcome: `the ${preferred} value is preferred: ${because}`, value };
 }
 
-/** Agents that reported, within the last hour, holding one of the two values for the same fact. */
-async function corroborators({
-  record,
-  ports,
-}: Case): Promise<{ readonly expected: readonly string[]; readonly received: readonly string[] }> {
+/** The conflicts of the last hour in which other agents reported holding a value for the same fact. */
+async function sameFact({ record, ports }: Case): Promise<readonly ConflictRecord[]> {
   // Equal values of different facts say nothing about each other.
-  if (record.about === undefined) return { expected: [], received: [] };
+  if (record.about === undefined) return [];
   const alike = await ports.log.list({
     type: record.type,
     sinceMs: record.atMs - WITNESSES_MS,
     limit: WITNESSES,
   });
-  const wanted = { expected: writeValue(record.expected), received: writeValue(record.received) };
-  const found = { expected: new Set<string>(), received: new Set<string>() };
-  for (const { record: other } of alike) {
-    if (other.conflictId === record.conflictId || other.agent === record.agent) continue;
-    if (other.about !== record.about || !("expected" in other)) continue;
-    const holds = writeValue(other.expected);
-    if (holds === wanted.expected) found.expected.add(other.agent);
-    if (holds === wanted.received) found.received.add(other.agent);
-  }
-  return { expected: [...found.expected], received: [...found.received] };
+  return alike
+    .map((conflict) => conflict.record)
+    .filter(
+      (other) =>
+        other.agent !== record.agent && other.about === record.about && "expected" in other,
+    );
 }
 
 async function traceOf(
   at: Case,
   value: unknown,
   from: readonly string[] | undefined,
-  held: readonly string[],
+  others: readonly ConflictRecord[],
 ): Promise<Traced> {
+  const text = writeValue(value);
+  const holders = others.filter(({ expected }) => writeValue(expected) === text);
+  const held = new Set(holders.map(({ agent }) => agent));
   const ids = from ?? (await idsOf(at, value));
   const sources = new Set(held);
   const origins = new Set<number>();
   const description: string[] = [];
-  let traced = false;
   let hops = Number.POSITIVE_INFINITY;
   let originMs = 0;
   for (const id of ids) {
@@ -97,7 +93,6 @@ async function traceOf(
       description.push(`${id} (traceable for only ${messages} messages)`);
       continue;
     }
-    traced = true;
     const { name, sentMs } = origin;
     sources.add(name);
     description.push(`${name}, ${messages} messages away`);
@@ -112,11 +107,11 @@ async function traceOf(
     description.push(`${at.record.agent} itself, which names no source`);
   }
   const reliability = meanReliability(at, [...sources]);
-  if (held.length > 0) description.push(`held by ${held.length} others`);
+  if (held.size > 0) description.push(`held by ${held.size} others`);
   return {
     sources: [...sources],
     origins: [...origins],
-    traced,
+    traced: Number.isFinite(hops),
     reliability,
     hops,
     originMs,

@@ -1,3 +1,4 @@
+import { isRecord } from "../../../coordination/primitives/values.ts";
 import { bitsOf, hasCapability } from "../../../coordination/registry/capability.ts";
 import { type Case, review, type Verdict } from "./conflict-resolver.ts";
 
@@ -13,10 +14,14 @@ const TASK_MS = 60_000;
  */
 export async function strategyReroute(conflict: Case): Promise<Verdict> {
   const { record, step, steps, ports } = conflict;
-  const capabilityNames = namesOf(record.expected).filter(
-    (name) => ports.capabilities.bitOf(name) >= 0,
-  );
-  if (isAboutToken(record.expected)) {
+  const { expected } = record;
+  const capabilityNames = [expected]
+    .flat()
+    .filter(
+      (name): name is string => typeof name === "string" && ports.capabilities.bitOf(name) >= 0,
+    );
+  // The sender lacked a token, rather than the agent a capability.
+  if (isRecord(expected) && "token" in expected) {
     steps.push({ step: "Reject the sender's request", found: "it had no token for the request" });
     return { state: "resolved", outcome: "refused, and not rerouted" };
   }
@@ -53,16 +58,4 @@ async function removeCapabilities(
   const [low, high] = bitsOf(capabilities, wrong);
   await ports.request(agent, { verb: "disable", low, high }, REPAIR_MS);
   return `${record.agent} no longer has ${wrong.join(", ")}`;
-}
-
-/** Whether the sender lacked a token, rather than the agent a capability. */
-function isAboutToken(expected: unknown): boolean {
-  return typeof expected === "object" && expected !== null && "token" in expected;
-}
-
-function namesOf(expected: unknown): readonly string[] {
-  if (typeof expected === "string") return [expected];
-  return Array.isArray(expected)
-    ? expected.filter((name): name is string => typeof name === "string")
-    : [];
 }
