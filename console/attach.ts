@@ -1,8 +1,9 @@
 /** The `attach` command: opens a REPL on a mesh that runs in another process. */
 
+import { DATA } from "./command/arguments.ts";
 import { type FrontEndCommand, frontEndCommand, type Parameter } from "./command/command.ts";
 import { dataFolder, say } from "./command/front-end.ts";
-import { choiceOption, directoryOption } from "./command/parameters.ts";
+import { choiceOption } from "./command/parameters.ts";
 import { ControlClient } from "./control/control-client.ts";
 import { languageModel, MODEL_PARAMETERS } from "./grammar/language-model.ts";
 import { ROLES, type Role } from "./operator/role.ts";
@@ -14,9 +15,7 @@ export const ATTACH_PARAMETERS: {
   readonly data: Parameter<string | undefined>;
   readonly role: Parameter<Role | undefined>;
 } = {
-  data: directoryOption(
-    "data directory of the running mesh (default: MESH_DATA, or .mesh-30k here)",
-  ),
+  data: DATA,
   role: choiceOption(
     "role",
     ROLES,

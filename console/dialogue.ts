@@ -7,10 +7,9 @@
 
 import { randomUUID } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { AvoidedRoute } from "../api/mesh/operation-api.ts";
 import { type IncidentReport, isIncidentReport } from "./catalog/observe/incident-command.ts";
-import { isWhyReport, type WhyReport } from "./catalog/observe/why-command.ts";
+import type { WhyReport } from "./catalog/observe/why-command.ts";
 import { notUnderstood } from "./catalog/say-command.ts";
 import { targetOf } from "./command/blast-radius.ts";
 import type { Command } from "./command/command.ts";
@@ -30,6 +29,7 @@ import {
 } from "./grammar/understand.ts";
 import { type PlaceReport, suspectsOf } from "./reports/place-report.ts";
 import { errorMessageOf } from "./terminal/exit.ts";
+import type { AgentRow } from "./terminal/row.ts";
 import type { Style } from "./terminal/style.ts";
 
 /** What a conversation needs from its front end. */
@@ -304,7 +304,7 @@ export class Dialogue {
       const { data, exitCode } = await this.#ports.perform(call);
       this.#remember(call, data);
       if (this.#mayForbid) this.withdraw();
-      else if (isWhyReport(data)) await this.#offerFixes(data);
+      else if (meaning.command === "why") await this.#offerFixes(data as WhyReport);
       else if (this.#offered.length > 0) await this.#forgetAvoided();
       // An ongoing incident does not fail the request: it leads to an offer.
       if (exitCode !== 0 && !(isIncidentReport(data) && this.waitsForYes)) return exitCode;
@@ -396,14 +396,10 @@ export class Dialogue {
 
   /** One interpretation per remembered agent; empty unless the sentence applies to all of them. */
   #interpretPerAgent(sentence: string): readonly Understanding[] {
-    const meanings: Understanding[] = [];
-    for (const agent of this.#agents) {
-      const meaning =
-        this.#interpretWithName(agent, sentence, THEY) ?? this.#lacking(agent, sentence);
-      if (meaning === undefined) return [];
-      meanings.push(meaning);
-    }
-    return meanings;
+    const meanings = this.#agents.map(
+      (agent) => this.#interpretWithName(agent, sentence, THEY) ?? this.#lacking(agent, sentence),
+    );
+    return meanings.every((meaning) => meaning !== undefined) ? meanings : [];
   }
 
   #understood(sentence: string): Understanding | undefined {
@@ -547,5 +543,6 @@ function isPlaceReport(data: unknown): data is PlaceReport {
 
 /** The agent ids in the output of `agents`. */
 function listedIn(rows: unknown): readonly string[] {
-  return (rows as ReturnType<Mesh["agents"]>).map(({ agentId }) => agentId);
+  // `agents --stored` gives a page of names instead of rows.
+  return Array.isArray(rows) ? rows.map(({ agentId }: AgentRow) => agentId) : [];
 }

@@ -2,23 +2,17 @@
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { Command } from "./command/command.ts";
 import { randomToken, tokenFromFile } from "./http/http-token.ts";
-import type { TlsFiles } from "./http/tls-files.ts";
-import { HttpServer } from "./http-server.ts";
+import { HttpServer, type HttpServerOptions } from "./http-server.ts";
 import { Authorizer } from "./operator/authorizer.ts";
 import { INVITED_MS } from "./operator/logins.ts";
 import type { ListenAddress } from "./process/listen-address.ts";
 import { codeOf } from "./terminal/exit.ts";
 
 /** HTTP settings of `start`. */
-export interface HttpPlan {
-  readonly address: ListenAddress;
+export interface HttpPlan extends Pick<HttpServerOptions, "address" | "name" | "tls"> {
   readonly tokenFile: string | undefined;
   /** True if the user chose the address. A port in use is then an error. */
   readonly isNamed: boolean;
-  /** Host name that browsers use. Default: localhost, or the host of the address. */
-  readonly name?: string | undefined;
-  /** Required on a non-loopback address, unless `--http-plain` is set. */
-  readonly tls?: TlsFiles | undefined;
 }
 
 /** An open HTTP front end. */

@@ -72,7 +72,7 @@ export interface HttpServerOptions {
   readonly mesh: Promise<Mesh>;
   /** Authorizes and audits every command. Default: a gate that keeps its state in memory. */
   readonly authorizer?: Authorizer | undefined;
-  /** Host name that browsers use. Authenticators are enrolled for this name. */
+  /** Host name that browsers use, and authenticators are enrolled for. Default: localhost, or the address's host. */
   readonly name?: string | undefined;
   /** If set, the server accepts only TLS 1.3. */
   readonly tls?: TlsFiles | undefined;
@@ -89,7 +89,6 @@ export class HttpServer {
   readonly #mcp: McpHttp;
   readonly #a2a: A2aHttp;
   readonly #authorizer: Authorizer;
-  readonly #nowMs: () => number;
   #mesh: Mesh | undefined;
   #feed: DashboardFeed | undefined;
   #certificate: Pick<TlsFiles, "cert" | "key"> | undefined;
@@ -100,8 +99,7 @@ export class HttpServer {
 
   private constructor(options: HttpServerOptions) {
     this.#options = options;
-    this.#nowMs = options.nowMs ?? (() => systemClock.nowMs());
-    const { commands, name, tls, token, address } = options;
+    const { commands, name, tls, token, address, nowMs = () => systemClock.nowMs() } = options;
     this.#authorizer = options.authorizer ?? new Authorizer();
     const authorizer = this.#authorizer;
     this.#auth = new RequestAuth({
@@ -111,13 +109,13 @@ export class HttpServer {
       isTls: tls !== undefined,
       host: address.host,
       port: () => this.address.port,
-      nowMs: this.#nowMs,
+      nowMs,
     });
     const { sessions } = authorizer.logins;
     this.#sweeping = setInterval(() => sessions.sweep(authorizer.nowMs()), SWEEP_MS).unref();
     this.#commands = new HttpCommands(commands);
-    this.#mcp = new McpHttp({ commands, runner: this.#commands, nowMs: this.#nowMs, authorizer });
-    this.#a2a = new A2aHttp({ commands, authorizer, nowMs: this.#nowMs });
+    this.#mcp = new McpHttp({ commands, runner: this.#commands, nowMs, authorizer });
+    this.#a2a = new A2aHttp({ commands, authorizer, nowMs });
     const limits = {
       headersTimeout: HEADERS_MS,
       requestTimeout: REQUEST_MS,
@@ -142,7 +140,7 @@ export class HttpServer {
       (mesh) => {
         this.#mesh = mesh;
         authorizer.watchedBy(mesh);
-        this.#feed = new DashboardFeed(mesh, this.#nowMs);
+        this.#feed = new DashboardFeed(mesh, nowMs);
         if (mesh.devices === undefined) return;
         const { endpoint } = mesh.devices;
         this.#join = new JoinRoute(endpoint);
@@ -227,14 +225,9 @@ export class HttpServer {
       const { path, query } = this.#auth.admit(request);
       const name = /^\/v1\/commands\/([^/]+)$/.exec(path)?.[1];
       const place = a2aPlaceOf(path);
+      const { commands } = this.#options;
       if (isLoginPath(path))
-        await answerLogin(
-          path,
-          request,
-          response,
-          this.#auth.place(request),
-          this.#options.commands,
-        );
+        await answerLogin(path, request, response, this.#auth.place(request), commands);
       else if (path === "/mcp") {
         this.#auth.program(request, query, "mcp");
         allow(request, ["GET", "POST", "DELETE"]);

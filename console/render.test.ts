@@ -3,6 +3,7 @@ import { renderAnswer } from "./command/message.ts";
 import { box } from "./terminal/box.ts";
 import { outline } from "./terminal/outline.ts";
 import { toPlain } from "./terminal/plain.ts";
+import { Ticker } from "./terminal/progress.ts";
 import type { Output } from "./terminal/streams.ts";
 import { createStyle } from "./terminal/style.ts";
 import { facts, table } from "./terminal/table.ts";
@@ -13,7 +14,6 @@ import {
   truncateTo,
   visibleLength,
 } from "./terminal/text-width.ts";
-import { Ticker } from "./terminal/ticker.ts";
 
 const PLAIN = createStyle(false);
 const COLOUR = createStyle(true);

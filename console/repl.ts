@@ -148,7 +148,7 @@ export class Repl {
       call += ` ${more}`;
       if (more === "" || /\);?$/.test(more)) break;
     }
-    return call;
+    return call.trim();
   }
 
   /** A script that does not answer a question must learn that its command did not run. */
@@ -215,8 +215,7 @@ export class Repl {
     if (!hadText) this.notice("type .exit or press Ctrl-D to leave");
   }
 
-  async #take(typed: string): Promise<void> {
-    const line = typed.trim();
+  async #take(line: string): Promise<void> {
     if (line === "" || line.startsWith("#")) return;
     if (this.interactive) this.#history.add(line);
     if (line === "clear") {
@@ -255,7 +254,8 @@ export class Repl {
     const typed = this.#read(line);
     if (typed === undefined) return this.#dialogue.take(line);
     this.#dialogue.withdraw();
-    const { command, invocation, words } = typed;
+    const { command, invocation } = typed;
+    const asked = { command, args: invocation.args };
     // A full-screen command needs exclusive use of the terminal.
     const alone = command.needs === "mesh" && command.show !== undefined && !invocation.help;
     if (alone) this.#closeReader();
@@ -263,15 +263,14 @@ export class Repl {
     const reach = (): MeshConnection => this.#line;
     const configured: FrontEnd = { ...this.#frontEnd, json: form !== "page" };
     const onData = (data: unknown): void => {
-      this.#noteStop({ command, args: invocation.args });
-      this.#dialogue.noted({ command, args: invocation.args }, data);
+      this.#noteStop(asked);
+      this.#dialogue.noted(asked, data);
     };
     // A program that reads JSON types commands, and cannot answer questions.
     const reason = this.#frontEnd.json ? undefined : reasonToConfirm(typed, line);
     try {
-      if (reason !== undefined)
-        return await this.#confirm({ command, args: invocation.args }, line, reason);
-      return await perform(configured, { command, invocation, words, form, signal, reach, onData });
+      if (reason !== undefined) return await this.#confirm(asked, line, reason);
+      return await perform(configured, { ...typed, form, signal, reach, onData });
     } catch (error) {
       // The address or kind is unknown, so nothing ran. The line may be a sentence instead.
       const isUnknown =

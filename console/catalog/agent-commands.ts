@@ -14,7 +14,7 @@ import { choiceOption, countOption, flagOption, textOption } from "../command/pa
 import { choice, text } from "../command/values.ts";
 import { renderInspection } from "../reports/inspection.ts";
 import { usageError } from "../terminal/exit.ts";
-import { formatCount } from "../terminal/format.ts";
+import { formatCount, present } from "../terminal/format.ts";
 import { typedAddress } from "../terminal/names.ts";
 import { type AgentRow, agentColumns } from "../terminal/row.ts";
 import { tableOf } from "../terminal/table.ts";
@@ -103,10 +103,8 @@ export const agentsCommand: MeshCommand = meshCommand({
   },
   render: (data, style) => {
     if (!("names" in data)) return tableOf(data, "no agents match", style, agentColumns(style));
-    const more = data.more
-      ? [style.dim(`more: --after ${typedAddress(data.names.at(-1) ?? "")}`)]
-      : [];
-    return [...data.names, ...more].join("\n") || "no agents are stored";
+    const more = data.more && style.dim(`more: --after ${typedAddress(data.names.at(-1) ?? "")}`);
+    return present([...data.names, more]).join("\n") || "no agents are stored";
   },
 });
 

@@ -11,12 +11,12 @@ import {
   MESSAGE_OR_CALL,
   PRIORITY,
   renderAnswer,
+  SELECT,
   TTL,
   tellOptions,
   timeoutParameter,
 } from "../command/message.ts";
 import { askNamed, isNameIn, messageFor } from "../command/named-call.ts";
-import { SELECT } from "../command/operation-arguments.ts";
 import { countOption, textOption } from "../command/parameters.ts";
 import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
@@ -139,11 +139,7 @@ async function absenceOf(mesh: Mesh, address: string): Promise<Absence | undefin
   return (await mesh.why(address)).state === "offline" ? "offline" : undefined;
 }
 
-interface AskTargets {
-  readonly sample: number | undefined;
-  readonly capability: string | undefined;
-  readonly select: string | undefined;
-}
+type AskTargets = { [Name in "select" | "capability" | "sample"]: AskSelection[Name] };
 
 /** The selection for a sample, without the options that were not given. */
 function selectionOf({ sample, capability, select }: AskTargets): AskSelection {

@@ -9,12 +9,12 @@ import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE_OR_CALL,
   PRIORITY,
+  SELECT,
   TTL,
   tellOptions,
   timeoutParameter,
 } from "../command/message.ts";
 import { isNameIn, messageFor } from "../command/named-call.ts";
-import { SELECT } from "../command/operation-arguments.ts";
 import { option } from "../command/parameters.ts";
 import { share } from "../command/values.ts";
 import { skipReasons } from "../reports/operation-page.ts";

@@ -1,6 +1,8 @@
 /** Commands that coordinate agents: forecast, scatter, cascade. */
 
-import type { CascadeStrategy, Forecast, OperationProgress } from "../../api/mesh/operation-api.ts";
+import { VERBS } from "../../api/actor/message.ts";
+import type { Forecast, Operation, OperationProgress } from "../../api/mesh/operation-api.ts";
+import { QUORUM_BASES } from "../../coordination/planning/quorum.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { systemClock } from "../../platform/clock.ts";
 import {
@@ -8,22 +10,32 @@ import {
   type MeshCommand,
   type MeshSession,
   meshCommand,
+  type Parameters,
 } from "../command/command.ts";
 import {
-  checkHold,
-  GATHER,
-  OPERATION,
-  operationOf,
-  WORDS_HELP,
-} from "../command/operation-arguments.ts";
-import { choiceOption, countOption } from "../command/parameters.ts";
+  callWords,
+  messageOf,
+  PRIORITY,
+  SELECT,
+  TTL,
+  tellOptions,
+  timeoutParameter,
+} from "../command/message.ts";
+import {
+  choiceOption,
+  countOption,
+  durationOption,
+  flagOption,
+  option,
+} from "../command/parameters.ts";
+import { anything, arrivalTime, choice, share } from "../command/values.ts";
 import { renderForecast, renderOperation } from "../reports/operation-page.ts";
 import {
   type OperationDocument,
   type OperationHead,
   OperationTally,
 } from "../reports/operation-report.ts";
-import { formatNumber } from "../terminal/format.ts";
+import { DAY_MS, formatNumber } from "../terminal/format.ts";
 
 const STRATEGIES = ["wave", "parallel", "priority-first"] as const;
 /** Default number of skipped agents listed, few enough to leave the figures on screen. */
@@ -33,6 +45,74 @@ const PROGRESS_EVERY_MS = 100;
 const REPORT_HELP =
   "p50Ms to p99Ms are percentiles of the time until the quorum was READY. With --count, counts are totals, and " +
   "errors across agents are the medians of the runs. Exit code 1 if a quorum was missed.";
+
+/** Help text that explains the positional arguments of these commands. */
+const WORDS_HELP =
+  "If the first word is observe, orient, decide, act, record or sync, it is the verb; the default is sync. " +
+  "The remaining words are the message, as JSON or text. If the message itself starts with one of these " +
+  "words, give the verb with --verb.";
+
+/** Parameters for the operation, its time, its targets and the required confidence. */
+const OPERATION = {
+  verb: {
+    schema: choice(VERBS).optional(),
+    help: `what the agents are asked to do: ${VERBS.join(", ")} (default: sync)`,
+    place: "word",
+    value: "verb",
+    complete: VERBS,
+  },
+  message: {
+    schema: anything("a message").optional(),
+    help: "JSON, or text when it is not JSON (default: null)",
+    place: "rest",
+    fromText: messageOf,
+    fromWords: callWords,
+  },
+  at: {
+    schema: arrivalTime().optional(),
+    help:
+      'when agents should be READY: "in 500ms", a time, earliest-quorum (default; the soonest the quorum is ' +
+      "expected) or now (each as soon as it can)",
+    value: "time",
+    complete: ["earliest-quorum", "now"],
+  },
+  readyBy: option(
+    "share",
+    share(0.5, 0.999),
+    "target probability that each agent is READY by then (default: 0.95)",
+  ),
+  select: SELECT,
+  quorum: option("share", share(0, 1), "share of agents that must be READY (default: 0.95)"),
+  quorumOf: choiceOption(
+    "agents",
+    QUORUM_BASES,
+    "addressed (default), or selected: skipped agents count against the quorum",
+  ),
+} satisfies Parameters;
+
+/** Parameters for sending the operation and gathering its results. */
+const GATHER = {
+  window: durationOption(
+    0,
+    DAY_MS,
+    "how early or late READY still counts as on time (default: 500ms)",
+  ),
+  timeout: timeoutParameter("5s, or longer when --at needs it", "time limit for the operation"),
+  hold: flagOption(
+    "agents that are READY early wait, and act at the target time (default: on when --at is a time)",
+  ),
+  noHold: flagOption("agents act as soon as they are READY"),
+  priority: PRIORITY,
+  ttl: {
+    ...TTL,
+    help: "skip work that has not started within this time (default: --timeout)",
+  },
+  count: countOption(
+    1,
+    100_000,
+    "run this many times in sequence, and report on all runs (default: 1)",
+  ),
+} satisfies Parameters;
 
 type Given = Arguments<typeof OPERATION & typeof GATHER>;
 
@@ -75,7 +155,7 @@ export const scatterCommand: MeshCommand = meshCommand({
   changes: true,
   changed: () => true,
   actsOnAll,
-  check: (args) => checkHold("scatter", args),
+  check: checkHold,
   run: (session, args) =>
     repeated(session, args, { command: "scatter", verb: args.verb ?? "sync" }),
   render: renderOperation,
@@ -108,17 +188,34 @@ export const cascadeCommand: MeshCommand = meshCommand({
   changes: true,
   changed: () => true,
   actsOnAll,
-  check: (args) => checkHold("cascade", args),
-  run: (session, args) => {
-    const strategy: CascadeStrategy = args.strategy ?? "wave";
-    return repeated(session, args, { command: "cascade", verb: args.verb ?? "sync", strategy });
-  },
+  check: checkHold,
+  run: (session, { strategy = "wave", ...args }) =>
+    repeated(session, args, { command: "cascade", verb: args.verb ?? "sync", strategy }),
   render: renderOperation,
   failed: missed,
 });
 
+/** Builds the operation from the arguments. Unset ones are omitted, so that the mesh's defaults apply. */
+function operationOf(words: Partial<Given>): Operation {
+  const { verb, message, at, readyBy, hold, noHold, priority, ttl } = words;
+  const holds = hold ?? (noHold === undefined ? undefined : !noHold);
+  return {
+    payload: message ?? null,
+    verb: verb ?? "sync",
+    ...defined({ at, readyBy, hold: holds }),
+    ...tellOptions(priority, ttl),
+  };
+}
+
+function checkHold(
+  { hold, noHold }: Pick<Given, "hold" | "noHold">,
+  refuse: (problem: string, field: string) => never,
+): void {
+  if (hold === true && noHold === true) refuse("expected --hold or --no-hold, got both", "noHold");
+}
+
 /** Only `act` on the whole mesh requires a step-up; the other verbs do not. */
-function actsOnAll({ verb, select = "all" }: Given): boolean {
+function actsOnAll({ verb, select = "all" }: Pick<Given, "verb" | "select">): boolean {
   return verb === "act" && select === "all";
 }
 

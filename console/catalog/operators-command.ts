@@ -1,6 +1,7 @@
 /** `operators`: manages the operators who may log in, and their credentials. */
 
 import { MeshError } from "../../api/actor/errors.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import {
   type CommandWatch,
   type MeshCommand,
@@ -126,32 +127,21 @@ export const operatorsCommand: MeshCommand = meshCommand({
     if (action === "invite") authorizer.logins.expectInvitable(name, role);
     if (dryRun) return outcomeOf(authorizer, action, true);
     const who = (session.watch as CommandWatch).caller.who;
-    switch (action) {
-      case "list":
-        return outcomeOf(authorizer, action);
-      case "invite": {
-        const invitation = authorizer.logins.invite(name, role);
-        const untilMs = Math.floor(authorizer.nowMs()) + INVITED_MS;
-        authorizer.access("invite", name, { role, more: { by: who } });
-        const place = authorizer.loginOrigin;
-        const url = place ? `${place}/#invitation=${invitation}` : null;
-        return { ...outcomeOf(authorizer, action), invitation, url, untilMs };
-      }
-      case "limit":
-        if (authorizer.limit(name, { ...(from && { from }), ...(within && { hours: within }) }))
-          return outcomeOf(authorizer, action);
-        throw nobody(name);
-      case "remove":
-        if (authorizer.logins.remove(name)) return outcomeOf(authorizer, action);
-        throw nobody(name);
-      case "break-glass": {
-        const breakGlass = await authorizer.logins.setBreakGlass();
-        return { ...outcomeOf(authorizer, action), breakGlass };
-      }
-      case "no-break-glass":
-        authorizer.logins.clearBreakGlass();
-        return outcomeOf(authorizer, action);
+    const { logins } = authorizer;
+    if (action === "invite") {
+      const invitation = logins.invite(name, role);
+      const untilMs = Math.floor(authorizer.nowMs()) + INVITED_MS;
+      authorizer.access("invite", name, { role, more: { by: who } });
+      const place = authorizer.loginOrigin;
+      const url = place ? `${place}/#invitation=${invitation}` : null;
+      return { ...outcomeOf(authorizer, action), invitation, url, untilMs };
     }
+    if (action === "limit" && !authorizer.limit(name, defined({ from, hours: within })))
+      throw nobody(name);
+    if (action === "remove" && !logins.remove(name)) throw nobody(name);
+    if (action === "no-break-glass") logins.clearBreakGlass();
+    const secrets = action === "break-glass" && { breakGlass: await logins.setBreakGlass() };
+    return { ...outcomeOf(authorizer, action), ...secrets };
   },
   render: renderOutcome,
 });

@@ -20,13 +20,13 @@ import { escapeControls } from "../terminal/text-width.ts";
 
 const ACTIONS = ["list", "show", "lift"] as const;
 
-type Outcome =
-  | { readonly status: ThreatStatus; readonly threats: readonly Threat[] }
-  | {
-      readonly threat: Threat;
-      /** The remote operator who signed for the lift, which must then be completed at the console. */
-      readonly signedBy?: string;
-    };
+type Listed = { readonly status: ThreatStatus; readonly threats: readonly Threat[] };
+
+interface Shown {
+  readonly threat: Threat;
+  /** The remote operator who signed for the lift, which must then be completed at the console. */
+  readonly signedBy?: string;
+}
 
 /** `threats [list|show ID|lift ID]`. */
 export const threatsCommand: MeshCommand = meshCommand({
@@ -70,7 +70,7 @@ export const threatsCommand: MeshCommand = meshCommand({
       refuse("--root-secret applies only to lift", "rootSecret");
     if (action !== "list" && limit !== undefined) refuse("--limit applies only to list", "limit");
   },
-  run: async (session, args): Promise<Outcome> => {
+  run: async (session, args): Promise<Listed | Shown> => {
     const { action = "list", id = "", by, reason, limit = 50 } = args;
     const { threats } = session.mesh;
     if (action === "list")
@@ -122,10 +122,7 @@ async function lifterOf(
   return { by: watch.authorizer.lifts.prove(what, watch.caller, step) };
 }
 
-function renderList(
-  { status, threats }: { readonly status: ThreatStatus; readonly threats: readonly Threat[] },
-  style: Style,
-): string {
+function renderList({ status, threats }: Listed, style: Style): string {
   const page = tableOf(threats, "no threats detected", style, {
     THREAT: ({ id }) => id,
     STATE: ({ state }) => stateOf(state, style),
@@ -150,10 +147,7 @@ function stateOf(state: Threat["state"], style: Style): string {
   return state === "open" ? style.red(state) : state;
 }
 
-function renderThreat(
-  { threat, signedBy }: { readonly threat: Threat; readonly signedBy?: string },
-  style: Style,
-): string {
+function renderThreat({ threat, signedBy }: Shown, style: Style): string {
   const { id, kind, subject, rule, state, detectedMs, answeredMs, evidence, responses } = threat;
   const { liftedMs, liftedBy, reason } = threat;
   const answered =

@@ -1,6 +1,6 @@
 /** CLI entry point: `mesh-30k <command>`, the same as `node runtime <command>`. */
 import { fstatSync } from "node:fs";
-import type { Mesh, MeshOptions } from "../../api/mesh/mesh-api.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { isDiskFull } from "../../platform/files/disk-full.ts";
 import { readWords } from "../command/arguments.ts";
 import { dataFolder, type FrontEnd, printJson } from "../command/front-end.ts";
@@ -51,14 +51,13 @@ async function runLine(argv: readonly string[], frontEnd: FrontEnd): Promise<num
     return line;
   };
   try {
-    const form = invocation.json ? "json" : "page";
     return await perform(configured, {
       command,
       invocation,
       words,
-      form,
+      form: invocation.json ? "json" : "page",
       reach,
-      offline: (command, noMesh) => runOffline(configured, command, invocation, noMesh),
+      offline: (command, noMesh) => runOffline(configured, command, invocation.args, noMesh),
     });
   } finally {
     line?.close();
@@ -77,27 +76,19 @@ function processFrontEnd(): FrontEnd {
     stdinEnds: stdinEnds(),
     json: false,
     data: undefined,
-    createMesh,
+    // Imported lazily, because only `start` needs the runtime.
+    createMesh: async (options) =>
+      (await import("../../runtime/create-mesh.ts")).createMesh(options),
     askModel,
     exit: (code) => process.exit(code),
   };
 }
 
-/** Imports the runtime lazily, because only `start` needs it. */
-async function createMesh(options: MeshOptions): Promise<Mesh> {
-  const { createMesh: create } = await import("../../runtime/create-mesh.ts");
-  return create(options);
-}
-
 /** Whether end of input means that the writer is done: true for a pipe or file, false for a terminal or /dev/null. */
 function stdinEnds(): boolean {
-  try {
-    const stdin = fstatSync(0);
-    return stdin.isFIFO() || stdin.isFile() || stdin.isSocket();
-  } catch {
-    // Stdin is closed, so there is no writer.
-    return false;
-  }
+  // Throws if stdin is closed, so that there is no writer.
+  const stdin = attempt(() => fstatSync(0));
+  return stdin !== undefined && (stdin.isFIFO() || stdin.isFile() || stdin.isSocket());
 }
 
 /**

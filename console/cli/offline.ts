@@ -1,12 +1,11 @@
 import { whenFree } from "../../platform/deploys.ts";
-import type { Invocation } from "../command/arguments.ts";
-import { checkArguments, type MeshCommand, type OfflineSession } from "../command/command.ts";
+import type { MeshCommand, OfflineSession } from "../command/command.ts";
 import { dataFolder, type FrontEnd } from "../command/front-end.ts";
 import { Authorizer } from "../operator/authorizer.ts";
 import { ownerOf } from "../operator/role.ts";
 import type { NoMeshError } from "../terminal/exit.ts";
 import { toPlain } from "../terminal/plain.ts";
-import { Ticker } from "../terminal/ticker.ts";
+import { Ticker } from "../terminal/progress.ts";
 import { hasAudit } from "./audit/audit-file.ts";
 import { AuditLog } from "./audit/audit-log.ts";
 import { readLog } from "./data/stored-conflicts.ts";
@@ -18,17 +17,16 @@ const LOCK_WAIT_MS = 10_000;
 export async function runOffline(
   frontEnd: FrontEnd,
   command: MeshCommand,
-  invocation: Invocation,
+  args: Record<string, unknown>,
   noMesh: NoMeshError,
 ): Promise<unknown> {
-  const args = checkArguments(command, invocation.args);
   const ticker = frontEnd.stderr.isTTY === true ? new Ticker(frontEnd.stderr) : undefined;
   const { env } = frontEnd;
   const dataDir = dataFolder(frontEnd, frontEnd.data);
   const session: OfflineSession = {
     env,
     readLog: (read) => readLog(dataDir, env, read),
-    ...(ticker && { tell: (progress) => ticker.show(progress) }),
+    tell: ticker && ((progress) => ticker.show(progress)),
   };
   const act = async (): Promise<unknown> => {
     const offline = command.withoutMesh?.(dataDir, args, session);

@@ -41,6 +41,7 @@ describe("argument parsing", () => {
 describe("usage errors are reported", () => {
   const cases: [string[], RegExp][] = [
     [["status", "--jsn"], /status: unknown flag --jsn; did you mean "--json"\?/],
+    [["status", "--constructor=x"], /status: unknown flag --constructor/],
     [["status", "-x"], /status: unknown flag -x/],
     [["status", "now"], /status: target: expected sector-7 or sector-7\/cluster-4, got "now"/],
     [["status", "sector-1", "now"], /status: too many arguments: "now"/],

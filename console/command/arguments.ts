@@ -1,8 +1,15 @@
 /** Parses the words after a command name into its arguments. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { didYouMean } from "../../coordination/nearest.ts";
-import { type UsageError, usageError } from "../terminal/exit.ts";
-import { type Command, checkArguments, isRequired, type Parameter } from "./command.ts";
+import { usageError } from "../terminal/exit.ts";
+import {
+  type Command,
+  checkArguments,
+  isRequired,
+  type Parameter,
+  type Parameters,
+} from "./command.ts";
+import { directoryOption, flagOption } from "./parameters.ts";
 import { flagOf } from "./settings.ts";
 
 /** The parsed arguments and common flags of a command. */
@@ -14,27 +21,26 @@ export interface Invocation {
   readonly data: string | undefined;
 }
 
-/** Flags handled by the front end instead of the command. */
-const FRONT_END_FLAGS: Readonly<
-  Record<string, { readonly type: "boolean" | "string"; readonly short?: string }>
-> = {
-  help: { type: "boolean", short: "h" },
-  json: { type: "boolean" },
-  data: { type: "string" },
+/** Flags that the front end handles for every command. */
+export const COMMON_FLAGS: Parameters = {
+  help: flagOption("show this page"),
+  json: flagOption("print data as JSON on stdout"),
 };
 
-type OptionToken = Extract<
-  NonNullable<ReturnType<typeof parseArgs>["tokens"]>[number],
-  { kind: "option" }
->;
+/** `--data`, for a command that looks for a running mesh. */
+export const DATA: Parameter<string | undefined> = directoryOption(
+  "data directory of the running mesh (default: MESH_DATA, or .mesh-30k here)",
+);
 
 /** The front-end flags that this command accepts. */
-export function frontEndFlags(command: Command): readonly string[] {
-  return [
-    "help",
-    "json",
-    ...(command.needs === "mesh" && !("data" in command.parameters) ? ["data"] : []),
-  ];
+export function frontEndFlags({ needs, parameters }: Command): Parameters {
+  return { ...COMMON_FLAGS, ...(needs === "mesh" && !("data" in parameters) && { data: DATA }) };
+}
+
+/** The parameters that can be given as flags, by their flag without its dashes. */
+export function flagsOf(parameters: Parameters): Map<string, Parameter> {
+  const flags = Object.entries(parameters).filter(([, parameter]) => isFlag(parameter));
+  return new Map(flags.map(([name, parameter]) => [flagOf(name), parameter]));
 }
 
 /** Parses the words. Throws UsageError for an unknown flag, a missing or extra argument, or an invalid value. */
@@ -62,13 +68,11 @@ function parse(
   command: Command,
   words: readonly string[],
 ): { values: Record<string, unknown>; positionals: string[] } {
+  const flags = flagsOf({ ...frontEndFlags(command), ...command.parameters });
   const options: NonNullable<ParseArgsConfig["options"]> = {};
-  for (const name of frontEndFlags(command)) options[name] = FRONT_END_FLAGS[name];
-  for (const [name, parameter] of Object.entries(command.parameters)) {
-    if (!isFlag(parameter)) continue;
-    options[flagOf(name)] = { type: parameter.value === undefined ? "boolean" : "string" };
-  }
-  const known = Object.keys(options);
+  for (const [name, { value }] of flags)
+    options[name] = { type: value === undefined ? "boolean" : "string" };
+  options.help.short = "h";
   // Not strict, because the errors of parseArgs offer no suggestions.
   const { tokens, positionals } = parseArgs({
     args: [...words],
@@ -80,33 +84,24 @@ function parse(
   const values: Record<string, unknown> = {};
   for (const token of tokens) {
     if (token.kind !== "option") continue;
-    const option = options[token.name];
-    const written = token.rawName;
-    if (option === undefined) throw unknownFlag(command, written, known);
-    if (option.type === "boolean" && token.value !== undefined)
-      throw usageError(command.name, `${written} takes no value`);
-    const given = option.type === "boolean" || writtenValue(command, token);
-    values[token.name] = repeats(command, token.name)
-      ? [values[token.name] ?? [], given].flat()
-      : given;
+    const { name, rawName, value, inlineValue } = token;
+    const flag = flags.get(name);
+    if (flag === undefined) {
+      const known = [...flags.keys()].map((each) => `--${each}`);
+      const hint = rawName.startsWith("--") ? didYouMean(rawName, known) : "";
+      throw usageError(command.name, `unknown flag ${rawName}${hint}`);
+    }
+    if (flag.value === undefined && value !== undefined)
+      throw usageError(command.name, `${rawName} takes no value`);
+    // `--for --json` is a forgotten value, not a duration called "--json".
+    const isMissing = value === undefined || (!inlineValue && /^-{1,2}[a-z]/i.test(value));
+    if (flag.value !== undefined && isMissing) {
+      const wanted = command.parameters[name]?.value ?? "value";
+      throw usageError(command.name, `${rawName} needs a value: ${rawName} <${wanted}>`);
+    }
+    values[name] = flag.repeats ? [values[name] ?? [], value ?? true].flat() : (value ?? true);
   }
   return { values, positionals };
-}
-
-function writtenValue(
-  command: Command,
-  { name, rawName, value, inlineValue }: OptionToken,
-): string {
-  // `--for --json` is a forgotten value, not a duration called "--json".
-  if (value !== undefined && (inlineValue || !/^-{1,2}[a-z]/i.test(value))) return value;
-  const wanted = command.parameters[name]?.value ?? "value";
-  throw usageError(command.name, `${rawName} needs a value: ${rawName} <${wanted}>`);
-}
-
-function unknownFlag(command: Command, written: string, known: readonly string[]): UsageError {
-  const flags = known.map((name) => `--${name}`);
-  const hint = written.startsWith("--") ? didYouMean(written, flags) : "";
-  return usageError(command.name, `unknown flag ${written}${hint}`);
 }
 
 function placePositionals(
@@ -143,12 +138,6 @@ function placePositionals(
 /** Whether the parameter can be given as `--name`. */
 export function isFlag({ place }: Parameter): boolean {
   return place === undefined || place === "word";
-}
-
-function repeats(command: Command, flag: string): boolean {
-  return Object.entries(command.parameters).some(
-    ([name, parameter]) => flagOf(name) === flag && parameter.repeats === true,
-  );
 }
 
 function fits(parameter: Parameter, word: string | undefined): boolean {

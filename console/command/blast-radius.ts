@@ -3,6 +3,7 @@ import type { ActorRef } from "../../api/actor/ref.ts";
 import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import type { NodesStatus } from "../../api/mesh/node-api.ts";
 import type { AgentOperations } from "../../api/services/live-api.ts";
+import { isRecord } from "../../coordination/primitives/values.ts";
 import { formatCount, formatNumber } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 
@@ -35,15 +36,7 @@ export interface Drawn {
 }
 
 /** Arguments that name a command's target, most specific first. */
-const TARGET_ARGUMENTS = [
-  "address",
-  "target",
-  "scope",
-  "select",
-  "capability",
-  "to",
-  "within",
-] as const;
+const TARGET_ARGUMENTS = ["address", "target", "scope", "select", "capability", "to", "within"];
 /** A worker name, with a node prefix if the worker is remote. */
 const WORKER = /^(?:[^/]+\/)?worker-\d+$/;
 /** Number of agents and operations shown by name. */
@@ -132,8 +125,8 @@ function notesOf({ count, newest }: AgentOperations): readonly string[] {
       ({ id, verb, agents: { ready, selected } }) =>
         `${verb} ${id} (${formatNumber(ready)} of ${formatNumber(selected)} agents READY)`,
     );
-  const more = count > named.length ? [`and ${formatNumber(count - named.length)} more`] : [];
-  return [`${formatCount(count, "operation")} in flight there: ${[...named, ...more].join(", ")}`];
+  if (count > named.length) named.push(`and ${formatNumber(count - named.length)} more`);
+  return [`${formatCount(count, "operation")} in flight there: ${named.join(", ")}`];
 }
 
 function isDrawn(affected: string | readonly string[] | Drawn | null): affected is Drawn {
@@ -158,7 +151,5 @@ export function renderBlastRadius(radius: BlastRadius, style: Style): string {
 
 /** Whether a command's data is a dry-run result. */
 export function isBlastRadius(data: unknown): data is BlastRadius {
-  return (
-    typeof data === "object" && data !== null && (data as { dryRun?: unknown }).dryRun === true
-  );
+  return isRecord(data) && data.dryRun === true;
 }

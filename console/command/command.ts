@@ -19,6 +19,7 @@ import type { Authorizer } from "../operator/authorizer.ts";
 import type { Caller, Need, Role } from "../operator/role.ts";
 import type { Step } from "../operator/step-digest.ts";
 import { usageError } from "../terminal/exit.ts";
+import { shortened } from "../terminal/format.ts";
 import { withShownNames } from "../terminal/names.ts";
 import type { Style } from "../terminal/style.ts";
 import {
@@ -79,7 +80,7 @@ export type Arguments<P extends Parameters> = {
 export interface MeshSession {
   readonly mesh: Mesh;
   /** Reports progress to the caller, if the caller listens. */
-  readonly tell?: (progress: string) => void;
+  readonly tell?: ((progress: string) => void) | undefined;
   /** Aborts when the caller disconnects or cancels. */
   readonly signal: AbortSignal;
   /** The command table that {@link perform} uses. */
@@ -102,10 +103,8 @@ export interface CommandWatch {
 }
 
 /** The caller of a command that runs without a mesh. */
-export interface Asker {
+export interface Asker extends Pick<MeshSession, "tell"> {
   readonly env: NodeJS.ProcessEnv;
-  /** As in {@link MeshSession}. */
-  readonly tell?: (progress: string) => void;
 }
 
 /** What a command gets while no mesh runs. */
@@ -351,8 +350,7 @@ const PLACE = /^(?:sector-\d|worker-\d|orchestrator$)[\w/#-]*$/i;
 /** Formats a value for an error message: JSON, truncated to 80 characters. */
 export function briefly(value: unknown): string {
   // A value that is not JSON (a cycle, a bigint) is shown as its plain text.
-  const text = attempt(() => JSON.stringify(value)) ?? String(value);
-  return text.length > 80 ? `${text.slice(0, 79)}…` : text;
+  return shortened(attempt(() => JSON.stringify(value)) ?? String(value), 80);
 }
 
 /** A rejected argument or setting for an error message: brief, without the login of a URL or secret members. */

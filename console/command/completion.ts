@@ -1,8 +1,7 @@
 /** Tab completion of commands, flags, fixed choices, and addresses level by level. */
-import { frontEndFlags, isFlag } from "./arguments.ts";
+import { COMMON_FLAGS, flagsOf } from "./arguments.ts";
 import type { Command, Parameter } from "./command.ts";
 import type { Size } from "./mesh-connection.ts";
-import { flagOf } from "./settings.ts";
 import { isForRepl } from "./typed-line.ts";
 
 /** REPL keywords that are not commands. */
@@ -58,17 +57,15 @@ function candidates(
   };
   const waiting = flagBefore(command, words);
   if (waiting !== undefined) return offer(waiting);
-  if (fragment.startsWith("-")) return flags(command);
-  return offer(nextPlace(command, words));
+  if (!fragment.startsWith("-")) return offer(nextPlace(command, words));
+  return [...flagsOf({ ...command.parameters, ...COMMON_FLAGS }).keys()].map((flag) => `--${flag}`);
 }
 
 /** The parameter whose flag is the last word and still needs its value. */
 function flagBefore(command: Command, words: readonly string[]): Parameter | undefined {
   const last = words[words.length - 1];
-  return Object.entries(command.parameters).find(
-    ([name, parameter]) =>
-      isFlag(parameter) && parameter.value !== undefined && last === `--${flagOf(name)}`,
-  )?.[1];
+  const flag = last.startsWith("--") ? flagsOf(command.parameters).get(last.slice(2)) : undefined;
+  return flag?.value === undefined ? undefined : flag;
 }
 
 /** The positional parameter that comes next. */
@@ -78,14 +75,6 @@ function nextPlace(command: Command, words: readonly string[]): Parameter | unde
     return !word.startsWith("-") && flagBefore(command, words.slice(0, index + 1)) === undefined;
   });
   return places[given.length];
-}
-
-function flags(command: Command): string[] {
-  const own = Object.entries(command.parameters)
-    .filter(([, parameter]) => isFlag(parameter))
-    .map(([name]) => `--${flagOf(name)}`);
-  const shared = frontEndFlags(command).filter((name) => name !== "data");
-  return [...own, ...shared.map((name) => `--${name}`)];
 }
 
 function numbered(prefix: string, count: number): string[] {

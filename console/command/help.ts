@@ -1,16 +1,6 @@
 /** Help pages, generated from the command table. */
-import { frontEndFlags, isFlag } from "./arguments.ts";
+import { flagsOf, frontEndFlags } from "./arguments.ts";
 import { type Command, isRequired, type Parameter } from "./command.ts";
-import { flagOf } from "./settings.ts";
-
-const FRONT_END_HELP: Readonly<Record<string, readonly [string, string]>> = {
-  help: ["-h, --help", "show this page"],
-  json: ["--json", "print data as JSON on stdout"],
-  data: [
-    "--data <dir>",
-    "data directory of the running mesh (default: MESH_DATA, or .mesh-30k here)",
-  ],
-};
 
 const WIDTH = 96;
 
@@ -35,16 +25,17 @@ export function overview(commands: readonly Command[]): string {
 
 /** The help page of one command. */
 export function helpOf(command: Command): string {
-  const entries = Object.entries(command.parameters);
-  const places = entries.filter(([, { place }]) => place !== undefined);
-  const options = entries.filter(([, parameter]) => isFlag(parameter));
+  const places = Object.entries(command.parameters).filter(([, { place }]) => place !== undefined);
+  const flags = flagsOf({ ...command.parameters, ...frontEndFlags(command) });
   const lines = [`Usage: ${usageOf(command)}`, "", ...wrapped(command.help)];
   if (command.details !== undefined) lines.push("", ...wrapped(command.details));
   if (places.length > 0) {
     lines.push("", "Arguments:", ...columns(places.map(([name, { help }]) => [`<${name}>`, help])));
   }
-  const rows = options.map(([name, parameter]) => [flagWithValue(name, parameter), parameter.help]);
-  rows.push(...frontEndFlags(command).map((name) => [...FRONT_END_HELP[name]]));
+  const rows = [...flags].map(([flag, parameter]) => [
+    writtenFlag(flag, parameter),
+    parameter.help,
+  ]);
   lines.push("", "Options:", ...columns(rows));
   lines.push("", "Examples:", ...command.examples.map((example) => `  mesh-30k ${example}`));
   return lines.join("\n");
@@ -61,8 +52,9 @@ export function usageOf(command: Command): string {
   return ["mesh-30k", command.name, ...words, "[options]"].join(" ");
 }
 
-function flagWithValue(name: string, { value }: Parameter): string {
-  return value === undefined ? `--${flagOf(name)}` : `--${flagOf(name)} <${value}>`;
+function writtenFlag(flag: string, { value }: Parameter): string {
+  if (flag === "help") return "-h, --help";
+  return value === undefined ? `--${flag}` : `--${flag} <${value}>`;
 }
 
 function columns(rows: readonly (readonly string[])[]): string[] {

@@ -17,6 +17,7 @@ import {
   checkArguments,
   type FrontEndCommand,
   type MeshCommand,
+  type MeshSession,
 } from "./command.ts";
 import type { MeshConnection } from "./mesh-connection.ts";
 import { checkNamedFiles } from "./named-file.ts";
@@ -55,18 +56,19 @@ export async function runOnMesh(
   const command = meshCommandNamed(commands, name);
   const args = checkArguments(command, given);
   signal.throwIfAborted();
-  const run = { commands, mesh, command, args, signal, tell, watch, order };
-  const running = throughAuthorizer(run, async () => {
+  const running = throughAuthorizer({ mesh, watch }, command, args, async () => {
     // The caller may have disconnected while asked for a step-up.
     signal.throwIfAborted();
-    return performOnMesh(run);
+    return performOnMesh({ commands, mesh, signal, tell, watch }, command, args, order);
   });
   // Do not make the caller wait for work that cannot be cancelled: its shard may hang.
   return untilAborted(watch ? visibleTo(watch.caller.role, running) : running, [signal]);
 }
 
 async function throughAuthorizer(
-  { mesh, command, args, watch }: Pick<Run, "mesh" | "command" | "args" | "watch">,
+  { mesh, watch }: Pick<MeshSession, "mesh" | "watch">,
+  command: MeshCommand,
+  args: Record<string, unknown>,
   act: () => Promise<unknown>,
 ): Promise<unknown> {
   if (watch === undefined) return act();
@@ -86,42 +88,32 @@ async function throughAuthorizer(
   return authorizer.run(caller, step, act, (data) => command.failed(data));
 }
 
-interface Run {
-  readonly commands: readonly Command[];
-  readonly mesh: Mesh;
-  readonly command: MeshCommand;
-  readonly args: Record<string, unknown>;
-  readonly signal: AbortSignal;
-  readonly tell: ((progress: string) => void) | undefined;
-  readonly watch: CommandWatch | undefined;
-  readonly order: string | undefined;
-}
-
-async function performOnMesh(run: Run): Promise<unknown> {
-  const { commands, mesh, command, args, signal, tell, watch, order } = run;
+/** Nested commands share the order id of the outer command. */
+function performOnMesh(
+  request: Omit<MeshSession, "perform">,
+  outer: MeshCommand,
+  outerArgs: Record<string, unknown>,
+  order: string = randomUUID(),
+): Promise<unknown> {
+  const { commands, mesh, signal, watch } = request;
   const who = operatorOf(watch?.caller);
   const isFirst = watch?.authorizer.logins.isEnrolled === false;
-  // Nested commands share the order id of the outer command.
-  const ordered = { order: order ?? randomUUID(), takesBack: command.name === "undo" };
-  mesh.threats.act({ ...actOf(mesh, command, args, who, isFirst), ...ordered });
-  const perform = async (other: string, otherArgs: Record<string, unknown>): Promise<unknown> => {
-    const found = meshCommandNamed(commands, other);
-    const checked = checkArguments(found, otherArgs);
-    const act = async (): Promise<unknown> => {
-      mesh.threats.act({ ...actOf(mesh, found, checked, who, isFirst), ...ordered });
-      const run = async (): Promise<unknown> => toPlain(await found.run(session, checked));
-      // The steps of an undo are not recorded as changes.
-      if (ordered.takesBack) return run();
-      return followed(mesh, found, { args: checked, order: ordered.order }, run, signal);
-    };
-    const asked = watch && { ...watch, isWatch: false };
-    return throughAuthorizer({ mesh, command: found, args: checked, watch: asked }, act);
+  const takesBack = outer.name === "undo";
+  const run = async (command: MeshCommand, args: typeof outerArgs, isRecorded: boolean) => {
+    mesh.threats.act({ ...actOf(mesh, command, args, who, isFirst), order, takesBack });
+    const act = (): Promise<unknown> => command.run({ ...request, perform }, args);
+    const data = isRecorded ? followed(mesh, command, { args, order }, act, signal) : act();
+    return toPlain(await data);
   };
-  const session = { mesh, signal, commands, perform, watch, ...(tell !== undefined && { tell }) };
-  const act = (): Promise<unknown> => command.run(session, args);
+  const perform: MeshSession["perform"] = async (name, given) => {
+    const command = meshCommandNamed(commands, name);
+    const args = checkArguments(command, given);
+    const asked = { mesh, watch: watch && { ...watch, isWatch: false } };
+    // The steps of an undo are not recorded as changes.
+    return throughAuthorizer(asked, command, args, () => run(command, args, !takesBack));
+  };
   // A task of an A2A client is traffic of the mesh, not an operator's change.
-  if (watch?.caller.face === "a2a") return toPlain(await act());
-  return toPlain(await followed(mesh, command, { args, order: ordered.order }, act, signal));
+  return run(outer, outerArgs, watch?.caller.face !== "a2a");
 }
 
 /** A connection to a mesh in this process. */

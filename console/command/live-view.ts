@@ -2,11 +2,21 @@
 
 import { emitKeypressEvents, type Key } from "node:readline";
 import { Deferred } from "../../platform/promises.ts";
-import { ENTER_SCREEN, LEAVE_SCREEN, screenFrame } from "../terminal/screen.ts";
-import { truncateTo } from "../terminal/text-width.ts";
+import { escapePage, truncateTo } from "../terminal/text-width.ts";
 import { type FrontEnd, styleOf } from "./front-end.ts";
 import type { MeshConnection } from "./mesh-connection.ts";
 import { onStopSignals } from "./stop-signals.ts";
+
+/** Switches to the alternate buffer and hides the cursor. */
+const ENTER_SCREEN = "\x1b[?1049h\x1b[?25l";
+/** Restores the cursor and the main buffer. */
+const LEAVE_SCREEN = "\x1b[?25h\x1b[?1049l";
+const HOME = "\x1b[H";
+const CLEAR_LINE = "\x1b[K";
+const CLEAR_BELOW = "\x1b[J";
+/** Synchronized output: terminals that support it show only complete frames; others ignore it. */
+const FRAME_BEGIN = "\x1b[?2026h";
+const FRAME_END = "\x1b[?2026l";
 
 /**
  * Lasts until a stop signal, the loss of the mesh, or `resolve`. With `onKey` it takes over the terminal's alternate
@@ -36,7 +46,8 @@ export class LiveView extends Deferred<void> implements Disposable {
     const lines = page.split("\n").slice(0, height - 1);
     while (lines.length < height - 1) lines.push("");
     lines.push(styleOf(this.#frontEnd).dim(truncateTo(footer, width)));
-    stdout.write(screenFrame(lines, width));
+    const drawn = lines.map((line) => truncateTo(escapePage(line), width) + CLEAR_LINE);
+    stdout.write(FRAME_BEGIN + HOME + drawn.join("\r\n") + CLEAR_BELOW + FRAME_END);
   }
 
   [Symbol.dispose](): void {

@@ -9,7 +9,7 @@ import type { Style } from "../terminal/style.ts";
 import { escapeLines } from "../terminal/text-width.ts";
 import type { Parameter } from "./command.ts";
 import { durationOption } from "./parameters.ts";
-import { anything, wholeNumber } from "./values.ts";
+import { anything, text, wholeNumber } from "./values.ts";
 
 /** All words that follow, as one message. */
 export const MESSAGE: Parameter = Object.freeze({
@@ -25,6 +25,14 @@ export const MESSAGE_OR_CALL: Parameter = Object.freeze({
   help: `${MESSAGE.help}; for kind:key, an action and its arguments`,
   fromWords: callWords,
 } satisfies Parameter);
+
+/** `--select`. */
+export const SELECT: Parameter<string | undefined> = Object.freeze({
+  schema: text("all, an address, an impedance class or a capability").optional(),
+  help: "all, an address such as sector-7, an impedance class, a capability, or a kind such as lamp:* (default: all)",
+  value: "selection",
+  complete: "address",
+} as const);
 
 /** `--priority`. */
 export const PRIORITY: Parameter<number | undefined> = Object.freeze({

@@ -3,10 +3,12 @@
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { ActKind, Operator, OperatorAct } from "../../api/services/threat-api.ts";
 import { defined } from "../../coordination/primitives/values.ts";
+import { type OperatingMode, rankOf } from "../../coordination/safeguards/operating-mode.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { IMPEDANCE_CLASSES } from "../../coordination/topology/impedance-class.ts";
 import { textWithoutSecrets } from "../operator/audit-entry.ts";
 import { servingPart } from "../process/serving-part.ts";
+import { shortened } from "../terminal/format.ts";
 import { targetOf } from "./blast-radius.ts";
 import type { MeshCommand } from "./command.ts";
 import { writtenCommand } from "./written-command.ts";
@@ -75,16 +77,11 @@ export function actOf(
     who,
     kind,
     // Strip secrets: the command becomes threat evidence, which is logged and shown to all roles.
-    command: briefOf(textWithoutSecrets(writtenCommand(command, args))),
+    command: shortened(textWithoutSecrets(writtenCommand(command, args)), MAX_WORDS),
     target: target ?? `${command.name} ${targetOf(args)}`,
     share: isTaken ? touched * servingPart(mesh, targetOf(args)) : touched,
     ...defined({ weight, alsoBack }),
   };
-}
-
-/** Truncates a command, which may contain a long message. */
-function briefOf(written: string): string {
-  return written.length > MAX_WORDS ? `${written.slice(0, MAX_WORDS - 1)}…` : written;
 }
 
 function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): Sort {
@@ -151,11 +148,9 @@ function sortOf(mesh: Mesh, command: MeshCommand, args: Given, who: Operator): S
 
 /** Rotating keys grants no new access. Neither does `init` by the local owner, which is initial setup. */
 function keysOf({ action }: Given, place: string, { local }: Operator): Sort {
-  if (action === "revoke") return { kind: "revoke", target: `keys ${place}` };
   const target = `keys ${place}`;
-  return action === "init" && !local
-    ? { kind: "grant", target, share: 1 }
-    : { kind: "operate", target };
+  if (action === "init" && !local) return { kind: "grant", target, share: 1 };
+  return { kind: action === "revoke" ? "revoke" : "operate", target };
 }
 
 /** Invitations and break-glass secrets grant access, except when the local owner creates them during setup. */
@@ -197,8 +192,7 @@ function scaleOf(mesh: Mesh, args: Given): Sort {
 /** A more degraded mode than the current one adds a safeguard; a less degraded one removes a safeguard. */
 function modeOf(mesh: Mesh, args: Given): Sort {
   if (args.action !== "set") return { kind: "operate", share: 0 };
-  const order = ["FULL", "DEGRADED_LIGHT", "DEGRADED_MODERATE", "DEGRADED_SEVERE", "EMERGENCY"];
-  const isBetter = order.indexOf(String(args.mode)) < order.indexOf(mesh.mode.status().mode);
+  const isBetter = rankOf(args.mode as OperatingMode) < rankOf(mesh.mode.status().mode);
   if (!isBetter) return { kind: "operate", share: 0 };
   return { kind: "unguard", weight: FORCED_MODE, target: "mode", share: 0 };
 }

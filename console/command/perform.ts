@@ -12,14 +12,14 @@ import {
   NoMeshError,
   UsageError,
 } from "../terminal/exit.ts";
+import { Ticker } from "../terminal/progress.ts";
 import { styleFor } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
-import { Ticker } from "../terminal/ticker.ts";
-import type { Invocation } from "./arguments.ts";
 import type { Command, MeshCommand } from "./command.ts";
 import { type FrontEnd, print, printJson, say, styleOf } from "./front-end.ts";
 import { helpOf, overview, usageOf } from "./help.ts";
 import type { MeshConnection } from "./mesh-connection.ts";
+import type { TypedLine } from "./typed-line.ts";
 
 /** Errors whose cause is in the user's own code, and is printed with its stack. */
 const WITH_STACK: readonly string[] = ["MESH_AGENT_FAILED", "MESH_START_FAILED"];
@@ -31,11 +31,7 @@ const WITH_STACK: readonly string[] = ["MESH_AGENT_FAILED", "MESH_START_FAILED"]
 export type Form = "page" | "json" | "named-json" | "flat-json";
 
 /** What {@link perform} needs besides the front end. */
-export interface Performance {
-  readonly command: Command;
-  readonly invocation: Invocation;
-  /** Words after the command, for commands that pass them on. */
-  readonly words: readonly string[];
+export interface Performance extends TypedLine {
   readonly form: Form;
   readonly signal?: AbortSignal;
   /** Shared by all commands confirmed together. */
@@ -67,14 +63,10 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
   if (command.show !== undefined && what.once !== true)
     return command.show(frontEnd, line, invocation.args);
   const ticker = frontEnd.stderr.isTTY === true ? new Ticker(frontEnd.stderr) : undefined;
-  let data: unknown;
-  try {
-    const onProgress = ticker && ((progress: string): void => ticker.show(progress));
-    data = await line.call(command.name, invocation.args, what.signal, onProgress, what.order);
-  } finally {
-    // Clear the progress line before an error is printed, too.
-    ticker?.done();
-  }
+  const onProgress = ticker && ((progress: string): void => ticker.show(progress));
+  const running = line.call(command.name, invocation.args, what.signal, onProgress, what.order);
+  // Clear the progress line before an error is printed, too.
+  const data = await running.finally(() => ticker?.done());
   const code = finish(frontEnd, command, data, what);
   const isEnding = command.endsMesh?.(invocation.args) && command.changesWith(invocation.args);
   // Wait for the mesh to exit, so that `stop && start` finds the data directory free.

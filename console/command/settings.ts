@@ -199,20 +199,13 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
   },
   maxActive: count(1, 1_000_000, "named agents that can be in memory at once (default: 30,000)"),
   watch: yesOrNo("when their files change, reload agent modules, or restart with the new kinds"),
-  traces: {
-    ...setting("directory of latency traces to replay", "dir", text("the path of a directory")),
-    path: "directory",
-  },
+  traces: directory("directory of latency traces to replay"),
   thaw: file("start from this frozen mesh, which also determines sectors, clusters and agents"),
   // The default is in the working directory, not the home directory, so that each project has its own mesh and its data
   // is deleted with the project.
   data: {
-    ...setting(
-      "directory for the control socket and persistent data",
-      "dir",
-      text("the path of a directory"),
-      ".mesh-30k",
-    ),
+    ...directory("directory for the control socket and persistent data"),
+    fallback: ".mesh-30k",
     path: "new",
   },
   store: setting(
@@ -277,11 +270,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "role",
     choice(TOKEN_ROLES),
   ),
-  socketRole: setting(
-    `role of the control socket's owner: ${ROLES.join(", ")} (default: admin)`,
-    "role",
-    choice(ROLES),
-  ),
+  socketRole: oneOf("role", ROLES, "role of the control socket's owner", "admin"),
   dataWait: time(
     0,
     DAY_MS,
@@ -335,21 +324,9 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "size",
     byteSize(1_048_576, 24 * 1_073_741_824),
   ),
-  restart: setting(
-    `restart policy for an agent that stops: ${RESTARTS.join(", ")} (default: transient)`,
-    "type",
-    choice(RESTARTS),
-  ),
-  predictor: setting(
-    `how lead times are predicted: ${PREDICTOR_KINDS.join(", ")} (default: arrival)`,
-    "kind",
-    choice(PREDICTOR_KINDS),
-  ),
-  trust: setting(
-    `what is signed and verified: ${TRUST_LEVELS.join(", ")} (default: nodes)`,
-    "level",
-    choice(TRUST_LEVELS),
-  ),
+  restart: oneOf("type", RESTARTS, "restart policy for an agent that stops", "transient"),
+  predictor: oneOf("kind", PREDICTOR_KINDS, "how lead times are predicted", "arrival"),
+  trust: oneOf("level", TRUST_LEVELS, "what is signed and verified", "nodes"),
   join: setting(
     "join other nodes through this NATS server (several: a,b); each node needs its own --data",
     "nats://host:4222",
@@ -479,6 +456,15 @@ function time(minMs: number, maxMs: number, help: string): Setting {
 
 function yesOrNo(help: string): Setting {
   return setting(help, "true|false", flag());
+}
+
+/** One of these words, which the help lists. `standard` is the mesh's own default. */
+function oneOf(value: string, all: readonly string[], what: string, standard: string): Setting {
+  return setting(`${what}: ${all.join(", ")} (default: ${standard})`, value, choice(all));
+}
+
+function directory(help: string): Setting {
+  return { ...setting(help, "dir", text("the path of a directory")), path: "directory" };
 }
 
 function file(help: string): Setting {

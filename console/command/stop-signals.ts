@@ -17,45 +17,26 @@ export function onStopSignals(
   };
 }
 
-/** Listens for stop signals from construction until disposal. */
-export class StopSignals implements Disposable {
-  readonly #frontEnd: FrontEnd;
-  readonly #abort = new AbortController();
+/** Aborts at the first stop signal, from construction until disposal. `abort` counts as a first signal. */
+export class StopSignals extends AbortController implements Disposable {
+  /** Exit code for the first signal received: 130 or 143, or 0 if none has arrived. */
+  code: number = EXIT.ok;
   readonly #listening: Disposable;
-  #code: number = EXIT.ok;
 
   constructor(frontEnd: FrontEnd) {
-    this.#frontEnd = frontEnd;
-    this.#listening = onStopSignals(frontEnd, (signal) => this.#take(signal));
-  }
-
-  /** Aborts at the first signal. */
-  get signal(): AbortSignal {
-    return this.#abort.signal;
-  }
-
-  /** Exit code for the first signal received: 130 or 143, or 0 if none has arrived. */
-  get code(): number {
-    return this.#code;
-  }
-
-  /** Asks for the same graceful end as a first signal; does nothing when one was asked for already. */
-  request(): void {
-    this.#abort.abort(new Error("stopped by the stop command"));
+    super();
+    this.#listening = onStopSignals(frontEnd, (signal) => {
+      const code = signal === "SIGINT" ? EXIT.interrupted : EXIT.terminated;
+      if (this.signal.aborted) {
+        say(frontEnd, `${signal} again: stopped at once`);
+        return frontEnd.exit(code);
+      }
+      this.code = code;
+      this.abort(new Error(`stopped by ${signal}`));
+    });
   }
 
   [Symbol.dispose](): void {
     this.#listening[Symbol.dispose]();
-  }
-
-  #take(signal: NodeJS.Signals): void {
-    const code = signal === "SIGINT" ? EXIT.interrupted : EXIT.terminated;
-    if (this.#abort.signal.aborted) {
-      say(this.#frontEnd, `${signal} again: stopped at once`);
-      this.#frontEnd.exit(code);
-      return;
-    }
-    this.#code = code;
-    this.#abort.abort(new Error(`stopped by ${signal}`));
   }
 }

@@ -313,11 +313,9 @@ export function classShares(): ValueType<ClassShares> {
     `shares by impedance class (${names.join(", ")}), one of them above 0`,
     { type: ["object", "string"] },
     (raw): ClassShares | undefined => {
-      const shares = (typeof raw === "string" ? parseJson(raw) : raw) as
-        | ClassShares
-        | null
-        | undefined;
-      return shares != null && attempt(() => classCounts(1, shares)) ? shares : undefined;
+      const shares = typeof raw === "string" ? parseJson(raw) : raw;
+      const isValid = shares != null && attempt(() => classCounts(1, shares as ClassShares));
+      return isValid ? (shares as ClassShares) : undefined;
     },
   );
 }

@@ -28,7 +28,7 @@ export class AuditBacklog {
     this.#append(entry, isUrgent);
   }
 
-  /** Like {@link write}, but buffers the entry instead of throwing. */
+  /** Never throws: a full disk must not stop logins and read-only commands, or hide the result of a change. */
   writeOrKeep(entry: AuditEntry, isUrgent: boolean): void {
     try {
       this.write(entry, isUrgent);

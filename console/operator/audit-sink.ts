@@ -19,8 +19,6 @@ export interface AuditSink {
   /** The log's id. */
   readonly log: string;
   readonly head: ChainHead;
-  /** Writes a checkpoint and syncs the log to disk. */
-  sync(): void;
   close(): void;
 }
 
@@ -40,8 +38,6 @@ export class MemoryAudit implements AuditSink {
   async read(query: AuditQuery): Promise<NumberedEntry[]> {
     return this.entries.filter((entry) => fits(entry.number, entry, query)).slice(-query.limit);
   }
-
-  sync(): void {}
 
   close(): void {}
 }

@@ -222,7 +222,7 @@ export class Authorizer {
     // Log before running, so that the log shows who started what even if the process dies.
     if (run !== undefined) {
       const begun = { atMs, kind: "command", outcome: "begun", run, ...about } as const;
-      if (guarded.command === BACKUP) this.#write(begun, true);
+      if (guarded.command === BACKUP) this.unwritten.writeOrKeep(begun, true);
       else this.unwritten.write(begun, true);
     }
     const began = this.nowMs();
@@ -230,7 +230,7 @@ export class Authorizer {
       const elapsedMs = Math.round(this.nowMs() - began);
       const ended = { atMs: this.wallMs(), kind: "command", outcome, why, elapsedMs, run } as const;
       const entry = { ...ended, ...about };
-      if (changes || outcome !== "done") this.#write(entry, changes);
+      if (changes || outcome !== "done") this.unwritten.writeOrKeep(entry, changes);
       else this.#logDeduplicated(entry, guarded.isWatch === true);
     };
     try {
@@ -249,12 +249,10 @@ export class Authorizer {
     try {
       await caller.stepUp({ command, args });
     } catch (error) {
+      if (!(error instanceof RefusedError)) throw error;
       // A missing assertion is harmless, but an invalid one may be a forgery.
-      if (error instanceof RefusedError && error.reason === "assertion")
-        this.#sign("bad-signature", caller.who, caller.from);
-      throw error instanceof RefusedError
-        ? this.refuseCommand(error, caller, { command, args })
-        : error;
+      if (error.reason === "assertion") this.#sign("bad-signature", caller.who, caller.from);
+      throw this.refuseCommand(error, caller, { command, args });
     }
   }
 
@@ -266,10 +264,8 @@ export class Authorizer {
       if (what === "login" && way !== "break-glass") this.#sign("login", who, from);
       if (what === "session-end") this.#sign(how === "replaced" ? "replaced" : "logout", who, from);
     }
-    this.#write(
-      { atMs: this.wallMs(), kind: "access", what, who, outcome: "done", ...facts },
-      true,
-    );
+    const entry = { atMs: this.wallMs(), kind: "access", what, who, outcome: "done" } as const;
+    this.unwritten.writeOrKeep({ ...entry, ...facts }, true);
   }
 
   #sign(sign: OperatorSign["sign"], who: string, from: string | undefined): void {
@@ -323,7 +319,7 @@ export class Authorizer {
       this.#repetitions.set(others, { entry: of, untilMs: nowMs + REPEATED_MS, count: 0 });
     } else if (!isFull)
       this.#repetitions.set(key, { entry, untilMs: nowMs + REPEATED_MS, count: 0 });
-    this.#write(entry, isUrgent);
+    this.unwritten.writeOrKeep(entry, isUrgent);
   }
 
   /** Logs the repeat counts of entries whose minute has passed. */
@@ -332,13 +328,9 @@ export class Authorizer {
       // The map is ordered oldest first.
       if (untilMs > nowMs) break;
       this.#repetitions.delete(key);
-      if (count > 0) this.#write({ ...entry, atMs: this.wallMs(), repeated: count }, false);
+      if (count > 0)
+        this.unwritten.writeOrKeep({ ...entry, atMs: this.wallMs(), repeated: count }, false);
     }
-  }
-
-  /** Never throws: a full disk must not stop logins and read-only commands, or hide the result of a change. */
-  #write(entry: AuditEntry, isUrgent: boolean): void {
-    this.unwritten.writeOrKeep(entry, isUrgent);
   }
 
   #append(entry: AuditEntry, isUrgent: boolean): void {

@@ -9,8 +9,9 @@
 
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { ConsoleError } from "../terminal/exit.ts";
+import { present } from "../terminal/format.ts";
 import type { Authorizer } from "./authorizer.ts";
-import { type Caller, includes, RefusedError } from "./role.ts";
+import { type Caller, includes, type RefusalReason, RefusedError } from "./role.ts";
 import type { Step } from "./step-digest.ts";
 
 /** How long an operator's signature stays valid, ms. */
@@ -56,6 +57,8 @@ export class LiftProofs {
 
   /** Returns who vouches for a lift requested at the console. Throws RefusedError naming the missing proof. */
   prove({ id, suspended, keysIn, rootSecret }: LiftCase, caller: Caller, step: Step): string {
+    const refuse = (reason: RefusalReason, message: string): RefusedError =>
+      this.#authorizer.refuseCommand(new RefusedError(reason, `threats: ${message}`), caller, step);
     if (rootSecret !== undefined) {
       const { rootSecretFault } = this.#authorizer.options;
       const fault =
@@ -63,27 +66,20 @@ export class LiftProofs {
           ? "this mesh uses no stored keys, so it has no root key to check"
           : rootSecretFault(keysIn, rootSecret);
       if (fault === undefined) return ROOT_HOLDER;
-      const message = `threats: --root-secret: ${fault}`;
-      const refused = new RefusedError("root-key", message);
-      throw this.#authorizer.refuseCommand(refused, caller, step);
+      throw refuse("root-key", `--root-secret: ${fault}`);
     }
     const others = this.#authorizer.logins.operators.list
       .filter(({ name, role }) => includes(role, "operate") && !suspended.includes(name))
       .map(({ name }) => name);
     const { who = "", untilMs = 0 } = this.#signed.get(id) ?? {};
     if (others.includes(who) && this.#authorizer.nowMs() < untilMs) return who;
-    const ways: string[] = [];
-    if (keysIn !== undefined)
-      ways.push("--root-secret FILE, with the passphrase or the key file that opens the root key");
-    if (others.length > 0)
-      ways.push(
+    const ways = present([
+      keysIn && "--root-secret FILE, with the passphrase or the key file that opens the root key",
+      others.length > 0 &&
         `threats lift ${id} by ${others.join(" or ")} in the dashboard first, confirmed with an authenticator`,
-      );
-    if (ways.length > 0) {
-      const message = `threats: ${id} concerns an operator: expected ${ways.join(", or ")}`;
-      const refused = new RefusedError("step-up", message);
-      throw this.#authorizer.refuseCommand(refused, caller, step);
-    }
+    ]);
+    if (ways.length > 0)
+      throw refuse("step-up", `${id} concerns an operator: expected ${ways.join(", or ")}`);
     if (!suspended.includes(caller.who)) return caller.who;
     throw new ConsoleError(
       "MESH_SUSPENDED",

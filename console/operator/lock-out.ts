@@ -13,14 +13,9 @@ const FORGIVEN_MS = 24 * 3_600_000;
 /** Maximum names tracked. The one with the oldest last failure is evicted first. */
 export const MAX_LOCKED_NAMES = 1_024;
 
-interface Record_ {
-  failures: number;
-  lastMs: number;
-}
-
 /** Counts failures by name. Time is passed in, as ms of any monotonic clock. */
 export class LockOut {
-  readonly #records = new Map<string, Record_>();
+  readonly #records = new Map<string, { failures: number; lastMs: number }>();
   readonly #longestMs: number;
 
   /** `longestMs` caps the delay. */

@@ -7,7 +7,6 @@
  *   session, command, arguments ──▶ challenge bound to these      ──▶ assertion ──▶ the command, once
  */
 import { ConsoleError } from "../terminal/exit.ts";
-import type { AuthenticatorAllowlist } from "./authenticator-allowlist.ts";
 import type { Authorizer, AuthorizerOptions } from "./authorizer.ts";
 import { BreakGlass, type BreakGlassFault, type BreakGlassSecrets } from "./break-glass.ts";
 import { Challenges } from "./challenges.ts";
@@ -76,16 +75,14 @@ export class Logins {
   readonly sessions: LoginSessions;
   readonly #authorizer: Authorizer;
   readonly #nowMs: () => number;
-  readonly #allowlist: AuthenticatorAllowlist | undefined;
   readonly #asked = new Challenges<Asked>(CEREMONY_MS);
   readonly #invited = new Challenges<Enrolment>(INVITED_MS);
   readonly #lockOut = new LockOut();
   readonly #codeLock = new LockOut(BREAK_GLASS_LOCK_MS);
 
-  constructor(authorizer: Authorizer, { dataDir, allowlist }: AuthorizerOptions) {
+  constructor(authorizer: Authorizer, { dataDir }: AuthorizerOptions) {
     this.#authorizer = authorizer;
     this.#nowMs = authorizer.nowMs;
-    this.#allowlist = allowlist;
     this.operators = new Operators(dataDir);
     this.breakGlass = new BreakGlass(dataDir);
     this.sessions = new LoginSessions(({ id, who, role, from }, how) => {
@@ -136,7 +133,7 @@ export class Logins {
     const asked = { for: "enrol", invited: enrolment } as const;
     const challenge = this.#asked.issue(asked, visit.from, this.#nowMs());
     const known = this.operators.named(name)?.authenticators ?? [];
-    return creationOptions(visit.party, name, known, challenge, this.#allowlist);
+    return creationOptions(visit.party, name, known, challenge, this.#authorizer.options.allowlist);
   }
 
   /** Enrols an authenticator, and logs its operator in. */
@@ -150,13 +147,8 @@ export class Logins {
       // It must be the invitation that the challenge was issued for, not another one with the same name.
       if (this.invited(invitation) !== asked.invited) throw badInvitation();
       const nowMs = this.#authorizer.wallMs();
-      const authenticator = await verifyCreation(
-        visit.party,
-        answer,
-        challenge,
-        nowMs,
-        this.#allowlist,
-      );
+      const { allowlist } = this.#authorizer.options;
+      const authenticator = await verifyCreation(visit.party, answer, challenge, nowMs, allowlist);
       // Of two concurrent enrolments, only one consumes the invitation.
       if (this.#invited.take(invitation, this.#nowMs()) === undefined) throw badInvitation();
       const { role, authenticators } = this.operators.enrol(who, asked.invited.role, authenticator);
@@ -353,16 +345,12 @@ function lockedOut(waitMs: number): RefusedError {
 }
 
 function checkName(name: string): void {
+  const invalid = (why: string): Error => new ConsoleError("CONSOLE_USAGE", `name: ${why}`);
   if (NOT_OPERATORS.includes(name))
-    throw new ConsoleError(
-      "CONSOLE_USAGE",
-      `name: ${name} is reserved in the audit log: choose another name`,
-    );
-  if (NAME.test(name)) return;
-  throw new ConsoleError(
-    "CONSOLE_USAGE",
-    `name: expected up to 32 lowercase letters, digits and . _ -, got ${JSON.stringify(name.slice(0, 64))}`,
-  );
+    throw invalid(`${name} is reserved in the audit log: choose another name`);
+  const got = JSON.stringify(name.slice(0, 64));
+  if (!NAME.test(name))
+    throw invalid(`expected up to 32 lowercase letters, digits and . _ -, got ${got}`);
 }
 
 function badInvitation(): RefusedError {

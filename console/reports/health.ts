@@ -14,8 +14,10 @@ import {
   formatDuration,
   formatMs,
   formatNumber,
+  formatPercent,
   formatShare,
   HOUR_MS,
+  present,
 } from "../terminal/format.ts";
 import { shownAddress, typedAddress } from "../terminal/names.ts";
 import { type ImpedanceSurvey, surveyImpedance } from "./impedance-survey.ts";
@@ -145,16 +147,15 @@ function nodeLines(mesh: Mesh): readonly HealthLine[] {
   if (seen === undefined) return [];
   const { nodes, lost, unhosted, connected, outage } = seen;
   const silent = nodes.filter(({ silentMs }) => silentMs !== undefined);
-  const found = [
+  const found = present([
     `${formatNumber(nodes.length)} run the mesh`,
     ...silent.map(({ name, silentMs = 0 }) => `${name} silent for ${formatDuration(silentMs)}`),
     ...lost.map(({ name }) => `${name} lost`),
-    ...(unhosted > 0
-      ? [`no node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`]
-      : []),
-    ...(connected ? [] : ["no NATS server answers"]),
-    ...(outage ? [describeOutage(outage)] : []),
-  ].join("; ");
+    unhosted > 0 &&
+      `no node runs ${formatNumber(unhosted)} of ${formatNumber(sectors.total)} sectors`,
+    !connected && "no NATS server answers",
+    outage && describeOutage(outage),
+  ]).join("; ");
   const isCut = silent.length > 0 || unhosted > 0 || !connected || outage !== undefined;
   return [
     checkLine("nodes", isCut ? "critical" : lost.length > 0 ? "attention" : "ok", found, "status"),
@@ -197,11 +198,9 @@ function conflictTrend(mesh: Mesh, nowMs: number): HealthLine {
   const answers = before.reduce((sum, { count }) => sum + count, 0);
   const conflicts = before.reduce((sum, { value = 0, count }) => sum + value * count, 0);
   const usual = answers >= ENOUGH_ANSWERS ? conflicts / answers : undefined;
-  const percent = `${(share * 100).toFixed(2)}% of ${formatNumber(last.count)} answers in the last hour`;
+  const percent = `${formatPercent(share)} of ${formatNumber(last.count)} answers in the last hour`;
   const compared =
-    usual === undefined
-      ? "no day to compare with"
-      : `${(usual * 100).toFixed(2)}% in the day before`;
+    usual === undefined ? "no day to compare with" : `${formatPercent(usual)} in the day before`;
   const says = last.count >= ENOUGH_ANSWERS;
   const rising = usual !== undefined && share > RISING * usual && share > CONFLICT_TARGET / RISING;
   const grade = says && (share > CONFLICT_TARGET || rising) ? "attention" : "ok";
@@ -353,21 +352,16 @@ function firstLine(error: string): string {
 
 function impedanceLines({ looked, clusters, slow }: ImpedanceSurvey): readonly HealthLine[] {
   const none = `none for 5 consecutive minutes, of ${formatNumber(looked)} agents checked`;
-  const line = (
-    name: string,
-    all: readonly (readonly [string, number, number])[],
-    fix: string,
-  ): HealthLine => {
+  const line = (name: string, all: readonly string[], fix: string): HealthLine => {
     if (all.length === 0) return checkLine(name, "ok", none);
-    const named = all
-      .slice(0, NAMED)
-      .map(([what, is, usual]) => `${what} ${formatNumber(is)} instead of ${formatNumber(usual)}`);
-    const found = `${formatNumber(all.length)}: ${named.join(", ")}${SCALE}`;
+    const found = `${formatNumber(all.length)}: ${all.slice(0, NAMED).join(", ")}${SCALE}`;
     return checkLine(name, "attention", found, fix);
   };
-  const high = clusters.map(({ cluster, mean, expected }) => [cluster, mean, expected] as const);
-  const slowest = slow.map(
-    ({ agent, score, usual }) => [shownAddress(agent), score, usual] as const,
+  const compared = (what: string, is: number, usual: number): string =>
+    `${what} ${formatNumber(is)} instead of ${formatNumber(usual)}`;
+  const high = clusters.map(({ cluster, mean, expected }) => compared(cluster, mean, expected));
+  const slowest = slow.map(({ agent, score, usual }) =>
+    compared(shownAddress(agent), score, usual),
   );
   return [
     line("clusters drifting high", high, `status ${clusters[0]?.cluster}`),

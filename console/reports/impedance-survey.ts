@@ -77,15 +77,14 @@ function highClusters(
   ofClass: (row: AgentImpedance) => ClassScores,
 ): HighCluster[] {
   return [...groupBy(rows, (row) => row.clusterId)]
+    .filter(([, own]) => medianOf(own.map((row) => row.lastingScore - ofClass(row).highAbove)) > 0)
     .map(([cluster, own]) => ({
       cluster,
       mean: meanOf(own.map(({ lastingScore }) => lastingScore)),
       expected: meanOf(own.map((row) => ofClass(row).middle)),
-      excess: medianOf(own.map((row) => row.lastingScore - ofClass(row).highAbove)),
     }))
-    .filter(({ mean, expected, excess }) => excess > 0 && mean > expected + MARGIN)
-    .sort((a, b) => b.mean - b.expected - (a.mean - a.expected))
-    .map(({ cluster, mean, expected }) => ({ cluster, mean, expected }));
+    .filter(({ mean, expected }) => mean > expected + MARGIN)
+    .sort((a, b) => b.mean - b.expected - (a.mean - a.expected));
 }
 
 function meanOf(values: readonly number[]): number {

@@ -8,14 +8,17 @@
  * A deliberately frozen sector is not a failure, so the runbook reports the freeze and ends.
  */
 
-import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import type { Inspection, Mesh } from "../../api/mesh/mesh-api.ts";
+import type { CircuitStatus } from "../../api/services/circuit-api.ts";
 import type { Frozen } from "../../api/services/freeze-api.ts";
 import type { Why } from "../../api/services/why-api.ts";
+import type { ClusterSummary } from "../../coordination/registry/summary.ts";
 import {
   clusterFails,
   isWidespread,
   SILENT_MS,
 } from "../../coordination/safeguards/failing-parts.ts";
+import { systemClock } from "../../platform/clock.ts";
 import { workersOf } from "../command/blast-radius.ts";
 import type { Step } from "../operator/step-digest.ts";
 import { formatDuration, formatNumber, formatShare, HOUR_MS } from "../terminal/format.ts";
@@ -51,259 +54,214 @@ const MAX_CAUSES = 3;
  * sector when over half of its clusters are. With `--yes`, a failing cluster is isolated and then recovered, and a
  * blocked worker is healed. A failing sector is only isolated, because its cause is unknown.
  */
-export async function* walkRunbook(
-  mesh: Mesh,
-  target: string,
-  nowMs: () => number,
-): AsyncGenerator<Finding> {
-  const walk = new Walk(mesh, target, nowMs);
-  const standing = walk.standing();
-  if (standing !== undefined) {
-    yield standing;
+export async function* walkRunbook(mesh: Mesh, target: string): AsyncGenerator<Finding> {
+  const read = (): Sector => readSector(mesh, target);
+  const frozen = read().frozen.filter(({ scope }) => scope === "all" || scope === target);
+  if (frozen.length > 0) {
+    const proposals = frozen.map(thawOf);
+    yield { step: REACHED, state: "attention", found: frozen.map(frozenLine), proposals };
     return;
   }
-  yield await walk.verify();
-  yield await walk.coordinator();
-  yield walk.clusters();
-  yield walk.whole();
-  yield walk.afterwards();
+  const { worker } = await mesh.inspect(target);
+  const probe = { ...(await probeWorker(mesh, target, worker)), worker };
+  const first = read();
+  yield checkReachable(first, probe);
+  yield checkCoordinator(read(), await mesh.inspect(target), probe);
+  yield checkClusters(read());
+  yield checkWhole(read(), causesIn(mesh, target));
+  const { silentMs, active, total } = first;
+  yield followUp(read(), !probe.workerAnswers || silentMs > SILENT_MS || active < total);
 }
 
-interface ClusterState {
-  readonly address: string;
+/** What a sector's agents last wrote to shared memory, and what keeps work from it. */
+interface Sector {
+  readonly target: string;
+  readonly nowMs: number;
+  readonly clusters: readonly ClusterSummary[];
+  readonly failing: readonly ClusterSummary[];
   readonly active: number;
   readonly total: number;
   readonly silentMs: number;
-  readonly fails: boolean;
+  readonly frozen: readonly Frozen[];
+  readonly circuits: readonly CircuitStatus[];
 }
 
-class Walk {
-  readonly #mesh: Mesh;
-  readonly #target: string;
-  /** ms since the epoch. */
-  readonly #nowMs: () => number;
-  #worker = "";
-  #answers = true;
-  /** Whether anything was wrong at the beginning. */
-  #wasUnhealthy = false;
+/** What came of asking the sector's worker. */
+type Probe = Pick<Why, "worker" | "workerAnswers" | "blockedBy">;
 
-  constructor(mesh: Mesh, target: string, nowMs: () => number) {
-    this.#mesh = mesh;
-    this.#target = target;
-    this.#nowMs = nowMs;
-    // Throws early for a sector that does not exist.
-    mesh.clusters(target);
+function readSector(mesh: Mesh, target: string): Sector {
+  const nowMs = systemClock.nowMs();
+  const clusters = mesh.clusters(target);
+  const frozen = frozenAt(mesh, target);
+  const isFrozen = (address: string): boolean => frozen.some(({ scope }) => scope === address);
+  const summary = mesh.sectors().find(({ sectorId }) => sectorId === target);
+  return {
+    target,
+    nowMs,
+    clusters,
+    failing: clusters.filter((each) => !isFrozen(each.clusterId) && clusterFails(each, nowMs)),
+    active: clusters.reduce((sum, { activeCount }) => sum + activeCount, 0),
+    total: clusters.reduce((sum, { agentCount }) => sum + agentCount, 0),
+    silentMs: nowMs - (summary?.lastUpdatedMs ?? 0),
+    frozen,
+    circuits: circuitsAt(mesh, target),
+  };
+}
+
+/** A sector of named agents may have no agent to ask; its worker's state then has to do. */
+async function probeWorker(mesh: Mesh, target: string, worker: string): Promise<Probe> {
+  if (mesh.named === undefined) return mesh.why(`${target}/cluster-1/agent-1`);
+  const [first] = mesh.agents({ within: target, limit: 1 });
+  if (first !== undefined) return mesh.why(first.agentId);
+  const { workers, nodes } = mesh.status();
+  const { state, current } = workersOf(workers, nodes).find(({ name }) => name === worker) ?? {};
+  const workerAnswers = state === "running" || state === "parked" || state === "frozen";
+  return { worker, workerAnswers, ...(!workerAnswers && current && { blockedBy: current }) };
+}
+
+function checkReachable(
+  sector: Sector,
+  { worker, workerAnswers: answers, blockedBy }: Probe,
+): Finding {
+  const { active, total, silentMs, frozen, circuits } = sector;
+  const found = [
+    answers ? `${worker} answers` : `${worker} does NOT answer`,
+    `${formatNumber(active)} of ${formatNumber(total)} agents active (${formatShare(active, total)})`,
+    `its coordinator reported ${agoOf(silentMs)}`,
+  ];
+  if (blockedBy !== undefined) {
+    const { address, sinceMs } = blockedBy;
+    found.push(`${worker} is blocked by ${shownAddress(address)} for ${formatDuration(sinceMs)}`);
   }
+  const isSilent = silentMs > SILENT_MS;
+  if (answers && !isSilent && active < total)
+    found.push("the sector is reachable: individual agents in it are failing");
+  if (answers && isSilent) found.push("its worker answers, but its coordinator does not report");
+  found.push(...frozen.map(frozenLine), ...circuits.map(circuitLine));
+  const isWhole = active === total && frozen.length === 0 && circuits.length === 0;
+  const state = !answers || isSilent ? "critical" : isWhole ? "ok" : "attention";
+  const decide = circuits.map(
+    ({ target: address }) => `whether its cause is gone: circuits reset ${address}`,
+  );
+  return { step: REACHED, state, found, proposals: frozen.map(thawOf), decide };
+}
 
-  /** The finding for a wholly frozen sector; undefined if it is not frozen. */
-  standing(): Finding | undefined {
-    const frozen = frozenAt(this.#mesh, this.#target).filter(
-      ({ scope }) => scope === "all" || scope === this.#target,
-    );
-    if (frozen.length === 0) return undefined;
-    const proposals = frozen.map(thawOf);
-    return { step: REACHED, state: "attention", found: frozen.map(frozenLine), proposals };
-  }
-
-  /** Probes the sector in two ways: asks its worker, and reads what its agents last wrote to shared memory. */
-  async verify(): Promise<Finding> {
-    const target = this.#target;
-    const { worker } = await this.#mesh.inspect(target);
-    const why = await this.#probe(worker);
-    this.#worker = worker;
-    this.#answers = why.workerAnswers;
-    const { active, total } = this.#agents();
-    const silentMs = this.#silentMs();
+function checkCoordinator(sector: Sector, inspected: Inspection, probe: Probe): Finding {
+  const step = "2 Its coordinator";
+  const { target, silentMs } = sector;
+  const { coordinator, worker } = inspected;
+  if (coordinator === undefined) {
     const found = [
-      this.#answers ? `${worker} answers` : `${worker} does NOT answer`,
-      `${formatNumber(active)} of ${formatNumber(total)} agents active (${formatShare(active, total)})`,
-      `its coordinator reported ${agoOf(silentMs)}`,
+      `${worker} does not answer: other nodes take its sectors when its lease expires`,
     ];
-    if (why.blockedBy !== undefined) {
-      const { address, sinceMs } = why.blockedBy;
-      found.push(`${worker} is blocked by ${shownAddress(address)} for ${formatDuration(sinceMs)}`);
-    }
-    const isSilent = silentMs > SILENT_MS;
-    this.#wasUnhealthy = !this.#answers || isSilent || active < total;
-    if (this.#answers && !isSilent && active < total)
-      found.push("the sector is reachable: individual agents in it are failing");
-    if (this.#answers && isSilent)
-      found.push("its worker answers, but its coordinator does not report");
-    const frozen = frozenAt(this.#mesh, this.#target);
-    const circuits = circuitsAt(this.#mesh, this.#target);
-    found.push(...frozen.map(frozenLine), ...circuits.map(circuitLine));
-    const isWhole = active === total && frozen.length === 0 && circuits.length === 0;
-    const state = !this.#answers || isSilent ? "critical" : isWhole ? "ok" : "attention";
-    const decide = circuits.map(
-      ({ target: address }) => `whether its cause is gone: circuits reset ${address}`,
-    );
-    return { step: REACHED, state, found, proposals: frozen.map(thawOf), decide };
+    return { step, state: "critical", found, decide: [`what is blocking ${worker}`] };
   }
+  const { heldBy, home, backup } = coordinator;
+  const found = [`${heldBy} coordinates it; its home is ${home}, its backup ${backup}`];
+  const works = probe.workerAnswers && silentMs <= SILENT_MS;
+  if (works && heldBy === home) return { step, state: "ok", found };
+  if (works) {
+    found.push("the backup has taken over");
+    const proposals = [recovery(target, "its home worker coordinates it again")];
+    return { step, state: "attention", found, proposals };
+  }
+  found.push(`silent for ${formatDuration(silentMs)}`);
+  const proposals = [
+    probe.workerAnswers
+      ? recovery(target, "its coordinator is restarted")
+      : recovery(probe.worker, "a successor takes over its agents, leads and messages"),
+  ];
+  const decide = [
+    `what blocked the original: inspect ${target}, why on the agent that blocks its worker`,
+  ];
+  return { step, state: "critical", found, proposals, decide };
+}
 
-  /** A sector of named agents may have no agent to ask; its worker's state then has to do. */
-  async #probe(worker: string): Promise<Pick<Why, "workerAnswers" | "blockedBy">> {
-    const mesh = this.#mesh;
-    if (mesh.named === undefined) return mesh.why(`${this.#target}/cluster-1/agent-1`);
-    const [first] = mesh.agents({ within: this.#target, limit: 1 });
-    if (first !== undefined) return mesh.why(first.agentId);
-    const { workers, nodes } = mesh.status();
-    const { state, current } = workersOf(workers, nodes).find(({ name }) => name === worker) ?? {};
-    const workerAnswers = state === "running" || state === "parked" || state === "frozen";
-    return { workerAnswers, ...(!workerAnswers && current && { blockedBy: current }) };
+function checkClusters({ target, nowMs, clusters, failing }: Sector): Finding {
+  const step = "3 Its clusters, one by one";
+  const named = failing.slice(0, MAX_CLUSTERS);
+  const found = named.map(
+    ({ clusterId, activeCount, agentCount, lastUpdatedMs }) =>
+      `${clusterId}: ${formatNumber(activeCount)} of ${formatNumber(agentCount)} active, reported ${agoOf(nowMs - lastUpdatedMs)}`,
+  );
+  if (failing.length === 0) {
+    const all = `${formatNumber(clusters.length)} clusters are working`;
+    return { step, state: "ok", found: [all] };
   }
+  if (isWidespread(failing.length, clusters.length)) {
+    found.push("too many to handle one by one: see step 4");
+    return { step, state: "critical", found };
+  }
+  const proposals = named.flatMap(({ clusterId }) => [
+    isolation(target, clusterId, "operations and delegations go to healthy clusters"),
+    recovery(clusterId, "its agents are restarted"),
+  ]);
+  const decide = named.map(
+    ({ clusterId }) => `when ${clusterId} is healthy again: circuits reset ${clusterId}`,
+  );
+  return { step, state: "critical", found, proposals, decide };
+}
 
-  async coordinator(): Promise<Finding> {
-    const step = "2 Its coordinator";
-    const target = this.#target;
-    const silentMs = this.#silentMs();
-    const { coordinator, worker } = await this.#mesh.inspect(target);
-    if (coordinator === undefined) {
-      const found = [
-        `${worker} does not answer: other nodes take its sectors when its lease expires`,
-      ];
-      return { step, state: "critical", found, decide: [`what is blocking ${worker}`] };
-    }
-    const { heldBy, home, backup } = coordinator;
-    const found = [`${heldBy} coordinates it; its home is ${home}, its backup ${backup}`];
-    const works = this.#answers && silentMs <= SILENT_MS;
-    if (works && heldBy === home) return { step, state: "ok", found };
-    if (works) {
-      found.push("the backup has taken over");
-      const proposals = [this.#recovery(target, "its home worker coordinates it again")];
-      return { step, state: "attention", found, proposals };
-    }
-    found.push(`silent for ${formatDuration(silentMs)}`);
-    const proposals = [
-      this.#answers
-        ? this.#recovery(target, "its coordinator is restarted")
-        : this.#recovery(this.#worker, "a successor takes over its agents, leads and messages"),
-    ];
-    const decide = [
-      `what blocked the original: inspect ${target}, why on the agent that blocks its worker`,
-    ];
-    return { step, state: "critical", found, proposals, decide };
-  }
+function checkWhole({ target, clusters, failing }: Sector, causes: readonly string[]): Finding {
+  const step = "4 Does the whole sector fail?";
+  const found = [
+    `${formatNumber(failing.length)} of ${formatNumber(clusters.length)} clusters fail`,
+    ...causes,
+  ];
+  if (!isWidespread(failing.length, clusters.length)) return { step, state: "ok", found };
+  const proposals = [
+    isolation(target, target, "traffic leaves the sector until its cause is known"),
+    { ...recovery(target, "only when its cause is gone"), person: true },
+  ];
+  const cause =
+    causes.length > 0
+      ? "what the errors above have in common"
+      : "no error was recorded: look for an external cause";
+  const decide = [
+    `the common cause (network, a bad configuration, a dependency): ${cause}`,
+    `when it is fixed and the sector is healthy: circuits reset ${target}`,
+  ];
+  return { step, state: "critical", found, proposals, decide };
+}
 
-  clusters(): Finding {
-    const step = "3 Its clusters, one by one";
-    const clusters = this.#clusters();
-    const failing = clusters.filter(({ fails }) => fails);
-    const found = failing
-      .slice(0, MAX_CLUSTERS)
-      .map(
-        ({ address, active, total, silentMs }) =>
-          `${address}: ${formatNumber(active)} of ${formatNumber(total)} active, reported ${agoOf(silentMs)}`,
-      );
-    if (failing.length === 0) {
-      const all = `${formatNumber(clusters.length)} clusters are working`;
-      return { step, state: "ok", found: [all] };
-    }
-    if (isWidespread(failing.length, clusters.length)) {
-      found.push("too many to handle one by one: see step 4");
-      return { step, state: "critical", found };
-    }
-    const named = failing.slice(0, MAX_CLUSTERS);
-    const proposals = named.flatMap(({ address }) => [
-      this.#isolation(address, "operations and delegations go to healthy clusters"),
-      this.#recovery(address, "its agents are restarted"),
-    ]);
-    const decide = named.map(
-      ({ address }) => `when ${address} is healthy again: circuits reset ${address}`,
-    );
-    return { step, state: "critical", found, proposals, decide };
-  }
+function followUp(sector: Sector, wasUnhealthy: boolean): Finding {
+  const { active, total, failing, frozen, circuits } = sector;
+  const kept = [...frozen.map(frozenLine), ...circuits.map(circuitLine)];
+  const isWell = active === total && failing.length === 0 && kept.length === 0;
+  const found = [
+    `${formatNumber(active)} of ${formatNumber(total)} agents active now`,
+    ...kept,
+    isWell ? "the sector is healthy" : "not resolved: run the runbook again in a minute",
+  ];
+  const decide = wasUnhealthy
+    ? [
+        "write down what was learned",
+        "whether thresholds have to change: heartbeat, watchdog, breakers",
+        "whether it has happened before: kpis --by day",
+      ]
+    : [];
+  return { step: "5 Afterwards", state: isWell ? "ok" : "attention", found, decide };
+}
 
-  whole(): Finding {
-    const step = "4 Does the whole sector fail?";
-    const clusters = this.#clusters();
-    const failing = clusters.filter(({ fails }) => fails).length;
-    const causes = this.#causes();
-    const found = [
-      `${formatNumber(failing)} of ${formatNumber(clusters.length)} clusters fail`,
-      ...causes,
-    ];
-    if (!isWidespread(failing, clusters.length)) return { step, state: "ok", found };
-    const proposals = [
-      this.#isolation(this.#target, "traffic leaves the sector until its cause is known"),
-      { ...this.#recovery(this.#target, "only when its cause is gone"), person: true },
-    ];
-    const cause =
-      causes.length > 0
-        ? "what the errors above have in common"
-        : "no error was recorded: look for an external cause";
-    const decide = [
-      `the common cause (network, a bad configuration, a dependency): ${cause}`,
-      `when it is fixed and the sector is healthy: circuits reset ${this.#target}`,
-    ];
-    return { step, state: "critical", found, proposals, decide };
-  }
+/** Errors of the last hour in the sector, the most frequent first. */
+function causesIn(mesh: Mesh, target: string): readonly string[] {
+  const sinceMs = systemClock.nowMs() - HOUR_MS;
+  const errors = mesh
+    .incidents()
+    .filter(({ atMs, subject }) => atMs >= sinceMs && subject.startsWith(`${target}/`))
+    .map(({ error }) => error.split("\n")[0]);
+  return byFrequency(errors)
+    .slice(0, MAX_CAUSES)
+    .map(([error, count]) => `${formatNumber(count)} × ${error.slice(0, 100)}`);
+}
 
-  afterwards(): Finding {
-    const { active, total } = this.#agents();
-    const kept = [
-      ...frozenAt(this.#mesh, this.#target).map(frozenLine),
-      ...circuitsAt(this.#mesh, this.#target).map(circuitLine),
-    ];
-    const works = active === total && this.#clusters().every(({ fails }) => !fails);
-    const isWell = works && kept.length === 0;
-    const found = [
-      `${formatNumber(active)} of ${formatNumber(total)} agents active now`,
-      ...kept,
-      isWell ? "the sector is healthy" : "not resolved: run the runbook again in a minute",
-    ];
-    const decide = this.#wasUnhealthy
-      ? [
-          "write down what was learned",
-          "whether thresholds have to change: heartbeat, watchdog, breakers",
-          "whether it has happened before: kpis --by day",
-        ]
-      : [];
-    return { step: "5 Afterwards", state: isWell ? "ok" : "attention", found, decide };
-  }
+function isolation(sector: string, target: string, why: string): Proposal {
+  const reason = `incident ${sector}`;
+  return { command: "circuits", args: { action: "trip", target, reason }, why, person: false };
+}
 
-  #agents(): { readonly active: number; readonly total: number } {
-    const clusters = this.#mesh.clusters(this.#target);
-    return {
-      active: clusters.reduce((sum, { activeCount }) => sum + activeCount, 0),
-      total: clusters.reduce((sum, { agentCount }) => sum + agentCount, 0),
-    };
-  }
-
-  #silentMs(): number {
-    const sector = this.#mesh.sectors().find(({ sectorId }) => sectorId === this.#target);
-    return this.#nowMs() - (sector?.lastUpdatedMs ?? 0);
-  }
-
-  #clusters(): readonly ClusterState[] {
-    const nowMs = this.#nowMs();
-    const frozen = new Set(frozenAt(this.#mesh, this.#target).map(({ scope }) => scope));
-    return this.#mesh.clusters(this.#target).map((cluster) => {
-      const { clusterId: address, activeCount: active, agentCount: total } = cluster;
-      const fails = !frozen.has(address) && clusterFails(cluster, nowMs);
-      return { address, active, total, silentMs: nowMs - cluster.lastUpdatedMs, fails };
-    });
-  }
-
-  /** Errors of the last hour in the sector, the most frequent first. */
-  #causes(): readonly string[] {
-    const sinceMs = this.#nowMs() - HOUR_MS;
-    const errors = this.#mesh
-      .incidents()
-      .filter(({ atMs, subject }) => atMs >= sinceMs && subject.startsWith(`${this.#target}/`))
-      .map(({ error }) => error.split("\n")[0]);
-    return byFrequency(errors)
-      .slice(0, MAX_CAUSES)
-      .map(([error, count]) => `${formatNumber(count)} × ${error.slice(0, 100)}`);
-  }
-
-  #isolation(target: string, why: string): Proposal {
-    const reason = `incident ${this.#target}`;
-    return { command: "circuits", args: { action: "trip", target, reason }, why, person: false };
-  }
-
-  #recovery(target: string, why: string): Proposal {
-    return { command: "heal", args: { target }, why, person: false };
-  }
+function recovery(target: string, why: string): Proposal {
+  return { command: "heal", args: { target }, why, person: false };
 }
 
 /** Proposes a thaw for a person to run, because the mesh does not know the reason for the freeze. */

@@ -82,7 +82,7 @@ function detailFacts({ named }: Inspection): Fact[] {
 }
 
 /** Failures and what was decided, newest first, one a line. */
-export function incidentLines(incidents: readonly Incident[], style: Style): string {
+function incidentLines(incidents: readonly Incident[], style: Style): string {
   if (incidents.length === 0) return "none";
   return incidents
     .map((incident) => {
@@ -90,7 +90,7 @@ export function incidentLines(incidents: readonly Incident[], style: Style): str
       const decision = style.yellow(`${incident.decision}${after}`);
       const kind = incident.class === undefined ? "" : `${incident.class}: `;
       const more = incident.escalated === true ? style.red(", escalated") : "";
-      const what = `${kind}${oneLine(incident.error)}`;
+      const what = `${kind}${escapeControls(incident.error.split("\n")[0])}`;
       return `${formatMoment(incident.atMs)} ${incident.subject}: ${what} → ${decision}${more}`;
     })
     .join("\n");
@@ -110,18 +110,16 @@ function rowFacts(found: Inspection, style: Style): Fact[] {
     ["processing", formatMs(row.currentProcessingMs)],
     ["reliability", formatRatio(row.reliabilityScore)],
     ["drift", formatRatio(row.driftCoefficient)],
-    ...clockFacts(found),
+    ["clock", found.clock && clockOf(found.clock)],
     ["last heartbeat", row.lastHeartbeat ?? "never"],
     ["context hash", row.currentContextHash || "none"],
     ["capabilities", row.capabilities.join(", ") || "none"],
   ];
 }
 
-function clockFacts({ clock }: Inspection): Fact[] {
-  if (clock === undefined) return [];
-  const { offsetMs, boundMs, driftPpm } = clock;
+function clockOf({ offsetMs, boundMs, driftPpm }: NonNullable<Inspection["clock"]>): string {
   const offset = `${formatMs(Math.abs(offsetMs))} ${offsetMs < 0 ? "behind" : "ahead"}`;
-  return [["clock", `${offset} ± ${formatMs(boundMs)}, drifting ${Math.round(driftPpm)} ppm`]];
+  return `${offset} ± ${formatMs(boundMs)}, drifting ${Math.round(driftPpm)} ppm`;
 }
 
 function currentOf({ current }: Inspection, style: Style): string {
@@ -131,35 +129,27 @@ function currentOf({ current }: Inspection, style: Style): string {
 }
 
 function summaryFacts({ cluster, sector, lead, coordinator }: Inspection): Fact[] {
-  const pairs: Fact[] = [];
-  if (lead !== undefined) pairs.push(["lead", leadOf(lead)]);
+  const pairs: Fact[] = [["lead", lead && leadOf(lead)]];
   if (coordinator !== undefined) {
     const { heldBy, term, home, backup } = coordinator;
     const stands = heldBy === home ? `backup ${backup}` : `as backup of ${home}`;
     pairs.push(["coordinator", `held by ${heldBy}, term ${formatNumber(term)}, ${stands}`]);
   }
   if (cluster !== undefined) {
+    const active = `${formatNumber(cluster.activeCount)}/${formatNumber(cluster.agentCount)} active`;
+    const weak = `${formatNumber(cluster.degradedCount)} slow, ${formatNumber(cluster.unstableCount)} unstable`;
+    const [mean, p95] = [cluster.meanImpedance, cluster.p95Impedance].map(formatNumber);
     pairs.push(
-      [
-        "cluster",
-        `${formatNumber(cluster.activeCount)}/${formatNumber(cluster.agentCount)} active, ` +
-          `${formatNumber(cluster.degradedCount)} slow, ${formatNumber(cluster.unstableCount)} unstable`,
-      ],
-      [
-        "its impedance",
-        `mean ${formatNumber(cluster.meanImpedance)}, p95 ${formatNumber(cluster.p95Impedance)}`,
-      ],
+      ["cluster", `${active}, ${weak}`],
+      ["its impedance", `mean ${mean}, p95 ${p95}`],
       ["slowest", cluster.slowestAgent ?? "not known yet"],
       ["fastest", cluster.fastestAgent ?? "not known yet"],
     );
   }
   if (sector !== undefined) {
+    const active = `${formatNumber(sector.activeAgents)}/${formatNumber(sector.totalAgents)} active`;
     pairs.push(
-      [
-        "sector",
-        `${formatNumber(sector.activeAgents)}/${formatNumber(sector.totalAgents)} active, ` +
-          `mean impedance ${formatNumber(sector.meanImpedance)}`,
-      ],
+      ["sector", `${active}, mean impedance ${formatNumber(sector.meanImpedance)}`],
       ["healthiest", sector.healthiestCluster ?? "not known yet"],
       ["least healthy", sector.sickestCluster ?? "not known yet"],
     );
@@ -176,8 +166,4 @@ function leadOf({ heldBy, term, adoptedBy, caresFor }: LeadReport): string {
 function ownState({ state }: Inspection, style: Style): string {
   if ("value" in state) return escapeLines(state.value, "");
   return style.red(`unavailable: ${escapeControls(state.unavailable)}`);
-}
-
-function oneLine(error: string): string {
-  return escapeControls(error.split("\n")[0]);
 }

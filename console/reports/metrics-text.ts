@@ -14,61 +14,45 @@ export function labelled(label: string, values: Readonly<Record<string, Value>>)
   return Object.entries(values).map(([name, value]) => [{ [label]: name }, value]);
 }
 
-/** Writes metric families. Metric and label names are trusted and not escaped; values may be any number. */
-export class MetricsText {
-  readonly #lines: string[] = [];
+/** Help and values by name. As usual in Prometheus, a name that ends in `_total` is a counter, and any other a gauge. */
+export type Families = Readonly<Record<string, readonly [help: string, values: Values]>>;
 
-  /** A gauge. One without a value is left out. */
-  gauge(name: string, help: string, values: Values): void {
-    this.#family(name, "gauge", help, values);
-  }
-
-  /** A counter. One without a value is left out. */
-  counter(name: string, help: string, values: Values): void {
-    this.#family(name, "counter", help, values);
-  }
-
-  #family(name: string, type: string, help: string, values: Values): void {
+/** Leaves out a family without a value. Metric and label names are trusted and not escaped; values may be any number. */
+export function familiesText(families: Families): string {
+  const texts = Object.entries(families).map(([name, [help, values]]) => {
     const samples: Samples = typeof values === "object" ? values : [[{}, values]];
     const lines = samples.flatMap(([labels, value]) =>
-      value === undefined ? [] : `${name}${labelsText(labels)} ${numberText(Number(value))}`,
+      value === undefined ? [] : sample(name, labels, Number(value)),
     );
-    if (lines.length > 0) this.#lines.push(...head(name, type, help), ...lines);
-  }
-
-  /** A histogram: cumulative counts for the ascending bounds, the total count, and the sum. */
-  histogram(
-    name: string,
-    help: string,
-    bounds: readonly number[],
-    below: readonly number[],
-    count: number,
-    sum: number,
-  ): void {
-    this.#lines.push(...head(name, "histogram", help));
-    for (const [i, bound] of bounds.entries()) {
-      this.#lines.push(`${name}_bucket{le="${numberText(bound)}"} ${numberText(below[i])}`);
-    }
-    this.#lines.push(
-      `${name}_bucket{le="+Inf"} ${numberText(count)}`,
-      `${name}_sum ${numberText(sum)}`,
-      `${name}_count ${numberText(count)}`,
-    );
-  }
-
-  /** The complete exposition text. */
-  toString(): string {
-    return `${this.#lines.join("\n")}\n`;
-  }
+    const type = name.endsWith("_total") ? "counter" : "gauge";
+    return lines.length === 0 ? "" : head(name, type, help) + lines.join("");
+  });
+  return texts.join("");
 }
 
-function head(name: string, type: string, help: string): string[] {
-  return [`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`];
+/** A histogram: cumulative counts for the ascending bounds, the total count, and the sum. */
+export function histogramText(
+  name: string,
+  help: string,
+  bounds: readonly number[],
+  { below, count, sum }: { below: readonly number[]; count: number; sum: number },
+): string {
+  return [
+    head(name, "histogram", help),
+    ...bounds.map((bound, at) => sample(`${name}_bucket`, { le: numberText(bound) }, below[at])),
+    sample(`${name}_bucket`, { le: "+Inf" }, count),
+    sample(`${name}_sum`, {}, sum),
+    sample(`${name}_count`, {}, count),
+  ].join("");
 }
 
-function labelsText(labels: Labels): string {
-  const parts = Object.entries(labels).map(([name, value]) => `${name}="${escaped(value)}"`);
-  return parts.length === 0 ? "" : `{${parts.join(",")}}`;
+function head(name: string, type: string, help: string): string {
+  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
+}
+
+function sample(name: string, labels: Labels, value: number): string {
+  const parts = Object.entries(labels).map(([label, text]) => `${label}="${escaped(text)}"`);
+  return `${name}${parts.length === 0 ? "" : `{${parts.join(",")}}`} ${numberText(value)}\n`;
 }
 
 function escaped(value: string): string {

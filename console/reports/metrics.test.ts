@@ -1,7 +1,7 @@
 import { assert, describe, test } from "vitest";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { MAX_SECTORS, metricsOf } from "./metrics.ts";
-import { MetricsText } from "./metrics-text.ts";
+import { familiesText } from "./metrics-text.ts";
 
 interface Family {
   readonly type: string;
@@ -103,15 +103,14 @@ describe("mesh metrics", () => {
 });
 
 test("labels are escaped, and metrics without a value are omitted", () => {
-  const text = new MetricsText();
-  text.gauge("mesh_a", "A.", [
+  const samples = [
     [{ what: 'a "b"\\c\nd' }, 1],
     [{ what: "none" }, undefined],
-  ]);
-  text.counter("mesh_b", "B.", undefined);
+  ] as const;
+  const text = familiesText({ mesh_a: ["A.", samples], mesh_b_total: ["B.", undefined] });
   assert.equal(
-    text.toString(),
+    text,
     '# HELP mesh_a A.\n# TYPE mesh_a gauge\nmesh_a{what="a \\"b\\"\\\\c\\nd"} 1\n',
   );
-  parse(text.toString());
+  parse(text);
 });

@@ -2,12 +2,14 @@
 import type { Forecast, SkipCounts } from "../../api/mesh/operation-api.ts";
 import { describeSkips } from "../../api/mesh/skip-counts.ts";
 import {
+  formatCount,
   formatDuration,
   formatMoment,
   formatMs,
   formatNumber,
   formatShare,
   isKnown,
+  present,
 } from "../terminal/format.ts";
 import type { Style } from "../terminal/style.ts";
 import { type Fact, facts, tableOf } from "../terminal/table.ts";
@@ -18,38 +20,28 @@ import type { ErrorQuantiles, OperationDocument, PhaseDocument } from "./operati
 export function renderOperation(document: OperationDocument, style: Style): string {
   const { addressed, ready, conflict, transit, failed, refused, skipped, selected } = document;
   const { achieved, acted, count, p50Ms, p95Ms, p99Ms, elapsedMs } = document;
+  const inTransit = present([
+    formatNumber(transit),
+    failed > 0 && `${formatNumber(failed)} failed`,
+    refused > 0 && `${formatNumber(refused)} refused`,
+  ]);
+  const ofSelected = `${formatNumber(skipped)} of ${formatNumber(selected)} selected`;
+  const toQuorum = times(count, { p50: p50Ms, p95: p95Ms, p99: p99Ms });
+  const unreported = `${formatNumber(acted)}; ${formatNumber(ready - acted)} READY without a report`;
   const pairs: Fact[] = [
     ["coverage", coverageLine(document, style)],
     ["ready", `${formatNumber(ready)} (${formatShare(ready, addressed)})`],
     ["conflict", formatNumber(conflict)],
-    [
-      "transit",
-      formatNumber(transit) +
-        (failed > 0 ? `, ${formatNumber(failed)} failed` : "") +
-        (refused > 0 ? `, ${formatNumber(refused)} refused` : ""),
-    ],
-    [
-      "skipped",
-      `${formatNumber(skipped)} of ${formatNumber(selected)} selected${skipReasons(document.skippedBy)}`,
-    ],
-    [
-      "quorum",
-      achieved === 0
-        ? "not reached"
-        : `after ${times(count, { p50: p50Ms, p95: p95Ms, p99: p99Ms })}`,
-    ],
+    ["transit", inTransit.join(", ")],
+    ["skipped", ofSelected + skipReasons(document.skippedBy)],
+    ["quorum", achieved === 0 ? "not reached" : `after ${toQuorum}`],
     ["elapsed", times(count, elapsedMs)],
-    ...errors("READY − T", document.arrivalErrorMs, document.arrivalWithin50),
-    ...errors("acting − T", document.actErrorMs, document.actWithin50),
-    [
-      "acted",
-      acted > 0 &&
-        acted < ready &&
-        `${formatNumber(acted)}; ${formatNumber(ready - acted)} READY without a report`,
-    ],
-    ...errors("release − plan", document.releaseErrorMs),
+    ["READY − T", errors(document.arrivalErrorMs, document.arrivalWithin50)],
+    ["acting − T", errors(document.actErrorMs, document.actWithin50)],
+    ["acted", acted > 0 && acted < ready && unreported],
+    ["release − plan", errors(document.releaseErrorMs)],
+    ["waited for T", isKnown(document.arrivalErrorMs.p50) && formatMs(document.idleMs)],
   ];
-  if (isKnown(document.arrivalErrorMs.p50)) pairs.push(["waited for T", formatMs(document.idleMs)]);
   for (const [name, tier] of Object.entries(document.tiers ?? {})) {
     const share = `${formatNumber(tier.reached)} of ${formatNumber(tier.expected)}`;
     pairs.push([name, `${share} confirmed after ${formatMs(tier.elapsedMs)}`]);
@@ -100,9 +92,9 @@ function coverageLine({ coverage, selected }: OperationDocument, style: Style): 
 }
 
 function headline(document: OperationDocument, style: Style): string {
-  const { count, achieved, quorum, addressed } = document;
-  const agents = addressed === 1 ? "1 agent" : `${formatNumber(addressed)} agents`;
-  const name = nameOf(document);
+  const { count, achieved, quorum, addressed, verb, strategy, command } = document;
+  const agents = formatCount(addressed, "agent");
+  const name = present([verb, strategy, command]).join(" ");
   const what =
     count === 1 ? `${name} to ${agents}` : `${formatNumber(count)} ${name}s, ${agents} in all`;
   if (quorum.achieved) return `${style.green("READY")} ${what}`;
@@ -124,23 +116,16 @@ function unconfirmed({ status, count, tiers }: OperationDocument): string | unde
   );
 }
 
-/** `sync wave cascade`. */
-function nameOf({ verb, strategy, command }: OperationDocument): string {
-  return [verb, strategy, command].filter((word) => word !== undefined).join(" ");
-}
-
 function times(count: number, { p50, p95, p99 }: OperationDocument["elapsedMs"]): string {
   if (count === 1) return formatMs(p50);
   return `p50 ${formatMs(p50)}, p95 ${formatMs(p95)}, p99 ${formatMs(p99)}`;
 }
 
-/** A line of error quantiles, or none if there were no samples. */
-function errors(name: string, quantiles: ErrorQuantiles, within50?: number): Fact[] {
-  const { p50, p90, p99 } = quantiles;
-  if (!isKnown(p50)) return [];
-  const line = `p50 ${formatMs(p50)}, p90 ${formatMs(p90)}, p99 ${formatMs(p99)}`;
+/** A line of error quantiles; undefined if there were no samples. */
+function errors({ p50, p90, p99 }: ErrorQuantiles, within50?: number): string | undefined {
+  if (!isKnown(p50)) return undefined;
   const near = within50 === undefined ? "" : `; ${formatShare(within50, 1)} within 50ms`;
-  return [[name, line + near]];
+  return `p50 ${formatMs(p50)}, p90 ${formatMs(p90)}, p99 ${formatMs(p99)}${near}`;
 }
 
 function phaseLine({ addressed, ready, threshold, degraded }: PhaseDocument, style: Style): string {

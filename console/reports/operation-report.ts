@@ -5,6 +5,7 @@
  */
 import type { Verb } from "../../api/actor/message.ts";
 import type {
+  CascadePhase,
   CascadeResult,
   CascadeStrategy,
   ConflictReport,
@@ -16,7 +17,6 @@ import type {
 } from "../../api/mesh/operation-api.ts";
 import { addSkipCounts } from "../../api/mesh/skip-counts.ts";
 import type { QuorumDecision } from "../../coordination/planning/quorum.ts";
-import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 
 /** Maximum conflicts, and refusals, listed in a document. All of them are counted. */
 const MAX_CONFLICTS = 20;
@@ -30,6 +30,12 @@ const COUNTS = [
   "refused",
   "skipped",
 ] as const;
+const TIMES = ["elapsedMs", "quorumMs", "idleMs", "latency"] as const;
+const ERRORS = ["arrival", "acting", "release"] as const;
+const TIERS = ["sectors", "clusters", "agents"] as const;
+/** What is kept of every result. The rest can be large. */
+const FIGURES = [...COUNTS, ...TIMES, ...ERRORS, ...TIERS, "coverage"] as const;
+type Figures = Pick<CascadeResult, (typeof FIGURES)[number]>;
 type Counts = Readonly<Record<(typeof COUNTS)[number], number>>;
 
 /** Quantiles of |actual − planned| over agents, ms; NaN where there were none. */
@@ -40,12 +46,9 @@ export interface ErrorQuantiles {
 }
 
 /** One phase of the last priority-first cascade. */
-export interface PhaseDocument {
-  readonly class: ImpedanceClass;
-  readonly threshold: number;
+export interface PhaseDocument extends Omit<CascadePhase, "result"> {
   readonly addressed: number;
   readonly ready: number;
-  readonly degraded: boolean;
 }
 
 /** What `scatter --json` and `cascade --json` print. */
@@ -109,22 +112,11 @@ export type OperationHead = Pick<OperationDocument, "command" | "verb" | "strate
 /** Accumulates operation results. */
 export class OperationTally {
   readonly #head: OperationHead;
-  readonly #counts = new Series<keyof Counts | "achieved" | "covered">();
-  readonly #times = new Series<"elapsedMs" | "quorumMs" | "idleMs" | "p50" | "p95" | "p99">();
-  readonly #errors = {
-    arrival: new ErrorSeries(),
-    acting: new ErrorSeries(),
-    release: new ErrorSeries(),
-  };
-  readonly #tiers = {
-    sectors: new TierSeries(),
-    clusters: new TierSeries(),
-    agents: new TierSeries(),
-  };
+  readonly #runs: Figures[] = [];
   readonly #conflicts: ConflictReport[] = [];
   readonly #refusals: RefusalReport[] = [];
   #skippedBy: SkipCounts = {};
-  #count = 0;
+  #achieved = 0;
   #last: GatherResult | CascadeResult | undefined;
   #missed: GatherResult | CascadeResult | undefined;
 
@@ -135,19 +127,11 @@ export class OperationTally {
   /** Adds a result. */
   add(result: GatherResult | CascadeResult): void {
     this.#last = result;
-    this.#count++;
-    if (!result.quorum.achieved) this.#missed = result;
-    for (const name of COUNTS) this.#counts.add({ [name]: result[name] });
-    const covered = Math.round(result.coverage * result.selected);
-    this.#counts.add({ achieved: Number(result.quorum.achieved), covered });
+    if (result.quorum.achieved) this.#achieved++;
+    else this.#missed = result;
+    const figures = FIGURES.map((name) => [name, (result as Partial<Figures>)[name]]);
+    this.#runs.push(Object.fromEntries(figures));
     this.#skippedBy = addSkipCounts([this.#skippedBy, result.skippedBy]);
-    const { elapsedMs, quorumMs = elapsedMs, idleMs, latency } = result;
-    this.#times.add({ elapsedMs, quorumMs, idleMs, ...latency });
-    for (const name of ["arrival", "acting", "release"] as const)
-      this.#errors[name].addSummary(result[name]);
-    if ("strategy" in result)
-      for (const name of ["sectors", "clusters", "agents"] as const)
-        this.#tiers[name].add(result[name]);
     this.#conflicts.push(...result.conflicts.slice(0, MAX_CONFLICTS - this.#conflicts.length));
     this.#refusals.push(...result.refusals.slice(0, MAX_CONFLICTS - this.#refusals.length));
   }
@@ -157,39 +141,46 @@ export class OperationTally {
     const last = this.#last;
     if (last === undefined) throw new RangeError("operations: expected at least one, got 0");
     const shown = this.#missed ?? last;
-    const times = this.#times;
-    const counts = Object.fromEntries(
-      COUNTS.map((name) => [name, this.#counts.sum(name)]),
-    ) as Counts;
-    const { arrival, acting, release } = this.#errors;
-    const { sectors, clusters, agents } = this.#tiers;
-    const [p50, p95, p99] = [0.5, 0.95, 0.99].map((share) => times.quantile("elapsedMs", share));
+    const runs = this.#runs;
+    const counts = Object.fromEntries(COUNTS.map((name) => [name, sum(runs, name)])) as Counts;
+    const covered = runs.reduce((all, run) => all + Math.round(run.coverage * run.selected), 0);
+    // An operation without a T, or with no READY agent, has no error samples.
+    const [arrival, acting, release] = ERRORS.map((name) =>
+      runs.map((run) => run[name]).filter(({ count }) => count > 0),
+    );
+    const latencies = runs.map(({ latency }) => latency);
+    const toQuorum = percentiles(runs.map(({ quorumMs, elapsedMs }) => quorumMs ?? elapsedMs));
+    const tier = (name: (typeof TIERS)[number]): TierReceipt => {
+      const all = runs.map((run) => run[name]);
+      const elapsedMs = median(all, "elapsedMs");
+      return { expected: sum(all, "expected"), reached: sum(all, "reached"), elapsedMs };
+    };
     return {
       ...this.#head,
-      count: this.#count,
-      achieved: this.#counts.sum("achieved"),
+      count: runs.length,
+      achieved: this.#achieved,
       status: shown.status,
       operationId: shown.operationId,
       quorum: shown.quorum,
-      coverage: this.#counts.sum("covered") / Math.max(1, counts.selected),
+      coverage: covered / Math.max(1, counts.selected),
       ...counts,
       skippedBy: this.#skippedBy,
       responseRate: counts.ready / counts.addressed,
-      p50Ms: times.median("quorumMs"),
-      p95Ms: times.quantile("quorumMs", 0.95),
-      p99Ms: times.quantile("quorumMs", 0.99),
-      elapsedMs: { p50, p95, p99 },
-      arrivalErrorMs: arrival.quantiles(),
-      acted: acting.sum("count"),
-      actErrorMs: acting.quantiles(),
-      releaseErrorMs: release.quantiles(),
-      arrivalWithin50: arrival.share("within50"),
-      actWithin50: acting.share("within50"),
-      arrivalWithinWindow: arrival.share("withinWindow"),
-      idleMs: times.median("idleMs"),
-      latencyMs: { p50: times.median("p50"), p95: times.median("p95"), p99: times.median("p99") },
+      p50Ms: toQuorum.p50,
+      p95Ms: toQuorum.p95,
+      p99Ms: toQuorum.p99,
+      elapsedMs: percentiles(runs.map(({ elapsedMs }) => elapsedMs)),
+      arrivalErrorMs: medians(arrival, ["p50", "p90", "p99"]),
+      acted: sum(acting, "count"),
+      actErrorMs: medians(acting, ["p50", "p90", "p99"]),
+      releaseErrorMs: medians(release, ["p50", "p90", "p99"]),
+      arrivalWithin50: shareOf(arrival, "within50"),
+      actWithin50: shareOf(acting, "within50"),
+      arrivalWithinWindow: shareOf(arrival, "withinWindow"),
+      idleMs: median(runs, "idleMs"),
+      latencyMs: medians(latencies, ["p50", "p95", "p99"]),
       ...("strategy" in last && {
-        tiers: { sectors: sectors.total(), clusters: clusters.total(), agents: agents.total() },
+        tiers: { sectors: tier("sectors"), clusters: tier("clusters"), agents: tier("agents") },
         phases: last.phases.map(({ class: name, threshold, result, degraded }) => ({
           class: name,
           threshold,
@@ -204,59 +195,28 @@ export class OperationTally {
   }
 }
 
-/** Figures by name, one for each operation that has it. */
-class Series<Name extends string> {
-  readonly #figures: Partial<Record<string, number[]>> = {};
+type Rows<Name extends string> = readonly Readonly<Record<Name, number>>[];
 
-  add(figures: Partial<Record<Name, number | undefined>>): void {
-    for (const [name, figure] of Object.entries<number | undefined>(figures)) {
-      this.#figures[name] ??= [];
-      if (figure !== undefined) this.#figures[name].push(figure);
-    }
-  }
-
-  sum(name: Name): number {
-    return this.#figures[name]?.reduce((sum, figure) => sum + figure, 0) ?? 0;
-  }
-
-  /** The nearest-rank quantile; NaN without figures. */
-  quantile(name: Name, share: number): number {
-    const sorted = this.#figures[name]?.toSorted((one, other) => one - other) ?? [];
-    return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? Number.NaN;
-  }
-
-  median(name: Name): number {
-    return this.quantile(name, 0.5);
-  }
+function sum<Name extends string>(rows: Rows<Name>, name: Name): number {
+  return rows.reduce((all, row) => all + row[name], 0);
 }
 
-class ErrorSeries extends Series<keyof ErrorSummary> {
-  addSummary({ count, p50, p90, p99, within50, withinWindow }: ErrorSummary): void {
-    // An operation without a T, or with no READY agent, has no error samples.
-    if (count === 0) return;
-    this.add({
-      count,
-      p50,
-      p90,
-      p99,
-      within50: within50 * count,
-      withinWindow: withinWindow * count,
-    });
-  }
-
-  quantiles(): ErrorQuantiles {
-    return { p50: this.median("p50"), p90: this.median("p90"), p99: this.median("p99") };
-  }
-
-  /** Over the agents of all operations. */
-  share(name: "within50" | "withinWindow"): number {
-    return this.sum(name) / this.sum("count");
-  }
+/** By nearest rank; NaN without figures. */
+function percentiles(figures: readonly number[]): OperationDocument["elapsedMs"] {
+  const sorted = figures.toSorted((one, other) => one - other);
+  const at = (share: number): number => sorted[Math.ceil(share * sorted.length) - 1] ?? Number.NaN;
+  return { p50: at(0.5), p95: at(0.95), p99: at(0.99) };
 }
 
-class TierSeries extends Series<keyof TierReceipt> {
-  total(): TierReceipt {
-    const elapsedMs = this.median("elapsedMs");
-    return { expected: this.sum("expected"), reached: this.sum("reached"), elapsedMs };
-  }
+function median<Name extends string>(rows: Rows<Name>, name: Name): number {
+  return percentiles(rows.map((row) => row[name])).p50;
+}
+
+function medians<Name extends string>(rows: Rows<NoInfer<Name>>, names: Name[]): Rows<Name>[0] {
+  return Object.fromEntries(names.map((name) => [name, median(rows, name)])) as Rows<Name>[0];
+}
+
+/** Over the agents of all operations. */
+function shareOf(errors: readonly ErrorSummary[], name: "within50" | "withinWindow"): number {
+  return errors.reduce((all, each) => all + each[name] * each.count, 0) / sum(errors, "count");
 }

@@ -92,7 +92,7 @@ export function placeReport(mesh: Mesh, target: string): PlaceReport {
     })),
     overdue,
     barriers: barriersOf(mesh, target),
-    recommendation: recommend(notable, overdue, inQuarantine, target),
+    recommendation: recommend({ notable, overdue, target }, inQuarantine),
   };
 }
 
@@ -164,10 +164,8 @@ function plainReason(error: string): string {
 }
 
 function recommend(
-  notable: PlaceReport["notable"],
-  overdue: PlaceReport["overdue"],
+  { notable, overdue, target }: Pick<PlaceReport, "notable" | "overdue" | "target">,
   quarantined: number,
-  target: string,
 ): string | null {
   if (notable.length > 0)
     return `Investigate slow agents in cluster ${shortOf(notable[0].cluster)}.`;

@@ -3,7 +3,13 @@
 import type { MeshStatus, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import { modeOf, type OperatingMode } from "../../coordination/safeguards/operating-mode.ts";
 import { box } from "../terminal/box.ts";
-import { formatDuration, formatMoment, formatNumber, formatShare } from "../terminal/format.ts";
+import {
+  formatDuration,
+  formatMoment,
+  formatNumber,
+  formatShare,
+  present,
+} from "../terminal/format.ts";
 import { type Style, styleState } from "../terminal/style.ts";
 import { type KindTable, kindLines } from "./kind-counts.ts";
 import { describeOutage } from "./silent-nodes.ts";
@@ -40,7 +46,8 @@ export function statusDocument(status: MeshStatus, kinds?: KindTable): StatusDoc
 
 /** Renders the status box. */
 export function renderStatus(status: StatusDocument, style: Style): string {
-  const { agents, sectors } = status;
+  const { agents, sectors, overflow, stalled, journal, droppedLogLines = 0 } = status;
+  const overflowColour = overflow?.isFull === true ? style.red : style.yellow;
   const share = formatShare(agents.active, agents.total);
   const active = `${formatNumber(agents.active)} / ${formatNumber(agents.total)} active (${share})`;
   const cascade =
@@ -58,14 +65,16 @@ export function renderStatus(status: StatusDocument, style: Style): string {
     `Mode: ${styleState(status.mode, style)}`,
     `Last cascade: ${cascade}`,
     ...circuitLine(status, style),
-    ...backlogLines(status, style),
+    overflow && `Messages in overflow: ${overflowColour(formatNumber(overflow.messages))}`,
+    stalled && `Stalled agents: ${style.red(formatNumber(stalled.count))}`,
     ...trustLine(status, style),
-    ...diskLines(status, style),
+    journal?.state === "failing" && `Journal: ${style.red("cannot be written")}`,
+    droppedLogLines > 0 && `Log lines dropped: ${style.yellow(formatNumber(droppedLogLines))}`,
     ...storeLine(status, style),
     ...nodeLines(status, style),
     ...threatLine(status, style),
   ];
-  return box("MESH-30K STATUS", lines, style);
+  return box("MESH-30K STATUS", present(lines), style);
 }
 
 /** Empty while all breakers are closed. */
@@ -78,25 +87,6 @@ function circuitLine(status: StatusDocument, style: Style): string[] {
   if (isolatedAgents === undefined) return [line];
   const refused = `${formatNumber(isolatedAgents)} agents (${formatShare(isolatedAgents, agents.total)})`;
   return [line, `Refused by breakers: ${style.red(refused)}`];
-}
-
-/** Empty while no mailbox overflows and no agent is stalled. */
-function backlogLines({ overflow, stalled }: StatusDocument, style: Style): string[] {
-  const color = overflow?.isFull === true ? style.red : style.yellow;
-  return [
-    ...(overflow ? [`Messages in overflow: ${color(formatNumber(overflow.messages))}`] : []),
-    ...(stalled ? [`Stalled agents: ${style.red(formatNumber(stalled.count))}`] : []),
-  ];
-}
-
-/** Empty while the journal and the log are writable. */
-function diskLines({ journal, droppedLogLines = 0 }: StatusDocument, style: Style): string[] {
-  return [
-    ...(journal?.state === "failing" ? [`Journal: ${style.red("cannot be written")}`] : []),
-    ...(droppedLogLines > 0
-      ? [`Log lines dropped: ${style.yellow(formatNumber(droppedLogLines))}`]
-      : []),
-  ];
 }
 
 /** Empty for a local conflict log that is writable. */

@@ -27,9 +27,7 @@ export async function showTop(
     const frame = (await line.call("top", { ...args })) as TopFrame;
     if (frontEnd.json) printJson(frontEnd, frame);
     else print(frontEnd, renderFrame(frame, styleOf(frontEnd)));
-    return EXIT.ok;
-  }
-  await runScreen(frontEnd, line, args);
+  } else await runScreen(frontEnd, line, args);
   return EXIT.ok;
 }
 

@@ -20,7 +20,11 @@ export interface TreeNode {
 
 /** The tree below an address (the whole mesh when undefined), `depth` levels deep. */
 export function treeOf(mesh: Mesh, address: string | undefined, depth: number): TreeNode {
-  if (address === undefined) return wholeTree(mesh, depth);
+  if (address === undefined) {
+    const { agents, meanImpedance } = mesh.status();
+    const counts = { agents: agents.total, active: agents.active };
+    return { address: "orchestrator", ...counts, meanImpedance, below: sectorNodes(mesh, depth) };
+  }
   const [sector, cluster] = address.split("/") as [string, string | undefined];
   // Throws the mesh's own error for a sector that does not exist.
   const clusters = clusterNodes(mesh, sector, cluster === undefined ? depth : 1);
@@ -38,17 +42,6 @@ export function treeOf(mesh: Mesh, address: string | undefined, depth: number): 
 /** The tree as an outline. */
 export function renderTree(tree: TreeNode, style: Style): string {
   return outline(branchOf(tree, "", style));
-}
-
-function wholeTree(mesh: Mesh, depth: number): TreeNode {
-  const { agents, meanImpedance } = mesh.status();
-  return {
-    address: "orchestrator",
-    agents: agents.total,
-    active: agents.active,
-    meanImpedance,
-    below: sectorNodes(mesh, depth),
-  };
 }
 
 function sectorNodes(mesh: Mesh, depth: number): TreeNode[] {

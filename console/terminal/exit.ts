@@ -79,14 +79,14 @@ export class NoMeshError extends ConsoleError {
 /** An error received over the control socket, with its original code. */
 export class RemoteError extends ConsoleError {
   constructor(code: string, message: string) {
-    super(code, message, exitCodeOfCode(code));
+    super(code, message, exitCodeOf({ code }));
   }
 }
 
 /** The exit code for any thrown value. */
 export function exitCodeOf(error: unknown): number {
   if (error instanceof ConsoleError) return error.exitCode;
-  return exitCodeOfCode(codeOf(error));
+  return USAGE_CODES.includes(codeOf(error)) ? EXIT.usage : EXIT.failure;
 }
 
 /** The code given to errors that have none. */
@@ -106,8 +106,4 @@ export function problemOf(error: unknown): { readonly code: string; readonly mes
 /** The error's message with control characters escaped, because agents control the text of their errors. */
 export function errorMessageOf(error: unknown): string {
   return escapeLines(error instanceof Error ? error.message || error.name : String(error));
-}
-
-function exitCodeOfCode(code: string): number {
-  return USAGE_CODES.includes(code) ? EXIT.usage : EXIT.failure;
 }

@@ -51,13 +51,8 @@ export function formatBytes(bytes: number | null | undefined): string {
   if (!isKnown(bytes)) return "–";
   if (bytes < 1_024) return `${formatNumber(bytes)} B`;
   const units = ["KiB", "MiB", "GiB", "TiB"];
-  let amount = bytes / 1_024;
-  let unit = 0;
-  while (amount >= 1_024 && unit < units.length - 1) {
-    amount /= 1_024;
-    unit++;
-  }
-  return `${amount.toFixed(1)} ${units[unit]}`;
+  const unit = units.findLastIndex((_, at) => bytes >= 1_024 ** (at + 1));
+  return `${(bytes / 1_024 ** (unit + 1)).toFixed(1)} ${units[unit]}`;
 }
 
 /** `0.93`; a dash when unknown. */
@@ -104,9 +99,19 @@ export function formatContents(
   states: number,
   messages: number,
 ): string {
-  return [
-    ...(named === undefined ? [] : [formatNamed(named)]),
-    ...(named === undefined || states > 0 ? [`${formatNumber(states)} states`] : []),
+  return present([
+    named && formatNamed(named),
+    (named === undefined || states > 0) && `${formatNumber(states)} states`,
     `${formatNumber(messages)} messages`,
-  ].join(", ");
+  ]).join(", ");
+}
+
+/** The text, cut to `most` characters with an ellipsis. */
+export function shortened(text: string, most: number): string {
+  return text.length > most ? `${text.slice(0, most - 1)}…` : text;
+}
+
+/** The texts among parts that may be left out, written as `condition && text`. */
+export function present(parts: readonly (string | false | undefined)[]): string[] {
+  return parts.filter((part) => typeof part === "string");
 }

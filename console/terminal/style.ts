@@ -2,17 +2,13 @@
 import pc from "picocolors";
 import type { Output } from "./streams.ts";
 
+type StyleName = "bold" | "dim" | "red" | "green" | "yellow" | "cyan";
+
 /** Style functions and the output width. */
-export interface Style {
+export interface Style extends Readonly<Record<StyleName, (text: string) => string>> {
   readonly colour: boolean;
   /** Width in columns; undefined if lines need not be truncated. */
   readonly width: number | undefined;
-  readonly bold: (text: string) => string;
-  readonly dim: (text: string) => string;
-  readonly red: (text: string) => string;
-  readonly green: (text: string) => string;
-  readonly yellow: (text: string) => string;
-  readonly cyan: (text: string) => string;
 }
 
 /** Creates style functions, with or without colours. */

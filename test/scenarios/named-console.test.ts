@@ -9,10 +9,12 @@ import { localLine } from "../../console/command/line.ts";
 import { readTyped } from "../../console/command/typed-line.ts";
 import { wordsOf } from "../../console/command/words.ts";
 import { readingOf } from "../../console/mcp/mcp-resources.ts";
+import { Repl } from "../../console/repl.ts";
 import { typedAddress } from "../../console/terminal/names.ts";
 import { createStyle } from "../../console/terminal/style.ts";
 import { createMesh, until } from "../support/mesh.ts";
 import { unloaded } from "../support/named.ts";
+import { Person } from "../support/person.ts";
 
 const KINDS = new URL("../agents/console-kinds.mjs", import.meta.url);
 const KEYS = [
@@ -111,6 +113,17 @@ describe("a mesh of kinds", () => {
     expect((await type("why note:old")).page).toContain("unloaded");
     expect((await type("agents note:* --stored")).data.names).toContain("note:old");
     expect(mesh.named.rowOf("note:old")).toBe(-1);
+  });
+
+  test("the prompt lists stored agents", async () => {
+    await mesh.get("note", "listed").write("kept");
+    await mesh.named.flush();
+    const person = new Person({ cwd: "/" });
+    person.type("agents note:* --stored");
+    person.stdin.end();
+    const { failed } = await new Repl(person.face, localLine(mesh, COMMANDS)).run();
+    expect(failed).toBe(0);
+    expect(person.out).toContain("note:listed");
   });
 
   test("restart resets a state only by name, and can be undone", async () => {

@@ -80,7 +80,7 @@ export const incidentCommand: MeshCommand = meshCommand({
       }
     };
     const steps: IncidentStep[] = [];
-    for await (const finding of walkRunbook(mesh, target, () => systemClock.nowMs())) {
+    for await (const finding of walkRunbook(mesh, target)) {
       const { step, state, found, proposals = [], decide = [] } = finding;
       const done: IncidentCommand[] = [];
       // Run in order, so that a target is isolated before it is restarted.

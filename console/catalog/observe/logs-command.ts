@@ -17,6 +17,7 @@ import type { Style } from "../../terminal/style.ts";
 import { escapeControls, escapeLines } from "../../terminal/text-width.ts";
 
 const LEVELS: readonly LogEntryLevel[] = ["debug", "info", "warn", "error"];
+const COLOURS = { debug: "dim", info: "green", warn: "yellow", error: "red" } as const;
 const DEFAULT_LIMIT = 50;
 const ADDRESS = /^(?:sector|worker|spawned)-\d[\w/-]*$/;
 
@@ -82,9 +83,7 @@ function renderEntry({ timeMs, level, thread, message, fields }: LogEntry, style
     return undefined;
   };
   const facts = JSON.stringify(fields, withoutStacks);
-  const colour = { debug: style.dim, info: style.green, warn: style.yellow, error: style.red }[
-    level
-  ];
+  const colour = style[COLOURS[level]];
   const head = `${new Date(timeMs).toISOString()} ${colour(level.toUpperCase().padEnd(5))}`;
   const line = `${head} ${escapeControls(`${thread}: ${message}`)}`;
   return [facts === "{}" ? line : `${line} ${style.dim(escapeControls(facts))}`, ...stacks].join(

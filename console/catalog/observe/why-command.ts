@@ -64,22 +64,13 @@ function rejoined(mesh: Mesh, parts: readonly string[]): readonly string[] {
   return whole;
 }
 
-/** Whether a command's data is a `why` report. */
-export function isWhyReport(data: unknown): data is WhyReport {
-  return typeof data === "object" && data !== null && "agents" in data && "rootCauses" in data;
-}
-
 /** Renders a root cause with the evidence for it. */
 function renderCause(cause: Misassignment, style: Style): string {
   const { capability, agentClass, description, agents, suited, records } = cause;
   const who = agents.length === 1 ? "This is a" : "These are";
   const noun = agents.length === 1 ? "agent" : "agents";
-  const lines = [
-    `${style.bold("Root cause:")} ${who} ${agentClass} ${noun} (${description}) incorrectly assigned a ` +
-      `${suited} task: '${capability}'`,
-  ];
-  for (const record of records) lines.push(`- ${recordLine(record)}`);
-  return lines.join("\n");
+  const head = `${who} ${agentClass} ${noun} (${description}) incorrectly assigned a ${suited} task: '${capability}'`;
+  return [`${style.bold("Root cause:")} ${head}`, ...records.map(recordLine)].join("\n- ");
 }
 
 function recordLine({ agentClass, agents, finished, meanMs, overdue }: ClassRecord): string {

@@ -20,7 +20,13 @@ import {
   flagOption,
 } from "../../command/parameters.ts";
 import { wholeNumber } from "../../command/values.ts";
-import { DAY_MS, formatCount, formatDuration, formatNumber } from "../../terminal/format.ts";
+import {
+  DAY_MS,
+  formatCount,
+  formatDuration,
+  formatNumber,
+  present,
+} from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 
 const ACTIONS = ["status", "add", "admit", "remove"] as const;
@@ -95,11 +101,8 @@ export const scaleCommand: MeshCommand = meshCommand({
   },
   run: ({ mesh, tell }, args): Outcome | Promise<Outcome> => {
     const { action = "status", count = 0, within, stableBeats, timeout, dryRun } = args;
-    const options = {
-      ...(within !== undefined && { within }),
-      ...(dryRun === true && { dryRun }),
-      ...(tell !== undefined && { onProgress: (each: ScaleProgress) => tell(progressLine(each)) }),
-    };
+    const onProgress = tell && ((each: ScaleProgress): void => tell(progressLine(each)));
+    const options = defined({ within, dryRun, onProgress });
     const grow = { ...options, ...defined({ stableBeats, timeoutMs: timeout }) };
     switch (action) {
       case "status":
@@ -183,29 +186,24 @@ function renderGrow(result: GrowResult, style: Style): string {
   return lines.join("\n");
 }
 
-function renderShrink(result: Shrinking, style: Style): string {
-  const { removed, busy, elapsedMs } = result;
-  const lines = [
-    `Removed ${formatCount(removed, "agent")} in ${formatDuration(elapsedMs)}: ${whereOf(result.clusters, "whole")}`,
-  ];
-  if (busy.length > 0)
-    lines.push(
+function renderShrink({ removed, busy, elapsedMs, clusters }: Shrinking, style: Style): string {
+  return present([
+    `Removed ${formatCount(removed, "agent")} in ${formatDuration(elapsedMs)}: ${whereOf(clusters, "whole")}`,
+    busy.length > 0 &&
       `- ${style.yellow(formatCount(busy.length, "agent"))} did not drain in time and stay:`,
-    );
-  for (const { address, waiting } of busy.slice(0, SHOWN))
-    lines.push(`    ${address}, ${formatNumber(waiting)} waiting`);
-  return lines.join("\n");
+    ...busy
+      .slice(0, SHOWN)
+      .map((each) => `    ${each.address}, ${formatNumber(each.waiting)} waiting`),
+  ]).join("\n");
 }
 
 /** `34 new clusters in 34 sectors`, `3 clusters in sector-7`. */
 function whereOf(clusters: readonly ScaledCluster[], whole: string): string {
-  const counts = [
-    [clusters.filter((each) => each.whole).length, `${whole} `],
-    [clusters.filter((each) => !each.whole).length, ""],
-  ] as const;
-  const parts = counts
-    .filter(([count]) => count > 0)
-    .map(([count, kind]) => formatCount(count, `${kind}cluster`));
+  const wholes = clusters.filter((each) => each.whole).length;
+  const parts = present([
+    wholes > 0 && formatCount(wholes, `${whole} cluster`),
+    wholes < clusters.length && formatCount(clusters.length - wholes, "cluster"),
+  ]);
   const sectors = new Set(clusters.map(({ cluster }) => cluster.split("/")[0]));
   const [first] = sectors;
   const where = sectors.size === 1 ? first : formatCount(sectors.size, "sector");

@@ -75,7 +75,6 @@ class AuditRun {
   readonly #key: Uint8Array | undefined;
   readonly #anchor: ChainHead;
   #check: ChainCheck | undefined;
-  #first = 0;
   #log = "";
   #entries = 0;
   #checkpoints = 0;
@@ -108,7 +107,7 @@ class AuditRun {
     const torn = mayBeTorn && !endsWithLine(path);
     let held: string | undefined;
     for await (const line of createInterface({ input: createReadStream(path, "utf8") })) {
-      if (isFirst) this.#opening(name, line);
+      if (isFirst) this.fault = this.#opening(name, line);
       else if (held !== undefined) this.fault = this.#line(held);
       held = isFirst ? undefined : line;
       isFirst = false;
@@ -138,7 +137,7 @@ class AuditRun {
       ok: this.fault === undefined,
       fault: this.fault ?? null,
       entries: this.#entries,
-      first: this.#first,
+      first: this.#check === undefined ? 0 : this.#begin + 1,
       last: head.count,
       head: head.hash,
       checkpoints: this.#checkpoints,
@@ -148,27 +147,24 @@ class AuditRun {
     };
   }
 
-  #opening(name: string, line: string): void {
+  /** Returns the fault of a segment's first line, if it has one. */
+  #opening(name: string, line: string): string | undefined {
     const head = readHead(line);
-    if (head === undefined) {
-      this.fault = `${name}: the first line is not a segment header`;
-      return;
-    }
+    if (head === undefined) return `${name}: the first line is not a segment header`;
     const { log, before } = head;
     if (this.#check === undefined) {
       this.#check = new ChainCheck(this.#anchor, before);
-      this.#first = before.count + 1;
       this.#begin = before.count;
       const { head: noted } = this.#expected;
       this.#seen = noted?.count === before.count && noted.hash === before.hash;
       this.#log = log;
     }
     const { count, hash } = this.#check.head;
-    if (log !== this.#log) this.fault = `${name}: belongs to another log`;
-    else if (Number(name.slice(0, 16)) !== before.count + 1)
-      this.fault = `${name}: its name is not the number of its first entry, ${before.count + 1}`;
-    else if (before.count !== count || before.hash !== hash)
-      this.fault = `${name}: does not follow from entry ${count}`;
+    if (log !== this.#log) return `${name}: belongs to another log`;
+    if (Number(name.slice(0, 16)) !== before.count + 1)
+      return `${name}: its name is not the number of its first entry, ${before.count + 1}`;
+    const follows = before.count === count && before.hash === hash;
+    return follows ? undefined : `${name}: does not follow from entry ${count}`;
   }
 
   /** Returns the line's fault, if it has one. */

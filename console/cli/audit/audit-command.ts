@@ -18,7 +18,7 @@ import { chainHead, wholeNumber } from "../../command/values.ts";
 import type { NumberedEntry } from "../../operator/audit-entry.ts";
 import { type AuditQuery, type AuditSink, fits } from "../../operator/audit-sink.ts";
 import { ConsoleError } from "../../terminal/exit.ts";
-import { formatNumber } from "../../terminal/format.ts";
+import { formatNumber, shortened } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { tableOf } from "../../terminal/table.ts";
 import { escapeControls, jsonText } from "../../terminal/text-width.ts";
@@ -168,8 +168,7 @@ function argumentsOf({ args = {} }: NumberedEntry): string {
 }
 
 function cell(written: string): string {
-  const plain = escapeControls(written.trim());
-  return plain.length > MAX_CELL ? `${plain.slice(0, MAX_CELL - 1)}…` : plain;
+  return shortened(escapeControls(written.trim()), MAX_CELL);
 }
 
 function renderVerdict(verdict: AuditVerdict, style: Style): string {

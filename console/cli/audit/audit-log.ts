@@ -85,9 +85,9 @@ export class AuditLog implements AuditSink {
   readonly #anchor: ChainAnchor;
   readonly log: string;
   readonly #lock: FolderLock;
-  #file: number;
-  #bytes: number;
-  #head: ChainHead;
+  #file = -1;
+  #bytes = 0;
+  head: ChainHead;
   /** Entry count after the last checkpoint. */
   #checked = 0;
   #syncedMs = Number.NEGATIVE_INFINITY;
@@ -98,29 +98,23 @@ export class AuditLog implements AuditSink {
   #broken: string | undefined;
   #closed = false;
 
-  private constructor(
-    options: AuditLogOptions,
-    signer: Signer,
-    last: LastSegment | undefined,
-    lock: FolderLock,
-  ) {
+  private constructor(options: AuditLogOptions, paths: AuditPaths, lock: FolderLock) {
     this.#lock = lock;
     this.#nowMs = options.nowMs;
     this.#segmentBytes = options.segmentBytes ?? 8 * 1_048_576;
     this.#segments = Math.max(2, options.segments ?? 32);
-    this.paths = auditPaths(options.dataDir);
-    this.#signer = signer;
-    this.log = last?.log ?? randomBytes(16).toString("hex");
-    this.#head = last?.head ?? EMPTY_CHAIN;
-    this.#anchor = new ChainAnchor(this.paths.anchor, ANCHORED, this.#signer);
-    if (last?.path === undefined) {
-      this.#file = -1;
-      this.#bytes = 0;
-      this.#begin();
-    } else {
-      this.#file = openSync(last.path, "a", 0o600);
+    this.paths = paths;
+    this.#signer = logSigner(options.dataDir, options.env);
+    const { log, path, head, note } = lastSegment(paths, this.#signer.publicKey);
+    this.log = log ?? randomBytes(16).toString("hex");
+    this.head = head;
+    this.#anchor = new ChainAnchor(paths.anchor, ANCHORED, this.#signer);
+    if (path === undefined) this.#begin();
+    else {
+      this.#file = openSync(path, "a", 0o600);
       this.#bytes = fstatSync(this.#file).size;
     }
+    if (note !== undefined) this.#note("recovered", { found: note, isFault: path === undefined });
   }
 
   /**
@@ -132,25 +126,11 @@ export class AuditLog implements AuditSink {
     mkdirSync(paths.folder, { recursive: true, mode: 0o700 });
     const lock = lockFolder(join(paths.folder, "lock"));
     try {
-      const signer = logSigner(options.dataDir, options.env);
-      const found = lastSegment(paths, signer.publicKey);
-      const log = new AuditLog(options, signer, found?.last, lock);
-      if (found?.note !== undefined)
-        log.#note("recovered", { found: found.note, isFault: found.last.path === undefined });
-      return log;
+      return new AuditLog(options, paths, lock);
     } catch (error) {
       lock.release();
       throw error;
     }
-  }
-
-  get head(): ChainHead {
-    return this.#head;
-  }
-
-  /** The key that verifies checkpoints, for pinning. */
-  get publicKey(): Uint8Array {
-    return this.#signer.publicKey;
   }
 
   write(entry: AuditEntry, isUrgent: boolean): number {
@@ -158,7 +138,7 @@ export class AuditLog implements AuditSink {
     if (this.#lacksCheckpoint) this.#checkpoint();
     if (this.#bytes >= this.#segmentBytes) this.#rotate();
     this.#append(entry);
-    const { count } = this.#head;
+    const { count } = this.head;
     const nowMs = this.#nowMs();
     if (isUrgent && nowMs - this.#syncedMs >= APART_MS) this.#trySync();
     else this.#syncLater();
@@ -170,14 +150,15 @@ export class AuditLog implements AuditSink {
     return readAudit(this.paths, query);
   }
 
+  /** Writes a checkpoint and syncs the log to disk. */
   sync(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    if (this.#closed || this.#head.count === this.#checked) return;
+    if (this.#closed || this.head.count === this.#checked) return;
     this.#guarded(() => {
       this.#checkpoint();
       fdatasyncSync(this.#file);
-      this.#anchor.write(this.#head);
+      this.#anchor.write(this.head);
     });
     this.#syncedMs = this.#nowMs();
   }
@@ -214,7 +195,7 @@ export class AuditLog implements AuditSink {
 
   #append(entry: AuditEntry): void {
     const text = JSON.stringify(entry);
-    const head = extendChain(this.#head, text);
+    const head = extendChain(this.head, text);
     const line = Buffer.from(writeLine(head.count, head.hash, text));
     this.#guarded(() => {
       try {
@@ -226,14 +207,14 @@ export class AuditLog implements AuditSink {
       }
     });
     this.#bytes += line.length;
-    this.#head = head;
+    this.head = head;
   }
 
   #checkpoint(): void {
-    const { count, hash } = this.#head;
-    const signature = signHead(this.#signer, signedName(this.log), this.#head);
+    const { count, hash } = this.head;
+    const signature = signHead(this.#signer, signedName(this.log), this.head);
     this.#note("checkpoint", { count, hash, signature });
-    this.#checked = this.#head.count;
+    this.#checked = this.head.count;
     this.#lacksCheckpoint = false;
   }
 
@@ -244,8 +225,8 @@ export class AuditLog implements AuditSink {
 
   /** Starts a new segment, whose first entry is a checkpoint of everything before it. */
   #begin(): void {
-    const path = join(this.paths.folder, segmentName(this.#head.count + 1));
-    const head = Buffer.from(writeHead({ log: this.log, before: this.#head }));
+    const path = join(this.paths.folder, segmentName(this.head.count + 1));
+    const head = Buffer.from(writeHead({ log: this.log, before: this.head }));
     this.#guarded(() => {
       // An existing file with this name can only be a damaged segment.
       if (existsSync(path)) renameSync(path, `${path}.broken`);
@@ -289,26 +270,25 @@ export class AuditLog implements AuditSink {
 }
 
 interface LastSegment {
-  readonly log: string;
-  /** Undefined if the segment is damaged or missing, so that a new one must be started. */
-  readonly path: string | undefined;
+  /** The log's id; undefined if a new one must be chosen. */
+  readonly log?: string | undefined;
+  /** Absent if the segment is damaged or missing, so that a new one must be started. */
+  readonly path?: string;
   readonly head: ChainHead;
+  /** Anything unusual that was found. */
+  readonly note?: string;
 }
 
-/** Inspects the newest segment, repairs a torn last line, and returns a note on anything unusual. */
-function lastSegment(
-  paths: AuditPaths,
-  key: Uint8Array,
-): { readonly last: LastSegment; readonly note?: string } | undefined {
+/** Inspects the newest segment, and repairs a torn last line. */
+function lastSegment(paths: AuditPaths, key: Uint8Array): LastSegment {
   const signed = readAnchor(paths.anchor, ANCHORED);
   const unsigned = signed === undefined ? readUnsignedAnchor(paths.anchor) : undefined;
   const anchor = signed ?? unsigned ?? EMPTY_CHAIN;
   const name = segmentsOf(paths.folder).at(-1);
   if (name === undefined) {
-    if (anchor.count === 0) return undefined;
-    const log = randomBytes(16).toString("hex");
+    if (anchor.count === 0) return { head: EMPTY_CHAIN };
     const note = `the anchor records ${anchor.count} entries, but the log is missing`;
-    return { last: { log, path: undefined, head: anchor }, note };
+    return { head: anchor, note };
   }
   const path = join(paths.folder, name);
   const text = readFileSync(path, "utf8");
@@ -332,16 +312,14 @@ function lastSegment(
       : signed?.signer === fingerprintOf(key);
   if (head === undefined || at === undefined || at.count < anchor.count || !isOurs) {
     const behind = at !== undefined && at.count >= anchor.count ? at : anchor;
-    const log = head?.log ?? randomBytes(16).toString("hex");
-    const last = { log, path: undefined, head: behind };
-    return { last, note: `${name} was altered` };
+    return { log: head?.log, head: behind, note: `${name} was altered` };
   }
   const last = { log: head.log, path, head: at };
   if (end === text.length) {
     const note = `its anchor, of ${anchor.count} entries, was written before anchors were signed`;
-    return unsigned === undefined ? { last } : { last, note };
+    return unsigned === undefined ? last : { ...last, note };
   }
   // The process died during a write, before the logged action ran.
   truncateSync(path, Buffer.byteLength(text.slice(0, end)));
-  return { last, note: `the last line was cut short after ${text.length - end} characters` };
+  return { ...last, note: `the last line was cut short after ${text.length - end} characters` };
 }

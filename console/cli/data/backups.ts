@@ -257,12 +257,8 @@ async function fileAt(path: string): Promise<Omit<BackupFile, "name">> {
 }
 
 async function toDisk(path: string): Promise<void> {
-  const file = await open(path, "r");
-  try {
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, "r");
+  await file.sync();
 }
 
 /** Reserves an unused backup name by creating its temporary `.part` directory. */

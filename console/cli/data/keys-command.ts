@@ -60,7 +60,7 @@ interface Outcome extends Partial<OperationsMet> {
   readonly sectors: number;
   /** Agents that the scope names. */
   readonly agents: number;
-  readonly states: Readonly<Record<"valid" | "due" | "expired" | "revoked", number>>;
+  readonly states: Readonly<Record<Listed["state"], number>>;
   /** Agents that stay revoked after a rotation, and the revoked scopes. Passing one to `rotate` reinstates it. */
   readonly staying: { readonly agents: number; readonly by: readonly string[] };
   /** Sequence number of the revocation list; 0 if nothing was ever revoked. */
@@ -129,7 +129,6 @@ export const keysCommand: MeshCommand = meshCommand({
   run: async ({ mesh, tell }, args): Promise<Outcome> => {
     if (mesh.dataDir === undefined)
       throw usageError("keys", "this mesh has no data directory: start it with --data");
-    const asker = { env: process.env, ...(tell && { tell }) };
     const isUsed = mesh.trust?.status().kept === true;
     if (args.action === "revoke" && args.dryRun !== true && !isUsed && hasKeys(mesh.dataDir))
       throw new MeshError(
@@ -137,7 +136,7 @@ export const keysCommand: MeshCommand = meshCommand({
         "keys: nothing was revoked: this mesh was started without these keys and trusts all of its agents; " +
           "restart it with trust enabled, then revoke",
       );
-    const outcome = await act(mesh.dataDir, args, asker, mesh.topology);
+    const outcome = await act(mesh.dataDir, args, { env: process.env, tell }, mesh.topology);
     const changed = args.action !== undefined && args.action !== "list" && args.dryRun !== true;
     if (changed) mesh.trust?.refresh();
     // Messages from a revoked agent are refused immediately, even in the middle of an operation.
@@ -188,11 +187,8 @@ function shapeOfNext(dataDir: string, given: Given): StartingSize {
 }
 
 /** The topology whose agents have the keys of this size. */
-export function keyedTopology({
-  sectors,
-  clustersPerSector,
-  agentsPerCluster,
-}: StartingSize): Topology {
+export function keyedTopology(size: StartingSize): Topology {
+  const { sectors, clustersPerSector, agentsPerCluster } = size;
   return createTopology({ sectors, clustersPerSector, agentsPerCluster, spawnCapacity: 0 });
 }
 
@@ -211,11 +207,8 @@ function scopeOf(topology: Topology, { from, to }: IndexRange): string {
   const length = to - from;
   if (length === agents) return "all";
   if (length === 1) return addressOf(topology, from);
-  const isCluster = length === agentsPerCluster;
-  return addressOf(
-    topology,
-    isCluster ? leadBase + from / length : coordinatorBase + from / agentsPerSector,
-  );
+  if (length === agentsPerCluster) return addressOf(topology, leadBase + from / length);
+  return addressOf(topology, coordinatorBase + from / agentsPerSector);
 }
 
 /** The outcome for a directory without keys: an empty list, or what `init` would create. */

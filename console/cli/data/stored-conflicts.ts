@@ -16,28 +16,18 @@ export async function readLog<T>(
   env: NodeJS.ProcessEnv,
   read: (log: ConflictLog) => Promise<T>,
 ): Promise<T> {
+  const log = await openLog(dataDir, env);
+  return read(log).finally(() => log.close());
+}
+
+async function openLog(dataDir: string, env: NodeJS.ProcessEnv): Promise<ConflictLog> {
   const { MESH_STORE: url, MESH_STORE_NODE: node } = env;
   const store = url ? readStore({ url, ...(node && { node }) }, env) : undefined;
-  if (store !== undefined) {
-    const log = await PostgresLog.openToRead({ store, dataDir });
-    try {
-      return await read(log);
-    } finally {
-      await log.close();
-    }
-  }
-  const { log } = logFiles(dataDir);
+  if (store !== undefined) return PostgresLog.openToRead({ store, dataDir });
   // A mesh creates its log at the first entry.
   if (neverLogged(dataDir) && existsSync(join(dataDir, JOURNAL_DIRECTORY)))
-    return read(promised(new MemoryLog()));
-  if (!existsSync(log)) {
-    const message = `no mesh is running in ${dataDir}, and there is no conflict log there`;
-    throw new ConsoleError("CONSOLE_NO_LOG", message, EXIT.unavailable);
-  }
-  const file = new SqliteLog(dataDir, { toRead: true });
-  try {
-    return await read(promised(file));
-  } finally {
-    file.close();
-  }
+    return promised(new MemoryLog());
+  if (existsSync(logFiles(dataDir).log)) return promised(new SqliteLog(dataDir, { toRead: true }));
+  const message = `no mesh is running in ${dataDir}, and there is no conflict log there`;
+  throw new ConsoleError("CONSOLE_NO_LOG", message, EXIT.unavailable);
 }

@@ -29,7 +29,7 @@ import {
 } from "../../command/parameters.ts";
 import { text } from "../../command/values.ts";
 import { EXIT, usageError } from "../../terminal/exit.ts";
-import { formatDuration, HOUR_MS } from "../../terminal/format.ts";
+import { formatDuration, HOUR_MS, present } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { keyedTopology } from "./keys-command.ts";
 
@@ -185,17 +185,15 @@ function renderVerdict(verdict: Verdict, style: Style): string {
       : proven.payload === undefined
         ? "no payload"
         : `${proven.payload.length / 2} bytes of msgpack, SHA-256 ${proven.payloadSha256}`;
-  const lines = [
+  const unchecked =
+    "Later revocations were not checked: only the revocation list in the file was available";
+  return present([
     `${style.green("VALID")}: ${proven.kind} from ${from} to ${target ?? `row ${proven.target}`}`,
     `sequence ${proven.sequence}, priority ${proven.priority}, ${new Date(proven.createdMs).toISOString()}`,
     content,
     `signed by thread ${proven.thread} in its incarnation ${proven.epoch}; ${voucher}`,
     `mesh ${proven.meshId}, root ${proven.root}`,
-  ];
-  if (!rootCompared)
-    lines.push(style.yellow("The root was not checked: pass --root, or compare it manually"));
-  const unchecked =
-    "Later revocations were not checked: only the revocation list in the file was available";
-  if (!revocationsCompared) lines.push(style.yellow(unchecked));
-  return lines.join("\n");
+    !rootCompared && style.yellow("The root was not checked: pass --root, or compare it manually"),
+    !revocationsCompared && style.yellow(unchecked),
+  ]).join("\n");
 }

@@ -17,7 +17,7 @@ import {
 } from "../../command/parameters.ts";
 import { seedRange } from "../../command/values.ts";
 import { EXIT, usageError } from "../../terminal/exit.ts";
-import { formatDuration, formatNumber, HOUR_MS } from "../../terminal/format.ts";
+import { formatDuration, formatNumber, HOUR_MS, present } from "../../terminal/format.ts";
 import { Progress } from "../../terminal/progress.ts";
 import type { Style } from "../../terminal/style.ts";
 import { type Fact, facts } from "../../terminal/table.ts";
@@ -267,37 +267,29 @@ function exitCodeOf(outcome: Outcome): number {
 
 function runPage(run: RunDocument, style: Style): string {
   const { accepted, handled, expired, deadLettered, redelivered } = run.messages;
-  const lines = facts(
-    [
-      [
-        "Simulated",
-        `${formatNumber(run.agents)} agents for ${formatDuration(run.forMs)}, seed ${run.seed}`,
-      ],
-      ["Faults", `${run.faults}: ${faultsOf(run.happened)}`],
-      ["Operations", formatNumber(run.operations)],
-      [
-        "Messages",
-        `${formatNumber(accepted)} accepted = ${formatNumber(handled)} handled + ${formatNumber(expired)} expired` +
-          ` + ${formatNumber(deadLettered)} dead-lettered; ${formatNumber(redelivered)} redelivered`,
-      ],
-      ["Events", `${formatNumber(run.events)}, SHA-256 ${run.digest}`],
-      ["Invariants", invariantsOf(run, style)],
-    ],
-    style,
-  );
-  return `${kpiTable(run.kpis, style)}\n\n${lines}`;
+  const size = `${formatNumber(run.agents)} agents for ${formatDuration(run.forMs)}`;
+  const messages =
+    `${formatNumber(accepted)} accepted = ${formatNumber(handled)} handled + ${formatNumber(expired)} expired` +
+    ` + ${formatNumber(deadLettered)} dead-lettered; ${formatNumber(redelivered)} redelivered`;
+  const pairs: Fact[] = [
+    ["Simulated", `${size}, seed ${run.seed}`],
+    ["Faults", `${run.faults}: ${faultsOf(run.happened)}`],
+    ["Operations", formatNumber(run.operations)],
+    ["Messages", messages],
+    ["Events", `${formatNumber(run.events)}, SHA-256 ${run.digest}`],
+    ["Invariants", invariantsOf(run, style)],
+  ];
+  return `${kpiTable(run.kpis, style)}\n\n${facts(pairs, style)}`;
 }
 
 function scenarioPage(run: ScenarioDocument, style: Style): string {
-  return facts(
-    [
-      ["Simulated", `${run.scenario} for ${formatDuration(run.elapsedMs)}, seed ${run.seed}`],
-      ["Faults", `${run.faults}: ${faultsOf(run.happened)}`],
-      ["Steps", `${formatNumber(run.steps)}, SHA-256 ${run.digest}`],
-      ["Invariants", invariantsOf(run, style)],
-    ],
-    style,
-  );
+  const pairs: Fact[] = [
+    ["Simulated", `${run.scenario} for ${formatDuration(run.elapsedMs)}, seed ${run.seed}`],
+    ["Faults", `${run.faults}: ${faultsOf(run.happened)}`],
+    ["Steps", `${formatNumber(run.steps)}, SHA-256 ${run.digest}`],
+    ["Invariants", invariantsOf(run, style)],
+  ];
+  return facts(pairs, style);
 }
 
 /** `3 crashes, 1 stalls`: the faults that occurred. */
@@ -308,26 +300,22 @@ export function faultsOf(happened: SeedRun["happened"]): string {
   );
 }
 
-function invariantsOf(
-  { violation, replay }: SeedRun,
-  style: Style,
-  heading: string[] = [],
-): string {
+function invariantsOf({ violation, replay }: SeedRun, style: Style, heading?: string): string {
   if (violation === null) return style.green("all held");
   const { invariant, sentence: message, detail, atMs, step, seed } = violation;
   const lines = [
-    ...heading,
+    heading,
     `${invariant} broken: ${message}`,
     ...detail.split("\n").map(escapeControls),
     `seed ${seed}, virtual time ${(atMs / 1000).toFixed(6)} s, step ${formatNumber(step)}`,
     `replay: ${replay}`,
   ];
-  return style.red(lines.join("\n"));
+  return style.red(present(lines).join("\n"));
 }
 
 function sweepPage({ seeds, run, smallest, happened }: Sweep, style: Style): string {
   const broken =
-    smallest && invariantsOf(smallest, style, [`smallest failing seed ${smallest.seed}`]);
+    smallest && invariantsOf(smallest, style, `smallest failing seed ${smallest.seed}`);
   const pairs: Fact[] = [
     ["Seeds", `${formatNumber(run)} of ${seeds.from}..${seeds.to} run`],
     ["Faults", faultsOf(happened)],

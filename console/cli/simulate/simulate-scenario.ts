@@ -40,27 +40,21 @@ export async function loadScenario(
   isQuiet: boolean,
 ): Promise<Simulation<ScenarioDocument>> {
   const { workers, forMs } = request;
+  const refuse = (problem: string): Error => usageError("simulate", problem);
   const urlOf = (path: string): string => pathToFileURL(resolve(cwd, path)).href;
   const module: ScenarioModule = await importUserModule(urlOf(request.scenario), "scenario");
   const { default: scenario, options } = module;
   if (typeof scenario !== "function")
-    throw usageError(
-      "simulate",
-      `--scenario: ${request.scenario} needs \`export default async (mesh) => { … }\``,
-    );
+    throw refuse(`--scenario: ${request.scenario} needs \`export default async (mesh) => { … }\``);
   const kinds =
     request.kinds === undefined
       ? options?.kinds
       : await importUserModule(urlOf(request.kinds), "kinds");
   if (kinds === undefined && options?.agent === undefined)
-    throw usageError(
-      "simulate",
-      "--scenario needs --kinds, unless it exports `options` with `kinds` or `agent`",
-    );
+    throw refuse("--scenario needs --kinds, unless it exports `options` with `kinds` or `agent`");
   const faults = (request.faults ?? options?.faults ?? "crashes") as FaultMixName;
   if (!Object.hasOwn(FAULT_MIXES, faults))
-    throw usageError(
-      "simulate",
+    throw refuse(
       `--faults: expected one of ${Object.keys(FAULT_MIXES).join(", ")} for a scenario, got ${faults}`,
     );
   const shown = (path: string): string => relative(cwd, resolve(cwd, path));

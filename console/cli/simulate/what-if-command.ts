@@ -16,7 +16,7 @@ import { usageError } from "../../terminal/exit.ts";
 import { formatDuration, formatNumber, HOUR_MS } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { facts } from "../../terminal/table.ts";
-import { asUsage, faultsOf, kpisOf } from "./simulate-command.ts";
+import { asUsage, faultsOf, kpisOf, type RunDocument } from "./simulate-command.ts";
 import { runWhatIf } from "./what-if-run.ts";
 
 const EVERY_MS = 60_000;
@@ -25,7 +25,7 @@ const TRIED: ReadonlySet<string> = new Set(["cascade", "scatter"]);
 const DEFAULT_LINE = "cascade sync";
 
 /** The predicted result. */
-export interface WhatIfDocument {
+export interface WhatIfDocument extends Pick<RunDocument, "kpis" | "missed" | "happened"> {
   readonly line: string;
   readonly agents: number;
   readonly lost: string | null;
@@ -36,10 +36,6 @@ export interface WhatIfDocument {
   readonly elapsedMs: number;
   /** What the last run of the line would print with --json. */
   readonly last: OperationDocument;
-  readonly kpis: Readonly<Record<string, unknown>>;
-  readonly missed: readonly string[];
-  /** Counts of the faults that occurred. */
-  readonly happened: Readonly<Record<string, number>>;
   /** An invariant that the simulation broke, which indicates a bug in the runtime. */
   readonly violation: Violation | null;
 }
@@ -136,14 +132,12 @@ function checkLine({ commands }: MeshSession, line: string): void {
 function lossOf({ mesh }: MeshSession, target: string): Loss {
   const [, kind, digits] = /^(worker|sector)-(\d{1,9})$/.exec(target) ?? [];
   const number = Number(digits);
-  const most = kind === "worker" ? mesh.status().workers.length : mesh.topology.sectors;
-  if (kind === undefined || number < 1 || number > most) {
-    const { workers } = mesh.status();
-    const expected = `worker-1 to worker-${workers.length} or sector-1 to sector-${mesh.topology.sectors}`;
-    const got = JSON.stringify(target);
-    throw usageError("what-if", `kill: expected ${expected}, got ${got}`, "kill");
-  }
-  return kind === "worker" ? { kind, thread: number } : { kind: "sector", sector: number };
+  const workers = mesh.status().workers.length;
+  const { sectors } = mesh.topology;
+  if (kind === "worker" && number >= 1 && number <= workers) return { kind, thread: number };
+  if (kind === "sector" && number >= 1 && number <= sectors) return { kind, sector: number };
+  const expected = `worker-1 to worker-${workers} or sector-1 to sector-${sectors}`;
+  throw usageError("what-if", `kill: expected ${expected}, got ${JSON.stringify(target)}`, "kill");
 }
 
 function nameOf(loss: Loss): string {

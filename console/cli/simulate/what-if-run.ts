@@ -8,6 +8,8 @@ import { constants, setPriority } from "node:os";
 import { fileURLToPath } from "node:url";
 import { attempt } from "../../../coordination/primitives/values.ts";
 import { codeUrl, loaderFlags } from "../../../platform/package-files.ts";
+import { Deferred, withDeadline } from "../../../platform/promises.ts";
+import { untilAborted } from "../../../platform/until-aborted.ts";
 import type { WhatIfOptions, WhatIfOutcome } from "../../../testing/simulator/what-if.ts";
 import type { OperationDocument } from "../../reports/operation-report.ts";
 import { ConsoleError } from "../../terminal/exit.ts";
@@ -48,57 +50,42 @@ export async function runWhatIf(
   tell: ((progress: string) => void) | undefined,
 ): Promise<WhatIfResult> {
   signal.throwIfAborted();
-  if (inFlight)
-    throw new ConsoleError(
-      "CONSOLE_REHEARSAL",
-      "what-if: another simulation is running: wait for it to finish",
-    );
+  if (inFlight) throw failure("another simulation is running: wait for it to finish");
   const file = codeUrl("console/cli/simulate/what-if-process.ts");
   const words = [`--max-old-space-size=${HEAP_MIB}`, ...loaderFlags()];
   const child = spawn(process.execPath, [...words, fileURLToPath(file)]);
   inFlight = true;
   // Let the mesh go first. This fails if the child has already exited, which the close handler reports.
   attempt(() => child.pid && setPriority(child.pid, constants.priority.PRIORITY_BELOW_NORMAL));
-  return new Promise<WhatIfResult>((resolve, reject) => {
-    let stderrTail = "";
-    const end = (why: string): void => {
-      child.kill("SIGKILL");
-      reject(new ConsoleError("CONSOLE_REHEARSAL", `what-if: ${why}`));
-    };
-    const timer = setTimeout(
-      () => end(`the simulation did not finish within ${MAX_MS / 1000} s`),
-      MAX_MS,
-    );
-    const onAbort = (): void => {
-      child.kill("SIGKILL");
-      reject(signal.reason);
-    };
-    signal.addEventListener("abort", onAbort, { once: true });
-    const lines = new LineReader(
-      MAX_LINE_BYTES,
-      (line) => {
-        const said = JSON.parse(line) as WhatIfLine;
-        if ("progress" in said) tell?.(said.progress);
-        else if ("data" in said) resolve(said.data);
-        else reject(new ConsoleError(said.error.code, said.error.message));
-      },
-      () => end("the result is too large"),
-    );
-    child.stdout.on("data", (chunk: Buffer) => lines.push(chunk));
-    child.stderr.on("data", (chunk: Buffer) => {
-      stderrTail = `${stderrTail}${chunk}`.slice(-MAX_STDERR);
-    });
-    child.on("error", (error) => end(error.message));
-    // Rejecting has no effect if the result has already arrived.
-    child.on("close", (code) => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", onAbort);
-      end(`the simulation ended with ${code}: ${stderrTail.trim().split("\n").at(-1) ?? ""}`);
-    });
-    // A write fails if the child has died; the close handler reports why.
-    child.stdin.on("error", () => {});
-    child.stdin.end(JSON.stringify(task));
-  }).finally(() => {
+  const { promise, resolve, reject } = new Deferred<WhatIfResult>();
+  const onLine = (line: string): void => {
+    const said = JSON.parse(line) as WhatIfLine;
+    if ("progress" in said) tell?.(said.progress);
+    else if ("data" in said) resolve(said.data);
+    else reject(new ConsoleError(said.error.code, said.error.message));
+  };
+  const end = (why: string): void => reject(failure(why));
+  const lines = new LineReader(MAX_LINE_BYTES, onLine, () => end("the result is too large"));
+  let stderrTail = "";
+  child.stdout.on("data", (chunk: Buffer) => lines.push(chunk));
+  child.stderr.on("data", (chunk: Buffer) => {
+    stderrTail = `${stderrTail}${chunk}`.slice(-MAX_STDERR);
+  });
+  child.on("error", (error) => end(error.message));
+  // Rejecting has no effect if the result has already arrived.
+  child.on("close", (code) =>
+    end(`the simulation ended with ${code}: ${stderrTail.trim().split("\n").at(-1) ?? ""}`),
+  );
+  // A write fails if the child has died; the close handler reports why.
+  child.stdin.on("error", () => {});
+  child.stdin.end(JSON.stringify(task));
+  const late = (): Error => failure(`the simulation did not finish within ${MAX_MS / 1000} s`);
+  return withDeadline(untilAborted(promise, [signal]), MAX_MS, late).finally(() => {
+    child.kill("SIGKILL");
     inFlight = false;
   });
+}
+
+function failure(why: string): ConsoleError {
+  return new ConsoleError("CONSOLE_REHEARSAL", `what-if: ${why}`);
 }

@@ -108,32 +108,24 @@ function writtenAs(
   file: ReadonlyMap<string, Written> | undefined,
 ): Written | undefined {
   const names = namesOf(key);
+  const { cwd: base } = from;
+  const flags = names.map((name) => ({
+    value: from.flags[name],
+    source: `--${flagOf(name)}`,
+    base,
+  }));
+  const variables = names
+    .map(variableOf)
+    .map((source) => ({ value: from.env[source] || undefined, source, base }));
+  const entries = names.map((name) => file?.get(flagOf(name)));
   const isOfOther = from.beside === true && NOT_SHARED.includes(key);
-  const around = [fromVariable, (name: string) => file?.get(flagOf(name))];
-  for (const read of isOfOther ? [fromFlag] : [fromFlag, ...around])
-    for (const name of names) {
-      const written = read(name, from);
-      if (written !== undefined) return written;
-    }
-  return undefined;
+  const candidates = isOfOther ? flags : [...flags, ...variables, ...entries];
+  return candidates.find((written) => written?.value !== undefined);
 }
 
 function namesOf(key: keyof Settings): readonly string[] {
   const { alias } = SETTINGS[key];
   return alias === undefined ? [key] : [key, alias];
-}
-
-function fromFlag(key: string, from: ConfigSources): Written | undefined {
-  const value = from.flags[key];
-  if (value === undefined) return undefined;
-  return { value, source: `--${flagOf(key)}`, base: from.cwd };
-}
-
-function fromVariable(key: string, from: ConfigSources): Written | undefined {
-  const name = variableOf(key);
-  const value = from.env[name];
-  if (value === undefined || value === "") return undefined;
-  return { value, source: name, base: from.cwd };
 }
 
 function check(key: keyof Settings, written: Written, problems: string[]): unknown {

@@ -51,17 +51,14 @@ export async function runLines(
 async function runOne(
   frontEnd: FrontEnd,
   mesh: MeshConnection,
-  { command, invocation, words }: TypedLine,
+  line: TypedLine,
   signal: AbortSignal,
 ): Promise<number> {
+  const { command, invocation } = line;
   const form: Form = frontEnd.json ? "flat-json" : invocation.json ? "json" : "page";
   const configured: FrontEnd = { ...frontEnd, json: form !== "page" };
   try {
-    return await perform(configured, {
-      ...{ command, invocation, words, form, signal },
-      once: true,
-      reach: () => mesh,
-    });
+    return await perform(configured, { ...line, form, signal, once: true, reach: () => mesh });
   } catch (error) {
     if (frontEnd.json) printJson(frontEnd, { command: command.name, error: problemOf(error) });
     return report(frontEnd, error, "brief");

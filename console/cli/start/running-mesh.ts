@@ -21,7 +21,7 @@ import { languageModel } from "../../grammar/language-model.ts";
 import type { HttpFrontEnd, HttpPlan } from "../../http-front-end.ts";
 import { loadAllowlist } from "../../operator/authenticator-allowlist.ts";
 import { Authorizer } from "../../operator/authorizer.ts";
-import { ownerOf } from "../../operator/role.ts";
+import { type FrontEndName, ownerOf } from "../../operator/role.ts";
 import { isLoopback } from "../../process/listen-address.ts";
 import { keepVariables, type Variables } from "../../process/start-variables.ts";
 import { onStopRequest } from "../../process/stop-requests.ts";
@@ -35,6 +35,7 @@ import {
   formatDuration,
   formatMoment,
   formatNumber,
+  present,
 } from "../../terminal/format.ts";
 import { Progress } from "../../terminal/progress.ts";
 import { createStyle } from "../../terminal/style.ts";
@@ -49,14 +50,6 @@ import type { StartOutcome } from "./start.ts";
 /** Extra time after the drain deadline for the mesh to kill what is still running. */
 const STOP_GRACE_MS = 10_000;
 
-/** The entry points for commands, and the gate that authorizes them. */
-interface Endpoints {
-  readonly control: Control;
-  readonly http: HttpFrontEnd | undefined;
-  readonly clients: ClientServer | undefined;
-  readonly authorizer: Authorizer;
-}
-
 /** What `start` has read besides the settings. */
 interface Plan {
   /** Whether to set the previous journal aside. */
@@ -66,6 +59,8 @@ interface Plan {
   readonly clients: ClientPlan | undefined;
   /** The settings as environment variables, for starting a copy of this mesh. */
   readonly variables: Variables;
+  /** The `--run` commands. */
+  readonly lines: readonly TypedLine[];
   /** The frozen mesh that this one starts from. */
   readonly from?: Cut;
 }
@@ -75,23 +70,16 @@ export class RunningMesh {
   readonly #frontEnd: FrontEnd;
   readonly #settings: Settings;
   readonly #plan: Plan;
-  /** The `--run` commands. */
-  readonly #lines: readonly TypedLine[];
-  /** Number of `--run` commands that failed. */
-  #failed = 0;
-  /** A stop request or a change ended the run, rather than the REPL, `--for` or the last command. */
-  #wasInterrupted = false;
   /** The REPL is interactive, so leaving it stops the mesh. */
   readonly #typed: boolean;
   /** Handles sentences that the grammar does not understand. */
   readonly #model: LanguageModel | undefined;
 
-  constructor(frontEnd: FrontEnd, settings: Settings, lines: readonly TypedLine[], plan: Plan) {
+  constructor(frontEnd: FrontEnd, settings: Settings, plan: Plan) {
     this.#plan = plan;
     this.#frontEnd = frontEnd;
     this.#settings = settings;
     this.#model = languageModel(frontEnd.env, settings);
-    this.#lines = lines;
     this.#typed = settings.repl && frontEnd.stdin.isTTY === true;
   }
 
@@ -129,13 +117,13 @@ export class RunningMesh {
       const mesh = await this.#boot(stops.signal);
       clients?.attach(mesh);
       keepVariables(mesh, this.#plan.variables);
-      onStopRequest(mesh, () => stops.request());
+      onStopRequest(mesh, () => stops.abort(new Error("stopped by the stop command")));
       ready.resolve(mesh);
       authorizer.shareWith(mesh.audits);
       const end = changed ? AbortSignal.any([stops.signal, changed]) : stops.signal;
-      const status = await this.#serve(mesh, { control, http, clients, authorizer }, end);
-      const restarts = this.#wasInterrupted && !stops.signal.aborted;
-      return { ...this.#outcome(this.#failed > 0 ? EXIT.failure : EXIT.ok, status), restarts };
+      this.#announce(mesh, control, http, clients);
+      const outcome = await this.#serve(mesh, authorizer, end);
+      return { ...outcome, restarts: outcome.restarts && !stops.signal.aborted };
     } catch (error) {
       ready.reject(error);
       if (stops.signal.aborted && error === stops.signal.reason) {
@@ -152,7 +140,13 @@ export class RunningMesh {
   }
 
   #outcome(exitCode: number, status: StatusDocument | undefined): StartOutcome {
-    return { exitCode, status, seen: this.#typed, ran: this.#lines.length > 0, restarts: false };
+    return {
+      exitCode,
+      status,
+      seen: this.#typed,
+      ran: this.#plan.lines.length > 0,
+      restarts: false,
+    };
   }
 
   #say(message: string): void {
@@ -183,16 +177,15 @@ export class RunningMesh {
 
   async #boot(signal: AbortSignal): Promise<Mesh> {
     const { sectors, clusters, agents, kinds, remoteKinds, logFile, data } = this.#settings;
-    const [s, c, a, total] = [sectors, clusters, agents, sectors * clusters * agents].map((count) =>
-      formatNumber(count),
+    const [s, c, a, total] = [sectors, clusters, agents, sectors * clusters * agents].map(
+      formatNumber,
     );
-    const parts = [
-      ...(hasOnlyKinds(this.#settings)
-        ? []
-        : [`${s} sectors × ${c} clusters × ${a} agents = ${total} agents`]),
-      ...(kinds === undefined ? [] : [`the kinds of ${escapeControls(basename(kinds))}`]),
+    const parts = present([
+      !hasOnlyKinds(this.#settings) &&
+        `${s} sectors × ${c} clusters × ${a} agents = ${total} agents`,
+      kinds && `the kinds of ${escapeControls(basename(kinds))}`,
       ...Object.keys(remoteKinds ?? {}).map((kind) => `the remote kind ${escapeControls(kind)}`),
-    ];
+    ]);
     this.#say(`starting ${parts.join(", and ")}`);
     const progress = new Progress(this.#frontEnd.stderr, "boot");
     const abort = new AbortController();
@@ -226,57 +219,52 @@ export class RunningMesh {
     }
   }
 
-  async #serve(
-    mesh: Mesh,
-    { control, http, clients, authorizer }: Endpoints,
-    stop: AbortSignal,
-  ): Promise<StatusDocument> {
+  #announce(mesh: Mesh, control: Control, http?: HttpFrontEnd, clients?: ClientServer): void {
     const { agents, workers, uptimeMs } = mesh.status();
-    const fixed = hasOnlyKinds(this.#settings) ? [] : [`${formatNumber(agents.total)} agents`];
     const names = mesh.named?.kinds.map(({ name }) => name);
-    const kinds =
-      names === undefined ? [] : [`${formatCount(names.length, "kind")} (${names.join(", ")})`];
+    const parts = present([
+      !hasOnlyKinds(this.#settings) && `${formatNumber(agents.total)} agents`,
+      names && `${formatCount(names.length, "kind")} (${names.join(", ")})`,
+    ]);
     this.#say(
-      `mesh ready: ${[...fixed, ...kinds].join(" and ")} on ${formatNumber(workers.length)} workers ` +
+      `mesh ready: ${parts.join(" and ")} on ${formatNumber(workers.length)} workers ` +
         `in ${formatDuration(uptimeMs)}; control socket ${control.path}`,
     );
     notifyReady().catch((error) =>
       this.#say(escapeControls(`could not notify systemd: ${error.message}`)),
     );
-    const restored = restoredLine(mesh);
-    if (restored !== undefined) this.#say(restored);
-    if (this.#plan.from !== undefined) this.#say(thawMessage(this.#plan.from));
-    if (http !== undefined) this.#say(http.sentence);
-    if (clients !== undefined) this.#say(escapeControls(clients.sentence));
-    for (const line of joinLines(mesh, this.#settings, http?.server.url)) this.#say(line);
-    const repl = this.#settings.repl
-      ? new Repl(
-          this.#frontEnd,
-          localLine(mesh, this.#frontEnd.commands, { authorizer, caller: ownerOf("repl") }),
-          this.#model,
-        )
-      : undefined;
+    const lines = present([
+      restoredLine(mesh),
+      this.#plan.from && thawMessage(this.#plan.from),
+      http?.sentence,
+      clients && escapeControls(clients.sentence),
+      ...joinLines(mesh, this.#settings, http?.server.url),
+    ]);
+    for (const line of lines) this.#say(line);
+  }
+
+  /** Runs the commands and the REPL, then drains the mesh. `restarts` is set if `stop` ended the run. */
+  async #serve(mesh: Mesh, authorizer: Authorizer, stop: AbortSignal): Promise<StartOutcome> {
+    const frontEnd = this.#frontEnd;
+    const lineFor = (face: FrontEndName) =>
+      localLine(mesh, frontEnd.commands, { authorizer, caller: ownerOf(face) });
+    const repl = this.#settings.repl ? new Repl(frontEnd, lineFor("repl"), this.#model) : undefined;
     const forget = reportEvents(mesh, (message) =>
       repl ? repl.notice(message) : this.#say(message),
     );
     const over = new AbortController();
-    const ran = this.#runLines(mesh, authorizer, over.signal);
-    let failed: unknown;
-    try {
-      await this.#untilEnd(mesh, repl, ran, stop);
-      this.#wasInterrupted = stop.aborted;
-    } catch (error) {
-      failed = error;
-    }
+    const ran = runLines(frontEnd, lineFor("run"), this.#plan.lines, over.signal);
+    const failed = await this.#untilEnd(mesh, repl, ran, stop).catch((error: unknown) => error);
+    const restarts = stop.aborted;
     // Cancel the running commands, and wait for them to print their output.
     over.abort(failed ?? stop.reason);
-    await ran;
+    const exitCode = (await ran) > 0 ? EXIT.failure : EXIT.ok;
     repl?.close();
     forget();
     const status = statusDocument(mesh.status(), await kindsOf(mesh));
     await this.#drain(mesh);
     if (failed !== undefined) throw failed;
-    return status;
+    return { ...this.#outcome(exitCode, status), restarts };
   }
 
   /**
@@ -285,7 +273,7 @@ export class RunningMesh {
   async #untilEnd(
     mesh: Mesh,
     repl: Repl | undefined,
-    ran: Promise<void>,
+    ran: Promise<unknown>,
     stop: AbortSignal,
   ): Promise<void> {
     const { promise, resolve, reject } = new Deferred<void>();
@@ -298,7 +286,7 @@ export class RunningMesh {
     if (stop.aborted) resolve();
     if (repl !== undefined) this.#converse(repl).then(resolve, reject);
     // --for starts counting after the --run commands finish.
-    const lifeMs = this.#settings.for ?? (this.#lines.length > 0 ? 0 : undefined);
+    const lifeMs = this.#settings.for ?? (this.#plan.lines.length > 0 ? 0 : undefined);
     let ended = false;
     let timer: NodeJS.Timeout | undefined;
     ran.then(() => {
@@ -312,12 +300,6 @@ export class RunningMesh {
       clearInterval(alive);
       clearTimeout(timer);
     }
-  }
-
-  async #runLines(mesh: Mesh, authorizer: Authorizer, signal: AbortSignal): Promise<void> {
-    if (this.#lines.length === 0) return;
-    const line = localLine(mesh, this.#frontEnd.commands, { authorizer, caller: ownerOf("run") });
-    this.#failed = await runLines(this.#frontEnd, line, this.#lines, signal);
   }
 
   /** Runs the REPL. Resolves only if the end of the REPL should stop the mesh. */

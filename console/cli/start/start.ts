@@ -25,9 +25,6 @@ import { readRun } from "./run-lines.ts";
 import { RunningMesh } from "./running-mesh.ts";
 import { watchKinds } from "./watch-kinds.ts";
 
-/** Settings that are boolean flags. */
-const FLAGS: readonly string[] = ["repl", "watch", "httpPlain", "requireLogin", "logBodies"];
-
 /** Result of `start`. `status` is the final status, or undefined if the mesh never became ready. */
 export interface StartOutcome {
   readonly exitCode: number;
@@ -70,7 +67,7 @@ export const startCommand: FrontEndCommand = frontEndCommand({
     "start --thaw .mesh-30k/frozen/2026-11-24T19-55-50.728Z.mesh --workers 8",
     `start --no-repl --json --run "cascade sync --strategy wave --count 50" --run kpis`,
   ],
-  run: (frontEnd, args) => start(frontEnd, args),
+  run: start,
   render: ({ status, seen, ran }, style) =>
     status === undefined || seen || ran ? "" : renderStatus(status, style),
   toJson: ({ status, ran }) => (ran ? undefined : status),
@@ -97,18 +94,17 @@ async function start(
   });
   const { settings, sources, variables } = config;
   const http = httpPlan(settings, sources.http !== "default", typed.length > 0);
-  const begin = { fresh: fresh === true, http, clients: clientPlan(config), variables };
+  const clients = clientPlan(config);
+  const begin = { fresh: fresh === true, http, clients, variables, lines: typed };
   const from = settings.thaw === undefined ? undefined : await readCut(settings.thaw);
   const sized = from === undefined ? withReserve(settings, begin.fresh) : sizedLike(from, config);
   const first = { ...begin, ...(from && { from }) };
   if (settings.watch !== true || settings.kinds === undefined)
-    return new RunningMesh(frontEnd, sized, typed, first).run();
+    return new RunningMesh(frontEnd, sized, first).run();
   // The mesh itself watches only agent modules.
   const watched = { ...sized, watch: settings.agent !== undefined };
   return watchKinds(frontEnd, settings.kinds, (changed, isFirst) =>
-    new RunningMesh(frontEnd, watched, typed, isFirst ? first : { ...begin, fresh: false }).run(
-      changed,
-    ),
+    new RunningMesh(frontEnd, watched, isFirst ? first : { ...begin, fresh: false }).run(changed),
   );
 }
 
@@ -186,7 +182,8 @@ function startParameters(): Record<string, Parameter> {
     ),
   };
   for (const [key, { help, value, fallback, alias }] of Object.entries(SETTINGS)) {
-    if (FLAGS.includes(key)) continue;
+    // Boolean settings are flags without a value, and come last.
+    if (value === "true|false") continue;
     const standard = fallback === undefined ? "" : ` (default: ${shown(key, fallback)})`;
     const schema = text(value).optional();
     parameters[key] = { schema, help: help + standard, value };
@@ -220,5 +217,5 @@ function startParameters(): Record<string, Parameter> {
 
 function shown(key: string, fallback: unknown): string {
   if (key === "http") return writeAddress(fallback as ListenAddress);
-  return flagOf(key) === "drain" ? `${Number(fallback) / 1_000}s` : String(fallback);
+  return key === "drain" ? `${Number(fallback) / 1_000}s` : String(fallback);
 }
