@@ -58,8 +58,13 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
     const data = await command.run(frontEnd, invocation.args, what.words);
     return finish(frontEnd, command, data, what);
   }
-  const line = await reachOr(what, command);
-  if (!("call" in line)) return finish(frontEnd, command, line.data, what);
+  let line: MeshConnection;
+  try {
+    line = await what.reach();
+  } catch (error) {
+    if (what.offline === undefined || !(error instanceof NoMeshError)) throw error;
+    return finish(frontEnd, command, await what.offline(command, error), what);
+  }
   if (command.show !== undefined && what.once !== true)
     return command.show(frontEnd, line, invocation.args);
   const ticker = frontEnd.stderr.isTTY === true ? new Ticker(frontEnd.stderr) : undefined;
@@ -72,19 +77,6 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
   // Wait for the mesh to exit, so that `stop && start` finds the data directory free.
   if (isEnding && line.pid !== process.pid && !line.gone.aborted) await once(line.gone, "abort");
   return code;
-}
-
-/** Connects to the mesh. If none is running and the command works offline, runs it and returns its data instead. */
-async function reachOr(
-  { reach, offline }: Performance,
-  command: MeshCommand,
-): Promise<MeshConnection | { readonly data: unknown }> {
-  try {
-    return await reach();
-  } catch (error) {
-    if (offline === undefined || !(error instanceof NoMeshError)) throw error;
-    return { data: await offline(command, error) };
-  }
 }
 
 function finish(frontEnd: FrontEnd, command: Command, data: unknown, what: Performance): number {

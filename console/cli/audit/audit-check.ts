@@ -186,15 +186,6 @@ class AuditRun {
     return fault ?? (isOther ? `entry ${number}: does not match the noted hash` : undefined);
   }
 
-  /** Fingerprint of the key that signed a checkpoint. */
-  #signerOf(entry: AuditEntry, before: ChainHead): string | undefined {
-    const name = signedName(this.#log);
-    const signer = headSigner(name, before, entry.more?.signature);
-    const key = this.#key;
-    if (signer !== undefined || key === undefined) return signer;
-    return isEarlyCheckpoint(this.#log, before, entry, key) ? fingerprintOf(key) : undefined;
-  }
-
   /** Checks one of the log's own entries: a checkpoint, a rotation or a recovery note. */
   #own(entry: AuditEntry, before: ChainHead, number: number): string | undefined {
     const { what, more = {} } = entry;
@@ -202,7 +193,9 @@ class AuditRun {
     if (what === "recovered" && more.isFault === true)
       return `entry ${number}: the log was altered before this entry: ${String(more.found)}`;
     if (what !== "checkpoint") return undefined;
-    const signer = this.#signerOf(entry, before);
+    let signer = headSigner(signedName(this.#log), before, entry.more?.signature);
+    if (signer === undefined && this.#key && isEarlyCheckpoint(this.#log, before, entry, this.#key))
+      signer = fingerprintOf(this.#key);
     if (signer === undefined || signer !== this.#signer)
       return `entry ${number}: its checkpoint is not signed by the log's signer`;
     this.#checkpoints++;

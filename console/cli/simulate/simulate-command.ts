@@ -42,10 +42,7 @@ export interface SimulationRequest {
 }
 
 /** One run, as it is printed. */
-export interface RunDocument extends SeedRun {
-  readonly agents: number;
-  readonly faults: string;
-  readonly forMs: number;
+export interface RunDocument extends SeedRun, Omit<SimulationRequest, "workers"> {
   readonly kpis: Readonly<Record<string, unknown>>;
   readonly missed: readonly string[];
   readonly operations: number;

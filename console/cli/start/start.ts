@@ -4,7 +4,7 @@ import type { Cut } from "../../../api/mesh/cut.ts";
 import { readCut } from "../../../storage/freeze/cut-file.ts";
 import { type FrontEndCommand, frontEndCommand, type Parameter } from "../../command/command.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
-import { flagOption, textOption } from "../../command/parameters.ts";
+import { flagOption, option, textOption } from "../../command/parameters.ts";
 import {
   flagOf,
   hasOnlyKinds,
@@ -12,7 +12,7 @@ import {
   SETTINGS,
   type Settings,
 } from "../../command/settings.ts";
-import { lines, text } from "../../command/values.ts";
+import { lines } from "../../command/values.ts";
 import { readTls, type TlsFiles } from "../../http/tls-files.ts";
 import type { HttpPlan } from "../../http-front-end.ts";
 import { isLoopback, type ListenAddress, writeAddress } from "../../process/listen-address.ts";
@@ -174,45 +174,39 @@ function sizedLike({ topology }: Cut, { settings, sources }: Config): Settings {
 
 /** The settings as flags. config.ts parses their values, because it knows the source of each. */
 function startParameters(): Record<string, Parameter> {
-  const parameters: Record<string, Parameter> = {
+  const settings: Record<string, Parameter> = {};
+  for (const [key, { help, value, fallback, alias }] of Object.entries(SETTINGS)) {
+    // Boolean settings are flags without a value, and come last.
+    if (value === "true|false") continue;
+    const standard = fallback === undefined ? "" : ` (default: ${shown(key, fallback)})`;
+    settings[key] = textOption(value, value, help + standard);
+    if (alias !== undefined)
+      settings[alias] = textOption(value, value, `alias of --${flagOf(key)}`);
+  }
+  const repeated = (value: string, help: string): Parameter => ({
+    ...option(value, lines(`${value}s`), help),
+    repeats: true,
+  });
+  return {
     config: textOption(
       "file",
       "the path of a YAML file",
       "YAML file of settings; relative paths in it resolve against its directory",
     ),
+    ...settings,
+    remoteKind: repeated("kind", "alias of --remote-kinds; can be repeated"),
+    run: repeated("command", "run a command on the new mesh; can be repeated"),
+    fresh: flagOption("set aside the states and messages in the data directory, and start empty"),
+    beside: flagOption(
+      `run alongside a mesh with the same variables and config file, ignoring its ${NOT_SHARED.map(flagOf).join(", ")}`,
+    ),
+    httpPlain: flagOption(SETTINGS.httpPlain.help),
+    requireLogin: flagOption(SETTINGS.requireLogin.help),
+    watch: flagOption(SETTINGS.watch.help),
+    logBodies: flagOption(SETTINGS.logBodies.help),
+    noRepl: flagOption("do not read commands from stdin"),
+    noHttp: flagOption("do not serve the dashboard or the HTTP API"),
   };
-  for (const [key, { help, value, fallback, alias }] of Object.entries(SETTINGS)) {
-    // Boolean settings are flags without a value, and come last.
-    if (value === "true|false") continue;
-    const standard = fallback === undefined ? "" : ` (default: ${shown(key, fallback)})`;
-    const schema = text(value).optional();
-    parameters[key] = { schema, help: help + standard, value };
-    if (alias !== undefined)
-      parameters[alias] = { schema, help: `alias of --${flagOf(key)}`, value };
-  }
-  parameters.remoteKind = {
-    schema: lines("kinds").optional(),
-    help: "alias of --remote-kinds; can be repeated",
-    value: "kind",
-    repeats: true,
-  };
-  parameters.run = {
-    schema: lines("commands").optional(),
-    help: "run a command on the new mesh; can be repeated",
-    value: "command",
-    repeats: true,
-  };
-  parameters.fresh = flagOption(
-    "set aside the states and messages in the data directory, and start empty",
-  );
-  parameters.beside = flagOption(
-    `run alongside a mesh with the same variables and config file, ignoring its ${NOT_SHARED.map(flagOf).join(", ")}`,
-  );
-  for (const key of ["httpPlain", "requireLogin", "watch", "logBodies"] as const)
-    parameters[key] = flagOption(SETTINGS[key].help);
-  parameters.noRepl = flagOption("do not read commands from stdin");
-  parameters.noHttp = flagOption("do not serve the dashboard or the HTTP API");
-  return parameters;
 }
 
 function shown(key: string, fallback: unknown): string {
