@@ -226,13 +226,8 @@ export class Access implements AccessPorts {
     if (running >= this.limits.maxOperations) throw limitError(this.limits, "maxOperations");
     operations.set(identity, running + 1);
     try {
-      const result = await this.named.port.all(
-        kind,
-        action,
-        args,
-        options,
-        this.groupOrigin(request),
-      );
+      const origin = this.groupOrigin(request);
+      const result = await this.named.port.all(kind, action, args, options, origin);
       return this.errors.explainAll(result as AllResult<unknown>, request);
     } finally {
       const left = (operations.get(identity) as number) - 1;

@@ -29,95 +29,80 @@ const STATUSES = new Map<unknown, number>([
   ["MESH_TIMEOUT", 504],
 ]);
 
+type Usage = { running: number; readonly rate: Rate };
+
 const ALLOWED_HEADERS = ["authorization", "content-type", "idempotency-key"];
 
+/** `segments` are the kind, key and action as they are in the URL. A `refusal` is the answer to any call. Never rejects. */
+export type PostRoute = (
+  request: IncomingMessage,
+  response: ServerResponse,
+  segments: readonly string[],
+  trust: Trust,
+  refusal?: TransientError,
+) => Promise<void>;
+
 /** Answers the POST requests of one server. */
-export class PostRoute {
-  readonly #access: Access;
+export function postRoute(access: Access, allowHeaders: readonly string[]): PostRoute {
+  const { limits, errors, clock } = access;
   /** By identity. A request has no lasting connection, so limits apply to its user. */
-  readonly #usage = new Map<string, { running: number; readonly rate: Rate }>();
-  readonly #preflight: Record<string, string>;
-  #running = 0;
+  const usages = new Map<string, Usage>();
+  const preflight = {
+    "access-control-allow-methods": "POST",
+    "access-control-allow-headers": [...ALLOWED_HEADERS, ...allowHeaders].join(", "),
+    "access-control-max-age": "600",
+  };
+  let running = 0;
 
-  constructor(access: Access, allowHeaders: readonly string[]) {
-    this.#access = access;
-    this.#preflight = {
-      "access-control-allow-methods": "POST",
-      "access-control-allow-headers": [...ALLOWED_HEADERS, ...allowHeaders].join(", "),
-      "access-control-max-age": "600",
-    };
-  }
-
-  /** `segments` are the kind, key and action as they are in the URL. A `refusal` is the answer to any call. Never rejects. */
-  async answer(
-    request: IncomingMessage,
-    response: ServerResponse,
-    segments: readonly string[],
-    trust: Trust,
-    refusal?: TransientError,
-  ): Promise<void> {
-    const { limits, errors } = this.#access;
-    const { origin } = request.headers;
-    const [kind, key, action] = segments;
+  return async function answer(request, response, segments, trust, refusal) {
+    const { origin, authorization = "" } = request.headers;
     /** The status of a `refuse()`, which depends on who has thrown it. */
-    const stage = { refusedStatus: 401 };
+    let refusedStatus = 401;
+    let usage: Usage | undefined;
     try {
-      if (++this.#running > limits.maxConnections) throw limitError(limits, "maxConnections");
+      if (++running > limits.maxConnections) throw limitError(limits, "maxConnections");
       if (trust === "none") throw originError(request.headers);
       if (origin !== undefined) {
         response.setHeader("access-control-allow-origin", origin);
         response.setHeader("vary", "origin");
         if (trust === "full") response.setHeader("access-control-allow-credentials", "true");
       }
-      if (request.method === "OPTIONS") response.writeHead(204, this.#preflight).end();
-      else if (refusal !== undefined) throw refusal;
-      else send(response, 200, await this.#call(request, segments, trust, stage));
-    } catch (thrown) {
-      // The sender has gone before the end of its body.
-      if (request.readableAborted) return;
-      const { retry, ...error } = errors.explain(thrown, { kind, key, action });
-      const known = thrown instanceof TransientError ? undefined : STATUSES.get(error.code);
-      const status = known ?? (retry ? 503 : isRefusal(thrown) ? stage.refusedStatus : 500);
-      if (status === 401) response.setHeader("www-authenticate", "Bearer");
-      if (status === 429 || status === 503) response.setHeader("retry-after", "1");
-      send(response, status, { error });
-    } finally {
-      this.#running--;
-    }
-  }
-
-  async #call(
-    request: IncomingMessage,
-    segments: readonly string[],
-    trust: Trust,
-    stage: { refusedStatus: number },
-  ): Promise<unknown> {
-    const access = this.#access;
-    const { limits, clock } = access;
-    const token = /^Bearer +(.+)$/i.exec(request.headers.authorization ?? "")?.[1];
-    const headers = credentialHeaders(request.headers, trust);
-    const body = await readBody(request, limits);
-    const principal = await access.authenticate({ token, headers, body, url: request.url });
-    stage.refusedStatus = 403;
-    const { user, identity } = principal;
-    const usage = this.#usage.get(identity) ?? { running: 0, rate: new Rate() };
-    setNewest(this.#usage, identity, usage, limits.maxConnections);
-    try {
+      if (request.method === "OPTIONS") return void response.writeHead(204, preflight).end();
+      if (refusal !== undefined) throw refusal;
+      const token = /^Bearer +(.+)$/i.exec(authorization)?.[1];
+      const headers = credentialHeaders(request.headers, trust);
+      const body = await readBody(request, limits);
+      const principal = await access.authenticate({ token, headers, body, url: request.url });
+      refusedStatus = 403;
+      const { user, identity } = principal;
+      usage = usages.get(identity) ?? { running: 0, rate: new Rate() };
+      setNewest(usages, identity, usage, limits.maxConnections);
       if (++usage.running > limits.maxCalls) throw limitError(limits, "maxCalls");
       if (!usage.rate.take(1, limits.requestsPerSecond, clock.nowMs()))
         throw limitError(limits, "requestsPerSecond");
       const [kind, key, action] = segments.map(decodeSegment);
       const call = { user, type: "call", kind, key, action } as const;
       await access.authorize(call);
-      stage.refusedStatus = 422;
+      refusedStatus = 422;
       const args = parseArguments(body, headers["content-type"]);
       const idempotencyKey = unquoted(headers["idempotency-key"]);
       const options = access.restrict(principal, { idempotencyKey, timeoutMs: access.timeoutMs });
-      return await access.call(principal, call, args, options);
+      send(response, 200, await access.call(principal, call, args, options));
+    } catch (thrown) {
+      // The sender has gone before the end of its body.
+      if (request.readableAborted) return;
+      const [kind, key, action] = segments;
+      const { retry, ...error } = errors.explain(thrown, { kind, key, action });
+      const known = thrown instanceof TransientError ? undefined : STATUSES.get(error.code);
+      const status = known ?? (retry ? 503 : isRefusal(thrown) ? refusedStatus : 500);
+      if (status === 401) response.setHeader("www-authenticate", "Bearer");
+      if (status === 429 || status === 503) response.setHeader("retry-after", "1");
+      send(response, status, { error });
     } finally {
-      usage.running--;
+      running--;
+      if (usage !== undefined) usage.running--;
     }
-  }
+  };
 }
 
 function decodeSegment(segment: string): string {

@@ -1,4 +1,5 @@
 import { NOTICE_WAIT_MS } from "../../named/events/feed.ts";
+import { withinMs } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 
 /**
@@ -18,11 +19,7 @@ export class ResumeGate {
     const line = this.#agents.get(agent) ?? { resuming: 0, held: [] };
     this.#agents.set(agent, line);
     line.resuming++;
-    const waited = new Promise<void>((resolve) => {
-      const cancel = this.#later(NOTICE_WAIT_MS, resolve);
-      void resumed.then(cancel).then(resolve);
-    });
-    void waited.then(() => {
+    void withinMs(resumed, NOTICE_WAIT_MS, this.#later).then(() => {
       if (--line.resuming > 0) return;
       this.#agents.delete(agent);
       for (const run of line.held) run();

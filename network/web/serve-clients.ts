@@ -13,7 +13,7 @@ import { ClientEndpoint } from "./endpoint.ts";
 import { TransientError } from "./error-audience.ts";
 import { intercept } from "./intercept.ts";
 import { isOrigin, trustOf } from "./origins.ts";
-import { PostRoute } from "./post-route.ts";
+import { postRoute } from "./post-route.ts";
 import { WebSocketRoute } from "./websocket-route.ts";
 
 /** The options of `attachMesh`. */
@@ -64,7 +64,7 @@ export function serveClients(
   const access = new Access({ named, clock: systemClock, later: systemLater }, policy);
   const endpoint = new ClientEndpoint(access, setImmediate);
   const sockets = new WebSocketRoute(endpoint);
-  const posts = new PostRoute(access, allowHeaders);
+  const answerPost = postRoute(access, allowHeaders);
   const prefix = `${path}/`;
   let refusal = refusalIn(nodes?.outage);
   const stopFollowing = mesh.on("outage", (outage) => {
@@ -82,7 +82,7 @@ export function serveClients(
       const segments = rest.split("/");
       if ((method !== "POST" && method !== "OPTIONS") || segments.length !== 3) return undefined;
       return (response) =>
-        posts.answer(request, response, segments, trustOf(request, origins), refusal);
+        answerPost(request, response, segments, trustOf(request, origins), refusal);
     },
     upgrade(request) {
       const asked = request.url?.split("?", 1)[0];

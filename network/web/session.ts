@@ -11,6 +11,7 @@ import {
 } from "../../api/protocol/client-frames.ts";
 import { ValueDecoder } from "../../api/protocol/json-values.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import type { Access, Principal } from "./access.ts";
 import { errorFrame, resultFrame } from "./answers.ts";
 import type { ClientRequest } from "./api.ts";
@@ -229,22 +230,18 @@ export class WebSession implements Principal, SubscriptionOwner, WatchOwner {
 
   #stream([type, id, kind, key, action, encoded, given, readAhead]: StreamFrame): void {
     const { user } = this;
-    const { limits, named } = this.#access;
+    const access = this.#access;
+    const { limits, named } = access;
     this.#streams ??= new Map();
     if (this.#streams.size >= limits.maxStreams || this.#closing > 2 * limits.maxStreams)
       throw limitError(limits, "maxStreams");
     const args = this.#decode(encoded, "args") as unknown[];
     const options = this.#access.restrict(this, this.#decode(given, "options"));
-    const where = (type === "find" ? Object(args)[0] : options.where) ?? undefined;
+    const where = type === "find" ? Object(args)[0] : options.where;
+    const group = { action: type === "all" ? action : undefined, where: where ?? undefined };
     const request: ClientRequest<unknown> =
       type === "find" || type === "all"
-        ? {
-            user,
-            type,
-            kind,
-            ...(type === "all" && { action }),
-            ...(where !== undefined && { where }),
-          }
+        ? { user, type, kind, ...defined(group) }
         : { user, type: type === "device" ? "call" : type, kind, key, action };
     const stream = new ServedStream(
       id,
@@ -254,12 +251,11 @@ export class WebSession implements Principal, SubscriptionOwner, WatchOwner {
     );
     this.#streams.set(id, stream);
     const open = (signal: AbortSignal): AsyncIterator<unknown> => {
-      const access = this.#access;
       options.signal = signal;
       if (type === "find")
         return named.port.find(
           access.kindOf(kind).name,
-          Object(args)[0],
+          where,
           options,
           access.groupOrigin(request),
         );
@@ -275,12 +271,8 @@ export class WebSession implements Principal, SubscriptionOwner, WatchOwner {
         };
         return { next: () => next(), return: () => values.return(undefined) };
       }
-      const result = access[type === "all" ? "all" : "call"](
-        this,
-        { ...request, action },
-        args,
-        options,
-      );
+      const call = { ...request, action };
+      const result = access[type === "all" ? "all" : "call"](this, call, args, options);
       return { next: async () => ({ done: true, value: await result }) };
     };
     this.#admit(

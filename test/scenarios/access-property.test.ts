@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { testMesh } from "../../dist/testing/index.js";
 import { Access } from "../../network/web/access.ts";
-import { PostRoute } from "../../network/web/post-route.ts";
+import { postRoute } from "../../network/web/post-route.ts";
 import { board, ledger, plainBoard } from "../agents/access-kinds.mjs";
 
 const USERS = ["ada", "bob", "eve"];
@@ -15,11 +15,11 @@ const [SECRET, GHOST] = ["secret", "ghost"];
 
 async function post(mesh, id, path, headers) {
   const ports = { named: mesh.named, clock: { nowMs: () => mesh.nowMs }, later: () => () => {} };
-  const route = new PostRoute(new Access(ports, { authenticate: () => ({ id }) }), []);
+  const route = postRoute(new Access(ports, { authenticate: () => ({ id }) }), []);
   const request = Object.assign(Readable.from([]), { method: "POST", headers });
   let answer: unknown;
   const response = { setHeader() {}, writeHead() {}, end: (body) => (answer = JSON.parse(body)) };
-  await route.answer(request, response, path, "full");
+  await route(request, response, path, "full");
   if (answer?.error) throw answer.error;
   return answer;
 }
