@@ -37,7 +37,7 @@ import { RUNS_FIELD } from "./queries/fields.ts";
 import { IndexBuilder } from "./queries/index-builder.ts";
 import { checkKeys } from "./queries/key-checks.ts";
 import { ConcurrentReads } from "./reads/concurrent-reads.ts";
-import { DeviceHost } from "./remote/device-host.ts";
+import { deviceHost } from "./remote/device-host.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { Interrupts } from "./runs/interrupts.ts";
 import type { Run } from "./runs/run.ts";
@@ -147,9 +147,7 @@ function assemble(
     thread.sectorCoordinator.isAddressed(activation.row);
   const unloader = new Unloader({ ...base, writeBehind, wakeups, isNeeded });
   const devices =
-    remoteKinds.length > 0
-      ? new DeviceHost({ ...base, unloader, shared: options.table })
-      : undefined;
+    remoteKinds.length > 0 ? deviceHost({ ...base, unloader, shared: options.table }) : undefined;
   return {
     ...contextParts,
     ...{ loader, loadHooks, reads, wakeups, streams, devices, results, subscriptions },

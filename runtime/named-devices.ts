@@ -66,8 +66,7 @@ export async function prepareDevices(
       });
       return { devices: local, aborts: watchAborts(main, named, systemLater) };
     },
-    openRelay: (nodes, endpoint) =>
-      relay && new relay.DistributedDevices({ local, nodes, endpoint, ...time }),
+    openRelay: (nodes, endpoint) => relay?.distributedDevices({ local, nodes, endpoint, ...time }),
     open(hub, log) {
       opened = directory.openDevices(hub, log);
       return opened;
@@ -81,8 +80,7 @@ export async function prepareDevices(
       }
       if (options.nodes === undefined) return undefined;
       const { listenOnNats } = await import("../network/devices/open-nats.ts");
-      const listener = await listenOnNats(options.nodes, opened.endpoint, log);
-      return () => listener.close();
+      return listenOnNats(options.nodes, opened.endpoint, log);
     },
     connectBrokers: () => directory.openBridges(local, log),
     serve: (request) => local.serve(request),

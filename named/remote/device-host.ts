@@ -10,7 +10,7 @@ import { buffersIn, restoreBuffers } from "./buffers.ts";
 import { ConnectionTable } from "./connection-table.ts";
 import { DeviceRows } from "./device-rows.ts";
 import { DeviceTurns } from "./device-turns.ts";
-import { HeartbeatReader } from "./heartbeat-ring.ts";
+import { type HeartbeatReader, heartbeatReader } from "./heartbeat-ring.ts";
 import { OpenMessages } from "./open-messages.ts";
 import { OperationDeliveries } from "./operation-deliveries.ts";
 import {
@@ -22,97 +22,67 @@ import {
   type Updates,
 } from "./protocol.ts";
 
-/** The dependencies of {@link DeviceHost}. */
+/** The dependencies of {@link deviceHost}. */
 export interface DeviceHostParts extends WorkerParts {
   readonly unloader: Pick<Unloader, "makeRoom">;
   /** The named rows' shared memory. */
   readonly shared: SharedArrayBuffer;
 }
 
-/** A worker's side of joined agents: polls the hub on main, and applies its updates to rows and turns. */
-export class DeviceHost {
-  readonly #parts: DeviceHostParts;
-  readonly #rows: DeviceRows;
-  readonly #messages: OpenMessages;
-  readonly #turns: DeviceTurns;
-  #ring: HeartbeatReader | undefined;
-
-  constructor(parts: DeviceHostParts) {
-    const { thread, directory, table, shared } = parts;
-    const connections = new ConnectionTable(shared, thread.view.topology, thread.plan.threads);
-    const rows = new DeviceRows(thread, table, connections);
-    const messages = new OpenMessages(thread, directory, rows, (batch) => this.#send(batch));
-    this.#parts = parts;
-    this.#rows = rows;
-    this.#messages = messages;
-    const operations = new OperationDeliveries(thread, directory, messages);
-    this.#turns = new DeviceTurns({ thread, rows, messages, operations });
-    thread.sectorCoordinator.devices = operations;
-    void this.#poll();
-  }
-
+/** What a worker asks about joined agents. */
+export interface DeviceHost {
   /** An incarnation of any named agent begins. */
-  begin(activation: Activation): void {
-    const { row, kind } = activation;
-    this.#turns.abandon(row);
-    this.#rows.forget(row);
-    if (kind?.outline.remote !== true) return;
-    const { registry } = this.#parts.thread.view;
-    const classIndex = kind.remote?.classIndex ?? registry.class[row];
-    if (classIndex !== registry.class[row]) seedProfile(registry, row, classIndex);
-    // It has nothing in the store.
-    activation.isLoaded = true;
-    this.#rows.refresh(row);
-  }
-
+  begin(activation: Activation): void;
   /** The `receive` and `act` of a joined agent. */
-  receive(activation: Activation, message: unknown, cell: AgentCell): unknown {
-    return this.#turns.run(activation, message, cell);
-  }
-
+  receive(activation: Activation, message: unknown, cell: AgentCell): unknown;
   /** An agent keeps its row while its device is online, or has a cancellation to confirm. */
-  isOnline({ row, name }: Activation): boolean {
-    return this.#rows.isOnline(row) || this.#messages.hasCancels(name);
-  }
+  isOnline(activation: Activation): boolean;
+}
 
-  async #send(messages: Outgoing): Promise<void> {
+/** A worker's side of joined agents: polls the hub on main, and applies its updates to rows and turns. */
+export function deviceHost(parts: DeviceHostParts): DeviceHost {
+  let readHeartbeats: HeartbeatReader | undefined;
+  const { thread, directory, table, shared, unloader, callMain } = parts;
+  const connections = new ConnectionTable(shared, thread.view.topology, thread.plan.threads);
+  const rows = new DeviceRows(thread, table, connections);
+  const messages = new OpenMessages(thread, directory, rows, send);
+  const operations = new OperationDeliveries(thread, directory, messages);
+  const turns = new DeviceTurns({ thread, rows, messages, operations });
+  thread.sectorCoordinator.devices = operations;
+  void poll();
+
+  async function send(batch: Outgoing): Promise<void> {
     try {
-      await this.#parts.callMain({
-        type: "send to devices",
-        messages,
-        buffers: buffersIn(messages),
-      });
+      await callMain({ type: "send to devices", messages: batch, buffers: buffersIn(batch) });
     } catch (error) {
       // One message that cannot be copied to main must not hold up the others.
-      if (messages.length === OUTGOING_ITEMS) this.#unsendable(messages, error);
+      if (batch.length === OUTGOING_ITEMS) unsendable(batch, error);
       else
-        for (let at = 0; at < messages.length; at += OUTGOING_ITEMS)
-          await this.#send(messages.slice(at, at + OUTGOING_ITEMS));
+        for (let at = 0; at < batch.length; at += OUTGOING_ITEMS)
+          await send(batch.slice(at, at + OUTGOING_ITEMS));
     }
   }
 
-  #unsendable([row, , delivery]: Outgoing, error: unknown): void {
+  function unsendable([row, , delivery]: Outgoing, error: unknown): void {
     const message = `the message cannot be sent to its device: ${thrownMessage(error, 500)}`;
-    const open = this.#messages.find(row as number, (delivery as Delivery).id);
+    const open = messages.find(row as number, (delivery as Delivery).id);
     open?.noteFailed({ code: "MESH_UNSUPPORTED_VALUE", message });
-    this.#turns.check(row as number);
+    turns.check(row as number);
   }
 
-  async #poll(): Promise<void> {
-    const { thread, callMain } = this.#parts;
+  async function poll(): Promise<void> {
     for (let isFirst = true; ; isFirst = false) {
       const updates = await callMain({ type: "poll devices", thread: thread.view.thread, isFirst });
       await thawed(thread);
       thread.context.refreshClock();
-      this.#apply(updates as Updates, isFirst);
+      apply(updates as Updates, isFirst);
       thread.context.nudge();
     }
   }
 
-  #apply(updates: Updates, isFirst: boolean): void {
-    const { thread, directory, unloader } = this.#parts;
+  function apply(updates: Updates, isFirst: boolean): void {
     for (const name of updates.capabilities) thread.capabilities.add(name);
-    if (updates.ring !== undefined) this.#ring = new HeartbeatReader(updates.ring);
+    if (updates.ring !== undefined) readHeartbeats = heartbeatReader(updates.ring);
     for (const name of updates.joining) {
       const full = directory.ensure(name);
       if (full === undefined) continue;
@@ -121,46 +91,68 @@ export class DeviceHost {
     }
     // The last changes may have gone to the previous worker.
     const changed = isFirst ? Array.from(directory.activations, ({ row }) => row) : updates.changed;
-    const returned = changed.filter((row) => this.#refresh(row));
+    const returned = changed.filter((row) => refresh(row));
     restoreBuffers(updates.buffers);
-    this.#takeReports(updates.reports);
-    if (this.#ring !== undefined) this.#rows.absorb(this.#ring);
+    takeReports(updates.reports);
+    readHeartbeats?.((batch, length) => rows.absorb(batch, length));
     for (const row of returned) thread.sectorCoordinator.onPresent(row);
-    if (updates.isStopping) this.#turns.beginStop();
+    if (updates.isStopping) turns.beginStop();
   }
 
-  #takeReports(reports: Reports): void {
+  function takeReports(reports: Reports): void {
     for (let at = 0, id = ""; at < reports.length; at += REPORT_ITEMS) {
       if (reports[at + 3] !== 0) id = reports[at + 3] as string;
       const [type, row, ms] = [reports[at], reports[at + 1] as number, reports[at + 5] as number];
-      if (this.#parts.table.hashAt(row) !== reports[at + 2]) continue;
+      if (table.hashAt(row) !== reports[at + 2]) continue;
       if (type === ReportType.CANCELLED) {
-        const name = this.#parts.directory.at(row)?.name ?? "";
-        this.#messages.confirmCancel(name, id, this.#parts.thread.context.nowMs);
+        const name = directory.at(row)?.name ?? "";
+        messages.confirmCancel(name, id, thread.context.nowMs);
         continue;
       }
-      const message = this.#messages.find(row, id);
+      const message = messages.find(row, id);
       if (message === undefined) continue;
       if (type === ReportType.READY) message.noteReady(reports[at + 4], ms);
       else if (type === ReportType.ACTED) message.noteActed(reports[at + 4], ms);
       else message.noteFailed(reports[at + 4] as DeviceError);
-      this.#turns.check(row);
+      turns.check(row);
     }
   }
 
   /** True if the row's device is online on a new connection. */
-  #refresh(row: number): boolean {
-    const { directory, thread } = this.#parts;
+  function refresh(row: number): boolean {
     const activation = directory.at(row);
     if (activation?.kind?.outline.remote !== true) {
-      this.#rows.forget(row);
+      rows.forget(row);
       return false;
     }
-    if (!this.#rows.refresh(row)) return false;
+    if (!rows.refresh(row)) return false;
     activation.usedMs = thread.context.nowMs;
     activation.isLeaving = false;
-    this.#messages.resend(row, activation.name);
-    this.#turns.check(row);
-    return this.#rows.isOnline(row);
+    messages.resend(row, activation.name);
+    turns.check(row);
+    return rows.isOnline(row);
   }
+
+  return {
+    begin(activation: Activation): void {
+      const { row, kind } = activation;
+      turns.abandon(row);
+      rows.forget(row);
+      if (kind?.outline.remote !== true) return;
+      const { registry } = thread.view;
+      const classIndex = kind.remote?.classIndex ?? registry.class[row];
+      if (classIndex !== registry.class[row]) seedProfile(registry, row, classIndex);
+      // It has nothing in the store.
+      activation.isLoaded = true;
+      rows.refresh(row);
+    },
+
+    receive(activation: Activation, message: unknown, cell: AgentCell): unknown {
+      return turns.run(activation, message, cell);
+    },
+
+    isOnline({ row, name }: Activation): boolean {
+      return rows.isOnline(row) || messages.hasCancels(name);
+    },
+  };
 }

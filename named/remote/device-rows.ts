@@ -7,7 +7,7 @@ import {
 } from "../../coordination/registry/registry.ts";
 import type { NamedThread } from "../thread.ts";
 import type { ConnectionTable } from "./connection-table.ts";
-import { Beat, type HeartbeatReader } from "./heartbeat-ring.ts";
+import { Beat } from "./heartbeat-ring.ts";
 
 const { ROW, LATENCY_MS, PROCESSING_MS, QUEUE_DEPTH, FLOATS } = Beat;
 const HAS_LATENCY = FLAG_LATENCY_MEASURED | FLAG_LATENCY_REPORTED;
@@ -93,18 +93,8 @@ export class DeviceRows {
     this.#shown[row] = this.#wasOnline[row] = 0;
   }
 
-  /** Applies the heartbeats that are in the ring now. */
-  absorb(ring: HeartbeatReader): void {
-    const { heartbeats } = this.#connections;
-    for (let left = ring.length; left > 0; ) {
-      const length = ring.read();
-      heartbeats[this.#thread.view.thread] += this.#apply(ring.batch, length);
-      left -= length;
-    }
-  }
-
-  /** The times are estimates already, so they replace the row's. Returns the number of records applied. */
-  #apply(batch: Float32Array, length: number): number {
+  /** Applies `length` floats of heartbeats. Their times are estimates already, so they replace the row's. */
+  absorb(batch: Float32Array, length: number): void {
     const { view, context } = this.#thread;
     const { registry } = view;
     const { flags, latencyMs, latencySpreadMs, processingMs, processingSpreadMs } = registry;
@@ -143,7 +133,7 @@ export class DeviceRows {
         if (isFirst) this.#seedPredictor(row);
       }
     }
-    return applied;
+    this.#connections.heartbeats[view.thread] += applied;
   }
 
   /** A device is READY for the mesh once its answer is back, so the delay is a whole round trip. */

@@ -16,7 +16,7 @@ import { UNLOADED } from "../calls/protocol.ts";
 import type { NamedThread } from "../thread.ts";
 import { isCallOf, isForEarlierAgent, slotDelivery } from "./deliveries.ts";
 import type { DeviceRows } from "./device-rows.ts";
-import { Lookahead } from "./lookahead.ts";
+import { type Lookahead, lookahead } from "./lookahead.ts";
 import { OpenMessage, type OpenMessages } from "./open-messages.ts";
 import type { OperationDeliveries } from "./operation-deliveries.ts";
 import { isTopicLevel } from "./protocol.ts";
@@ -82,7 +82,7 @@ export class DeviceTurns implements TimerTarget {
   constructor(parts: DeviceTurnsParts) {
     this.#parts = parts;
     this.#thread = parts.thread;
-    this.#lookahead = new Lookahead(parts.thread, parts.rows, parts.messages);
+    this.#lookahead = lookahead(parts.thread, parts.rows, parts.messages);
     this.#isListed = new Uint8Array(parts.thread.view.topology.agents);
     this.#waits = new Array(parts.thread.view.topology.agents).fill(undefined);
   }
@@ -174,7 +174,7 @@ export class DeviceTurns implements TimerTarget {
     // A device does not queue messages behind a timed or urgent one.
     const { atMs, urgent } = wait?.message.delivery ?? {};
     const cell = atMs === undefined && urgent !== true ? wait?.cell : undefined;
-    if (this.#lookahead.update(activation, cell)) this.#ahead.set(row, activation);
+    if (this.#lookahead(activation, cell)) this.#ahead.set(row, activation);
     else this.#ahead.delete(row);
   }
 

@@ -43,23 +43,18 @@ export class HeartbeatWriter {
   }
 }
 
+/** Passes the records that are in the ring now to `apply`, in batches of `length` floats. */
+export type HeartbeatReader = (apply: (batch: Float32Array, length: number) => void) => void;
+
 /** The reading end. */
-export class HeartbeatReader {
-  readonly #ring: RingBuffer;
-  /** The records of the last {@link read}. */
-  readonly batch: Float32Array = new Float32Array(BATCH_FLOATS);
-
-  constructor(memory: SharedArrayBuffer) {
-    this.#ring = new RingBuffer(memory, Float32Array);
-  }
-
-  /** The number of floats that wait. */
-  get length(): number {
-    return this.#ring.availableRead();
-  }
-
-  /** Moves the next records into {@link batch}, and returns the number of their floats. */
-  read(): number {
-    return this.#ring.pop(this.batch);
-  }
+export function heartbeatReader(memory: SharedArrayBuffer): HeartbeatReader {
+  const ring = new RingBuffer(memory, Float32Array);
+  const batch = new Float32Array(BATCH_FLOATS);
+  return (apply) => {
+    for (let left = ring.availableRead(); left > 0; ) {
+      const length = ring.pop(batch);
+      apply(batch, length);
+      left -= length;
+    }
+  };
 }

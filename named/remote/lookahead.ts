@@ -16,64 +16,35 @@ const [MAX_AHEAD, MAX_AHEAD_BYTES] = [96, 256 * 1024];
 const WINDOW = MAX_AHEAD + 32;
 
 /**
+ * Cancels the messages that have left the mailbox without a turn, as an aborted or dropped one does. With the `cell`
+ * of a waiting turn, sends the next ones. Returns whether the device has any that wait for their turns.
+ */
+export type Lookahead = (activation: Activation, cell: AgentCell | undefined) => boolean;
+
+/**
  * Sends a device the one-way calls that wait behind its agent's turn, so that they share a round trip. They stay in the
  * mailbox, and each still has its turn, which finds the device's report.
  */
-export class Lookahead {
-  readonly #thread: NamedThread;
-  readonly #rows: DeviceRows;
-  readonly #messages: OpenMessages;
-
-  constructor(thread: NamedThread, rows: DeviceRows, messages: OpenMessages) {
-    this.#thread = thread;
-    this.#rows = rows;
-    this.#messages = messages;
-  }
-
-  /**
-   * Cancels the messages that have left the mailbox without a turn, as an aborted or dropped one does. With the `cell`
-   * of a waiting turn, sends the next ones. Returns whether the device has any that wait for their turns.
-   */
-  update(activation: Activation, cell: AgentCell | undefined): boolean {
-    const { row } = activation;
-    const { overflow, routes } = this.#thread.view;
-    const isOpen = cell !== undefined && this.#rows.queues(row) && routes.marks[row] === 0;
-    const entries = [3, 2, 1, 0].flatMap((priority) =>
-      this.#firstEntries(row, priority, isOpen ? cell : undefined),
-    );
-    const ranks = new Set(entries.map((entry) => overflow.rankOf(entry)));
-    const ahead = this.#messages.aheadOf(row);
-    for (const [rank, message] of ahead) {
-      if (ranks.has(rank)) continue;
-      ahead.delete(rank);
-      this.#messages.withdraw(activation, message);
-    }
-    let bytes = 0;
-    for (const entry of isOpen ? entries : []) {
-      bytes += overflow.lengthOf(entry);
-      if (bytes > MAX_AHEAD_BYTES || ahead.size >= MAX_AHEAD) break;
-      const rank = overflow.rankOf(entry);
-      const known = ahead.get(rank);
-      if (known?.isEnded || known?.connection === this.#rows.connectionOf(row)) continue;
-      const delivery = known === undefined ? this.#oneWayCall(activation, entry) : undefined;
-      if (delivery === undefined) break;
-      const message = this.#messages.add(row, delivery);
-      message.rank = rank;
-      ahead.set(rank, message);
-    }
-    return ahead.size > 0;
-  }
+export function lookahead(
+  thread: NamedThread,
+  rows: DeviceRows,
+  messages: OpenMessages,
+): Lookahead {
+  const { mailboxes, inbox } = thread;
+  const { overflow, routes } = thread.view;
 
   /** With a `cell`, one-way calls come back from the overflow while custody has space. */
-  #firstEntries(row: number, priority: number, cell: AgentCell | undefined): MessageEntry[] {
-    const { mailboxes, inbox, view } = this.#thread;
-    const { overflow } = view;
+  function firstEntries(
+    row: number,
+    priority: number,
+    cell: AgentCell | undefined,
+  ): MessageEntry[] {
     const entries: MessageEntry[] = [];
     for (let bytes = 0; entries.length < WINDOW; ) {
       const entry = mailboxes.popOldest(row, priority);
       if (entry === EMPTY) break;
       bytes += overflow.lengthOf(entry);
-      const isWanted = isOverflowed(entry) && bytes <= MAX_AHEAD_BYTES && this.#isTell(entry);
+      const isWanted = isOverflowed(entry) && bytes <= MAX_AHEAD_BYTES && isTell(entry);
       const isLoaded = isWanted && cell !== undefined && inbox.overflow.mayStay(cell.slot);
       const slot = isLoaded ? inbox.overflow.loadForTurn(row, entry) : FULL;
       entries.push(slot === FULL ? entry : slot);
@@ -85,23 +56,52 @@ export class Lookahead {
     return entries;
   }
 
-  #isTell(entry: MessageEntry): boolean {
-    return frameKind(this.#thread.view.overflow.typeOf(entry)) === FrameKind.TELL;
+  function isTell(entry: MessageEntry): boolean {
+    return frameKind(overflow.typeOf(entry)) === FrameKind.TELL;
   }
 
   /** Undefined for a message that must wait for its turn. */
-  #oneWayCall(activation: Activation, entry: MessageEntry): Delivery | undefined {
-    if (isOverflowed(entry) || !this.#isTell(entry)) return undefined;
+  function oneWayCall(activation: Activation, entry: MessageEntry): Delivery | undefined {
+    if (isOverflowed(entry) || !isTell(entry)) return undefined;
     try {
-      const payload = this.#thread.payloadReader.decodeSlot(entry);
+      const payload = thread.payloadReader.decodeSlot(entry);
       if (!isCallOf(payload, activation)) return undefined;
-      const delivery = slotDelivery(this.#thread.view, entry, payload, true);
-      this.#messages.noteSource(entry);
-      const isAlone = delivery.urgent || this.#messages.isAtMostOnce(activation.row, delivery);
+      const delivery = slotDelivery(thread.view, entry, payload, true);
+      messages.noteSource(entry);
+      const isAlone = delivery.urgent || messages.isAtMostOnce(activation.row, delivery);
       return isAlone ? undefined : delivery;
     } catch {
       // Its turn makes it a dead letter.
       return undefined;
     }
   }
+
+  return function update(activation: Activation, cell: AgentCell | undefined): boolean {
+    const { row } = activation;
+    const isOpen = cell !== undefined && rows.queues(row) && routes.marks[row] === 0;
+    const entries = [3, 2, 1, 0].flatMap((priority) =>
+      firstEntries(row, priority, isOpen ? cell : undefined),
+    );
+    const ranks = new Set(entries.map((entry) => overflow.rankOf(entry)));
+    const ahead = messages.aheadOf(row);
+    for (const [rank, message] of ahead) {
+      if (ranks.has(rank)) continue;
+      ahead.delete(rank);
+      messages.withdraw(activation, message);
+    }
+    let bytes = 0;
+    for (const entry of isOpen ? entries : []) {
+      bytes += overflow.lengthOf(entry);
+      if (bytes > MAX_AHEAD_BYTES || ahead.size >= MAX_AHEAD) break;
+      const rank = overflow.rankOf(entry);
+      const known = ahead.get(rank);
+      if (known?.isEnded || known?.connection === rows.connectionOf(row)) continue;
+      const delivery = known === undefined ? oneWayCall(activation, entry) : undefined;
+      if (delivery === undefined) break;
+      const message = messages.add(row, delivery);
+      message.rank = rank;
+      ahead.set(rank, message);
+    }
+    return ahead.size > 0;
+  };
 }

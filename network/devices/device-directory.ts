@@ -1,12 +1,11 @@
-import type { Clock, Log } from "../../api/actor/ports.ts";
+import type { Log } from "../../api/actor/ports.ts";
 import type { Devices } from "../../api/named/device-access.ts";
 import type { DeviceHub } from "../../api/named/devices.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { Enrolment } from "../../named/groups/kind-selections.ts";
 import { openFileLimit } from "../../platform/files/open-files.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import { JoinEndpoint } from "./endpoint.ts";
-import { cachedEnrolments } from "./enrolments.ts";
+import { cachedEnrolments, type EnrolmentsPorts } from "./enrolments.ts";
 import type { LocalDevices } from "./hub/hub.ts";
 import type { KeyStore } from "./key-records.ts";
 import { KeyRegistry } from "./key-registry.ts";
@@ -17,12 +16,8 @@ const MAX_CONNECTIONS = 100_000;
 const SHARE_OF_FILES = 0.85;
 
 /** The dependencies of {@link DeviceDirectory}. */
-export interface DevicesPorts {
+export interface DevicesPorts extends Omit<EnrolmentsPorts, "keys"> {
   readonly store: KeyStore;
-  /** Other nodes use the same store. */
-  readonly isShared: boolean;
-  readonly clock: Clock;
-  readonly later: Scheduler;
 }
 
 /** The devices that exist, by their keys or their MQTT presence. Selections read it, so it is made before the hub. */

@@ -10,16 +10,12 @@ export interface Joiner {
 /** Limits the checks of signatures and keys that run at once. Connections take turns, so a gateway delays no other. */
 export class JoinQueue {
   readonly #waiting = new Set<Joiner>();
-  #running = 0;
+  /** Checks that have begun and not ended. */
+  running = 0;
   readonly #onDone = (): void => {
-    this.#running--;
+    this.running--;
     this.#fill();
   };
-
-  /** Checks that have begun and not ended. */
-  get running(): number {
-    return this.#running;
-  }
 
   add(joiner: Joiner): void {
     this.#waiting.add(joiner);
@@ -29,11 +25,11 @@ export class JoinQueue {
   #fill(): void {
     // A set's iterator also visits what is added meanwhile.
     for (const joiner of this.#waiting) {
-      if (this.#running >= MAX_RUNNING) return;
+      if (this.running >= MAX_RUNNING) return;
       this.#waiting.delete(joiner);
       const check = joiner.checkNext();
       if (check === undefined) continue;
-      this.#running++;
+      this.running++;
       this.#waiting.add(joiner);
       void check.then(this.#onDone);
     }

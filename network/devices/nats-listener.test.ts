@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import { Sequence } from "../../api/protocol/nats.ts";
-import { NatsListener } from "./nats-listener.ts";
+import { natsListener } from "./nats-listener.ts";
 import { isPrivate } from "./open-nats.ts";
 
 const DEVICE = "mesh30k-join.m.device.any.1";
@@ -20,7 +20,7 @@ function listener(more = {}) {
     transport.send("{}");
     return connection;
   });
-  new NatsListener({ nats, mesh: "m", isPrivate: true, endpoint: { open }, ...more });
+  natsListener({ nats, mesh: "m", isPrivate: true, endpoint: { open }, ...more });
   const [toNode, toAny] = callbacks;
   const sequence = new Sequence();
   const connect = (reply = DEVICE) => toAny(null, { data: sequence.wrap("hello"), reply });

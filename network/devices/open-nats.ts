@@ -5,7 +5,7 @@ import type { DeviceEndpoint } from "../../api/named/device-access.ts";
 import { errorText } from "../../coordination/primitives/values.ts";
 import { requiresTls, withoutLogin } from "../../platform/nats-login.ts";
 import { connectNats } from "../../platform/nats-transport.ts";
-import { NatsListener } from "./nats-listener.ts";
+import { natsListener } from "./nats-listener.ts";
 
 /** Reconnect delay, ms. */
 const AGAIN_MS = 250;
@@ -17,12 +17,12 @@ export function isPrivate(servers: readonly string[], tls: NodeOptions["tls"]): 
   return servers.every((server) => LOOPBACK.test(withoutLogin(server).trim()));
 }
 
-/** Lets devices join through the nodes' NATS server. Rejects with MESH_JOIN if that refuses the connection. */
+/** Lets devices join through the nodes' NATS server; see {@link natsListener}. Rejects with MESH_JOIN if that refuses the connection. */
 export async function listenOnNats(
   options: NodeOptions,
   endpoint: DeviceEndpoint,
   log: Log,
-): Promise<NatsListener> {
+): Promise<() => Promise<void>> {
   const { join, mesh = "mesh", name = "", tls } = options;
   const servers = typeof join === "string" ? join.split(",") : join;
   try {
@@ -31,7 +31,7 @@ export async function listenOnNats(
       reconnectTimeWait: AGAIN_MS,
       ignoreAuthErrorAbort: true,
     });
-    return new NatsListener({ nats, mesh, isPrivate: isPrivate(servers, tls), endpoint, log });
+    return natsListener({ nats, mesh, isPrivate: isPrivate(servers, tls), endpoint, log });
   } catch (error) {
     const text = `nodes.join: cannot open the connection for devices: ${errorText(error)}`;
     throw new MeshError("MESH_JOIN", text, { cause: error });

@@ -1,3 +1,4 @@
+import { MeshError } from "../../api/actor/errors.ts";
 import {
   CLOSE_CODES,
   type CloseReason,
@@ -26,4 +27,9 @@ export class DeviceRefusalError extends Error {
 export function refusalOf(reason: CloseReason, message: string): Refusal {
   const retry = shouldRetry(CLOSE_CODES[reason]);
   return { reason, message, retry, retryAfterMs: RETRY_AFTER_MS[reason] };
+}
+
+/** The error for an attach that may succeed later. */
+export function unavailable(name: string, why: string): MeshError {
+  return new MeshError("MESH_DEVICE_UNAVAILABLE", `${name} cannot be served: ${why}`);
 }

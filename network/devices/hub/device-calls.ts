@@ -8,6 +8,7 @@ import { kindOfName } from "../../../api/named/name.ts";
 import type { NamedAgents } from "../../../api/named/named-agents.ts";
 import { streamNeedsReader } from "../../../named/calls/stream-reader.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
+import { unavailable } from "../refusal.ts";
 import { checkCall } from "./grants.ts";
 
 /** The delays between searches for a cycle through an unanswered call, which double; ms. */
@@ -25,9 +26,9 @@ export interface DeviceCallsPorts {
   readonly later: Scheduler;
 }
 
-/** {@link DeviceLink.call} for the device at `address`. */
+/** {@link DeviceLink.call} for the device at `address`, which is undefined once the device is detached. */
 export type DeviceCall = (
-  address: string,
+  address: string | undefined,
   ...call: Parameters<DeviceLink["call"]>
 ) => Promise<unknown>;
 
@@ -78,6 +79,7 @@ export function deviceCalls({ kinds, named, view, later }: DeviceCallsPorts): De
   }
 
   return async function callFor(address, kind, key, action, args, options = {}) {
+    if (address === undefined) throw unavailable("the caller", "it is no longer joined");
     const { timeoutMs, oneWay, ticket, isHandlerWaiting } = options;
     checkCall(kinds.get(kindOfName(address)) as RemoteKind, kindOfName(kind), kinds);
     const outline = named.kinds.find(({ name }) => name === kind)?.actions[action];

@@ -12,46 +12,36 @@ import type { Warn } from "./warnings.ts";
 /** No colon and no `CLASS_`, so that a claimed name cannot change the meaning of a selection. */
 const CLAIMABLE = /^(?!CLASS_|all$|best_available$)[A-Za-z][\w.-]{0,63}$/;
 
-/** Decides which of the capabilities that a device claims it gets. */
-export class CapabilityGrants {
-  readonly #tables: readonly GrowingCapabilityTable[];
-  readonly #topology: Topology;
+/** The capabilities that a device gets of those that it claims. Throws InvalidOptionError for a name that none can have. */
+export type Grant = (kind: RemoteKind, claimed: readonly string[], warn: Warn) => string[];
+
+/** `tables` are main's, all alike. Nodes could not agree on the bit of a new name, so they grant only listed ones. */
+export function capabilityGrants(
+  tables: readonly GrowingCapabilityTable[],
+  topology: Topology,
+  allowsNew: boolean,
+): Grant {
   /** The names that modules and remote kinds list. */
-  readonly #listed: ReadonlySet<string>;
-  readonly #allowsNew: boolean;
+  const reserved = new Set(tables[0].names);
 
-  /** `tables` are main's, all alike. Nodes could not agree on the bit of a new name, so they grant only listed ones. */
-  constructor(tables: readonly GrowingCapabilityTable[], topology: Topology, allowsNew: boolean) {
-    this.#tables = tables;
-    this.#topology = topology;
-    this.#listed = new Set(tables[0].names);
-    this.#allowsNew = allowsNew;
-  }
-
-  get table(): GrowingCapabilityTable {
-    return this.#tables[0];
-  }
-
-  /** Throws InvalidOptionError for a name that no device can have. */
-  grant({ capabilities: listed }: RemoteKind, claimed: readonly string[], warn: Warn): string[] {
+  return function grant({ capabilities: listed }, claimed, warn) {
     const names = [...new Set(claimed)];
-    if (listed !== undefined || !this.#allowsNew)
-      return names.filter((name) => listed?.includes(name));
-    const granted = names.filter((name) => !this.#listed.has(name));
-    const added = granted.filter((name) => this.table.bitOf(name) < 0);
+    if (listed !== undefined || !allowsNew) return names.filter((name) => listed?.includes(name));
+    const granted = names.filter((name) => !reserved.has(name));
+    const added = granted.filter((name) => tables[0].bitOf(name) < 0);
     for (const name of added) {
-      if (CLAIMABLE.test(name) && indexOfAddress(this.#topology, name) < 0) continue;
+      if (CLAIMABLE.test(name) && indexOfAddress(topology, name) < 0) continue;
       const expected = "a name of up to 64 letters, digits, _, . and - that is no selection";
       throw new InvalidOptionError("capabilities", name, expected);
     }
-    const refused = added.splice(MAX_CAPABILITIES - this.table.names.length);
+    const refused = added.splice(MAX_CAPABILITIES - tables[0].names.length);
     if (refused.length > 0) {
       const text = `a mesh has at most ${MAX_CAPABILITIES} capabilities, so a device joined without some; group devices by tags`;
       warn({ capabilities: refused }, text);
     }
-    for (const table of this.#tables) for (const name of added) table.add(name);
+    for (const table of tables) for (const name of added) table.add(name);
     return granted.filter((name) => !refused.includes(name));
-  }
+  };
 }
 
 /** Throws MESH_FORBIDDEN unless devices of `caller` may call agents of the kind `callee`. */

@@ -19,8 +19,9 @@ import { type DeviceRequest, OUTGOING_ITEMS } from "../../../named/remote/protoc
 import { backOffMs } from "../../../platform/back-off.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
+import { unavailable } from "../refusal.ts";
 import { type Callees, type DeviceCall, deviceCalls } from "./device-calls.ts";
-import { CapabilityGrants } from "./grants.ts";
+import { capabilityGrants, type Grant } from "./grants.ts";
 import { Link } from "./link.ts";
 import { Twins } from "./twins.ts";
 import { limitedWarnings, type Warn } from "./warnings.ts";
@@ -57,11 +58,11 @@ export class LocalDevices implements DeviceHub {
   readonly warn: Warn;
   /** Gets the name of an offline device that has a message, if its kind `joinsWhenCalled`. */
   onCalled: (name: string) => void = () => {};
-  readonly #call: DeviceCall;
+  readonly call: DeviceCall;
   readonly #parts: HubParts;
   readonly #names: NameTable;
   readonly #connections: ConnectionTable;
-  readonly #grants: CapabilityGrants;
+  readonly #grant: Grant;
   /** By worker, from 0, and by sector. */
   readonly #channels: WorkerChannel[] = [];
   readonly #channelOfSector: WorkerChannel[] = [];
@@ -80,14 +81,14 @@ export class LocalDevices implements DeviceHub {
     this.kinds = parts.kinds;
     this.warn = limitedWarnings(thread.ports);
     this.twins = new Twins(parts.named, this.warn);
-    this.#call = deviceCalls({ ...parts, view: thread.view });
+    this.call = deviceCalls({ ...parts, view: thread.view });
     this.heartbeatMs = heartbeatMs;
     this.#linkOfRow = new Array(topology.agents).fill(undefined);
     this.#names = new NameTable(shared, topology);
     this.#connections = new ConnectionTable(shared, topology, threads);
-    this.#grants = new CapabilityGrants(parts.capabilities, topology, hasNodes !== true);
+    this.#grant = capabilityGrants(parts.capabilities, topology, hasNodes !== true);
     const facts = () => ({
-      capabilities: this.#grants.table.names,
+      capabilities: parts.capabilities[0].names,
       isStopping: this.#state !== "running",
     });
     for (let worker = 1; worker < threads; worker++) {
@@ -116,7 +117,7 @@ export class LocalDevices implements DeviceHub {
     }
     checkKey(key);
     if (this.#state === "stopped") throw unavailable(`${kind}:${key}`, "the mesh has stopped");
-    return [found, this.#grants.grant(found, claimed, this.warn)];
+    return [found, this.#grant(found, claimed, this.warn)];
   }
 
   /**
@@ -188,7 +189,7 @@ export class LocalDevices implements DeviceHub {
     link.row = row;
     link.silentChecks = 0;
     this.#linkOfRow[row] = link;
-    this.#connections.set(row, link, bitsOf(this.#grants.table, link.capabilities));
+    this.#connections.set(row, link, bitsOf(this.#parts.capabilities[0], link.capabilities));
     link.channel.change(row);
   }
 
@@ -234,15 +235,6 @@ export class LocalDevices implements DeviceHub {
       this.#goOffline(link);
       this.revive(link);
     }
-  }
-
-  /** A call of a named agent by the device `caller`, which is undefined once the device is detached. */
-  async call(
-    caller: string | undefined,
-    ...call: Parameters<DeviceLink["call"]>
-  ): Promise<unknown> {
-    if (caller === undefined) throw unavailable("the caller", "it is no longer joined");
-    return this.#call(caller, ...call);
   }
 
   /** Carries out a worker's request. */
@@ -315,9 +307,4 @@ export class LocalDevices implements DeviceHub {
     const { topology, placement } = this.#parts.thread.view;
     return placement[coordinatorOf(topology, this.#sectorOf(name))] !== 0;
   }
-}
-
-/** The error for an attach that may succeed later. */
-export function unavailable(name: string, why: string): MeshError {
-  return new MeshError("MESH_DEVICE_UNAVAILABLE", `${name} cannot be served: ${why}`);
 }

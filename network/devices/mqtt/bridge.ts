@@ -10,13 +10,13 @@ import type { LocalDevices } from "../hub/hub.ts";
 import { DEFAULT_MAX_DEVICES } from "../limits.ts";
 import type { TagRegistry } from "../tags.ts";
 import { type Broker, connectBroker } from "./broker.ts";
-import { CustomTopics } from "./custom-topics.ts";
+import { customTopics } from "./custom-topics.ts";
 import { MqttDevice, type MqttPorts } from "./device.ts";
 import type { Firmware, Home, Reply } from "./firmware.ts";
 import { firmwareOf, joinsWhenCalled } from "./options.ts";
 import { followRenames } from "./renames.ts";
-import { Tasmota } from "./tasmota.ts";
-import { Zigbee2Mqtt } from "./zigbee2mqtt.ts";
+import { tasmota } from "./tasmota.ts";
+import { zigbee2mqtt } from "./zigbee2mqtt.ts";
 
 /** How soon a device is served after its sector has come to this node, ms. */
 const TICK_MS = 1000;
@@ -60,10 +60,10 @@ export class MqttBridge implements Home {
     const { firmware, fullTopic, baseTopic } = firmwareOf(options);
     const topics: Firmware =
       firmware === "tasmota"
-        ? new Tasmota(this, fullTopic)
+        ? tasmota(this, fullTopic)
         : firmware === "zigbee2mqtt"
-          ? new Zigbee2Mqtt(this, baseTopic)
-          : new CustomTopics(this, options);
+          ? zigbee2mqtt(this, baseTopic)
+          : customTopics(this, options);
     this.#hub = hub;
     this.#kind = kind;
     this.#ports = {

@@ -8,63 +8,57 @@ import { decodePayload, fieldsOf, isAsAsked } from "./payloads.ts";
 import { TopicTemplate } from "./topic.ts";
 
 /** Devices on the topics `presence`, `command`, `reply` and `telemetry`. */
-export class CustomTopics implements Firmware {
-  readonly filters: readonly string[];
-  readonly #home: Home;
-  readonly #options: MqttOptions;
-  readonly #presence: TopicTemplate | undefined;
-  readonly #command: TopicTemplate | undefined;
-  readonly #reply: TopicTemplate | undefined;
-  readonly #telemetry: readonly TopicTemplate[];
+export function customTopics(home: Home, options: MqttOptions): Firmware {
+  const { presence, telemetry } = options;
+  const [presenceTopic, commandTopic, replyTopic] = [
+    presence?.topic,
+    options.command,
+    options.reply,
+  ].map((text) => (text === undefined ? text : new TopicTemplate(text)));
+  const telemetryTopics = [telemetry ?? []].flat().map((text) => new TopicTemplate(text));
+  const heard = [presenceTopic, replyTopic, ...telemetryTopics];
 
-  constructor(home: Home, options: MqttOptions) {
-    const { presence, command, reply, telemetry = [] } = options;
-    this.#home = home;
-    this.#options = options;
-    [this.#presence, this.#command, this.#reply] = [presence?.topic, command, reply].map((text) =>
-      text === undefined ? text : new TopicTemplate(text),
-    );
-    this.#telemetry = [telemetry].flat().map((text) => new TopicTemplate(text));
-    const heard = [this.#presence, this.#reply, ...this.#telemetry];
-    this.filters = [...new Set(heard.flatMap((topic) => topic?.filter ?? []))];
-  }
+  return {
+    filters: [...new Set(heard.flatMap((topic) => topic?.filter ?? []))],
 
-  onMessage(topic: string, payload: Buffer, isRetained: boolean): void {
-    const { presence, telemetry } = this.#options;
-    const reply = this.#reply?.match(topic);
-    const reporter = this.#telemetry.map((each) => each.match(topic)?.key).find(Boolean);
-    const key =
-      presence === undefined ? (reply?.key ?? reporter) : this.#presence?.match(topic)?.key;
-    // An empty message clears a retained one.
-    if (payload.length === 0 && presence && key !== undefined) this.#home.remove(key);
-    if (payload.length === 0) return;
-    const value = decodePayload(payload);
-    if (key !== undefined) {
-      const online = presence?.online ?? {};
-      const has = (field: string): boolean =>
-        isDeepStrictEqual(Object(value)[field], Object(online)[field]);
-      const isOnline =
-        typeof online === "string" ? payload.toString() === online : Object.keys(online).every(has);
-      this.#home.presence(key, isOnline);
-    }
-    if (reply) this.#home.reply(reply.key, { value, action: reply.action }, isRetained);
-    // A retained reading would be reported again after each reconnect.
-    if (reporter !== undefined && !isRetained)
-      this.#home.report(reporter, value, ...(Array.isArray(telemetry) ? [topic] : []));
-  }
+    onMessage(topic: string, payload: Buffer, isRetained: boolean): void {
+      const reply = replyTopic?.match(topic);
+      const reporter = telemetryTopics.map((each) => each.match(topic)?.key).find(Boolean);
+      const key =
+        presence === undefined ? (reply?.key ?? reporter) : presenceTopic?.match(topic)?.key;
+      // An empty message clears a retained one.
+      if (payload.length === 0 && presence && key !== undefined) home.remove(key);
+      if (payload.length === 0) return;
+      const value = decodePayload(payload);
+      if (key !== undefined) {
+        const online = presence?.online ?? {};
+        const has = (field: string): boolean =>
+          isDeepStrictEqual(Object(value)[field], Object(online)[field]);
+        const isOnline =
+          typeof online === "string"
+            ? payload.toString() === online
+            : Object.keys(online).every(has);
+        home.presence(key, isOnline);
+      }
+      if (reply) home.reply(reply.key, { value, action: reply.action }, isRetained);
+      // A retained reading would be reported again after each reconnect.
+      if (reporter !== undefined && !isRetained)
+        home.report(reporter, value, ...(Array.isArray(telemetry) ? [topic] : []));
+    },
 
-  exchange(command: MqttCommand): Exchange {
-    if (this.#command === undefined)
-      throw new MeshError("MESH_UNKNOWN_ACTION", "it needs the option mqtt.command");
-    return {
-      topic: this.#command.fill(command.key, command.action),
-      silentMs: this.#reply === undefined ? 0 : undefined,
-      read: ({ value, action }, before) =>
-        action !== undefined || isAnswer(value, command, Object(before))
-          ? { value, isPrompt: true }
-          : undefined,
-    };
-  }
+    exchange(command: MqttCommand): Exchange {
+      if (commandTopic === undefined)
+        throw new MeshError("MESH_UNKNOWN_ACTION", "it needs the option mqtt.command");
+      return {
+        topic: commandTopic.fill(command.key, command.action),
+        silentMs: replyTopic === undefined ? 0 : undefined,
+        read: ({ value, action }, before) =>
+          action !== undefined || isAnswer(value, command, Object(before))
+            ? { value, isPrompt: true }
+            : undefined,
+      };
+    },
+  };
 }
 
 /** The default of `match`. */

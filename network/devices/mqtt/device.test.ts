@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { seededRandom } from "../../../platform/clock.ts";
 import { systemLater } from "../../../platform/scheduler.ts";
 import { MqttDevice } from "./device.ts";
-import { Tasmota } from "./tasmota.ts";
+import { tasmota } from "./tasmota.ts";
 
 beforeEach(() => vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "Date"], now: 0 }));
 afterEach(() => vi.useRealTimers());
@@ -12,7 +12,7 @@ function plugOn(delayMs) {
   const [switchedMs, actedMs, results] = [[], [], []];
   const device = new MqttDevice("a", {
     options: {},
-    firmware: new Tasmota({}),
+    firmware: tasmota({}),
     clock: { nowMs: () => Date.now() },
     later: systemLater,
     publish: (_, POWER) =>

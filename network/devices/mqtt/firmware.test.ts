@@ -1,10 +1,10 @@
 // Which messages answer a command, and what a rename does to tags.
 import { expect, test } from "vitest";
-import { CustomTopics } from "./custom-topics.ts";
+import { customTopics } from "./custom-topics.ts";
 import { firmwareOf } from "./options.ts";
 import { followRenames } from "./renames.ts";
-import { Tasmota } from "./tasmota.ts";
-import { Zigbee2Mqtt } from "./zigbee2mqtt.ts";
+import { tasmota } from "./tasmota.ts";
+import { zigbee2mqtt } from "./zigbee2mqtt.ts";
 
 /** `prompt` and `late` end the command, and only the first measures the network. `maybe` waits for a better answer. */
 function verdictsOf(firmware, action, argument, replies, before = undefined) {
@@ -39,7 +39,7 @@ test.each([
     const [level, value] = Array.isArray(each) ? each : ["RESULT", each];
     return { level, value };
   });
-  expect(verdictsOf(new Tasmota({}), action, argument, replies)).toBe(expected);
+  expect(verdictsOf(tasmota({}), action, argument, replies)).toBe(expected);
 });
 
 const BULB = { state: "OFF", brightness: 10, color_temp: 454, color: { x: 0.3, y: 0.3 } };
@@ -69,14 +69,14 @@ test.each([
   [{ effect: "blink" }, BULB, [], "silent"],
 ])("Zigbee2MQTT's set(%j)", (argument, before, changes, expected) => {
   const replies = changes.map((change) => ({ value: { ...before, ...change } }));
-  expect(verdictsOf(new Zigbee2Mqtt({}), "set", argument, replies, before)).toBe(expected);
+  expect(verdictsOf(zigbee2mqtt({}), "set", argument, replies, before)).toBe(expected);
 });
 
 test.each([
   ["relay", "on", [{ watts: 1 }, { Relay: "off" }, { Relay: "on" }], "no no prompt"],
   ["set", { level: 9 }, [{ level: 1 }, { level: 8 }, "ok"], "no prompt prompt"],
 ])("other firmware's %s(%j)", (action, argument, values, expected) => {
-  const topics = new CustomTopics({}, { command: "{key}/in", reply: "{key}/out" });
+  const topics = customTopics({}, { command: "{key}/in", reply: "{key}/out" });
   const replies = values.map((value) => ({ value }));
   expect(verdictsOf(topics, action, argument, replies, { level: 1 })).toBe(expected);
 });

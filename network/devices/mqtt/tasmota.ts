@@ -19,56 +19,50 @@ type Fields = Record<string, unknown>;
 type Reader = (fields: Fields, level: string) => Answer | undefined;
 
 /** Devices whose keys are their `Topic`. */
-export class Tasmota implements Firmware {
-  readonly filters: readonly string[];
-  readonly #home: Home;
-  readonly #cmnd: TopicTemplate;
-  readonly #stat: TopicTemplate;
-  readonly #tele: TopicTemplate;
+export function tasmota(home: Home, fullTopic = "%prefix%/%topic%/"): Firmware {
+  const template = fullTopic.replace("%topic%", "{key}").replace(/\/?$/, "/{action}");
+  const [cmndTopic, statTopic, teleTopic] = ["cmnd", "stat", "tele"].map(
+    (prefix) => new TopicTemplate(template.replace("%prefix%", prefix)),
+  );
 
-  constructor(home: Home, fullTopic = "%prefix%/%topic%/") {
-    const template = fullTopic.replace("%topic%", "{key}").replace(/\/?$/, "/{action}");
-    [this.#cmnd, this.#stat, this.#tele] = ["cmnd", "stat", "tele"].map(
-      (prefix) => new TopicTemplate(template.replace("%prefix%", prefix)),
-    );
-    this.#home = home;
-    this.filters = [this.#stat.filter, this.#tele.filter];
-  }
+  return {
+    filters: [statTopic.filter, teleTopic.filter],
 
-  onMessage(topic: string, payload: Buffer, isRetained: boolean): void {
-    const stat = this.#stat.match(topic);
-    const { key, action: level = "" } = stat ?? this.#tele.match(topic) ?? {};
-    if (key === undefined) return;
-    if (stat === undefined && level === "LWT") {
-      if (payload.length === 0) return void this.#home.remove(key);
-      // `Online` means a new connection, even if the last will of the old one never came.
-      this.#home.presence(key, false);
-      if (payload.toString() === "Online") this.#home.presence(key, true, SUBSCRIBE_MS);
-    } else if (!isRetained && payload.length > 0) {
-      const value = decodePayload(payload);
-      // Plain text on `stat` is the log, or repeats a relay's JSON.
-      if (stat !== undefined && !isPlainObject(value)) return;
-      if (stat !== undefined) this.#home.reply(key, { value, level }, false);
-      if (!/^(STATUS|INFO)\d*$/.test(level) && Object(value).Command === undefined)
-        this.#home.report(key, value);
-    }
-  }
+    onMessage(topic: string, payload: Buffer, isRetained: boolean): void {
+      const stat = statTopic.match(topic);
+      const { key, action: level = "" } = stat ?? teleTopic.match(topic) ?? {};
+      if (key === undefined) return;
+      if (stat === undefined && level === "LWT") {
+        if (payload.length === 0) return void home.remove(key);
+        // `Online` means a new connection, even if the last will of the old one never came.
+        home.presence(key, false);
+        if (payload.toString() === "Online") home.presence(key, true, SUBSCRIBE_MS);
+      } else if (!isRetained && payload.length > 0) {
+        const value = decodePayload(payload);
+        // Plain text on `stat` is the log, or repeats a relay's JSON.
+        if (stat !== undefined && !isPlainObject(value)) return;
+        if (stat !== undefined) home.reply(key, { value, level }, false);
+        if (!/^(STATUS|INFO)\d*$/.test(level) && Object(value).Command === undefined)
+          home.report(key, value);
+      }
+    },
 
-  exchange({ key, action, argument }: MqttCommand): Exchange {
-    const name = action.toUpperCase();
-    const read = SILENT.test(name)
-      ? undefined
-      : readerOf(name, `${encodePayload(argument)}`.trim());
-    return {
-      topic: this.#cmnd.fill(key, action),
-      silentMs: read === undefined ? GAP_MS : undefined,
-      read: ({ value, level = "" }) =>
-        // `Unknown` for the name, `Error` for its index or argument.
-        Object(value).Command === undefined
-          ? read?.(value as Fields, level)
-          : { error: JSON.stringify(value) },
-    };
-  }
+    exchange({ key, action, argument }: MqttCommand): Exchange {
+      const name = action.toUpperCase();
+      const read = SILENT.test(name)
+        ? undefined
+        : readerOf(name, `${encodePayload(argument)}`.trim());
+      return {
+        topic: cmndTopic.fill(key, action),
+        silentMs: read === undefined ? GAP_MS : undefined,
+        read: ({ value, level = "" }) =>
+          // `Unknown` for the name, `Error` for its index or argument.
+          Object(value).Command === undefined
+            ? read?.(value as Fields, level)
+            : { error: JSON.stringify(value) },
+      };
+    },
+  };
 }
 
 /** Undefined if no answer will come soon. */

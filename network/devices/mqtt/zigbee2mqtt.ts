@@ -41,117 +41,113 @@ interface Listed {
 }
 
 /** The devices and groups of one bridge, whose keys are their friendly names. */
-export class Zigbee2Mqtt implements Firmware {
-  readonly filters: readonly string[];
-  readonly #home: Home;
-  readonly #base: string;
-  readonly #lists: { devices?: Listed[]; groups?: Listed[] } = {};
+export function zigbee2mqtt(home: Home, baseTopic = "zigbee2mqtt"): Firmware {
+  const base = `${baseTopic}/`;
+  const lists: { devices?: Listed[]; groups?: Listed[] } = {};
   /** Undefined until `bridge/devices` has come. */
-  #listed: Map<string, Listed> | undefined;
+  let byName: Map<string, Listed> | undefined;
   /** Availability is off by default, and the broker keeps that of a removed device. */
-  readonly #available = new Map<string, boolean>();
+  const available = new Map<string, boolean>();
   /** Only the bridge has a last will. Undefined until it has been heard. */
-  #isUp: boolean | undefined;
+  let isUp: boolean | undefined;
 
-  constructor(home: Home, baseTopic = "zigbee2mqtt") {
-    this.#home = home;
-    this.#base = `${baseTopic}/`;
-    this.filters = [`${baseTopic}/#`];
+  function names(): Iterable<string> {
+    return (byName ?? available).keys();
   }
 
-  onMessage(topic: string, payload: Buffer, isRetained: boolean): void {
-    const path = topic.slice(this.#base.length);
-    const owner = /^(.+)\/availability$/s.exec(path)?.[1];
-    if (this.#listed?.has(path) ?? (this.#available.has(path) || /^[^/]+$/.test(path))) {
-      if (payload.length === 0) return;
-      const value = decodePayload(payload);
-      this.#home.reply(path, { value }, isRetained);
-      if (!isRetained) this.#home.report(path, value);
-    } else if (owner !== undefined) this.#onAvailability(owner, payload, isRetained);
-    else if (path === "bridge/state") {
-      this.#isUp = saysOnline(payload);
-      for (const name of this.#names()) this.#setPresence(name, START_MS);
-    } else if (path === "bridge/devices") this.#onList("devices", payload);
-    else if (path === "bridge/groups") this.#onList("groups", payload);
-    else if (path === "bridge/logging") {
-      const { level, message } = Object(decodePayload(payload));
-      const found = level === "error" && FAILURE.exec(message);
-      if (found) this.#home.reject(found[3], found[1] ?? found[2], message);
-    }
+  function setPresence(name: string, waitMs: number): void {
+    const isOnline = isUp !== false && available.get(name) !== false;
+    home.presence(name, isOnline, waitMs);
   }
 
-  onLost(): void {
-    this.#isUp &&= false;
-  }
-
-  exchange({ key, action, argument }: MqttCommand): Exchange {
-    if (action !== "set" && action !== "get")
-      throw new MeshError("MESH_UNKNOWN_ACTION", `action: expected set or get, got ${action}`);
-    const isWord = /^(on|off|toggle|open|close|stop|lock|unlock)$/i;
-    const asked =
-      typeof argument === "string" && isWord.test(argument)
-        ? { state: argument }
-        : fieldsOf(argument);
-    const fields = Object.keys(asked);
-    if (fields.length === 0)
-      throw new InvalidOptionError("argument", argument, 'an object such as { state: "ON" }');
-    const exposes = this.#listed?.get(key)?.definition?.exposes;
-    // The lowest bit of `access` says that the state has the field.
-    const isPublished = (field: string): boolean =>
-      !WRITE_ONLY.test(field) &&
-      !isAsAsked(asked[field], "STOP") &&
-      !exposes?.some(({ property, access = 1 }) => property === field && access % 2 === 0);
-    const awaited = fields.filter(isPublished);
-    return {
-      topic: `${this.#base}${key}/${action}`,
-      fields,
-      silentMs: awaited.length === 0 ? PARTLY_MS : undefined,
-      read({ value }, before) {
-        if (!isPlainObject(value)) return undefined;
-        if (action === "set") return answerOfSet(asked, awaited, value, Object(before));
-        return fields.some((field) => field in value) ? { value } : undefined;
-      },
-    };
-  }
-
-  #names(): Iterable<string> {
-    return (this.#listed ?? this.#available).keys();
-  }
-
-  #setPresence(name: string, waitMs: number): void {
-    const isOnline = this.#isUp !== false && this.#available.get(name) !== false;
-    this.#home.presence(name, isOnline, waitMs);
-  }
-
-  #onAvailability(name: string, payload: Buffer, isRetained: boolean): void {
+  function onAvailability(name: string, payload: Buffer, isRetained: boolean): void {
     if (payload.length === 0) {
-      this.#available.delete(name);
-      if (this.#listed === undefined) this.#home.remove(name);
+      available.delete(name);
+      if (byName === undefined) home.remove(name);
       return;
     }
-    evictOldest(this.#available.set(name, saysOnline(payload)), DEFAULT_MAX_DEVICES);
-    if (this.#listed?.has(name) !== false) this.#setPresence(name, isRetained ? START_MS : 0);
+    evictOldest(available.set(name, saysOnline(payload)), DEFAULT_MAX_DEVICES);
+    if (byName?.has(name) !== false) setPresence(name, isRetained ? START_MS : 0);
   }
 
-  #onList(which: "devices" | "groups", payload: Buffer): void {
+  function onList(which: "devices" | "groups", payload: Buffer): void {
     const list = decodePayload(payload, MAX_LIST_BYTES);
     if (!Array.isArray(list) || list.some((each) => typeof each?.friendly_name !== "string"))
       throw new TypeError("expected a list of objects with a friendly_name");
-    this.#lists[which] = list;
-    const { devices, groups = [] } = this.#lists;
+    lists[which] = list;
+    const { devices, groups = [] } = lists;
     if (devices === undefined) return;
     const listed = new Map<string, Listed>();
     for (const each of [...devices, ...groups]) {
-      if (each.disabled) this.#home.leaveOut(each.friendly_name, "it is disabled in Zigbee2MQTT");
+      if (each.disabled) home.leaveOut(each.friendly_name, "it is disabled in Zigbee2MQTT");
       else if (each.type !== "Coordinator" && each.friendly_name !== "default_bind_group")
         listed.set(each.friendly_name, each);
     }
     const tags = new Map(Array.from(listed, ([name, each]) => [name, tagsOf(each)]));
-    for (const name of this.#names()) if (!listed.has(name)) this.#home.remove(name);
-    this.#listed = listed;
-    this.#home.describe(tags);
-    for (const name of listed.keys()) this.#setPresence(name, START_MS);
+    for (const name of names()) if (!listed.has(name)) home.remove(name);
+    byName = listed;
+    home.describe(tags);
+    for (const name of listed.keys()) setPresence(name, START_MS);
   }
+
+  return {
+    filters: [`${baseTopic}/#`],
+
+    onMessage(topic: string, payload: Buffer, isRetained: boolean): void {
+      const path = topic.slice(base.length);
+      const owner = /^(.+)\/availability$/s.exec(path)?.[1];
+      if (byName?.has(path) ?? (available.has(path) || /^[^/]+$/.test(path))) {
+        if (payload.length === 0) return;
+        const value = decodePayload(payload);
+        home.reply(path, { value }, isRetained);
+        if (!isRetained) home.report(path, value);
+      } else if (owner !== undefined) onAvailability(owner, payload, isRetained);
+      else if (path === "bridge/state") {
+        isUp = saysOnline(payload);
+        for (const name of names()) setPresence(name, START_MS);
+      } else if (path === "bridge/devices") onList("devices", payload);
+      else if (path === "bridge/groups") onList("groups", payload);
+      else if (path === "bridge/logging") {
+        const { level, message } = Object(decodePayload(payload));
+        const found = level === "error" && FAILURE.exec(message);
+        if (found) home.reject(found[3], found[1] ?? found[2], message);
+      }
+    },
+
+    onLost(): void {
+      isUp &&= false;
+    },
+
+    exchange({ key, action, argument }: MqttCommand): Exchange {
+      if (action !== "set" && action !== "get")
+        throw new MeshError("MESH_UNKNOWN_ACTION", `action: expected set or get, got ${action}`);
+      const isWord = /^(on|off|toggle|open|close|stop|lock|unlock)$/i;
+      const asked =
+        typeof argument === "string" && isWord.test(argument)
+          ? { state: argument }
+          : fieldsOf(argument);
+      const fields = Object.keys(asked);
+      if (fields.length === 0)
+        throw new InvalidOptionError("argument", argument, 'an object such as { state: "ON" }');
+      const exposes = byName?.get(key)?.definition?.exposes;
+      // The lowest bit of `access` says that the state has the field.
+      const isPublished = (field: string): boolean =>
+        !WRITE_ONLY.test(field) &&
+        !isAsAsked(asked[field], "STOP") &&
+        !exposes?.some(({ property, access = 1 }) => property === field && access % 2 === 0);
+      const awaited = fields.filter(isPublished);
+      return {
+        topic: `${base}${key}/${action}`,
+        fields,
+        silentMs: awaited.length === 0 ? PARTLY_MS : undefined,
+        read({ value }, before) {
+          if (!isPlainObject(value)) return undefined;
+          if (action === "set") return answerOfSet(asked, awaited, value, Object(before));
+          return fields.some((field) => field in value) ? { value } : undefined;
+        },
+      };
+    },
+  };
 }
 
 /** Before version 2, the payload was the plain word. */

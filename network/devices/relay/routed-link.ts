@@ -5,6 +5,7 @@ import type {
   DeviceSession,
   RemoteKind,
 } from "../../../api/named/devices.ts";
+import type { DeviceCall } from "../hub/device-calls.ts";
 import { SessionOutbox } from "../hub/session-outbox.ts";
 import type { RelayedSession, Uplink } from "./relayed-links.ts";
 
@@ -12,7 +13,7 @@ import type { RelayedSession, Uplink } from "./relayed-links.ts";
 export interface Router {
   /** Attaches on the node that has the sector now, whose link key is `host`. */
   connect(link: RoutedLink, host: string, session: RelayedSession): Promise<Uplink>;
-  call(caller: string | undefined, ...call: Parameters<DeviceLink["call"]>): Promise<unknown>;
+  readonly call: DeviceCall;
   forget(link: RoutedLink): void;
 }
 
