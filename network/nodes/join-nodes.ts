@@ -3,6 +3,7 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import {
   DEFAULT_LEASE_MS,
   FRAME_TRANSPORTS,
+  type JoinedNode,
   type NodeOptions,
   SHARED_STORES,
 } from "../../api/mesh/node-api.ts";
@@ -10,11 +11,11 @@ import { systemSeed } from "../../platform/clock.ts";
 import { KindOptions } from "../../platform/kind-options.ts";
 import type { NodeTrust } from "../../platform/trust/authority/node-trust.ts";
 import type { StorePlan } from "../../supervisors/conflicts/store/store-plan.ts";
-import { Membership, type MembershipPorts } from "./membership.ts";
+import { type MembershipPorts, membership } from "./membership.ts";
 import { openBus } from "./open-bus.ts";
 import type { NodeBus } from "./transport/node-bus.ts";
-import { RejectionLog } from "./transport/rejection-log.ts";
-import { SignedBus } from "./transport/signed-bus.ts";
+import { rejectionLog } from "./transport/rejection-log.ts";
+import { signedBus } from "./transport/signed-bus.ts";
 
 const NAMES = [
   "join",
@@ -51,7 +52,7 @@ export interface JoinPorts
 }
 
 /** Connects to the other nodes. Rejects with InvalidOptionError for a bad option, or MeshError if connecting fails. */
-export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Membership> {
+export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<JoinedNode> {
   const options = new KindOptions("nodes", nodes, NAMES);
   if (typeof nodes.join === "string") options.text("join");
   else if (!Array.isArray(nodes.join) || nodes.join.length === 0)
@@ -88,13 +89,13 @@ export async function openNode(nodes: NodeOptions, ports: JoinPorts): Promise<Me
   const incarnation = (systemSeed() * 2 ** 16).toString(36);
   const soon = (act: () => void): void => void setImmediate(act);
   const identity = { options: limits, name, incarnation, soon };
-  return new Membership({ ...ports, ...identity, bus: signed(bus, ports) });
+  return membership({ ...ports, ...identity, bus: signed(bus, ports) });
 }
 
 function signed(bus: NodeBus, { trust, clock, onLoss }: JoinPorts): NodeBus {
   if (trust === undefined) return bus;
-  const rejections = new RejectionLog(clock, (text) => onLoss("nodes", text));
-  return new SignedBus({ bus, trust, clock, onRefused: (...what) => rejections.add(...what) });
+  const onRefused = rejectionLog(clock, (text) => onLoss("nodes", text));
+  return signedBus({ bus, trust, clock, onRefused });
 }
 
 function defaultName(): string {

@@ -2,6 +2,7 @@
 
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { NodeOptions, Nodes, NodesStatus, SharedConfig } from "../../api/mesh/node-api.ts";
+import { NO_PEERS, type Peers } from "../../api/mesh/peers.ts";
 import type { DeviceHub } from "../../api/named/devices.ts";
 import type { NamedClient } from "../../named/client.ts";
 import { systemSeed } from "../../platform/clock.ts";
@@ -12,11 +13,11 @@ import type { MeshJournal } from "../../storage/journal/journal.ts";
 import { NodeEndpoint, type NodeEndpointPorts } from "./gateway/node-endpoint.ts";
 import { type JoinPorts, openNode } from "./join-nodes.ts";
 import type { CutStart } from "./replication/cut-start.ts";
-import { RollingUpgrade } from "./rolling-upgrade.ts";
-import { DistributedServices } from "./services/distributed-services.ts";
+import { rollingUpgrade } from "./rolling-upgrade.ts";
+import { type DistributedServices, distributedServices } from "./services/distributed-services.ts";
 import type { LocalServices } from "./services/local-services.ts";
 import type { NodeClient } from "./services/node-client.ts";
-import { DistributedPeers } from "./services/peers.ts";
+import { distributedPeers } from "./services/peers.ts";
 
 export type { LocalServices, NodeEndpoint, NodeEndpointPorts };
 
@@ -25,13 +26,14 @@ const STOP_DELAY_MS = 50;
 
 /** The parts that the main thread's services take in their constructor, before a {@link NodeLayer} can exist. */
 export interface NodeSeam {
-  readonly peers: DistributedPeers;
+  /** Answers as on a single node, until the layer has built the distributed services on top of the local ones. */
+  readonly peers: Peers;
   readonly openEndpoint: (ports: NodeEndpointPorts) => NodeEndpoint;
 }
 
 /** Creates the seam for one mesh. */
 export function createSeam(): NodeSeam {
-  return { peers: new DistributedPeers(), openEndpoint: (ports) => new NodeEndpoint(ports) };
+  return { peers: { ...NO_PEERS }, openEndpoint: (ports) => new NodeEndpoint(ports) };
 }
 
 /** Dependencies of {@link NodeLayer}. */
@@ -48,7 +50,7 @@ export interface NodeLayerPorts
   readonly openRelay?:
     | ((nodes: NodeClient, endpoint: NodeEndpoint) => NodeLayer["devices"])
     | undefined;
-  readonly peers: DistributedPeers;
+  readonly peers: Peers;
   readonly journal: MeshJournal | undefined;
   readonly dataDir: string | undefined;
   /** Stops this node, unless its program listens for "stop" itself. */
@@ -65,14 +67,14 @@ export class NodeLayer implements Nodes {
   readonly devices: (DeviceHub & { tick(): void }) | undefined;
   readonly #ports: NodeLayerPorts;
   readonly #nodes: NodeClient;
-  #upgrade: RollingUpgrade | undefined;
+  #publishKinds: (() => Promise<void>) | undefined;
   /** Listeners for broadcasts from other nodes, by broadcast name. */
   readonly #listeners = new Map<string, (message: unknown) => void>();
 
   constructor(ports: NodeLayerPorts) {
     this.#ports = ports;
     const origin = systemSeed().toString(36);
-    this.services = new DistributedServices({ ...ports, origin, later: systemLater });
+    this.services = distributedServices({ ...ports, origin, later: systemLater });
     this.#nodes = this.services.nodes;
     this.#nodes.handle({ hear: (name, message) => this.#listeners.get(name)?.(message) });
     // After the answer has left.
@@ -84,7 +86,7 @@ export class NodeLayer implements Nodes {
       send: (hub, notices) => ports.endpoint.rpc.ask(hub, "named.events", [notices]),
     });
     this.devices = ports.openRelay?.(this.#nodes, ports.endpoint);
-    ports.peers.bind(this.services);
+    Object.assign(ports.peers, distributedPeers(this.services));
   }
 
   /** Connects to the server, or throws. No sector runs here before {@link join}. */
@@ -112,14 +114,14 @@ export class NodeLayer implements Nodes {
         }),
     });
     this.#nodes.connect(member);
-    this.#upgrade = named && new RollingUpgrade(member, named, clock);
+    this.#publishKinds = named && rollingUpgrade(member, named, clock);
     if (trust !== undefined) trust.revoked.onChange = () => this.#publishKeyOrders();
   }
 
   /** Resolves when every sector runs on some node and this node's sectors are ready. */
   async join(signal: AbortSignal | undefined): Promise<void> {
     await this.#nodes.member?.join(signal);
-    await this.#upgrade?.tick();
+    await this.#publishKinds?.();
   }
 
   /** Called just after this node starts. If the mesh is frozen, resolves when this node is frozen too. */
@@ -154,9 +156,9 @@ export class NodeLayer implements Nodes {
     this.services.circuits.tick(node.isLeader);
     this.services.operations.tick();
     this.devices?.tick();
-    void this.#upgrade?.tick();
+    void this.#publishKinds?.();
     this.#publishKeyOrders();
-    void this.services.handover.publish();
+    void this.services.publishHandover();
     this.services.inbox
       .catchUpWith(node.others)
       .catch(logFailure(log, "warn", "could not fetch inbox decisions from a node"));
@@ -169,7 +171,7 @@ export class NodeLayer implements Nodes {
   }
 
   async leave(drainMs: number): Promise<void> {
-    if (this.#nodes.member !== undefined) await this.services.handover.publish();
+    if (this.#nodes.member !== undefined) await this.services.publishHandover();
     await this.#nodes.member?.leave(drainMs);
   }
 

@@ -82,7 +82,7 @@ export class NodePeers {
 
   get isSending(): boolean {
     const { endpoint } = this.#ports;
-    return this.all.some(({ key, link }) => link.waiting > 0 || endpoint.has(key));
+    return this.all.some(({ key, link }) => link.waiting > 0 || endpoint.gateway.has(key));
   }
 
   /** Opens a link to a node unless one exists. */
@@ -111,7 +111,7 @@ export class NodePeers {
   tick(nowMs: number): void {
     for (const peer of this.#peers.values()) {
       for (const packet of peer.link.tick(nowMs)) this.#send(peer, packet);
-      if (this.#ports.endpoint.has(peer.key)) this.#want(peer.key);
+      if (this.#ports.endpoint.gateway.has(peer.key)) this.#want(peer.key);
     }
   }
 

@@ -32,7 +32,7 @@ export function nodesStatus(parts: StatusParts): NodesStatus {
     nodes: leases.nodes.map((node) => statusOf(node, parts)),
     lost: [...lost].map(([name, sinceMs]) => ({ name, sinceMs })),
     unhosted,
-    held: endpoint.held,
+    held: endpoint.gateway.held,
     ...(copied !== undefined && { copied }),
     ...(outage && { outage }),
   };
@@ -44,7 +44,7 @@ function statusOf({ name, incarnation, state, sectors }: SeenNode, parts: Status
   const peer = peers.get(key);
   const clock = peer?.link.clock;
   const silentMs = peer === undefined ? 0 : parts.clock.nowMs() - peer.heardMs;
-  const workers = endpoint.gossip?.countsOf(key)?.workers;
+  const workers = endpoint.gossip?.counts.get(key)?.workers;
   return {
     name,
     here: name === leases.name,

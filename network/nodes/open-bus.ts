@@ -3,7 +3,7 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { NodeOptions } from "../../api/mesh/node-api.ts";
 import { type Applicant, registerMesh } from "./postgres/mesh-registration.ts";
-import { PostgresRecords } from "./postgres/postgres-records.ts";
+import { postgresRecords } from "./postgres/postgres-records.ts";
 import { type NatsMessaging, openMessaging } from "./transport/nats-messaging.ts";
 import type { NodeBus, SharedRecords } from "./transport/node-bus.ts";
 
@@ -27,7 +27,7 @@ export async function openBus(
       (await registerMesh({ ...database, mesh, nats, log, wanted: options.sharedStore }));
     if (database !== undefined && kind === "postgres") {
       await nats.openFrames();
-      return combine(nats, new PostgresRecords(database.plan, mesh, nats, log));
+      return combine(nats, postgresRecords(database.plan, mesh, nats, log));
     }
     const { openJetStream } = await import("./jetstream/jetstream-store.ts");
     return combine(nats, await openJetStream(nats, options, mesh, log));
@@ -39,6 +39,7 @@ export async function openBus(
 
 function combine(nats: NatsMessaging, store: SharedRecords): NodeBus {
   return {
+    ...store,
     get connected() {
       return nats.connected;
     },
@@ -51,18 +52,8 @@ function combine(nats: NatsMessaging, store: SharedRecords): NodeBus {
     get writesHeard() {
       return store.writesHeard;
     },
-    sharedStore: store.sharedStore,
     publish: nats.publish.bind(nats),
     subscribe: nats.subscribe.bind(nats),
-    write: store.write.bind(store),
-    watch: store.watch.bind(store),
-    keep: store.keep.bind(store),
-    kept: store.kept.bind(store),
-    append: store.append.bind(store),
-    last: store.last.bind(store),
-    entries: store.entries.bind(store),
-    forget: store.forget.bind(store),
-    stopWaiting: () => store.stopWaiting?.(),
     close: async () => void (await Promise.all([store.close(), nats.close()])),
   };
 }

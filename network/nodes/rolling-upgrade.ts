@@ -9,68 +9,59 @@ const ABSENT_MS = 600_000;
 /** How long they wait for a node that has joined to publish its kinds, ms. */
 const JOINING_MS = 60_000;
 
-/** Publishes the kinds that this node can run, and moves a sector whose calls need those of another node. */
-export class RollingUpgrade {
-  readonly #node: JoinedNode;
-  readonly #named: NamedClient;
-  readonly #clock: Clock;
+/**
+ * Moves a sector whose calls need the kinds of another node. Returns a function that publishes the kinds that this node
+ * can run. Call it about once a second: a write that fails is repeated then.
+ */
+export function rollingUpgrade(
+  node: JoinedNode,
+  named: NamedClient,
+  clock: Clock,
+): () => Promise<void> {
   /** By node key: since when it has been listed but not live, or live but not listed, ms. */
-  #sinceMs = new Map<string, number>();
-  #isWriting = false;
+  let sinceMs = new Map<string, number>();
+  let isWriting = false;
+  named.onMissingFeature(onMissing);
 
-  constructor(node: JoinedNode, named: NamedClient, clock: Clock) {
-    this.#node = node;
-    this.#named = named;
-    this.#clock = clock;
-    named.onMissingFeature((request) => this.#onMissing(request));
+  function onMissing({ sector, feature }: FeatureRequest): boolean {
+    const { code = {} } = node.config;
+    // A state proves that such code exists, and nothing else can run the agent.
+    if (!isVersion(feature) && !Object.values(code).some((each) => supports(each, feature)))
+      return compare().unlisted.some((key) => ageMs(key) < JOINING_MS);
+    node.require(sector, feature);
+    return true;
   }
 
-  /** Call it about once a second. A write that fails is repeated then. */
-  async tick(): Promise<void> {
-    const { key, config } = this.#node;
-    const { absent } = this.#compare();
-    const expired = absent.filter((each) => this.#ageMs(each) > ABSENT_MS);
-    if (this.#isWriting || (config.code?.[nameOf(key)]?.key === key && expired.length === 0))
-      return;
+  function compare(): { absent: string[]; unlisted: string[] } {
+    const { key, others, config } = node;
+    const live = [key, ...others.values()];
+    const listed = Object.values(config.code ?? {}).map((each) => each.key);
+    const absent = listed.filter((each) => !live.includes(each));
+    const unlisted = live.filter((each) => !listed.includes(each));
+    const nowMs = clock.nowMs();
+    sinceMs = new Map([...absent, ...unlisted].map((each) => [each, sinceMs.get(each) ?? nowMs]));
+    return { absent, unlisted };
+  }
+
+  function ageMs(key: string): number {
+    return clock.nowMs() - (sinceMs.get(key) as number);
+  }
+
+  return async function tick(): Promise<void> {
+    const { key, config } = node;
+    const { absent } = compare();
+    const expired = absent.filter((each) => ageMs(each) > ABSENT_MS);
+    if (isWriting || (config.code?.[nameOf(key)]?.key === key && expired.length === 0)) return;
     const kinds: NodeCode["kinds"] = Object.fromEntries(
-      this.#named.kinds.map(({ name, version, actions }) => [
-        name,
-        [version, ...Object.keys(actions)],
-      ]),
+      named.kinds.map(({ name, version, actions }) => [name, [version, ...Object.keys(actions)]]),
     );
-    this.#isWriting = true;
-    await this.#node
+    isWriting = true;
+    await node
       .updateConfig(({ code = {} }) => {
         const kept = Object.entries(code).filter(([, each]) => !expired.includes(each.key));
         return { code: { ...Object.fromEntries(kept), [nameOf(key)]: { key, kinds } } };
       })
       .catch(() => {});
-    this.#isWriting = false;
-  }
-
-  #onMissing({ sector, feature }: FeatureRequest): boolean {
-    const { code = {} } = this.#node.config;
-    // A state proves that such code exists, and nothing else can run the agent.
-    if (!isVersion(feature) && !Object.values(code).some((each) => supports(each, feature)))
-      return this.#compare().unlisted.some((key) => this.#ageMs(key) < JOINING_MS);
-    this.#node.require(sector, feature);
-    return true;
-  }
-
-  #compare(): { absent: string[]; unlisted: string[] } {
-    const { key, others, config } = this.#node;
-    const live = [key, ...others.values()];
-    const listed = Object.values(config.code ?? {}).map((each) => each.key);
-    const absent = listed.filter((each) => !live.includes(each));
-    const unlisted = live.filter((each) => !listed.includes(each));
-    const nowMs = this.#clock.nowMs();
-    this.#sinceMs = new Map(
-      [...absent, ...unlisted].map((each) => [each, this.#sinceMs.get(each) ?? nowMs]),
-    );
-    return { absent, unlisted };
-  }
-
-  #ageMs(key: string): number {
-    return this.#clock.nowMs() - (this.#sinceMs.get(key) as number);
-  }
+    isWriting = false;
+  };
 }

@@ -7,7 +7,7 @@ import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { InboxItem } from "../../api/services/conflict-api.ts";
 import { promised } from "../../api/services/conflict-log.ts";
 import { attend } from "../../network/adapters/human/human-agent.ts";
-import { DistributedInbox } from "../../network/nodes/services/inbox.ts";
+import { type DistributedInbox, distributedInbox } from "../../network/nodes/services/inbox.ts";
 import { systemClock } from "../../platform/clock.ts";
 import { createLog } from "../../platform/logging/log.ts";
 import { systemLater } from "../../platform/scheduler.ts";
@@ -32,7 +32,7 @@ function start(name: string): Node {
   recorder.begin(0);
   const own = new QuestionInbox({ log, recorder, nowMs, newId: () => `of-${name}` });
   const soon = (ms: number, act: () => void): (() => void) => systemLater(ms / 100, act);
-  const inbox = new DistributedInbox(own, nodes.join(name), soon);
+  const inbox = distributedInbox(own, nodes.join(name), soon);
   const host = {
     module: 0,
     shared: new SharedArrayBuffer(0),

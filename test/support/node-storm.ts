@@ -1,7 +1,7 @@
 import { type Behavior, defineAgent } from "../../api/actor/behavior.ts";
 import { ready } from "../../api/actor/result.ts";
+import type { JoinedNode } from "../../api/mesh/node-api.ts";
 import { createTopology, sectorOf } from "../../coordination/topology/topology.ts";
-import type { Membership } from "../../network/nodes/membership.ts";
 import type { MainServices } from "../../runtime/main-services.ts";
 import { JournalDisk } from "../../testing/simulator/journal-disk.ts";
 import type { Oracle, Violation } from "../../testing/simulator/oracle.ts";
@@ -49,7 +49,7 @@ export interface NodeStormOptions {
   /** By default all; without journals, all but `stops` and `rewinds`. */
   readonly faults?: readonly NodeFault[];
   /** Injects a bug into each starting node, for tests of the invariants. */
-  readonly sabotage?: (node: { mainServices: MainServices; mesh: Membership }) => void;
+  readonly sabotage?: (node: { mainServices: MainServices; mesh: JoinedNode }) => void;
 }
 
 /** The result of a run, with counts of its events. */
@@ -206,7 +206,7 @@ class NodeStorm {
   #turn({ mesh }: SimulatedNode, start: number, agent: number, id: number): void {
     this.#handled.add(id);
     const sector = sectorOf(this.#topology, agent);
-    const { epoch } = mesh.mainServices.nodes?.hostOf(sector) ?? { epoch: 0 };
+    const { epoch } = mesh.mainServices.nodes?.map.hostOf(sector) ?? { epoch: 0 };
     const key = `sector ${sector + 1} under epoch ${epoch}`;
     const holder = this.#holders.get(key);
     if (holder === undefined) {

@@ -1,6 +1,6 @@
 import type { Clock } from "../../api/actor/ports.ts";
 import type { NodeBus } from "../../network/nodes/transport/node-bus.ts";
-import { SignedBus } from "../../network/nodes/transport/signed-bus.ts";
+import { signedBus } from "../../network/nodes/transport/signed-bus.ts";
 import { NodeTrust } from "../../platform/trust/authority/node-trust.ts";
 import { RevokedRows } from "../../platform/trust/authority/revoked-rows.ts";
 import { ephemeralConductor, passingRoot } from "../../platform/trust/authority/session-issuer.ts";
@@ -20,6 +20,6 @@ export function signedLines(clock: Clock): (line: NodeBus) => NodeBus {
       tap: new SharedArrayBuffer(0),
     } as const;
     const trust = new NodeTrust(plan, memory, () => conductor, new RevokedRows(memory, 1, 1));
-    return new SignedBus({ bus, trust, clock, onRefused() {} });
+    return signedBus({ bus, trust, clock, onRefused() {} });
   };
 }

@@ -1,5 +1,6 @@
+import type { JoinedNode } from "../../api/mesh/node-api.ts";
 import type { NodeEndpoint } from "../../network/nodes/gateway/node-endpoint.ts";
-import { Membership } from "../../network/nodes/membership.ts";
+import { membership } from "../../network/nodes/membership.ts";
 import { DistributedEvents } from "../../network/nodes/services/events.ts";
 import { openGossip } from "../../network/nodes/services/gossip-sources.ts";
 import type { NodeBus } from "../../network/nodes/transport/node-bus.ts";
@@ -27,7 +28,7 @@ export class SimulatedNode {
   readonly name: string;
   readonly mesh: SimulatedMesh;
   readonly line: NodeLine;
-  readonly member: Membership;
+  readonly member: JoinedNode;
   /** True once it has joined the others. */
   isReady = false;
 
@@ -43,7 +44,7 @@ export class SimulatedNode {
     const origin = `i${number}`;
     openGossip({ local, endpoint, events, clock: world.time, name: () => name, origin });
     this.line = server.line((act) => mesh.inside(act));
-    this.member = new Membership({
+    this.member = membership({
       options: { leaseMs, expected, patienceMs: TIMEOUT_MS, drainMs: DRAIN_MS, frames: "core" },
       name,
       incarnation: origin,

@@ -6,33 +6,20 @@ import { clusterOf, isNamedRow, leadOf } from "../../../coordination/topology/to
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { readHead } from "../../../named/state/record.ts";
 import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
-import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 
 /**
  * Compares the states of agents that ran on two nodes during a split brain. The node that lost the sector sends its
- * state here, and a difference is recorded as a conflict. Neither state is overwritten.
+ * encoded state here, and a difference is recorded as a conflict. Neither state is overwritten.
  */
-export class Divergences {
-  readonly #thread: ThreadContext;
-  readonly #conflictReporter: ConflictReporter;
-  readonly #requests: ControlSender;
-  readonly #codec = PayloadCodec.forwarding();
-
-  constructor(thread: ThreadContext, conflictReporter: ConflictReporter, requests: ControlSender) {
-    this.#thread = thread;
-    this.#conflictReporter = conflictReporter;
-    this.#requests = requests;
-  }
-
-  /** The message that reports an agent's local state to its current host. */
-  report(agent: number, state: unknown): NodeMessage {
-    return [NodeKind.DIVERGED, agent, this.#codec.encodeBytes(state)];
-  }
-
-  /** Compares another node's encoded state of a local agent with the current one. */
-  async compare(agent: number, state: Uint8Array): Promise<void> {
-    const received = this.#codec.decodeBytes(state);
-    const { view, ports } = this.#thread;
+export function divergences(
+  thread: ThreadContext,
+  conflictReporter: ConflictReporter,
+  requests: ControlSender,
+): (agent: number, state: Uint8Array) => Promise<void> {
+  const codec = PayloadCodec.forwarding();
+  return async function compare(agent, state) {
+    const received = codec.decodeBytes(state);
+    const { view, ports } = thread;
     if (isNamedRow(view.topology, agent)) {
       // The row may have another agent here, so there is nothing to compare with.
       const { name, revision } = readHead(received as Uint8Array);
@@ -42,7 +29,7 @@ export class Divergences {
     }
     const lead = leadOf(view.topology, clusterOf(view.topology, agent));
     const request = { verb: "states", from: agent, to: agent + 1, isLast: false } as const;
-    const answer = await this.#requests.ask(lead, request, REQUEST_MS).catch(() => undefined);
+    const answer = await requests.ask(lead, request, REQUEST_MS).catch(() => undefined);
     const states = (answer as { states?: readonly SavedState[] } | undefined)?.states;
     if (states === undefined) {
       ports.log.warn({ agent }, "could not compare this agent's state with another node's");
@@ -50,6 +37,6 @@ export class Divergences {
     }
     const expected = states[0]?.[1];
     if (isDeepStrictEqual(expected, received)) return;
-    this.#conflictReporter.found(agent, { type: "CONTEXT_DIVERGENCE", expected, received });
-  }
+    conflictReporter.found(agent, { type: "CONTEXT_DIVERGENCE", expected, received });
+  };
 }

@@ -2,10 +2,8 @@ import type { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts
 import type { Incidents } from "../../../actors/inspection/incidents.ts";
 import type { DeadLetter, DeadLetters, MeshStatus } from "../../../api/mesh/mesh-api.ts";
 import type { NodeCounts } from "../../../api/mesh/node-api.ts";
-import type { ToldTasks } from "../../../api/mesh/task-api.ts";
 import type { CircuitStatus } from "../../../api/services/circuit-api.ts";
 import type { Incident } from "../../../api/services/incident-api.ts";
-import type { Threat, ThreatStatus } from "../../../api/services/threat-api.ts";
 import { type KpiChanges, KpiShares } from "../../../coordination/kpis/kpi-shares.ts";
 import type { Kpis } from "../../../coordination/kpis/kpis.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
@@ -83,7 +81,8 @@ export class Gossip {
   readonly #codec = PayloadCodec.forwarding();
   /** By node. */
   readonly #cursor = new Map<string, Cursor>();
-  readonly #counts = new Map<string, NodeCounts>();
+  /** The latest counters of each other live node, by its link key. */
+  readonly counts: Map<string, NodeCounts> = new Map();
   /** By process, including ended ones. */
   readonly #remoteProcesses = new Map<string, RemoteProcess>();
   readonly #shares = new KpiShares();
@@ -145,7 +144,7 @@ export class Gossip {
   read(node: string, bytes: Uint8Array, offsetMs: number): void {
     const message = this.#codec.decodeBytes(bytes) as GossipMessage;
     const { name, origin, first, counts, letterCounts, kpis } = message;
-    this.#counts.set(node, counts);
+    this.counts.set(node, counts);
     const before = first ? undefined : this.#remoteProcesses.get(origin);
     const moved = <T extends { readonly atMs: number }>(one: T): T & { readonly node: string } => {
       return { ...one, atMs: one.atMs - offsetMs, node: name };
@@ -167,7 +166,7 @@ export class Gossip {
       letterCounts,
     });
     this.#shares.take(origin, kpis, first);
-    if (this.#remoteProcesses.size <= PROCESSES + this.#counts.size) return;
+    if (this.#remoteProcesses.size <= PROCESSES + this.counts.size) return;
     const [oldest] = this.#remoteProcesses.keys();
     this.#remoteProcesses.delete(oldest);
     this.#shares.forget(oldest);
@@ -175,47 +174,27 @@ export class Gossip {
 
   onNodeGone(node: string): void {
     this.#cursor.delete(node);
-    this.#counts.delete(node);
-  }
-
-  countsOf(node: string): NodeCounts | undefined {
-    return this.#counts.get(node);
+    this.counts.delete(node);
   }
 
   /** The other nodes' circuit breakers that are not CLOSED. */
   circuits(): readonly CircuitStatus[] {
-    return [...this.#counts.values()].flatMap(({ circuits }) => circuits);
+    return [...this.counts.values()].flatMap(({ circuits }) => circuits);
   }
 
   /** Updates the cached state of a circuit breaker on the named node. */
   noteCircuit(node: string, circuit: CircuitStatus): void {
-    for (const [key, counts] of this.#counts) {
+    for (const [key, counts] of this.counts) {
       if (nameOf(key) !== node) continue;
       const others = counts.circuits.filter(({ target }) => target !== circuit.target);
       const circuits = circuit.state === "CLOSED" ? others : [...others, circuit];
-      this.#counts.set(key, { ...counts, circuits });
+      this.counts.set(key, { ...counts, circuits });
     }
-  }
-
-  /** The tasks delegated through other nodes. */
-  tasks(): readonly ToldTasks[] {
-    return [...this.#counts.values()].map(({ tasks }) => tasks);
-  }
-
-  /** The threats of the other nodes, with each node's name. */
-  threats(): readonly {
-    readonly node: string;
-    readonly status: ThreatStatus | undefined;
-    readonly list: readonly Threat[];
-  }[] {
-    return [...this.#counts].map(([key, { threats, threatList }]) => {
-      return { node: nameOf(key), status: threats, list: threatList };
-    });
   }
 
   /** This node's status with the counters of all other nodes added. */
   status(local: MeshStatus): MeshStatus {
-    return [...this.#counts.values()].reduce(add, local);
+    return [...this.counts.values()].reduce(add, local);
   }
 
   kpis(): Kpis {
@@ -241,7 +220,6 @@ export class Gossip {
 }
 
 function add(status: MeshStatus, counts: NodeCounts): MeshStatus {
-  const { restarts } = status;
   const cascades = [status.lastCascadeMs, counts.lastCascadeMs].filter((ms) => ms !== undefined);
   // Every node reports a full freeze itself, so add only partial ones.
   const parts = (counts.frozen ?? []).filter(({ scope }) => scope !== "all");
@@ -252,10 +230,7 @@ function add(status: MeshStatus, counts: NodeCounts): MeshStatus {
     heartbeats: status.heartbeats + counts.heartbeats,
     messages: addMessages(status.messages, counts.messages),
     lost: status.lost + counts.lost,
-    restarts: {
-      agents: restarts.agents + counts.restarts.agents,
-      workers: restarts.workers + counts.restarts.workers,
-    },
+    restarts: sumCounts(status.restarts, [counts.restarts]),
     conflictsLastHour: (status.conflictsLastHour ?? 0) + (counts.conflictsLastHour ?? 0),
     ...(cascades.length > 0 && { lastCascadeMs: Math.min(...cascades) }),
   };
@@ -264,13 +239,18 @@ function add(status: MeshStatus, counts: NodeCounts): MeshStatus {
 type Messages = MeshStatus["messages"];
 
 function addMessages(one: Messages, other: Messages): Messages {
-  const [background, normal, high] = one.shed.map(
-    (count, priority) => count + other.shed[priority],
-  );
-  const names = Object.keys(one).filter((name) => name !== "shed") as Exclude<
-    keyof Messages,
-    "shed"
-  >[];
-  const sums = Object.fromEntries(names.map((name) => [name, one[name] + other[name]]));
-  return { ...one, ...sums, shed: [background, normal, high] };
+  const { shed, ...counts } = one;
+  const [background, normal, high] = shed.map((count, priority) => count + other.shed[priority]);
+  return { ...one, ...sumCounts(counts, [other]), shed: [background, normal, high] };
+}
+
+/** Adds the counters of other nodes to this one's. A node of another version may lack some. */
+export function sumCounts<Name extends string>(
+  own: Record<Name, number>,
+  others: readonly Record<NoInfer<Name>, number>[],
+): Record<Name, number> {
+  const sum = (name: Name): number =>
+    others.reduce((total, one) => total + (one[name] ?? 0), own[name]);
+  const names = Object.keys(own) as Name[];
+  return Object.fromEntries(names.map((name) => [name, sum(name)])) as Record<Name, number>;
 }

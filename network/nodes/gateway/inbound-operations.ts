@@ -196,14 +196,14 @@ export class InboundOperations {
   #watchConfirmations(record: OperationRecord, gather: Gather, confirmed: Set<number>): void {
     const { wheel, nowMs, view } = this.#ports.thread;
     if (this.#ports.gathers.gatherOf(gather.operation) !== gather) return;
-    const gossip: number[] = [];
+    const sectors: number[] = [];
     for (const sector of gather.shares.keys()) {
       if (confirmed.has(sector) || !view.gates.hasConfirmed(gather.gate, sector)) continue;
       confirmed.add(sector);
-      gossip.push(sector);
+      sectors.push(sector);
     }
-    if (gossip.length > 0)
-      this.#ports.send(record.node, [NodeKind.CONFIRMED, record.operation, gossip]);
+    if (sectors.length > 0)
+      this.#ports.send(record.node, [NodeKind.CONFIRMED, record.operation, sectors]);
     const state = view.gates.state(gather.gate, gather.operation);
     if (confirmed.size === gather.shares.size || state !== GateState.WAITING) return;
     const again = (): void => this.#watchConfirmations(record, gather, confirmed);
@@ -219,7 +219,12 @@ export class InboundOperations {
   #onGate(record: OperationRecord | undefined, state: number): void {
     if (record === undefined) return;
     record.isOpen = state === GateState.OPEN;
-    for (const gather of record.gathers) this.#setGate(gather, state);
+    const { thread, gathers } = this.#ports;
+    for (const gather of record.gathers) {
+      if (state === GateState.CANCELLED) gathers.end(gather, "aborted");
+      else if (state === GateState.FAILED) gathers.failGate(gather);
+      else if (thread.view.gates.open(gather.gate, thread.nowMs)) thread.view.lanes.wakeAll();
+    }
   }
 
   /** Another node has taken over a lost node's operation, and receives the local parts' reports from now on. */
@@ -228,13 +233,6 @@ export class InboundOperations {
     for (const { shares } of record?.gathers ?? [])
       for (const { sector, maps, final } of shares.values())
         this.#ports.send(node, [NodeKind.PROGRESS, number, sector, bytesOf(maps), final]);
-  }
-
-  #setGate(gather: Gather, state: number): void {
-    const { view, nowMs } = this.#ports.thread;
-    if (state === GateState.CANCELLED) this.#ports.gathers.end(gather, "aborted");
-    else if (state === GateState.FAILED) this.#ports.gathers.failGate(gather);
-    else if (view.gates.open(gather.gate, nowMs)) view.lanes.wakeAll();
   }
 }
 

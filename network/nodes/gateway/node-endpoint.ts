@@ -19,13 +19,13 @@ import type {
 import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { NodeRpc } from "../transport/node-rpc.ts";
-import { Divergences } from "./divergences.ts";
+import { divergences } from "./divergences.ts";
 import type { Gossip } from "./gossip.ts";
 import { NodeGateway, type NodeGatewayParts } from "./node-gateway.ts";
 import { RelayedOperations } from "./relayed-operations.ts";
 import { RemoteRows, readRows, type SectorRows } from "./remote-rows.ts";
 import { type SectorHost, SectorMap } from "./sector-map.ts";
-import { type SectorListener, SectorMigration, type StateChunk } from "./sector-migration.ts";
+import { SectorMigration } from "./sector-migration.ts";
 
 /** Dependencies of {@link NodeEndpoint}. */
 export interface NodeEndpointPorts extends NodeGatewayParts {
@@ -60,7 +60,6 @@ export class NodeEndpoint {
   confirmsAnswers = false;
   /** The status gossip. Set when the mesh is created. */
   gossip: Gossip | undefined;
-  listener: SectorListener | undefined;
   /** The store of named agents; undefined without kinds. */
   readonly store: SharedStore | undefined;
   /** Grows when another node has taken a sector from this one, and when that sector has stopped here. */
@@ -75,11 +74,11 @@ export class NodeEndpoint {
   readonly topology: Topology;
   readonly operations: RelayedOperations;
   readonly #thread: ThreadContext;
-  readonly #map: SectorMap;
-  readonly #rows: RemoteRows;
+  readonly map: SectorMap;
+  readonly rows: RemoteRows;
   readonly gateway: NodeGateway;
-  readonly #migration: SectorMigration;
-  readonly #divergences: Divergences;
+  readonly migration: SectorMigration;
+  readonly #compareDiverged: ReturnType<typeof divergences>;
   readonly #journal: RunningJournal | undefined;
   /** Sectors that were between nodes at the last check. */
   #leaving: ReadonlySet<number> = new Set();
@@ -94,8 +93,8 @@ export class NodeEndpoint {
     this.#thread = thread;
     const map = new SectorMap(view, plan.threads);
     const rows = new RemoteRows(plan, view, map, ports.onPopulation);
-    this.#map = map;
-    this.#rows = rows;
+    this.map = map;
+    this.rows = rows;
     const passes = (target: number): boolean =>
       map.passes(sectorOf(this.topology, target), thread.nowMs);
     for (const guard of thread.trust?.guards ?? []) if (guard !== undefined) guard.passes = passes;
@@ -121,20 +120,9 @@ export class NodeEndpoint {
         if (this.confirmsAnswers) await gateway.copied();
       },
     });
-    this.#divergences = new Divergences(thread, conflictReporter, ports.requests);
-    this.#migration = new SectorMigration({
-      ...ports,
-      map,
-      rows,
-      gateway,
-      listener: () => this.listener,
-    });
+    this.#compareDiverged = divergences(thread, conflictReporter, ports.requests);
+    this.migration = new SectorMigration({ ...ports, map, rows, gateway });
     hooks.bind({ gateway });
-  }
-
-  /** Number of outbound messages that other nodes have not finished. */
-  get held(): number {
-    return this.gateway.held;
   }
 
   /** Whether no message is in transit through this node. */
@@ -142,19 +130,14 @@ export class NodeEndpoint {
     return this.#thread.view.lanes.empty && this.gateway.isSettled;
   }
 
-  /** The host of a remote sector. */
-  hostOf(sector: number): SectorHost {
-    return this.#map.hostOf(sector);
-  }
-
   isHere(sector: number): boolean {
-    return this.#map.isHere(sector);
+    return this.map.isHere(sector);
   }
 
   /** Number of agents that have left since the last call, and that their new node has not reported yet. */
   inTransit(): number {
     const before = this.#leaving;
-    this.#leaving = new Set(this.#rows.vacated);
+    this.#leaving = new Set(this.rows.vacated);
     const fresh = [...this.#leaving].filter((sector) => !before.has(sector));
     return fresh.length * this.topology.agentsPerSector;
   }
@@ -162,13 +145,8 @@ export class NodeEndpoint {
   /** Whether every sector has a known host. */
   get isFullyHosted(): boolean {
     for (let sector = 0; sector < this.topology.sectors; sector++)
-      if (!this.#map.isHere(sector) && this.#map.hostOf(sector).node === undefined) return false;
+      if (!this.map.isHere(sector) && this.map.hostOf(sector).node === undefined) return false;
     return true;
-  }
-
-  /** Whether the state of a sector's agents is known. */
-  isKnown(sector: number): boolean {
-    return this.#rows.isKnown(sector);
   }
 
   /** The sector that an address is in; −1 for none. */
@@ -184,7 +162,7 @@ export class NodeEndpoint {
   async takeOver(...args: Parameters<SectorMigration["takeOver"]>): Promise<void> {
     const [sector] = args;
     this.#now();
-    await this.#migration.takeOver(...args);
+    await this.migration.takeOver(...args);
     this.operations.moved(sector);
   }
 
@@ -215,12 +193,13 @@ export class NodeEndpoint {
 
   /** Sends this node's split-brain states of a sector to its current host. Returns false while no host is known. */
   reconcile(sector: number, states: readonly SavedState[]): boolean {
-    const { node } = this.#map.hostOf(sector);
-    const isHere = this.#map.isHere(sector);
+    const { node } = this.map.hostOf(sector);
+    const isHere = this.map.isHere(sector);
     if (node === undefined && !isHere) return false;
     this.#now();
+    const codec = PayloadCodec.forwarding();
     for (const [agent, state] of states) {
-      const report = this.#divergences.report(agent, state);
+      const report: NodeMessage = [NodeKind.DIVERGED, agent, codec.encodeBytes(state)];
       if (isHere) this.receive("", [report], 0);
       else this.gateway.send(node as string, report);
     }
@@ -249,28 +228,10 @@ export class NodeEndpoint {
     this.#thread.nudge();
   }
 
-  /** See {@link SectorMigration.giveUp}. */
-  giveUp(...args: Parameters<SectorMigration["giveUp"]>): Promise<readonly StateChunk[]> {
-    this.#now();
-    return this.#migration.giveUp(...args);
-  }
-
-  /** See {@link SectorMigration.currentStates}. */
-  currentStates(sector: number): Promise<readonly StateChunk[]> {
-    this.#now();
-    return this.#migration.currentStates(sector);
-  }
-
-  /** See {@link SectorMigration.lastStates}. */
-  lastStates(sector: number): Promise<readonly StateChunk[]> {
-    this.#now();
-    return this.#migration.lastStates(sector);
-  }
-
   /** Another node now has the sector, or none does. */
   moved(sector: number, host: SectorHost): void {
     this.#now();
-    this.#migration.moved(sector, host);
+    this.migration.moved(sector, host);
     this.operations.moved(sector);
     this.#thread.nudge();
   }
@@ -289,10 +250,6 @@ export class NodeEndpoint {
       this.gateway.send(node, [NodeKind.GOSSIP, gossip]);
   }
 
-  has(node: string): boolean {
-    return this.gateway.has(node);
-  }
-
   /** Drops all state for a node that is gone or has a new incarnation. */
   onNodeGone(node: string): void {
     this.gateway.onNodeGone(node);
@@ -302,8 +259,8 @@ export class NodeEndpoint {
     this.operations.onNodeGone(node);
     const { sectors } = this.topology;
     for (let sector = 0; sector < sectors; sector++) {
-      const host = this.#map.hostOf(sector);
-      if (host.node === node) this.#map.setHost(sector, { node: undefined, epoch: host.epoch });
+      const host = this.map.hostOf(sector);
+      if (host.node === node) this.map.setHost(sector, { node: undefined, epoch: host.epoch });
     }
   }
 
@@ -329,7 +286,7 @@ export class NodeEndpoint {
           this.gateway.onReturned(node, message[1]);
           break;
         case NodeKind.DIVERGED:
-          this.#divergences.compare(message[1], message[2]);
+          this.#compareDiverged(message[1], message[2]);
           break;
         case NodeKind.ANSWER:
           this.gateway.onAnswer(node, message[1], message[2], message[3], message[4]);
@@ -369,7 +326,7 @@ export class NodeEndpoint {
 
   /** Applies the gossiped rows of a sector whose host is `latencyMs` away. See {@link RemoteRows.adopt}. */
   adoptRows(sector: number, rows: SectorRows, latencyMs: number): boolean {
-    return this.#rows.adopt(sector, rows, latencyMs, this.#now());
+    return this.rows.adopt(sector, rows, latencyMs, this.#now());
   }
 
   /** Expires held asks. Called about twice a second. */

@@ -60,7 +60,7 @@ test("completions are acknowledged at once while a sector migrates, so the new h
   const one = await node({}, "node.two 1");
   const two = await node({ receive: (_state, message) => void handled.push(message) });
   for (const isLeaving of [false, true]) {
-    two.rows.setLeaving(0, isLeaving);
+    two.rows.leaving[isLeaving ? "add" : "delete"](0);
     one.main.outbox.tell(0, AGENT, { isLeaving }, undefined, undefined);
     one.settle();
     two.receive("node.one 1", one.next("node.two 1"));

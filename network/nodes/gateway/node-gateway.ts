@@ -23,7 +23,7 @@ import { AwaitingJournal } from "./awaiting-journal.ts";
 import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durable.ts";
 import { InboundMessages } from "./inbound-messages.ts";
 import { LaneQueue } from "./lane-queue.ts";
-import { MessageReturns, PROMISED } from "./message-returns.ts";
+import { messageReturns, PROMISED, type Returned } from "./message-returns.ts";
 import { MessageWriter } from "./message-writer.ts";
 import { NumberedEntries } from "./numbered-entries.ts";
 import { OutboundOverflow } from "./outbound-overflow.ts";
@@ -107,7 +107,7 @@ export class NodeGateway implements Gateway {
   readonly #map: SectorMap;
   readonly #rows: RemoteRows;
   readonly #ports: GatewayPorts;
-  readonly #returns: MessageReturns;
+  readonly #returnHome: (slot: number) => Returned;
   readonly #writer: MessageWriter;
   readonly #block = new MessageBlock();
   readonly #answers: RemoteReplies;
@@ -138,7 +138,7 @@ export class NodeGateway implements Gateway {
     // While sectors are leaving, send completions at once. A sender that hears of the move first would resend finished
     // messages to the next holder.
     this.#pendingAcks = new PendingAcks((node) =>
-      (rows.areLeaving ? ports.wanted : ports.onAcksPending)(node),
+      (rows.leaving.size > 0 ? ports.wanted : ports.onAcksPending)(node),
     );
     this.#lanes = new LaneQueue(thread);
     this.departures = new OutboundOverflow(thread, rows);
@@ -158,7 +158,7 @@ export class NodeGateway implements Gateway {
     this.#unwritten =
       journal && new AwaitingJournal(thread, journal, ports.isCopied, (id) => this.#written(id));
     const { durable } = this;
-    this.#returns = new MessageReturns(parts, durable);
+    this.#returnHome = messageReturns(parts, durable);
     this.inbound = new InboundMessages({
       ...parts,
       map,
@@ -362,7 +362,7 @@ export class NodeGateway implements Gateway {
       if (held.node === undefined) this.#route(held);
       return true;
     }
-    const placed = this.#returns.place(slot);
+    const placed = this.#returnHome(slot);
     if (placed === "full") return false;
     if (placed === "unreadable") this.#deadLetter(id, slot, DeadLetterCode.UNDECODABLE);
     else this.#end(id, slot);

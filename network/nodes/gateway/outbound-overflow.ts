@@ -102,7 +102,6 @@ export class OutboundOverflow implements DepartureQueue {
     if (this.#maxHeld > 0) this.#updateBackpressure();
   }
 
-  /** Updates the backpressure state. */
   #updateBackpressure(): void {
     const held = this.#held;
     if (held >= MAX_HELD || this.#bytes > 0) this.#maxHeld = Math.max(this.#maxHeld, held, 1);

@@ -12,20 +12,16 @@ export type ForwardedEvent = {
 export class RecentNodeEvents {
   #events: ForwardedEvent[] = [];
   /** Total number of events ever added. */
-  #count = 0;
-
-  get count(): number {
-    return this.#count;
-  }
+  count = 0;
 
   add(event: ForwardedEvent): void {
-    this.#count++;
+    this.count++;
     this.#events.push(event);
     if (this.#events.length > KEPT) this.#events = this.#events.slice(-KEPT / 2);
   }
 
   /** The events after the first `count`. */
   since(count: number): readonly ForwardedEvent[] {
-    return this.#count === count ? [] : this.#events.slice(count - this.#count);
+    return this.count === count ? [] : this.#events.slice(count - this.count);
   }
 }

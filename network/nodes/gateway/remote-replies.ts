@@ -91,26 +91,22 @@ export class RemoteReplies {
     const { words, doubles } = ring;
     const number = Frame.operation(doubles, word);
     if (number < GATEWAY_IDS) return this.#forwardToLeaving(ring, word);
-    const pendingAcks = this.#pendingAcks.answered(number);
-    if (pendingAcks !== undefined) {
-      const type = Frame.type(words, word);
-      let length: number;
-      let flags = frameFlags(type) & (FrameFlag.FAILED | FrameFlag.REFUSED);
-      try {
-        length = this.#wire.encode(this.#parts.payloadReader.decodeAt(words, ring.bytes, word));
-        if (length > MAX_MESSAGE_BYTES)
-          throw new RangeError(`an answer of ${length} bytes is too long for another node`);
-      } catch (error) {
-        length = this.#wire.encode(String(error));
-        flags = FrameFlag.FAILED;
-      }
-      const value = this.#wire.bytes.slice(0, length);
-      this.#send(
-        pendingAcks.node,
-        [NodeKind.ANSWER, pendingAcks.id, frameTrinary(type), flags, value],
-        Frame.source(words, word),
-      );
+    const owed = this.#pendingAcks.answered(number);
+    if (owed === undefined) return true;
+    const type = Frame.type(words, word);
+    let length: number;
+    let flags = frameFlags(type) & (FrameFlag.FAILED | FrameFlag.REFUSED);
+    try {
+      length = this.#wire.encode(this.#parts.payloadReader.decodeAt(words, ring.bytes, word));
+      if (length > MAX_MESSAGE_BYTES)
+        throw new RangeError(`an answer of ${length} bytes is too long for another node`);
+    } catch (error) {
+      length = this.#wire.encode(String(error));
+      flags = FrameFlag.FAILED;
     }
+    const value = this.#wire.bytes.slice(0, length);
+    const answer: NodeMessage = [NodeKind.ANSWER, owed.id, frameTrinary(type), flags, value];
+    this.#send(owed.node, answer, Frame.source(words, word));
     return true;
   }
 

@@ -107,11 +107,11 @@ export class RemoteRows {
   /** Called when agents on other nodes join or leave the mesh. */
   readonly #onPopulation: () => void;
   /** Sectors whose local threads are still draining their mailboxes. */
-  readonly #leaving = new Set<number>();
+  readonly leaving: Set<number> = new Set();
   /** Sectors whose rows have been received from other nodes. */
   readonly #known = new Set<number>();
   /** Sectors whose latest population is known, because this node ran them or heard from their host. */
-  readonly #populationKnown = new Set<number>();
+  readonly populationKnown: Set<number> = new Set();
   /** Sectors whose rows are currently unknown. */
   readonly vacated: Set<number> = new Set();
   #isFull = false;
@@ -125,33 +125,13 @@ export class RemoteRows {
     view.registry.class.set(view.topology.classOf);
   }
 
-  /** Records whether a local thread still writes the rows of a departing sector. */
-  setLeaving(sector: number, leaving: boolean): void {
-    if (leaving) this.#leaving.add(sector);
-    else this.#leaving.delete(sector);
-  }
-
-  /** Whether any sector is moving away from this node. */
-  get areLeaving(): boolean {
-    return this.#leaving.size > 0;
-  }
-
   /** Whether the state of a sector's agents is known. */
   isKnown(sector: number): boolean {
     return this.#isOurs(sector) || this.#known.has(sector);
   }
 
-  isPopulationKnown(sector: number): boolean {
-    return this.#populationKnown.has(sector);
-  }
-
-  /** Another node has the sector, and may change its population. */
-  leaveTo(sector: number): void {
-    this.#populationKnown.delete(sector);
-  }
-
   #isOurs(sector: number): boolean {
-    return this.#map.isHere(sector) || this.#leaving.has(sector);
+    return this.#map.isHere(sector) || this.leaving.has(sector);
   }
 
   /** The row in which the frame at `word` is counted: its target's, or for a call the one that its name picks. */
@@ -210,15 +190,15 @@ export class RemoteRows {
       registry.queueBytes[agent] = 0;
       registry.currentSinceMs[agent] = 0;
       registry.waitsOn[agent] = -1;
-      if (isOver(registry.state[agent])) continue;
-      registry.state[agent] = registry.state[agent] === NOT_STARTED ? NOT_STARTED : OFFLINE;
+      const state = registry.state[agent];
+      if (!isOver(state) && state !== NOT_STARTED) registry.state[agent] = OFFLINE;
     }
   }
 
   /** Resets a sector's rows before it starts here. When starting from a cut, agents that had ended stay ended. */
   prepare(sector: number, isOfCut: boolean): void {
     this.vacated.delete(sector);
-    this.#populationKnown.add(sector);
+    this.populationKnown.add(sector);
     this.#uncountCalls(sector);
     const { topology, registry, routes } = this.#view;
     const { agentsPerSector } = topology;
@@ -287,7 +267,7 @@ export class RemoteRows {
       registry.queuedWorkMs[row] = decodeShort(view.getInt16(at + 46));
     }
     this.#known.add(sector);
-    this.#populationKnown.add(sector);
+    this.populationKnown.add(sector);
     if (isAnother) this.#onPopulation();
     registry.lastHeartbeatMs.fill(nowMs, from, from + agentsPerSector);
     const cluster = sector * clustersPerSector;

@@ -1,9 +1,9 @@
 import { type ControlSender, REQUEST_MS } from "../../../actors/messaging/control-sender.ts";
 import type { ThreadContext } from "../../../actors/thread/context.ts";
-import type { NamedRow, SavedState } from "../../../actors/thread/control-requests.ts";
+import type { NamedRow, Request, SavedState } from "../../../actors/thread/control-requests.ts";
 import { MeshStoppedError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import { RouteMark } from "../../../coordination/routing/routes.ts";
-import { clusterOf, leadOf } from "../../../coordination/topology/topology.ts";
+import { clusterOf, leadOf, type Topology } from "../../../coordination/topology/topology.ts";
 import { controlOf } from "../../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../../mailbox/layout.ts";
 import { pauseOn } from "../../../platform/promises.ts";
@@ -69,7 +69,6 @@ export interface SectorMigrationPorts {
   readonly map: SectorMap;
   readonly rows: RemoteRows;
   readonly gateway: NodeGateway;
-  readonly listener?: () => SectorListener | undefined;
 }
 
 /**
@@ -78,6 +77,7 @@ export interface SectorMigrationPorts {
  * A turn that outlasts the drain is cut off, and its message is handled again on the new node.
  */
 export class SectorMigration {
+  listener: SectorListener | undefined;
   readonly #ports: SectorMigrationPorts;
 
   constructor(ports: SectorMigrationPorts) {
@@ -100,8 +100,8 @@ export class SectorMigration {
     map.placeLeads(sector, true);
     const learned = gateway.durable?.learn(sector, past.finished);
     if (states === "cut") await this.#journalDurableMessages(sector, tenure);
-    else if (states !== "own" && !rows.isPopulationKnown(sector))
-      this.#ports.listener?.()?.beforeArrival(sector);
+    else if (states !== "own" && !rows.populationKnown.has(sector))
+      this.listener?.beforeArrival(sector);
     const isTaken = typeof states === "string" || (await this.#adopt(states, tenure));
     await learned;
     if (!isTaken || !(await tenure.settle())) {
@@ -109,7 +109,7 @@ export class SectorMigration {
       return;
     }
     rows.prepare(sector, states === "cut");
-    this.#ports.listener?.()?.onArrival(sector);
+    this.listener?.onArrival(sector);
     map.place(sector, true);
     map.setStarting(sector, thread.nowMs);
     // This arrives before the messages, because commands use the urgent lane, which is read first.
@@ -142,7 +142,8 @@ export class SectorMigration {
     // Same host, possibly under a new epoch: messages in flight must not be sent twice.
     if (host.node !== undefined && host.node === before.node) return;
     if (host.node === undefined) rows.vacate(sector);
-    else rows.leaveTo(sector);
+    // The other node may change its population.
+    else rows.populationKnown.delete(sector);
     gateway.moved(sector);
   }
 
@@ -156,18 +157,19 @@ export class SectorMigration {
     drainMs: number,
     keep?: (states: readonly StateChunk[]) => Promise<void>,
   ): Promise<readonly StateChunk[]> {
-    const { map, rows, gateway } = this.#ports;
+    const { map, rows, gateway, thread } = this.#ports;
+    thread.refreshClock();
     if (!map.isHere(sector)) return [];
-    rows.setLeaving(sector, true);
+    rows.leaving.add(sector);
     map.setHost(sector, { node: undefined, epoch: map.hostOf(sector).epoch });
     map.place(sector, false);
-    this.#ports.listener?.()?.onDeparture(sector);
+    this.listener?.onDeparture(sector);
     await this.#quiet(sector, drainMs);
-    const states = await this.lastStates(sector);
+    const states = await this.#states(sector, true);
     await keep?.(states);
-    map.allowForwarding(sector, this.#ports.thread.ports.clock.nowMs());
+    map.allowForwarding(sector, thread.ports.clock.nowMs());
     await this.#commandClusters(sector, "move-out", "none");
-    rows.setLeaving(sector, false);
+    rows.leaving.delete(sector);
     // The sector has come back in the meantime.
     if (map.isHere(sector)) return [];
     map.placeLeads(sector, false);
@@ -178,22 +180,19 @@ export class SectorMigration {
 
   /** The final states of a sector's agents, in chunks that each fit into one message. The agents then run no turns. */
   lastStates(sector: number): Promise<readonly StateChunk[]> {
+    this.#ports.thread.refreshClock();
     return this.#states(sector, true);
   }
 
   /** Like `lastStates`, but the agents keep running. Rejects if a state cannot be read. */
   async currentStates(sector: number): Promise<readonly StateChunk[]> {
+    this.#ports.thread.refreshClock();
     return this.#ports.map.isHere(sector) ? this.#states(sector, false) : [];
   }
 
   async #states(sector: number, isLast: boolean): Promise<readonly StateChunk[]> {
-    const { topology } = this.#ports.thread.view;
-    const { clustersPerSector, agentsPerCluster } = topology;
-    const first = sector * clustersPerSector;
-    const chunks = Array.from({ length: clustersPerSector }, async (_, i) => {
-      const from = (first + i) * agentsPerCluster;
-      return this.#statesOf(from, from + agentsPerCluster, isLast);
-    });
+    const clusters = clustersOf(this.#ports.thread.view.topology, sector);
+    const chunks = clusters.map(async ({ from, to }) => this.#statesOf(from, to, isLast));
     const all = (await Promise.all(chunks)).flat();
     // If any agent has state, include the empty chunks too, so that they override older states.
     return all.every(isEmptyChunk) ? [] : all;
@@ -201,15 +200,13 @@ export class SectorMigration {
 
   /** Splits the range in halves if it is too large for one message. Omits a final state that is too large alone. */
   async #statesOf(from: number, to: number, isLast: boolean): Promise<StateChunk[]> {
-    const { thread, requests } = this.#ports;
-    const { topology } = thread.view;
-    const lead = leadOf(topology, clusterOf(topology, from));
+    const { log } = this.#ports.thread.ports;
     try {
       const request = { verb: "states", from, to, isLast } as const;
       let answer: unknown;
       // No answer does not mean no states: the worker is busy, or is being replaced.
       for (let timeoutMs = REQUEST_MS; answer === undefined; timeoutMs = longer(timeoutMs))
-        answer = await requests.ask(lead, request, timeoutMs);
+        answer = await this.#askLead(from, request, timeoutMs);
       const { states = [], names } = answer as Partial<StateChunk>;
       return [{ from, to, states, ...(names && { names }) }];
     } catch (error) {
@@ -219,10 +216,7 @@ export class SectorMigration {
         return [...first, ...(await this.#statesOf(middle, to, isLast))];
       }
       if (!isLast) throw error;
-      thread.ports.log.warn(
-        { agent: from, error: String(error) },
-        "could not migrate an agent's state",
-      );
+      log.warn({ agent: from, error: String(error) }, "could not migrate an agent's state");
       return [];
     }
   }
@@ -234,15 +228,12 @@ export class SectorMigration {
   }
 
   async #adoptOne(chunk: StateChunk, tenure: Tenure): Promise<boolean> {
-    const { thread, requests } = this.#ports;
-    const { log } = thread.ports;
-    const { topology } = thread.view;
+    const { log } = this.#ports.thread.ports;
     const { from, to, states } = chunk;
-    const lead = leadOf(topology, clusterOf(topology, from));
     // Double the timeout each time, because unread requests stay in the worker's lane.
     for (let timeoutMs = REQUEST_MS; tenure.holds(); timeoutMs = longer(timeoutMs)) {
       try {
-        const answer = await requests.ask(lead, { verb: "adopt", ...chunk }, timeoutMs);
+        const answer = await this.#askLead(from, { verb: "adopt", ...chunk }, timeoutMs);
         if (answer !== undefined) return true;
         log.warn({ agent: from }, "a worker has not accepted its agents' states yet");
       } catch (error) {
@@ -297,22 +288,32 @@ export class SectorMigration {
     verb: "move-in" | "move-out",
     states: "own" | "cut" | "given" | "none",
   ): Promise<void> {
-    const { thread, requests } = this.#ports;
-    const { topology } = thread.view;
-    const { clustersPerSector, agentsPerCluster } = topology;
-    const first = sector * clustersPerSector;
-    const move = async (cluster: number): Promise<void> => {
-      const from = cluster * agentsPerCluster;
-      const request = { verb: verb, from, to: from + agentsPerCluster, states };
+    const move = async ({ from, to }: AgentRange): Promise<void> => {
+      const request = { verb, from, to, states };
       for (let tries = 0; tries < TRIES; tries++) {
-        const answer = await requests
-          .ask(leadOf(topology, cluster), request, REQUEST_MS)
-          .catch(() => undefined);
+        const answer = await this.#askLead(from, request, REQUEST_MS).catch(() => undefined);
         if (answer !== undefined) return;
       }
     };
-    await Promise.all(Array.from({ length: clustersPerSector }, (_, i) => move(first + i)));
+    await Promise.all(clustersOf(this.#ports.thread.view.topology, sector).map(move));
   }
+
+  #askLead(agent: number, request: Request, timeoutMs: number): Promise<unknown> {
+    const { topology } = this.#ports.thread.view;
+    const lead = leadOf(topology, clusterOf(topology, agent));
+    return this.#ports.requests.ask(lead, request, timeoutMs);
+  }
+}
+
+type AgentRange = Pick<StateChunk, "from" | "to">;
+
+/** The agents of each cluster of a sector. */
+export function clustersOf(topology: Topology, sector: number): AgentRange[] {
+  const { clustersPerSector, agentsPerCluster } = topology;
+  return Array.from({ length: clustersPerSector }, (_, i) => {
+    const from = (sector * clustersPerSector + i) * agentsPerCluster;
+    return { from, to: from + agentsPerCluster };
+  });
 }
 
 function longer(timeoutMs: number): number {

@@ -5,14 +5,13 @@ import type { Log } from "../../../api/actor/ports.ts";
 import type { NodeOptions } from "../../../api/mesh/node-api.ts";
 import { errorText, parseJson } from "../../../coordination/primitives/values.ts";
 import type { BucketRecord, BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
-import type { Kvm, NatsMessaging } from "../transport/nats-messaging.ts";
+import type { JetStreamManager, Kvm, NatsMessaging } from "../transport/nats-messaging.ts";
 import type { LogEntry, RecordListener, SharedRecords } from "../transport/node-bus.ts";
 import { createWithinLimits, isFull } from "../transport/stream-limits.ts";
 import { type RecordVersion, SeenRecords } from "./seen-records.ts";
 
 type Bucket = Awaited<ReturnType<Kvm["create"]>>;
 type Entry = NonNullable<Awaited<ReturnType<Bucket["get"]>>>;
-type Streams = Awaited<ReturnType<Kvm["js"]["jetstreamManager"]>>["streams"];
 
 /** Retry delay for reaching the server or JetStream, ms. */
 const AGAIN_MS = 250;
@@ -41,24 +40,6 @@ const RECORDS_BYTES = 16 * 1024 * 1024;
 const STATES_BYTES = 1024 * 1024 * 1024;
 const LOGS_BYTES = 1024 * 1024 * 1024;
 
-/** Creates every bucket and stream of the mesh `name`. Rejects with MESH_JOIN if there is no JetStream, or it refuses one. */
-export async function openJetStream(
-  nats: NatsMessaging,
-  options: NodeOptions,
-  name: string,
-  log: Log,
-): Promise<SharedRecords> {
-  const store = new JetStreamStore(nats, await nats.jetStream(), name, log);
-  try {
-    await store.open();
-    return store;
-  } catch (error) {
-    if ((error as Error).name === "JetStreamApiError") throw refusedStreams(name, options, error);
-    const text = `nodes.join: expected a server with JetStream (nats-server -js), got: ${errorText(error)}. With a PostgreSQL store, a new mesh needs none`;
-    throw new MeshError("MESH_JOIN", text, { cause: error });
-  }
-}
-
 function refusedStreams(name: string, { frames }: NodeOptions, cause: unknown): MeshError {
   const streams = [`KV_${name}`, `KV_${name}-states`, `${name}-journals`];
   if (frames === "jetstream") streams.push(`${name}-frames`);
@@ -70,49 +51,49 @@ function refusedStreams(name: string, { frames }: NodeOptions, cause: unknown): 
   );
 }
 
-class JetStreamStore implements SharedRecords {
-  readonly sharedStore = "jetstream";
-  readonly #nats: NatsMessaging;
-  readonly #kvm: () => Kvm;
-  #replicas = 1;
-  readonly #name: string;
-  readonly #log: Log;
-  #bucket: Bucket | undefined;
+/** Creates every bucket and stream of a mesh. Rejects with MESH_JOIN if there is no JetStream, or it refuses one. */
+export async function openJetStream(
+  nats: NatsMessaging,
+  options: NodeOptions,
+  mesh: string,
+  logger: Log,
+): Promise<SharedRecords> {
+  /** Name of the stream that holds all logs of the mesh, one subject per log. */
+  const logStream = `${mesh}-journals`;
+  let replicas = 1;
+  let records: Bucket | undefined;
   /** The stream API, used for the logs. */
-  #streams: Streams | undefined;
-  readonly #seen = new SeenRecords();
+  let streamApi: JetStreamManager["streams"] | undefined;
+  const seen = new SeenRecords();
   /** The bucket of states; undefined when it must be reopened. */
-  #opened: Promise<Bucket> | undefined;
+  let states: Promise<Bucket> | undefined;
   /** The bucket's creation time by the server's clock. A different time means a different bucket. */
-  #madeMs = Number.NaN;
-  #listener: RecordListener | undefined;
+  let bucketMs = Number.NaN;
+  let listener: RecordListener | undefined;
   /** Whether the last append found the log stream full. */
-  #isFull = false;
-  #closed = false;
+  let wasFull = false;
+  let closed = false;
   /** Generation of the current watch. Earlier watches stop. */
-  #watching = 0;
+  let currentWatch = 0;
   /** The records are being read again. */
-  #isReopening = false;
-
-  constructor(nats: NatsMessaging, kvm: () => Kvm, name: string, log: Log) {
-    this.#nats = nats;
-    this.#kvm = kvm;
-    this.#name = name;
-    this.#log = log;
+  let isReopening = false;
+  const kvm = await nats.jetStream();
+  try {
+    await open();
+  } catch (error) {
+    if ((error as Error).name === "JetStreamApiError") throw refusedStreams(mesh, options, error);
+    const text = `nodes.join: expected a server with JetStream (nats-server -js), got: ${errorText(error)}. With a PostgreSQL store, a new mesh needs none`;
+    throw new MeshError("MESH_JOIN", text, { cause: error });
   }
 
-  get isStoreUp(): boolean {
-    return this.#nats.connected;
-  }
-
-  async open(): Promise<void> {
-    const max = this.#nats.isCluster ? ELECTION_MS / AGAIN_MS : START_TRIES;
+  async function open(): Promise<void> {
+    const max = nats.isCluster ? ELECTION_MS / AGAIN_MS : START_TRIES;
     for (let tries = 1, isSmall = false; ; tries++) {
       try {
-        this.#replicas = isSmall ? 1 : this.#nats.replicas;
-        await this.#openBucket();
-        await this.#withStates(async () => {});
-        await this.#nats.openFrames();
+        replicas = isSmall ? 1 : nats.replicas;
+        await openBucket();
+        await withStates(async () => {});
+        await nats.openFrames();
         break;
       } catch (error) {
         // A server announces each of its addresses, so a cluster may be smaller than it seems.
@@ -122,284 +103,280 @@ class JetStreamStore implements SharedRecords {
       }
     }
     // The server of a reconnect may be a different one, or may have lost its data.
-    this.#nats.onConnection((isConnected) =>
-      isConnected ? this.#reopen() : this.#listener?.onConnection(false),
-    );
+    nats.onConnection((isConnected) => (isConnected ? reopen() : listener?.onConnection(false)));
   }
 
-  async #openBucket(): Promise<void> {
-    const manager = this.#kvm();
-    let bucket = await manager.open(this.#name, this.#bucketOptions);
+  async function openBucket(): Promise<void> {
+    const manager = kvm();
+    let bucket = await manager.open(mesh, bucketOptions());
     const known = await bucket.status().catch((error) => {
       if ((error as { code?: number }).code !== NO_STREAM) throw error;
     });
-    if (known === undefined) bucket = await this.#createBucket(this.#name, RECORDS_BYTES);
+    if (known === undefined) bucket = await createBucket(mesh, RECORDS_BYTES);
     const { streamInfo } = known ?? (await bucket.status());
     const madeMs = Date.parse(streamInfo.created);
-    const isAnother = madeMs !== this.#madeMs;
-    if (isAnother && this.#nats.isCluster && streamInfo.config.num_replicas === 1)
-      this.#log.warn(
+    const isAnother = madeMs !== bucketMs;
+    if (isAnother && nats.isCluster && streamInfo.config.num_replicas === 1)
+      logger.warn(
         { stream: streamInfo.config.name },
         "the mesh's streams have one replica on a NATS cluster: raise it with `nats stream edit --replicas 3`",
       );
     // Only for a new bucket. In a cluster the log stream has its own leader, and a reconnect must not wait for it.
-    if (isAnother) await this.#makeLogs(manager);
-    this.#madeMs = madeMs;
-    this.#bucket = bucket;
-    this.#opened = undefined;
+    if (isAnother) await makeLogs(manager);
+    bucketMs = madeMs;
+    records = bucket;
+    states = undefined;
     if (!isAnother) return;
-    this.#seen.clear();
-    this.#listener?.onServerDataLoss(madeMs);
+    seen.clear();
+    listener?.onServerDataLoss(madeMs);
   }
 
-  async #makeLogs(manager: Kvm): Promise<void> {
+  async function makeLogs(manager: Kvm): Promise<void> {
     const { streams } = await manager.js.jetstreamManager();
-    this.#streams = streams;
+    streamApi = streams;
     const logs = {
-      name: this.#logs,
-      subjects: [this.#subjectOf("*")],
-      num_replicas: this.#replicas,
+      name: logStream,
+      subjects: [subjectOf("*")],
+      num_replicas: replicas,
       // A full stream must refuse new entries. By default it would drop the oldest, which a takeover needs.
       discard: "new" as const,
     };
     // The first node creates the stream, and its server count sets the replicas.
     await streams
-      .info(this.#logs)
-      .catch(() => this.#create(LOGS_BYTES, (limit) => streams.add({ ...logs, ...limit })));
+      .info(logStream)
+      .catch(() => createStream(LOGS_BYTES, (limit) => streams.add({ ...logs, ...limit })));
   }
 
   /** Opens a bucket, and creates it if it is missing. */
-  #createBucket(name: string, wantedBytes: number): Promise<Bucket> {
-    const manager = this.#kvm();
-    return this.#create(wantedBytes, (limit) =>
-      manager.create(name, { ...this.#bucketOptions, ...limit }),
+  function createBucket(name: string, wantedBytes: number): Promise<Bucket> {
+    const manager = kvm();
+    return createStream(wantedBytes, (limit) =>
+      manager.create(name, { ...bucketOptions(), ...limit }),
     );
   }
 
-  #create<T>(wantedBytes: number, create: (limit: object) => Promise<T>): Promise<T> {
-    const { js } = this.#kvm();
-    return createWithinLimits(() => js.jetstreamManager(), wantedBytes, this.#replicas, create);
+  function createStream<T>(wantedBytes: number, create: (limit: object) => Promise<T>): Promise<T> {
+    const { js } = kvm();
+    return createWithinLimits(() => js.jetstreamManager(), wantedBytes, replicas, create);
   }
 
-  async #reopen(): Promise<void> {
-    let watching = ++this.#watching;
-    this.#isReopening = true;
-    while (!this.#closed) {
+  async function reopen(): Promise<void> {
+    let watching = ++currentWatch;
+    isReopening = true;
+    while (!closed) {
       try {
         await withIdleTimeout(POLL_MS, async (moved) => {
-          await this.#openBucket();
-          await this.#watch(moved);
+          await openBucket();
+          await readAndFollow(moved);
         });
-        if (watching !== this.#watching) return;
-        this.#isReopening = false;
-        void this.#restoreStreams();
-        this.#listener?.onConnection(true);
+        if (watching !== currentWatch) return;
+        isReopening = false;
+        void restoreStreams();
+        listener?.onConnection(true);
         return;
       } catch (error) {
-        this.#log.debug({ error: errorText(error) }, "JetStream does not answer yet");
+        logger.debug({ error: errorText(error) }, "JetStream does not answer yet");
         await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
         // Another connection has been opened since.
-        if (watching !== this.#watching) return;
-        watching = ++this.#watching;
+        if (watching !== currentWatch) return;
+        watching = ++currentWatch;
       }
     }
   }
 
   /** The server may have lost some streams and kept the bucket. */
-  async #restoreStreams(): Promise<void> {
+  async function restoreStreams(): Promise<void> {
     try {
-      await this.#makeLogs(this.#kvm());
-      await this.#withStates(async () => {});
+      await makeLogs(kvm());
+      await withStates(async () => {});
     } catch (error) {
-      if (!this.#closed) this.#log.warn({ error: errorText(error) }, "JetStream may lack a stream");
+      if (!closed) logger.warn({ error: errorText(error) }, "JetStream may lack a stream");
     }
-  }
-
-  async write({ key, value, revision }: BucketWrite): Promise<LeaseWritten> {
-    const bucket = this.#bucket;
-    if (bucket === undefined || !this.isStoreUp) return { ok: false, why: "unknown" };
-    const bytes = new TextEncoder().encode(JSON.stringify(value));
-    try {
-      const options = { previousSeq: revision, timeout: WRITE_MS };
-      const written = await bucket.put(key, bytes, options);
-      if (bucket === this.#bucket) this.#seen.note(key, written);
-      return { ok: true, revision: written };
-    } catch (error) {
-      // Check for lost writes: in a cluster, the server that lost them may not be the one this node is connected to.
-      if (revisionIn(error) < revision && !this.#isReopening) void this.#reopen();
-      if (isConflict(error)) return { ok: false, why: "conflict" };
-      this.#log.warn({ key, error: errorText(error) }, "could not write a record");
-      return { ok: false, why: "unknown" };
-    }
-  }
-
-  async watch(listener: RecordListener): Promise<void> {
-    this.#listener = listener;
-    listener.onServerDataLoss(this.#madeMs);
-    this.#watching++;
-    await this.#watch();
   }
 
   /** Calls `moved` after each step, to signal progress. */
-  async #watch(moved = (): void => {}): Promise<void> {
-    const bucket = this.#bucket as Bucket;
-    const watching = this.#watching;
+  async function readAndFollow(moved = (): void => {}): Promise<void> {
+    const bucket = records as Bucket;
+    const watching = currentWatch;
     moved();
-    const before = this.#seen.snapshot();
+    const before = seen.snapshot();
     const entries: Entry[] = [];
-    for (const key of await this.#keys()) {
+    for (const key of await keys()) {
       const entry = await bucket.get(key);
       moved();
-      if (watching !== this.#watching) return;
+      if (watching !== currentWatch) return;
       if (entry !== null) entries.push(entry);
     }
-    if (this.#seen.compare(before, entries.map(versionOf))) {
-      this.#log.warn(
-        {},
-        "the NATS server has lost its last writes: this node rewrites its records",
-      );
-      this.#listener?.onServerDataLoss(this.#madeMs);
+    if (seen.compare(before, entries.map(versionOf))) {
+      logger.warn({}, "the NATS server has lost its last writes: this node rewrites its records");
+      listener?.onServerDataLoss(bucketMs);
     }
-    for (const entry of entries) if (entry.operation === "PUT") this.#notify(entry);
+    for (const entry of entries) if (entry.operation === "PUT") notify(entry);
     const changes = await bucket.watch();
     const follow = async (): Promise<void> => {
       for await (const entry of changes) {
-        if (watching !== this.#watching || this.#closed) break;
-        this.#notify(entry);
+        if (watching !== currentWatch || closed) break;
+        notify(entry);
       }
     };
-    follow().catch((error) =>
-      this.#log.debug({ error: errorText(error) }, "the bucket watch ended"),
-    );
+    follow().catch((error) => logger.debug({ error: errorText(error) }, "the bucket watch ended"));
   }
 
   /** Gets all keys in one request. The client's key listing can miss the last key and hang. */
-  async #keys(): Promise<string[]> {
-    const prefix = `$KV.${this.#name}.`;
+  async function keys(): Promise<string[]> {
+    const prefix = `$KV.${mesh}.`;
     const options = { subjects_filter: `${prefix}>` };
-    const info = await this.#streams?.info(`KV_${this.#name}`, options);
+    const info = await streamApi?.info(`KV_${mesh}`, options);
     return Object.keys(info?.state.subjects ?? {}).map((subject) => subject.slice(prefix.length));
   }
 
-  #notify(entry: Entry): void {
+  function notify(entry: Entry): void {
     const version = versionOf(entry);
-    this.#seen.note(version.key, version.revision, version.writtenMs);
-    if (entry.operation !== "PUT" || this.#seen.isStale(version)) {
-      this.#listener?.onForeign(entry.key, entry.revision);
+    seen.note(version.key, version.revision, version.writtenMs);
+    if (entry.operation !== "PUT" || seen.isStale(version)) {
+      listener?.onForeign(entry.key, entry.revision);
       return;
     }
     const value = parseJson(new TextDecoder().decode(entry.value)) as BucketRecord | undefined;
-    if (value !== undefined) this.#listener?.onEntry(entry.key, value, entry.revision);
+    if (value !== undefined) listener?.onEntry(entry.key, value, entry.revision);
     else {
-      this.#log.warn({ key: entry.key }, "a record is not valid JSON");
-      this.#listener?.onForeign(entry.key, entry.revision);
+      logger.warn({ key: entry.key }, "a record is not valid JSON");
+      listener?.onForeign(entry.key, entry.revision);
     }
-  }
-
-  async keep(name: string, bytes: Uint8Array): Promise<boolean> {
-    try {
-      await this.#withStates((bucket) => bucket.put(name, bytes));
-      return true;
-    } catch (error) {
-      this.#log.warn({ name, error: errorText(error) }, "could not store agent states");
-      return false;
-    }
-  }
-
-  async kept(name: string): Promise<Uint8Array | undefined> {
-    return (await this.#withStates((bucket) => bucket.get(name)))?.value;
   }
 
   /** States use a separate, unwatched bucket. A sector's handoff stays there until the next one replaces it. */
-  async #withStates<T>(act: (bucket: Bucket) => Promise<T>): Promise<T> {
-    this.#opened ??= this.#createBucket(`${this.#name}-states`, STATES_BYTES);
+  async function withStates<T>(act: (bucket: Bucket) => Promise<T>): Promise<T> {
+    states ??= createBucket(`${mesh}-states`, STATES_BYTES);
     try {
-      return await act(await this.#opened);
+      return await act(await states);
     } catch (error) {
       // The bucket may be gone. The next call recreates it.
-      this.#opened = undefined;
+      states = undefined;
       throw error;
     }
   }
 
   /** Reads go to the leader, because a replica may not have the latest write yet. */
-  get #bucketOptions(): Parameters<Kvm["create"]>[1] {
-    return { history: 1, timeout: WRITE_MS, replicas: this.#replicas, allow_direct: false };
+  function bucketOptions(): Parameters<Kvm["create"]>[1] {
+    return { history: 1, timeout: WRITE_MS, replicas: replicas, allow_direct: false };
   }
 
-  /** Name of the stream that holds all logs of the mesh, one subject per log. */
-  get #logs(): string {
-    return `${this.#name}-journals`;
+  function subjectOf(log: string): string {
+    return `mesh30k.${mesh}.journal.${log}`;
   }
 
-  #subjectOf(log: string): string {
-    return `mesh30k.${this.#name}.journal.${log}`;
-  }
+  return {
+    sharedStore: "jetstream",
 
-  async append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten> {
-    if (!this.isStoreUp) return { ok: false, why: "unknown" };
-    const { js } = this.#kvm();
-    const expect = after === undefined ? {} : { expect: { lastSubjectSequence: after } };
-    try {
-      const options = { ...expect, timeout: WRITE_MS };
-      const { seq } = await js.publish(this.#subjectOf(log), bytes, options);
-      this.#isFull = false;
-      return { ok: true, revision: seq };
-    } catch (error) {
-      if (isConflict(error)) return { ok: false, why: "conflict" };
-      if (isFull(error) && !this.#isFull)
-        this.#log.error(
-          { stream: this.#logs, error: errorText(error) },
-          "the stream of journal copies is full: raise its max_bytes, or the account's storage",
-        );
-      this.#isFull = isFull(error);
-      this.#log.debug({ log, error: errorText(error) }, "could not append a log entry");
-      return { ok: false, why: "unknown" };
-    }
-  }
+    get isStoreUp(): boolean {
+      return nats.connected;
+    },
 
-  async last(log: string): Promise<LogEntry | undefined> {
-    const query = { last_by_subj: this.#subjectOf(log) };
-    const message = await this.#streams?.getMessage(this.#logs, query);
-    if (!message) return undefined;
-    return { number: message.seq, writtenMs: message.time.getTime(), bytes: message.data };
-  }
+    async write({ key, value, revision }: BucketWrite): Promise<LeaseWritten> {
+      const bucket = records;
+      if (bucket === undefined || !nats.connected) return { ok: false, why: "unknown" };
+      const bytes = new TextEncoder().encode(JSON.stringify(value));
+      try {
+        const options = { previousSeq: revision, timeout: WRITE_MS };
+        const written = await bucket.put(key, bytes, options);
+        if (bucket === records) seen.note(key, written);
+        return { ok: true, revision: written };
+      } catch (error) {
+        // Check for lost writes: in a cluster, the server that lost them may not be the one this node is connected to.
+        if (revisionIn(error) < revision && !isReopening) void reopen();
+        if (isConflict(error)) return { ok: false, why: "conflict" };
+        logger.warn({ key, error: errorText(error) }, "could not write a record");
+        return { ok: false, why: "unknown" };
+      }
+    },
 
-  async entries(log: string, from = 1): Promise<readonly LogEntry[]> {
-    const last = await this.last(log);
-    if (last === undefined || last.number < from) return [];
-    const { js } = this.#kvm();
-    const entries: LogEntry[] = [];
-    const consumer = await js.consumers.get(this.#logs, {
-      filter_subjects: this.#subjectOf(log),
-      opt_start_seq: from,
-    });
-    const messages = await consumer.consume({ max_messages: ENTRIES_AT_ONCE });
-    // The client recreates a lost consumer, which would wait forever if the log is lost too.
-    const timer = setTimeout(() => messages.close(), WRITE_MS);
-    for await (const { seq, data, timestampNanos } of messages) {
-      timer.refresh();
-      entries.push({ number: seq, writtenMs: Number(timestampNanos) / 1e6, bytes: data });
-      if (seq >= last.number) break;
-    }
-    clearTimeout(timer);
-    await messages.close();
-    await consumer.delete();
-    if (entries.at(-1)?.number !== last.number)
-      throw new Error(`log ${log} has lost its last entries`);
-    return entries;
-  }
+    async watch(given: RecordListener): Promise<void> {
+      listener = given;
+      listener.onServerDataLoss(bucketMs);
+      currentWatch++;
+      await readAndFollow();
+    },
 
-  async forget(log: string, before: number): Promise<void> {
-    // Nothing precedes the first entry, and the server would take this to mean "purge everything".
-    if (before <= 1) return;
-    await this.#streams?.purge(this.#logs, { filter: this.#subjectOf(log), seq: before });
-  }
+    async keep(name: string, bytes: Uint8Array): Promise<boolean> {
+      try {
+        await withStates((bucket) => bucket.put(name, bytes));
+        return true;
+      } catch (error) {
+        logger.warn({ name, error: errorText(error) }, "could not store agent states");
+        return false;
+      }
+    },
 
-  async close(): Promise<void> {
-    this.#closed = true;
-    this.#watching++;
-  }
+    async kept(name: string): Promise<Uint8Array | undefined> {
+      return (await withStates((bucket) => bucket.get(name)))?.value;
+    },
+
+    async append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten> {
+      if (!nats.connected) return { ok: false, why: "unknown" };
+      const { js } = kvm();
+      const expect = after === undefined ? {} : { expect: { lastSubjectSequence: after } };
+      try {
+        const options = { ...expect, timeout: WRITE_MS };
+        const { seq } = await js.publish(subjectOf(log), bytes, options);
+        wasFull = false;
+        return { ok: true, revision: seq };
+      } catch (error) {
+        if (isConflict(error)) return { ok: false, why: "conflict" };
+        if (isFull(error) && !wasFull)
+          logger.error(
+            { stream: logStream, error: errorText(error) },
+            "the stream of journal copies is full: raise its max_bytes, or the account's storage",
+          );
+        wasFull = isFull(error);
+        logger.debug({ log, error: errorText(error) }, "could not append a log entry");
+        return { ok: false, why: "unknown" };
+      }
+    },
+
+    async last(log: string): Promise<LogEntry | undefined> {
+      const query = { last_by_subj: subjectOf(log) };
+      const message = await streamApi?.getMessage(logStream, query);
+      if (!message) return undefined;
+      return { number: message.seq, writtenMs: message.time.getTime(), bytes: message.data };
+    },
+
+    async entries(this: SharedRecords, log: string, from = 1): Promise<readonly LogEntry[]> {
+      const end = await this.last(log);
+      if (end === undefined || end.number < from) return [];
+      const { js } = kvm();
+      const entries: LogEntry[] = [];
+      const consumer = await js.consumers.get(logStream, {
+        filter_subjects: subjectOf(log),
+        opt_start_seq: from,
+      });
+      const messages = await consumer.consume({ max_messages: ENTRIES_AT_ONCE });
+      // The client recreates a lost consumer, which would wait forever if the log is lost too.
+      const timer = setTimeout(() => messages.close(), WRITE_MS);
+      for await (const { seq, data, timestampNanos } of messages) {
+        timer.refresh();
+        entries.push({ number: seq, writtenMs: Number(timestampNanos) / 1e6, bytes: data });
+        if (seq >= end.number) break;
+      }
+      clearTimeout(timer);
+      await messages.close();
+      await consumer.delete();
+      if (entries.at(-1)?.number !== end.number)
+        throw new Error(`log ${log} has lost its last entries`);
+      return entries;
+    },
+
+    async forget(log: string, before: number): Promise<void> {
+      // Nothing precedes the first entry, and the server would take this to mean "purge everything".
+      if (before <= 1) return;
+      await streamApi?.purge(logStream, { filter: subjectOf(log), seq: before });
+    },
+
+    async close(): Promise<void> {
+      closed = true;
+      currentWatch++;
+    },
+  };
 }
 
 /** Runs `act`, and rejects if it does not call `moved` for `ms`. `act` is not cancelled and may finish later. */

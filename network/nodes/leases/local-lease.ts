@@ -11,21 +11,13 @@ export class LocalLease {
   #nextMs = Number.NEGATIVE_INFINITY;
   /** Deadline for the reply to the current renewal. */
   #awaitedMs = Number.NEGATIVE_INFINITY;
-  #validUntilMs = Number.NEGATIVE_INFINITY;
-  #watchedUntilMs = Number.NEGATIVE_INFINITY;
+  /** Until when no other node can declare this one dead, by its own clock, ms; -Infinity before the first renewal. */
+  validUntilMs: number = Number.NEGATIVE_INFINITY;
+  /** Like {@link validUntilMs}, by the renewals passed to {@link watched} alone. */
+  watchedUntilMs: number = Number.NEGATIVE_INFINITY;
 
   constructor(leaseMs: number) {
     this.#leaseMs = leaseMs;
-  }
-
-  /** Until when no other node can declare this one dead, by its own clock, ms; -Infinity before the first renewal. */
-  get validUntilMs(): number {
-    return this.#validUntilMs;
-  }
-
-  /** Like {@link validUntilMs}, by the renewals passed to {@link watched} alone. */
-  get watchedUntilMs(): number {
-    return this.#watchedUntilMs;
   }
 
   /** The beat number for the node's next record. */
@@ -59,20 +51,20 @@ export class LocalLease {
   seen(beat: number): void {
     const begunMs = this.#begun.get(beat);
     if (begunMs !== undefined)
-      this.#validUntilMs = Math.max(this.#validUntilMs, begunMs + this.#leaseMs);
+      this.validUntilMs = Math.max(this.validUntilMs, begunMs + this.#leaseMs);
   }
 
   /** The renewal with this beat has arrived through the watch of the bucket, after all earlier writes. */
   watched(beat: number): void {
     const begunMs = this.#begun.get(beat);
     if (begunMs !== undefined)
-      this.#watchedUntilMs = Math.max(this.#watchedUntilMs, begunMs + this.#leaseMs);
+      this.watchedUntilMs = Math.max(this.watchedUntilMs, begunMs + this.#leaseMs);
   }
 
   /** Invalidates all earlier renewals. */
   end(): void {
-    this.#watchedUntilMs = Number.NEGATIVE_INFINITY;
-    this.#validUntilMs = Number.NEGATIVE_INFINITY;
+    this.watchedUntilMs = Number.NEGATIVE_INFINITY;
+    this.validUntilMs = Number.NEGATIVE_INFINITY;
     this.#begun.clear();
     this.renewSoon();
   }

@@ -88,7 +88,7 @@ export class SectorLeases {
   readonly #untrusted = new Map<string, Stranger>();
   readonly #entries: LeaseEntry[];
   readonly #changes: LeaseChange[] = [];
-  #incarnation: string;
+  incarnation: string;
   /** The bucket's creation time by the server's clock, which is a lower bound on its epochs. */
   #bucketMs = 0;
   #generation = 0;
@@ -101,14 +101,14 @@ export class SectorLeases {
   isReturning = false;
   #draining = false;
   #connected: boolean | undefined;
-  #hasResigned = false;
+  hasResigned = false;
   #left = false;
   #declared = new Set<string>();
   #writing = 0;
 
   constructor(options: LeaseOptions) {
     this.#options = options;
-    this.#incarnation = options.incarnation;
+    this.incarnation = options.incarnation;
     this.#lease = new LocalLease(options.leaseMs);
     this.#entries = Array.from({ length: options.sectors + 1 }, () => ({
       record: undefined,
@@ -121,10 +121,6 @@ export class SectorLeases {
 
   get name(): string {
     return this.#options.name;
-  }
-
-  get incarnation(): string {
-    return this.#incarnation;
   }
 
   /** Until when no other node can declare this one dead, by its own clock, ms. */
@@ -153,7 +149,7 @@ export class SectorLeases {
   /** Whether this node holds the lease, as far as it knows. */
   holds(leaseId: number): boolean {
     const { record } = this.#entries[leaseId];
-    return record?.node === this.name && record.incarnation === this.#incarnation;
+    return record?.node === this.name && record.incarnation === this.incarnation;
   }
 
   /** Number of sectors held, not counting the orchestrator role. */
@@ -224,7 +220,7 @@ export class SectorLeases {
   onEntry(key: string, value: NodeRecord | LeaseRecord, revision: number, nowMs: number): void {
     const node = nodeOf(key);
     if (node !== undefined) this.#onNode(node, value as NodeRecord, revision, nowMs);
-    if (node === this.name && value.incarnation === this.#incarnation)
+    if (node === this.name && value.incarnation === this.incarnation)
       this.#lease.watched((value as NodeRecord).beat);
     const leaseId = leaseIdOf(key, this.#options.sectors);
     if (leaseId >= 0) this.#onLease(leaseId, value as LeaseRecord, revision);
@@ -328,17 +324,13 @@ export class SectorLeases {
   setConnected(connected: boolean): void {
     if (connected !== this.#connected) this.#lease.renewSoon();
     this.#connected = connected;
-    if (connected) this.#hasResigned = false;
+    if (connected) this.hasResigned = false;
   }
 
   /** Marks this node dead until it reaches NATS again. A handover would leave its messages behind, unlike a takeover. */
   resign(): void {
-    if (!this.#hasResigned) this.#lease.end();
-    this.#hasResigned = true;
-  }
-
-  get hasResigned(): boolean {
-    return this.#hasResigned;
+    if (!this.hasResigned) this.#lease.end();
+    this.hasResigned = true;
   }
 
   /** Stops claiming leases, and hands over those that this node holds. */
@@ -350,19 +342,20 @@ export class SectorLeases {
   /** The node's final write, which marks it dead. Call when it holds nothing. */
   leaveWrite(): LeaseWrite {
     this.#left = true;
-    const value = this.#nodeRecord(this.#lease.next(), "dead");
-    return { key: nodeKey(this.name), value, revision: this.#localRevision };
+    return this.#ownWrite(this.#lease.next(), "dead");
   }
 
-  #nodeRecord(beat: number, state: NodeRecord["state"]): NodeRecord {
-    return {
-      incarnation: this.#incarnation,
+  #ownWrite(beat: number, state: NodeRecord["state"]): LeaseWrite {
+    const value: NodeRecord = {
+      incarnation: this.incarnation,
       beat,
       state,
       leaseMs: this.#options.leaseMs,
       protocol: NODE_PROTOCOL,
       ...(this.#connected !== undefined && { connected: this.#connected }),
     };
+    const known = this.#nodes.get(this.name) ?? this.#untrusted.get(this.name);
+    return { key: nodeKey(this.name), value, revision: known?.revision ?? 0 };
   }
 
   /** Returns the writes that are due. */
@@ -374,12 +367,11 @@ export class SectorLeases {
   }
 
   #renewal(nowMs: number): LeaseWrite[] {
-    if (this.#hasResigned && this.#nodes.get(this.name)?.record.state === "dead") return [];
+    if (this.hasResigned && this.#nodes.get(this.name)?.record.state === "dead") return [];
     const beat = this.#lease.renew(nowMs);
     if (beat === undefined) return [];
-    const state = this.#hasResigned ? "dead" : this.#draining ? "draining" : "alive";
-    const value = this.#nodeRecord(beat, state);
-    return [{ key: nodeKey(this.name), value, revision: this.#localRevision }];
+    const state = this.hasResigned ? "dead" : this.#draining ? "draining" : "alive";
+    return [this.#ownWrite(beat, state)];
   }
 
   /** Declares dead the nodes whose leases have expired. A node without a valid lease declares none. */
@@ -492,15 +484,11 @@ export class SectorLeases {
 
   /** Whether this incarnation of a node is alive. */
   isUp(name: string, incarnation: string): boolean {
-    if (name === this.name) return incarnation === this.#incarnation;
+    if (name === this.name) return incarnation === this.incarnation;
     const seen = this.#nodes.get(name);
     // Assume that an unknown holder is alive until its own record has been read.
     if (seen === undefined) return true;
     return seen.record.incarnation === incarnation && seen.record.state !== "dead";
-  }
-
-  get #localRevision(): number {
-    return (this.#nodes.get(this.name) ?? this.#untrusted.get(this.name))?.revision ?? 0;
   }
 
   #onNode(name: string, record: NodeRecord, revision: number, nowMs: number): void {
@@ -526,15 +514,12 @@ export class SectorLeases {
 
   #onLocalRecord(record: NodeRecord): void {
     if (this.#left) return;
-    if (record.incarnation === this.#incarnation && record.state !== "dead") {
+    if (record.incarnation === this.incarnation && record.state !== "dead") {
       this.#lease.seen(record.beat);
       return;
     }
     // A record from an earlier run. The next renewal replaces it and frees its leases.
-    if (
-      this.validUntilMs === Number.NEGATIVE_INFINITY &&
-      record.incarnation !== this.#incarnation
-    ) {
+    if (this.validUntilMs === Number.NEGATIVE_INFINITY && record.incarnation !== this.incarnation) {
       this.#lease.renewSoon();
       return;
     }
@@ -544,7 +529,7 @@ export class SectorLeases {
   /** Starts a new incarnation, because this node was declared dead or another node uses its name. */
   #startNewIncarnation(): void {
     const held = [...this.#entries.keys()].filter((leaseId) => this.holds(leaseId));
-    this.#incarnation = `${this.#options.incarnation}-${++this.#generation}`;
+    this.incarnation = `${this.#options.incarnation}-${++this.#generation}`;
     this.#lease.end();
     this.#changes.push({ kind: "declared-dead" });
     for (const leaseId of held) this.#lose(leaseId);

@@ -53,7 +53,7 @@ export async function registerMesh(node: Application): Promise<SharedStoreKind> 
       ...connectionConfig(node.plan, node.mesh, STATEMENT_MS),
       isDurable: true,
     });
-    return await new Registration(node, client).run();
+    return await register(node, client);
   } catch (error) {
     throw storeError(node.plan, error);
   } finally {
@@ -61,56 +61,21 @@ export async function registerMesh(node: Application): Promise<SharedStoreKind> 
   }
 }
 
-class Registration {
-  readonly #node: Application;
-  readonly #client: PgClient;
+async function register(node: Application, client: PgClient): Promise<SharedStoreKind> {
+  const { plan, owner, files, hasAgents, mesh, wanted, nats, log } = node;
   /** The id in the data directory. */
-  readonly #id: string | undefined;
-
-  constructor(node: Application, client: PgClient) {
-    const { files } = node;
-    this.#node = node;
-    this.#client = client;
-    this.#id = files?.list().includes(ID_FILE)
-      ? Buffer.from(files.read(ID_FILE)).toString()
-      : undefined;
-  }
-
-  async run(): Promise<SharedStoreKind> {
-    const { nats, wanted, hasAgents, owner, files } = this.#node;
-    if (!(await this.#hasSchema())) return "jetstream";
-    let [row] = await this.#query(SQL.mesh);
-    const isOwn = row !== undefined && row.id === this.#id;
-    const hasBucket = !(isOwn && row.shared_store === "postgres") && (await nats.hasBucket());
-    const found = wanted ?? (hasBucket ? "jetstream" : "postgres");
-    // Such a mesh keeps only conflict logs here, each under its node's name.
-    if (found === "jetstream" && !hasAgents && !isOwn && row?.owner !== owner) return found;
-    if (row === undefined) {
-      if (!hasBucket) await this.#refuseUnregisteredAgents();
-      await this.#begin(
-        SQL.register,
-        this.#id ?? randomUUID(),
-        owner,
-        hasBucket ? "jetstream" : found,
-      );
-      [row] = await this.#query(SQL.mesh);
-    }
-    if (row.id !== this.#id) await this.#checkJoiningNode(row, hasBucket);
-    else if (row.owner !== owner) await this.#query(SQL.setOwner, owner);
-    if (this.#id === undefined) files?.replace(ID_FILE, Buffer.from(row.id as string));
-    if (wanted !== undefined && wanted !== row.shared_store) await this.#move(wanted);
-    return wanted ?? (row.shared_store as SharedStoreKind);
-  }
+  const ownId = files?.list().includes(ID_FILE)
+    ? Buffer.from(files.read(ID_FILE)).toString()
+    : undefined;
 
   /** A role that may not create the schema continues with JetStream, as it did in version 0.1.0. */
-  async #hasSchema(): Promise<boolean> {
-    const { wanted, nats, log } = this.#node;
+  async function hasSchema(): Promise<boolean> {
     try {
-      await migrate(this.#client, NODES_SCHEMA);
+      await migrate(client, NODES_SCHEMA);
       return true;
     } catch (error) {
       const isAbsent =
-        error instanceof MeshError && (await schemaVersion(this.#client, NODES_SCHEMA)) === 0;
+        error instanceof MeshError && (await schemaVersion(client, NODES_SCHEMA)) === 0;
       if (!isAbsent || wanted === "postgres" || !(nats.hasJetStream || (await nats.hasBucket())))
         throw error;
       log.warn(
@@ -122,34 +87,31 @@ class Registration {
   }
 
   /** Version 0.1.0 wrote no row. */
-  async #refuseUnregisteredAgents(): Promise<void> {
-    const { hasAgents, files, wanted } = this.#node;
+  async function refuseUnregisteredAgents(): Promise<void> {
     if (!hasAgents || wanted !== undefined || files?.list().includes(SECTORS_FILE)) return;
-    const [space] = await this.#query(AGENTS_SQL.space);
-    if (space.is_used === true && (await this.#query(SQL.mesh)).length === 0)
-      throw this.#refusal("whose leases are not on this NATS server");
+    const [space] = await query(AGENTS_SQL.space);
+    if (space.is_used === true && (await query(SQL.mesh)).length === 0)
+      throw refusal("whose leases are not on this NATS server");
   }
 
-  async #checkJoiningNode(row: PgRow, hasBucket: boolean): Promise<void> {
-    const { owner, wanted, files } = this.#node;
-    if (this.#id !== undefined) throw this.#refusal("which is not the mesh of this data directory");
-    if (row.owner !== owner) throw this.#refusal("with another join secret, keys or trust level");
+  async function checkJoiningNode(row: PgRow, hasBucket: boolean): Promise<void> {
+    if (ownId !== undefined) throw refusal("which is not the mesh of this data directory");
+    if (row.owner !== owner) throw refusal("with another join secret, keys or trust level");
     if (row.shared_store === "jetstream") {
       if (hasBucket || wanted !== undefined || files?.list().includes(SECTORS_FILE)) return;
-      throw this.#refusal("whose leases are not on this NATS server");
+      throw refusal("whose leases are not on this NATS server");
     }
-    if (Number(row.revision) === 0 || (await this.#seesLeaseRenewals("postgres"))) return;
-    const [later] = await this.#query(SQL.mesh);
-    if (later.revision !== row.revision && !(await this.#seesLeaseRenewals("postgres")))
-      throw this.#refusal("whose running nodes are not on this NATS server");
+    if (Number(row.revision) === 0 || (await seesLeaseRenewals("postgres"))) return;
+    const [later] = await query(SQL.mesh);
+    if (later.revision !== row.revision && !(await seesLeaseRenewals("postgres")))
+      throw refusal("whose running nodes are not on this NATS server");
   }
 
   /** The new store begins empty, and the nodes fill it from their data directories. */
-  async #move(to: SharedStoreKind): Promise<void> {
-    const { nats, mesh, files } = this.#node;
-    const isRunning = await this.#seesLeaseRenewals(to === "postgres" ? "jetstream" : "postgres");
+  async function move(to: SharedStoreKind): Promise<void> {
+    const isRunning = await seesLeaseRenewals(to === "postgres" ? "jetstream" : "postgres");
     const hasOldLeases = to === "jetstream" && (await nats.hasBucket());
-    if ((await this.#query(SQL.mesh))[0].shared_store === to) return;
+    if ((await query(SQL.mesh))[0].shared_store === to) return;
     let fix: string | undefined;
     if (isRunning) fix = "stop all its nodes first";
     else if (hasOldLeases)
@@ -158,32 +120,48 @@ class Registration {
       fix = "start its nodes with the data directories that they had";
     if (fix !== undefined)
       throw new MeshError("MESH_JOIN", `nodes.sharedStore: to move the mesh to ${to}, ${fix}`);
-    await this.#begin(SQL.move, to);
+    await begin(SQL.move, to);
   }
 
   /** Empties the mesh's tables, unless another node has run the statement first. */
-  #begin(text: string, ...values: PgValue[]): Promise<void> {
-    return this.#client.transaction(async () => {
-      if ((await this.#query(text, ...values)).length > 0) await this.#query(SQL.clear);
+  function begin(text: string, ...values: PgValue[]): Promise<void> {
+    return client.transaction(async () => {
+      if ((await query(text, ...values)).length > 0) await query(SQL.clear);
     }, "ISOLATION LEVEL READ COMMITTED");
   }
 
   /** Whether nodes on this NATS server renew their leases in that store. */
-  #seesLeaseRenewals(store: SharedStoreKind): Promise<boolean> {
-    const { nats, mesh } = this.#node;
+  function seesLeaseRenewals(store: SharedStoreKind): Promise<boolean> {
     return nats.hasTraffic(
       store === "postgres" ? `mesh30k.${mesh}.${WRITTEN}` : `$KV.${mesh}.>`,
       LISTEN_MS,
     );
   }
 
-  async #query(text: string, ...values: PgValue[]): Promise<readonly PgRow[]> {
-    return (await this.#client.query(text, [this.#node.mesh, ...values])).rows;
+  async function query(text: string, ...values: PgValue[]): Promise<readonly PgRow[]> {
+    return (await client.query(text, [mesh, ...values])).rows;
   }
 
-  #refusal(which: string): MeshError {
-    const { plan, mesh } = this.#node;
+  function refusal(which: string): MeshError {
     const text = `store ${plan.shown} has a mesh named ${mesh} ${which}. Give each mesh its own name (nodes.mesh, --mesh-name), or check this node's settings`;
     return new MeshError("MESH_OTHER_MESH", text);
   }
+
+  if (!(await hasSchema())) return "jetstream";
+  let [row] = await query(SQL.mesh);
+  const isOwn = row !== undefined && row.id === ownId;
+  const hasBucket = !(isOwn && row.shared_store === "postgres") && (await nats.hasBucket());
+  const found = wanted ?? (hasBucket ? "jetstream" : "postgres");
+  // Such a mesh keeps only conflict logs here, each under its node's name.
+  if (found === "jetstream" && !hasAgents && !isOwn && row?.owner !== owner) return found;
+  if (row === undefined) {
+    if (!hasBucket) await refuseUnregisteredAgents();
+    await begin(SQL.register, ownId ?? randomUUID(), owner, hasBucket ? "jetstream" : found);
+    [row] = await query(SQL.mesh);
+  }
+  if (row.id !== ownId) await checkJoiningNode(row, hasBucket);
+  else if (row.owner !== owner) await query(SQL.setOwner, owner);
+  if (ownId === undefined) files?.replace(ID_FILE, Buffer.from(row.id as string));
+  if (wanted !== undefined && wanted !== row.shared_store) await move(wanted);
+  return wanted ?? (row.shared_store as SharedStoreKind);
 }

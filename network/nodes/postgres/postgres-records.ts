@@ -33,117 +33,78 @@ interface QueuedWrite extends BucketWrite {
  * The shared store in PostgreSQL, and the mesh's commit point. Log operations wait out an outage. The journal waits for
  * them, so nothing is acknowledged that the database does not have.
  */
-export class PostgresRecords implements SharedRecords {
-  readonly sharedStore = "postgres";
-  writesHeard = 0;
-  readonly #plan: StorePlan;
-  readonly #mesh: string;
-  readonly #messaging: Messaging;
-  readonly #log: Log;
-  /** Leases have a dedicated connection, so that they never wait behind a long log. */
-  readonly #records: PgPool;
-  readonly #logs: PgPool;
-  #listener: RecordListener | undefined;
-  #queued: QueuedWrite[] = [];
-  #createdMs = Number.NaN;
+export function postgresRecords(
+  plan: StorePlan,
+  mesh: string,
+  messaging: Messaging,
+  log: Log,
+): SharedRecords {
+  let writesHeard = 0;
+  let listener: RecordListener | undefined;
+  const queued: QueuedWrite[] = [];
+  let knownCreatedMs = Number.NaN;
   /** All records up to this revision have been reported. */
-  #revision = 0;
-  #timer: NodeJS.Timeout | undefined;
-  #isSyncing = false;
-  #isSyncDue = false;
-  #isDown = false;
-  #mayWait = true;
-  #isClosed = false;
-
-  constructor(plan: StorePlan, mesh: string, messaging: Messaging, log: Log) {
-    this.#plan = plan;
-    this.#mesh = mesh;
-    this.#messaging = messaging;
-    this.#log = log;
-    const pool = (name: string, queryMs: number, size: number): PgPool =>
-      new PgPool(
-        { ...connectionConfig(plan, `${mesh} ${name}`, queryMs), avoidsTransactions: true },
-        size,
-      );
-    this.#records = pool("leases", RECORD_MS, 1);
-    this.#logs = pool("journals", LOG_MS, 2);
-  }
-
-  get isStoreUp(): boolean {
-    return this.#mayWait || !this.#isDown;
-  }
-
-  stopWaiting(): void {
-    this.#mayWait = false;
-  }
-
-  write(write: BucketWrite): Promise<LeaseWritten> {
-    return new Promise((resolve) => {
-      this.#queued.push({ ...write, resolve });
-      void this.#sync();
-    });
-  }
-
-  async watch(listener: RecordListener): Promise<void> {
-    this.#listener = listener;
-    await this.#readChanges();
-    this.#messaging.subscribe(WRITTEN, () => {
-      this.writesHeard++;
-      void this.#sync();
-    });
-    this.#timer = setInterval(() => void this.#sync(), POLL_MS).unref();
-  }
+  let reportedRevision = 0;
+  let timer: NodeJS.Timeout | undefined;
+  let isSyncing = false;
+  let isSyncDue = false;
+  let isDown = false;
+  let mayWait = true;
+  let isClosed = false;
+  const openPool = (name: string, queryMs: number, size: number): PgPool =>
+    new PgPool(
+      { ...connectionConfig(plan, `${mesh} ${name}`, queryMs), avoidsTransactions: true },
+      size,
+    );
+  /** Leases have a dedicated connection, so that they never wait behind a long log. */
+  const records = openPool("leases", RECORD_MS, 1);
+  const logs = openPool("journals", LOG_MS, 2);
 
   /** Writes the queued records in one statement, and reads those that have changed. */
-  async #sync(): Promise<void> {
-    this.#isSyncDue = true;
-    if (this.#isSyncing) return;
-    this.#isSyncing = true;
+  async function sync(): Promise<void> {
+    isSyncDue = true;
+    if (isSyncing) return;
+    isSyncing = true;
     await undefined;
-    while (this.#isSyncDue) {
-      this.#isSyncDue = false;
-      const writes = this.#queued.splice(0);
+    while (isSyncDue) {
+      isSyncDue = false;
+      const writes = queued.splice(0);
       try {
-        if (writes.length > 0) await this.#writeAll(writes);
-        await this.#readChanges();
+        if (writes.length > 0) await writeAll(writes);
+        await readChanges();
       } catch {
         for (const { resolve } of writes) resolve(UNKNOWN);
       }
     }
-    this.#isSyncing = false;
+    isSyncing = false;
   }
 
-  async #writeAll(writes: readonly QueuedWrite[]): Promise<void> {
+  async function writeAll(writes: readonly QueuedWrite[]): Promise<void> {
     // Of several writes of one key, only the latest can succeed.
     const latest = new Map(writes.map((write) => [write.key, write]));
     const expected = [...latest.values()].map(({ revision }) => revision);
     const values = [...latest.values()].map(({ value }) => JSON.stringify(value));
-    const rows = await this.#query(this.#records, SQL.write, [
-      [...latest.keys()],
-      expected,
-      values,
-    ]);
+    const rows = await query(records, SQL.write, [[...latest.keys()], expected, values]);
     for (const { key, revision } of rows)
       latest.get(key as string)?.resolve({ ok: true, revision: Number(revision) });
     for (const { resolve } of writes) resolve(CONFLICT);
-    if (rows.length > 0) this.#messaging.publish(WRITTEN, new Uint8Array(0));
+    if (rows.length > 0) messaging.publish(WRITTEN, new Uint8Array(0));
   }
 
-  async #readChanges(): Promise<void> {
-    const listener = this.#listener;
+  async function readChanges(): Promise<void> {
     if (listener === undefined) return;
-    const rows = await this.#query(this.#records, SQL.changes, [this.#revision]);
-    if (this.#isClosed) return;
+    const rows = await query(records, SQL.changes, [reportedRevision]);
+    if (isClosed) return;
     const [createdMs, latest] = [Number(rows[0].created_ms), Number(rows[0].latest)];
-    if (createdMs !== this.#createdMs || latest < this.#revision) {
-      if (this.#revision > 0)
-        this.#log.error({}, "the database has lost commits: this node rewrites its records");
-      this.#createdMs = createdMs;
-      this.#revision = 0;
+    if (createdMs !== knownCreatedMs || latest < reportedRevision) {
+      if (reportedRevision > 0)
+        log.error({}, "the database has lost commits: this node rewrites its records");
+      knownCreatedMs = createdMs;
+      reportedRevision = 0;
       listener.onServerDataLoss(createdMs);
-      return this.#readChanges();
+      return readChanges();
     }
-    this.#revision = latest;
+    reportedRevision = latest;
     for (const { key, value, revision } of rows) {
       if (typeof key !== "string") continue;
       const record = parseJson(value as string);
@@ -152,92 +113,126 @@ export class PostgresRecords implements SharedRecords {
     }
   }
 
-  keep(name: string, bytes: Uint8Array): Promise<boolean> {
-    return this.#query(this.#logs, SQL.keep, [name, bytes]).then(
-      () => true,
-      () => false,
-    );
+  async function last(log: string): Promise<LogEntry | undefined> {
+    return (await untilAnswered(SQL.last, [log])).map(entryOf)[0];
   }
 
-  async kept(name: string): Promise<Uint8Array | undefined> {
-    return (await this.#query(this.#logs, SQL.kept, [name]))[0]?.bytes as Uint8Array | undefined;
-  }
-
-  /** The retry of an append that had committed is a conflict, after which the caller reads the log's end. */
-  async append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten> {
-    try {
-      for (;;) {
-        const [row] = await this.#untilAnswered(SQL.append, [log, bytes, after ?? null]);
-        if (row !== undefined) return { ok: true, revision: Number(row.number) };
-        if (after !== undefined) return CONFLICT;
-      }
-    } catch {
-      return UNKNOWN;
-    }
-  }
-
-  async last(log: string): Promise<LogEntry | undefined> {
-    return (await this.#untilAnswered(SQL.last, [log])).map(entryOf)[0];
-  }
-
-  async entries(log: string, from = 1): Promise<readonly LogEntry[]> {
-    // Its writer may keep appending.
-    const end = (await this.last(log))?.number ?? 0;
-    const entries: LogEntry[] = [];
-    for (let next = from; next <= end; ) {
-      const page = (await this.#untilAnswered(SQL.entries, [log, next])).map(entryOf);
-      entries.push(...page);
-      next = (page.at(-1)?.number ?? end) + 1;
-    }
-    return entries;
-  }
-
-  async forget(log: string, before: number): Promise<void> {
-    await this.#untilAnswered(SQL.forget, [log, before]);
-  }
-
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    this.#mayWait = false;
-    clearInterval(this.#timer);
-    const ended = Promise.all([this.#records.end(), this.#logs.end()]);
-    await Promise.race([ended, sleep(RECORD_MS, undefined, { ref: false })]);
-  }
-
-  async #untilAnswered(text: string, values: PgValue[]): Promise<readonly PgRow[]> {
+  async function untilAnswered(text: string, values: PgValue[]): Promise<readonly PgRow[]> {
     for (;;) {
       try {
-        return await this.#query(this.#logs, text, values);
+        return await query(logs, text, values);
       } catch (error) {
-        if (!this.#mayWait) throw error;
+        if (!mayWait) throw error;
         await sleep(POLL_MS);
       }
     }
   }
 
-  async #query(pool: PgPool, text: string, values: PgValue[]): Promise<readonly PgRow[]> {
+  async function query(pool: PgPool, text: string, values: PgValue[]): Promise<readonly PgRow[]> {
     try {
       const { rows } = await pool.use(async (client) => {
         for (let tries = 1; ; tries++) {
           try {
-            return await client.query(text, [this.#mesh, ...values]);
+            return await client.query(text, [mesh, ...values]);
           } catch (error) {
             if ((error as PgFailure).code !== NOT_SERIALIZABLE || tries === SERIALIZATION_TRIES)
               throw error;
           }
         }
       });
-      if (this.#isDown) this.#log.info({}, "the database is back");
-      this.#isDown = false;
+      if (isDown) log.info({}, "the database is back");
+      isDown = false;
       return rows;
     } catch (cause) {
-      const error = storeError(this.#plan, cause);
-      if (!this.#isDown && !this.#isClosed)
-        this.#log.warn({ error: error.message }, "the database does not answer: calls wait for it");
-      this.#isDown = true;
+      const error = storeError(plan, cause);
+      if (!isDown && !isClosed)
+        log.warn({ error: error.message }, "the database does not answer: calls wait for it");
+      isDown = true;
       throw error;
     }
   }
+
+  return {
+    last,
+    sharedStore: "postgres",
+
+    get isStoreUp(): boolean {
+      return mayWait || !isDown;
+    },
+
+    get writesHeard(): number {
+      return writesHeard;
+    },
+
+    stopWaiting(): void {
+      mayWait = false;
+    },
+
+    write(write: BucketWrite): Promise<LeaseWritten> {
+      return new Promise((resolve) => {
+        queued.push({ ...write, resolve });
+        void sync();
+      });
+    },
+
+    async watch(given: RecordListener): Promise<void> {
+      listener = given;
+      await readChanges();
+      messaging.subscribe(WRITTEN, () => {
+        writesHeard++;
+        void sync();
+      });
+      timer = setInterval(() => void sync(), POLL_MS).unref();
+    },
+
+    keep(name: string, bytes: Uint8Array): Promise<boolean> {
+      return query(logs, SQL.keep, [name, bytes]).then(
+        () => true,
+        () => false,
+      );
+    },
+
+    async kept(name: string): Promise<Uint8Array | undefined> {
+      return (await query(logs, SQL.kept, [name]))[0]?.bytes as Uint8Array | undefined;
+    },
+
+    /** The retry of an append that had committed is a conflict, after which the caller reads the log's end. */
+    async append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten> {
+      try {
+        for (;;) {
+          const [row] = await untilAnswered(SQL.append, [log, bytes, after ?? null]);
+          if (row !== undefined) return { ok: true, revision: Number(row.number) };
+          if (after !== undefined) return CONFLICT;
+        }
+      } catch {
+        return UNKNOWN;
+      }
+    },
+
+    async entries(log: string, from = 1): Promise<readonly LogEntry[]> {
+      // Its writer may keep appending.
+      const end = (await last(log))?.number ?? 0;
+      const entries: LogEntry[] = [];
+      for (let next = from; next <= end; ) {
+        const page = (await untilAnswered(SQL.entries, [log, next])).map(entryOf);
+        entries.push(...page);
+        next = (page.at(-1)?.number ?? end) + 1;
+      }
+      return entries;
+    },
+
+    async forget(log: string, before: number): Promise<void> {
+      await untilAnswered(SQL.forget, [log, before]);
+    },
+
+    async close(): Promise<void> {
+      isClosed = true;
+      mayWait = false;
+      clearInterval(timer);
+      const ended = Promise.all([records.end(), logs.end()]);
+      await Promise.race([ended, sleep(RECORD_MS, undefined, { ref: false })]);
+    },
+  };
 }
 
 function entryOf(row: PgRow): LogEntry {

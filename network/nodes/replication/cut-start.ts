@@ -38,13 +38,13 @@ export async function beginFromCut(start: CutStart, ports: StartPorts): Promise<
   const hosts = await initializeAll(cutMarker(start.name), ports);
   if (hosts.length > 0) {
     if (config.current.cut === start.name) return;
-    throw notNow(
-      `a mesh with this name is already running on ${hosts.join(", ")}; stop it, or use another name (nodes.mesh)`,
+    throw new MeshError(
+      "MESH_NOT_THAWED",
+      `from: this mesh cannot start from the mesh snapshot: a mesh with this name is already running on ${hosts.join(", ")}; stop it, or use another name (nodes.mesh)`,
     );
   }
-  const { config: fromCut } = start;
   const none = { frozen: null, passing: null, paused: [], seats: [], changes: [], journals: {} };
-  await config.begin(() => ({ ...none, ...fromCut, cut: start.name, size }));
+  await config.begin(() => ({ ...none, ...start.config, cut: start.name, size }));
 }
 
 /**
@@ -92,11 +92,4 @@ export function refuseWithoutCut(leases: SectorLeases, sectors: number): void {
         "nodes.join: this mesh is starting from a frozen file; start this node from the same file (--thaw FILE), " +
           "or wait until the other nodes are ready",
       );
-}
-
-function notNow(why: string): MeshError {
-  return new MeshError(
-    "MESH_NOT_THAWED",
-    `from: this mesh cannot start from the mesh snapshot: ${why}`,
-  );
 }

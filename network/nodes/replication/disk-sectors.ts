@@ -1,6 +1,7 @@
 import { isSameSize } from "../../../coordination/topology/spawn-capacity.ts";
 import type { TopologySize } from "../../../coordination/topology/topology.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
+import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { JournalFolder } from "../../../storage/journal/journal-files.ts";
 import type { Handoff } from "./handoff-state.ts";
@@ -62,17 +63,9 @@ export class DiskSectors {
   }
 
   #save(): Promise<void> {
-    this.#saving ??= new Promise((resolve, reject) => {
-      this.#later(TOGETHER_MS, () => {
-        this.#saving = undefined;
-        try {
-          const length = this.#codec.encode([this.#size, this.all]);
-          this.#directory.replace(SECTORS_FILE, this.#codec.bytes.subarray(0, length));
-          resolve();
-        } catch (error) {
-          reject(error);
-        }
-      });
+    this.#saving ??= pauseOn(this.#later, TOGETHER_MS).then(() => {
+      this.#saving = undefined;
+      this.#directory.replace(SECTORS_FILE, this.#codec.encodeBytes([this.#size, this.all]));
     });
     return this.#saving;
   }

@@ -62,7 +62,8 @@ export class JournalReplicator {
   readonly #codec = new PayloadCodec();
   /** Incremented whenever a seal ends a log and a new one starts. */
   #generation: number;
-  #wasEntered: boolean;
+  /** Whether the log has been in the register. */
+  wasEntered: boolean;
   /** The journal position copied so far; undefined while unknown. */
   #at: JournalPlace | undefined;
   /** Where copying last restarted because the journal had already deleted the next segment. */
@@ -91,7 +92,7 @@ export class JournalReplicator {
       ? JSON.parse(new TextDecoder().decode(files.read(NOTE)))
       : { generation: 0, isEntered: false };
     this.#generation = noted.generation;
-    this.#wasEntered = noted.isEntered;
+    this.wasEntered = noted.isEntered;
     ports.tail.grown = () => void this.replicate();
   }
 
@@ -99,11 +100,6 @@ export class JournalReplicator {
   get name(): string {
     const { name } = this.#ports.tail;
     return this.#generation === 0 ? name : `${name}-${this.#generation}`;
-  }
-
-  /** Whether the log has been in the register. */
-  get wasEntered(): boolean {
-    return this.#wasEntered;
   }
 
   /** Whether a log belongs to this journal. */
@@ -131,7 +127,7 @@ export class JournalReplicator {
     do {
       await this.#ports.sealed(this.name);
       this.#generation++;
-      this.#wasEntered = false;
+      this.wasEntered = false;
     } while (!(await this.#resume()));
     this.#isSealed = false;
     this.#isNew = true;
@@ -217,7 +213,7 @@ export class JournalReplicator {
         await register.enter(this.name);
         return true;
       }
-      if (!this.#wasEntered) this.#note(true);
+      if (!this.wasEntered) this.#note(true);
       if (!tail.isAwaited) this.#ports.log.info({}, "the journal is replicated to the server");
       tail.copied(true);
       return false;
@@ -232,7 +228,7 @@ export class JournalReplicator {
   #note(isEntered: boolean): void {
     const noted: Noted = { generation: this.#generation, isEntered };
     this.#ports.tail.files.replace(NOTE, new TextEncoder().encode(JSON.stringify(noted)));
-    this.#wasEntered = isEntered;
+    this.wasEntered = isEntered;
   }
 
   async #append(part: JournalPart): Promise<boolean> {

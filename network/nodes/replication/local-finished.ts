@@ -8,24 +8,29 @@ const TOGETHER_MS = 10;
 /** Read attempts, because compaction may delete a segment during a read. */
 const TRIES = 3;
 
-type Parts = NodeParts<"tail" | "endpoint" | "later" | "log">;
+/**
+ * Finds in this node's journal the durable messages that a sector whose agents are idle has finished. It finds none if
+ * the journal cannot be read.
+ */
+export function localFinished(
+  parts: NodeParts<"tail" | "endpoint" | "later" | "log">,
+): (sector: number) => Promise<MessageNames> {
+  let reading: Promise<FinishedMessages> | undefined;
+  const { tail, endpoint, later, log } = parts;
 
-/** Finds in this node's journal the durable messages that its sectors have finished. */
-export class LocalFinished {
-  readonly #parts: Parts;
-  #reading: Promise<FinishedMessages> | undefined;
-
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  function read(): Promise<FinishedMessages> {
+    reading ??= pauseOn(later, TOGETHER_MS).then(() => {
+      reading = undefined;
+      return FinishedMessages.of(tail.files);
+    });
+    return reading;
   }
 
-  /** The finished messages of a sector whose agents are idle. Empty if the journal cannot be read. */
-  async of(sector: number): Promise<MessageNames> {
-    const { endpoint, log } = this.#parts;
+  return async function finishedOf(sector: number): Promise<MessageNames> {
     for (let tries = 1; ; tries++) {
       try {
         await endpoint.flushed();
-        return (await this.#read()).between(...targetsOf(endpoint.topology, sector));
+        return (await read()).between(...targetsOf(endpoint.topology, sector));
       } catch (error) {
         if (tries < TRIES) continue;
         const found = { sector: sector + 1, error: String(error) };
@@ -33,13 +38,5 @@ export class LocalFinished {
         return [];
       }
     }
-  }
-
-  #read(): Promise<FinishedMessages> {
-    this.#reading ??= pauseOn(this.#parts.later, TOGETHER_MS).then(() => {
-      this.#reading = undefined;
-      return FinishedMessages.of(this.#parts.tail.files);
-    });
-    return this.#reading;
-  }
+  };
 }

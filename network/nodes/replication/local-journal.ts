@@ -11,7 +11,7 @@ import { DiskSectors } from "./disk-sectors.ts";
 import { type Fence, FencedTurns, handledAgain, isSentAgain, lostAgents } from "./fenced-turns.ts";
 import { JournalRegister } from "./journal-register.ts";
 import { isBefore, JournalReplicator, type JournalReplicatorPorts } from "./journal-replicator.ts";
-import { LocalFinished } from "./local-finished.ts";
+import { localFinished } from "./local-finished.ts";
 import type { OrphanedJournals } from "./orphaned-journals.ts";
 import { SplitBrainRepair, type SplitBrainRepairPorts } from "./split-brain-repair.ts";
 
@@ -34,7 +34,7 @@ export class LocalJournal {
   readonly copy: JournalReplicator;
   readonly disk: DiskSectors;
   readonly splitBrain: SplitBrainRepair;
-  readonly finished: LocalFinished;
+  readonly finishedOf: ReturnType<typeof localFinished>;
   readonly #ports: LocalJournalPorts;
   readonly #register: JournalRegister;
   readonly #fenced: FencedTurns;
@@ -72,7 +72,7 @@ export class LocalJournal {
     endpoint.isCopied = () =>
       tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending && isLeased();
     endpoint.confirmsAnswers = needsLease;
-    this.finished = new LocalFinished(ports);
+    this.finishedOf = localFinished(ports);
     this.#register = new JournalRegister({
       ...ports,
       owns: (name) => this.copy.owns(name),
@@ -291,7 +291,7 @@ export class LocalJournal {
   async close(): Promise<void> {
     const { leases, endpoint } = this.#ports;
     this.#isClosed = true;
-    const isOver = leases.held === 0 && endpoint.held === 0;
+    const isOver = leases.held === 0 && endpoint.gateway.held === 0;
     if (isOver) await this.#register.leave(this.copy.name).catch(() => {});
     await this.copy.close(isOver);
   }

@@ -1,6 +1,6 @@
 import { coordinatorOf, type Topology } from "../../../coordination/topology/topology.ts";
 import { OrphanedJournal } from "../../../storage/journal/orphaned-journal.ts";
-import type { StateChunk } from "../gateway/sector-migration.ts";
+import { clustersOf, type StateChunk } from "../gateway/sector-migration.ts";
 import { MARGIN } from "../leases/lease-records.ts";
 import type { SectorLeases } from "../leases/sector-leases.ts";
 import type { NodeParts } from "../node-parts.ts";
@@ -98,12 +98,12 @@ export function targetsOf(
 /** The states of a sector's agents in a journal, in chunks that each fit into one message. */
 export function statesOf(
   orphan: OrphanedJournal,
-  { clustersPerSector, agentsPerCluster }: Topology,
+  topology: Topology,
   sector: number,
 ): StateChunk[] {
-  return Array.from({ length: clustersPerSector }, (_, i) => {
-    const from = (sector * clustersPerSector + i) * agentsPerCluster;
-    const to = from + agentsPerCluster;
-    return { from, to, states: orphan.statesOf(from, to) };
-  });
+  return clustersOf(topology, sector).map(({ from, to }) => ({
+    from,
+    to,
+    states: orphan.statesOf(from, to),
+  }));
 }

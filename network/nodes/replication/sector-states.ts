@@ -157,7 +157,7 @@ export class SectorStates {
           const { tail, endpoint } = this.#ports;
           if (tail && endpoint.store)
             this.#learnOperations(states, () => new OrphanedJournal(tail.files));
-          return found("own", await this.journal?.finished.of(sector));
+          return found("own", await this.journal?.finishedOf(sector));
         }
         if (this.#ports.cut !== undefined && states === cutMarker(this.#ports.cut.name))
           return found("cut");
@@ -285,7 +285,7 @@ export class SectorStates {
    */
   async canLeave(sector: number): Promise<boolean> {
     const { endpoint, leases, clock } = this.#ports;
-    const trial = { chunks: await endpoint.currentStates(sector), finished: [] };
+    const trial = { chunks: await endpoint.migration.currentStates(sector), finished: [] };
     if (isEmpty(trial)) return true;
     return clock.nowMs() < leases.validUntilMs && this.#handoff.leave(sector, TRIAL_EPOCH, trial);
   }
@@ -298,7 +298,7 @@ export class SectorStates {
   ): Promise<number | undefined> {
     const { leases, clock } = this.#ports;
     const epoch = leases.epochOf(sector);
-    const left = { chunks, finished: (await this.journal?.finished.of(sector)) ?? [] };
+    const left = { chunks, finished: (await this.journal?.finishedOf(sector)) ?? [] };
     // The sector stays with this node until the server has the states.
     while (!isEmpty(left)) {
       // Other nodes will use the journal instead.

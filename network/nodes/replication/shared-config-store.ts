@@ -21,9 +21,10 @@ export class SharedConfigStore {
   readonly #bus: NodeBus;
   readonly #wait: (ms: number) => Promise<void>;
   readonly #applyConfig: (config: SharedConfig) => void;
-  #config: SharedConfig = INITIAL_CONFIG;
+  current: SharedConfig = INITIAL_CONFIG;
   #revision = 0;
-  #isLost = false;
+  /** Whether the bucket's record is missing or older than this node's. */
+  isLost = false;
   /** Number of buckets seen so far. */
   #buckets = 0;
 
@@ -37,42 +38,33 @@ export class SharedConfigStore {
     this.#applyConfig = applyConfig;
   }
 
-  get current(): SharedConfig {
-    return this.#config;
-  }
-
-  /** Whether the bucket's record is missing or older than this node's. */
-  get isLost(): boolean {
-    return this.#isLost;
-  }
-
   /** Handles the record as read from the bucket. */
   onEntry(config: SharedConfig, revision: number): void {
     if (revision <= this.#revision) return;
     this.#revision = revision;
     // The bucket has lost data, and this node's copy is newer.
-    this.#isLost = config.number < this.#config.number;
-    if (this.#isLost) return;
-    this.#config = config;
+    this.isLost = config.number < this.current.number;
+    if (this.isLost) return;
+    this.current = config;
     this.#applyConfig(config);
   }
 
   /** The record was deleted or overwritten with something else. */
   onForeign(revision: number): void {
     this.#revision = Math.max(this.#revision, revision);
-    this.#isLost = this.#config.number > 0;
+    this.isLost = this.current.number > 0;
   }
 
   /** The bucket was replaced. */
   onServerDataLoss(): void {
     this.#buckets++;
     this.#revision = 0;
-    this.#isLost = this.#config.number > 0;
+    this.isLost = this.current.number > 0;
   }
 
   /** Rewrites the record if the bucket has lost it. */
   async renew(): Promise<void> {
-    if (this.#isLost && this.#bus.isStoreUp) await this.#write(this.#config);
+    if (this.isLost && this.#bus.isStoreUp) await this.#write(this.current);
   }
 
   /**
@@ -81,7 +73,7 @@ export class SharedConfigStore {
    */
   async change(change: Change): Promise<SharedConfig> {
     for (let tries = 0; tries < TRIES && this.#bus.isStoreUp; tries++) {
-      const before = this.#config;
+      const before = this.current;
       const changed = change(before);
       if (changed === undefined) return before;
       const next = { ...before, ...changed, number: before.number + 1 };

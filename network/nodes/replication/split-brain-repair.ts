@@ -136,27 +136,27 @@ export class SplitBrainRepair {
     }
     this.#underRepair = [];
     later(TOGETHER_MS, async () => {
-      const onSectorLost = this.#lost.splice(0);
-      this.#underRepair = onSectorLost;
+      const lostSectors = this.#lost.splice(0);
+      this.#underRepair = lostSectors;
       try {
-        await this.#repair(onSectorLost);
+        await this.#repair(lostSectors);
       } catch (error) {
         log.error({ error: String(error) }, "split-brain repair failed and will be retried");
         this.#retryAtMs = clock.nowMs() + RETRY_MS;
-        this.#lost.push(...onSectorLost);
+        this.#lost.push(...lostSectors);
       }
       this.#underRepair = undefined;
-      for (const [sector] of onSectorLost) onRepaired(sector);
+      for (const [sector] of lostSectors) onRepaired(sector);
     });
   }
 
-  async #repair(onSectorLost: readonly LostSector[]): Promise<void> {
+  async #repair(lostSectors: readonly LostSector[]): Promise<void> {
     const { endpoint, tail, log } = this.#ports;
     const orphan = this.#before;
     if (orphan === undefined) return;
     await endpoint.flushed();
     const isLost = lostAgents(endpoint, this.#everLost);
-    const lastLostMs = Math.max(...onSectorLost.map(([, , lostMs]) => lostMs));
+    const lastLostMs = Math.max(...lostSectors.map(([, , lostMs]) => lostMs));
     const handled = orphan.handledSince(tail.files, (message) => {
       const name = `${message.origin} ${message.sequence}`;
       if (!isSentAgain(message, isLost, this.#inboundIsResent)) return !this.#voided.has(name);
@@ -165,7 +165,7 @@ export class SplitBrainRepair {
       return false;
     });
     const { agentsPerSector } = endpoint.topology;
-    const repairs = onSectorLost.map(async ([sector, chunks, lostMs]) => {
+    const repairs = lostSectors.map(async ([sector, chunks, lostMs]) => {
       const from = sector * agentsPerSector;
       const to = from + agentsPerSector;
       const before = new Map(orphan.statesOf(from, to));

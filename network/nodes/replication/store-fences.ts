@@ -1,6 +1,5 @@
 /** A node's use of the store that all nodes share for named agents. Without kinds, these functions do nothing. */
 
-import type { Log } from "../../../api/actor/ports.ts";
 import type { SharedStore } from "../../../named/stores/store.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
 import { MARGIN } from "../leases/lease-records.ts";
@@ -10,16 +9,15 @@ import type { CutStart } from "./cut-start.ts";
 const RETRY_BACK_OFF = { firstMs: 50, mostMs: 2_000 };
 
 /** The dependencies of these functions. */
-export interface StoreFencePorts extends NodeParts<"leases" | "clock" | "wait"> {
+export interface StoreFencePorts extends NodeParts<"leases" | "clock" | "wait" | "log"> {
   readonly store: SharedStore | undefined;
 }
 
 /** Resolves when no earlier holder can write the sector's agents, or when this node no longer `holds` it. */
 export async function acquireSector(
-  { store, leases, clock, wait }: StoreFencePorts,
+  { store, leases, clock, wait, log }: StoreFencePorts,
   sector: number,
   holds: () => boolean,
-  log: Log,
 ): Promise<void> {
   const isLeased = (): boolean => holds() && clock.nowMs() < leases.validUntilMs;
   for (let tries = 1, isReported = false; store !== undefined && holds(); tries++) {

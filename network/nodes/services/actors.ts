@@ -22,6 +22,8 @@ const INCIDENTS = 20;
 const REMOTE_CHILD = /^([^/:]+)\/(spawned-\d+)$/;
 const REMOTE_WORKER = /^([^/:]+)\/(worker-\d+)$/;
 
+type RemoteActor = { readonly node: string; readonly address: string };
+
 /**
  * Reaches actors and workers on any node.
  *
@@ -55,18 +57,14 @@ export function distributedActors(
   });
 
   /** A child or a named agent on another node: only that node knows its row. `kind:*` is this node's agents. */
-  function remoteActor(
-    address: string,
-  ): { readonly node: string; readonly address: string } | undefined {
+  function remoteActor(address: string): RemoteActor | undefined {
     if (!address.includes(":")) return remoteChild(address);
     const node = keyOfName(address) === "*" ? undefined : nodes.remoteHostOf(address);
     return node === undefined ? undefined : { node, address };
   }
 
   /** Undefined unless the target is a child on another node. */
-  function remoteChild(
-    target: unknown,
-  ): { readonly node: string; readonly address: string } | undefined {
+  function remoteChild(target: unknown): RemoteActor | undefined {
     const match = typeof target === "string" ? REMOTE_CHILD.exec(target) : null;
     if (match === null || match[1] === nodes.name) return undefined;
     return { node: match[1], address: match[2] };

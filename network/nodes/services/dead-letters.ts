@@ -1,8 +1,8 @@
 import type { DeadLetterStore } from "../../../actors/inspection/dead-letters.ts";
 import { replayAll } from "../../../actors/inspection/replay-all.ts";
 import { isSelected } from "../../../actors/thread/addresses.ts";
-import type { DeadLetterReason, DeadLetters } from "../../../api/mesh/mesh-api.ts";
-import type { Gossip } from "../gateway/gossip.ts";
+import type { DeadLetters } from "../../../api/mesh/mesh-api.ts";
+import { type Gossip, sumCounts } from "../gateway/gossip.ts";
 import type { NodeClient } from "./node-client.ts";
 
 /**
@@ -33,25 +33,16 @@ export function distributedDeadLetters(
     summary(of = "mesh") {
       const own = local.summary();
       if (of === "node") return own;
-      const all = [own, ...gossip.letterCounts()];
-      return {
-        total: sum(all.map(({ total }) => total)),
-        window: sum(all.map(({ window }) => window)),
-        windowMs: own.windowMs,
-      };
+      const others = gossip.letterCounts();
+      const sum = (span: "total" | "window") =>
+        sumCounts(
+          own[span],
+          others.map((each) => each[span]),
+        );
+      return { total: sum("total"), window: sum("window"), windowMs: own.windowMs };
     },
     replay: (id, node) => nodes.askOwner(node, "replay", [id]),
     replayAll: (filter = {}) => replayAll(letters, filter),
   };
   return letters;
-}
-
-type Counts = Readonly<Record<DeadLetterReason, number>>;
-
-function sum(all: readonly Counts[]): Counts {
-  const reasons = Object.keys(all[0]) as DeadLetterReason[];
-  const sums = reasons.map((reason) => {
-    return [reason, all.reduce((count, one) => count + (one[reason] ?? 0), 0)];
-  });
-  return Object.fromEntries(sums) as Counts;
 }

@@ -21,8 +21,10 @@ export type Reply<T> =
  */
 export class NodeClient {
   readonly #rpc: Pick<NodeRpc, "ask" | "handlers">;
-  #member: JoinedNode | undefined;
-  #name = "";
+  /** This node's membership; undefined before it has connected and after it has closed. */
+  member: JoinedNode | undefined;
+  /** This node's name. */
+  name = "";
 
   constructor(rpc: Pick<NodeRpc, "ask" | "handlers">) {
     this.#rpc = rpc;
@@ -30,48 +32,38 @@ export class NodeClient {
 
   /** Called when this node has connected. */
   connect(member: JoinedNode): void {
-    this.#member = member;
-    this.#name = member.status().name;
+    this.member = member;
+    this.name = member.status().name;
   }
 
   /** Calls reject with MESH_NOT_JOINED from now on. */
   disconnect(): void {
-    this.#member = undefined;
-  }
-
-  /** This node's membership; undefined before it has connected and after it has closed. */
-  get member(): JoinedNode | undefined {
-    return this.#member;
+    this.member = undefined;
   }
 
   /** Like {@link member}, but throws MESH_NOT_JOINED. */
   get joined(): JoinedNode {
-    if (this.#member !== undefined) return this.#member;
+    if (this.member !== undefined) return this.member;
     throw new MeshError(
       "MESH_NOT_JOINED",
       "nodes: expected a running mesh that has joined the other nodes",
     );
   }
 
-  /** This node's name. */
-  get name(): string {
-    return this.#name;
-  }
-
   /** Names of the other live nodes. */
   get others(): readonly string[] {
-    return [...(this.#member?.others.keys() ?? [])];
+    return [...(this.member?.others.keys() ?? [])];
   }
 
   /** Name of the node that runs the sector of an address; undefined if none does. */
   hostOf(address: string): string | undefined {
-    return this.#member?.hostOf(address);
+    return this.member?.hostOf(address);
   }
 
   /** Like {@link hostOf}, but also undefined for this node. */
   remoteHostOf(address: string): string | undefined {
     const host = this.hostOf(address);
-    return host === this.#name ? undefined : host;
+    return host === this.name ? undefined : host;
   }
 
   /** Registers this node's handlers of some calls. */
@@ -99,7 +91,7 @@ export class NodeClient {
     args: Args<C>,
     timeoutMs?: number,
   ): Promise<Result<C>> {
-    if (owner !== undefined && owner !== this.#name) return this.ask(owner, call, args, timeoutMs);
+    if (owner !== undefined && owner !== this.name) return this.ask(owner, call, args, timeoutMs);
     return this.#rpc.handlers[call](...(args as never[])) as Result<C>;
   }
 
@@ -111,7 +103,7 @@ export class NodeClient {
   ): Promise<readonly Answered<Result<C>>[]> {
     const local = this.askOwner(undefined, call, args);
     const others = this.askOthers(call, args, timeoutMs);
-    return [{ node: this.#name, value: await local }, ...answered(await others)];
+    return [{ node: this.name, value: await local }, ...answered(await others)];
   }
 
   /** Asks the other nodes, and returns the first answer that `holds` accepts. */

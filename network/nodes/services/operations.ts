@@ -16,10 +16,18 @@ interface NodeReport {
   readonly known: KnownOperation;
 }
 
-/** Dependencies of {@link DistributedOperations}. */
+/** Dependencies of {@link distributedOperations}. */
 export interface DistributedOperationPorts extends NodeParts<"endpoint" | "clock" | "log"> {
   readonly local: Pick<LocalServices, "gathers" | "unfinished">;
   readonly nodes: NodeClient;
+}
+
+/** The operations of other nodes. */
+export interface DistributedOperations {
+  /** See `Peers.hasOperation`. */
+  isRemote(messageId: string): Promise<boolean>;
+  /** Called about once a second. */
+  tick(): void;
 }
 
 /**
@@ -31,76 +39,38 @@ export interface DistributedOperationPorts extends NodeParts<"endpoint" | "clock
  * (no `dataDir`, or a broadcast) only read-only verbs are repeated, and the other agents are TRANSIT. A wave that had
  * not opened ends as `gate-failed`. A node that comes back does not start the operation again.
  */
-export class DistributedOperations {
-  readonly #ports: DistributedOperationPorts;
-  #isResuming = false;
+export function distributedOperations(ports: DistributedOperationPorts): DistributedOperations {
+  let isResuming = false;
+  const { nodes, endpoint, clock, log } = ports;
+  const { gathers, unfinished } = ports.local;
+  const { records } = endpoint.operations.taken;
+  nodes.handle({
+    "operations.of": (key) => records.of(key),
+    "operations.known": (key, operation) => records.known(key, operation, clock.nowMs()) ?? null,
+    "operations.had": (messageId) => records.wasReported(messageId),
+  });
 
-  constructor(ports: DistributedOperationPorts) {
-    this.#ports = ports;
-    const { records } = ports.endpoint.operations.taken;
-    ports.nodes.handle({
-      "operations.of": (key) => records.of(key),
-      "operations.known": (key, operation) =>
-        records.known(key, operation, ports.clock.nowMs()) ?? null,
-      "operations.had": (messageId) => records.wasReported(messageId),
-    });
-  }
-
-  /** See `Peers.hasOperation`. */
-  async isRemote(messageId: string): Promise<boolean> {
-    const { nodes } = this.#ports;
-    const answers = nodes.others.map((node) => nodes.ask(node, "operations.had", [messageId]));
-    return (await Promise.all(answers)).includes(true);
-  }
-
-  /** Called about once a second. */
-  tick(): void {
-    const { nodes, endpoint, log } = this.#ports;
-    const { isLeader, config, others } = nodes.joined;
-    const { lost } = endpoint.operations;
-    if (this.#isResuming || !isLeader || config.frozen !== null || !endpoint.isFullyHosted) return;
-    // A node that is back was only briefly unreachable.
-    for (const node of others.values()) lost.delete(node);
-    const [node] = lost;
-    if (node === undefined) return;
-    this.#isResuming = true;
-    this.#resumeAll(node)
-      .then(() => lost.delete(node))
-      // A node did not answer. Retry on the next tick.
-      .catch(logFailure(log, "warn", "could not resume a lost node's operations yet", { node }))
-      .finally(() => {
-        this.#isResuming = false;
-      });
-  }
-
-  async #resumeAll(lost: string): Promise<void> {
-    const reports = await this.#askEvery("operations.of", [lost]);
+  async function resumeAll(lost: string): Promise<void> {
+    const reports = await askEvery("operations.of", [lost]);
     const operations = new Set(reports.flatMap(({ value }) => value));
-    await Promise.all([...operations].map((operation) => this.#resume(lost, operation)));
+    await Promise.all([...operations].map((operation) => resume(lost, operation)));
   }
 
-  async #resume(lost: string, operation: number): Promise<void> {
-    const answers = await this.#askEvery("operations.known", [lost, operation]);
+  async function resume(lost: string, operation: number): Promise<void> {
+    const answers = await askEvery("operations.known", [lost, operation]);
     const reports = answers.flatMap(({ node, value }) =>
       value === null ? [] : [{ node, known: value }],
     );
     // This node's own record comes first, and is preferred because it uses the local clock.
     const [first] = reports;
     if (first === undefined) return;
-    const { gathers, unfinished } = this.#ports.local;
-    const { shares, hosts } = this.#sharesOf(reports);
+    const { shares, hosts } = sharesOf(reports);
     const number = gathers.nextOperation();
     const isOpen = reports.some(({ known }) => known.gather.threshold === 0);
     const keepers = reports.flatMap(({ node }) => (node === HERE ? [] : [node]));
-    this.#ports.endpoint.operations.adopt(number, {
-      from: lost,
-      operation,
-      hosts,
-      keepers,
-      isOpen,
-    });
+    endpoint.operations.adopt(number, { from: lost, operation, hosts, keepers, isOpen });
     const { gather, nowMs } = first.known;
-    const shiftMs = first.node === HERE ? 0 : this.#ports.clock.nowMs() - nowMs;
+    const shiftMs = first.node === HERE ? 0 : clock.nowMs() - nowMs;
     const threshold = isOpen ? 0 : 1;
     unfinished.resumeOperation(
       { ...gather, threshold, operation: number, shares: [] },
@@ -110,11 +80,11 @@ export class DistributedOperations {
   }
 
   /** The progress of each sector, and the hosts of the parts still running. */
-  #sharesOf(reports: readonly NodeReport[]): {
+  function sharesOf(reports: readonly NodeReport[]): {
     readonly shares: ReadonlyMap<number, SectorShare>;
     readonly hosts: ReadonlyMap<number, string>;
   } {
-    const { topology, operations } = this.#ports.endpoint;
+    const { topology } = endpoint;
     const [{ known }] = reports;
     const { flags } = known.gather;
     const { isJournaled, messageId } = known.about;
@@ -132,34 +102,57 @@ export class DistributedOperations {
         all.filter(([of]) => of === sector).map(([, maps, final]) => ({ node, maps, final })),
       );
       for (const { maps } of parts) share.learn(wordsOf(maps));
-      const host = this.#hostOf(sector);
+      const host = hostOf(sector);
       share.final = parts.some(({ final }) => final);
       share.sent = !share.final && parts.some(({ node }) => node === host);
       if (share.sent) hosts.set(sector, host as string);
       if (share.final || share.sent) continue;
       share.final = parts.length === 0 && !mayRepeat;
       share.carried = true;
-      operations.taken.records.recall(messageId, share, holds);
+      records.recall(messageId, share, holds);
     }
     return { shares, hosts };
   }
 
   /** The link key of a sector's host. */
-  #hostOf(sector: number): string | undefined {
-    const { nodes } = this.#ports;
+  function hostOf(sector: number): string | undefined {
     const name = nodes.hostOf(sectorAddress(sector));
     return name === nodes.name ? HERE : nodes.joined.others.get(name ?? "");
   }
 
   /** Asks this node and all others, and labels the answers with link keys. Rejects if a node does not answer. */
-  #askEvery<C extends Call>(
+  function askEvery<C extends Call>(
     call: C,
     args: Args<C>,
   ): Promise<{ readonly node: string; readonly value: Result<C> }[]> {
-    const { nodes } = this.#ports;
     const keys = [[nodes.name, HERE], ...nodes.joined.others];
     return Promise.all(
       keys.map(async ([name, node]) => ({ node, value: await nodes.askOwner(name, call, args) })),
     );
   }
+
+  return {
+    async isRemote(messageId: string): Promise<boolean> {
+      const answers = nodes.others.map((node) => nodes.ask(node, "operations.had", [messageId]));
+      return (await Promise.all(answers)).includes(true);
+    },
+
+    tick(): void {
+      const { isLeader, config, others } = nodes.joined;
+      const { lost } = endpoint.operations;
+      if (isResuming || !isLeader || config.frozen !== null || !endpoint.isFullyHosted) return;
+      // A node that is back was only briefly unreachable.
+      for (const node of others.values()) lost.delete(node);
+      const [node] = lost;
+      if (node === undefined) return;
+      isResuming = true;
+      resumeAll(node)
+        .then(() => lost.delete(node))
+        // A node did not answer. Retry on the next tick.
+        .catch(logFailure(log, "warn", "could not resume a lost node's operations yet", { node }))
+        .finally(() => {
+          isResuming = false;
+        });
+    },
+  };
 }

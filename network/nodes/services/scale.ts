@@ -11,7 +11,6 @@ import { addressOf } from "../../../coordination/topology/address.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";
 import type { Scaling } from "../../../supervisors/scaling/scaling.ts";
 import type { Args, Result } from "./calls.ts";
-import type { DistributedHandover } from "./handover.ts";
 import type { NodeClient } from "./node-client.ts";
 
 /** Extra time for a node beyond its agents' own timeout, ms. */
@@ -31,10 +30,9 @@ export function distributedScale(
   local: Scaling,
   nodes: NodeClient,
   topology: Topology,
-  handover: DistributedHandover,
+  publish: () => Promise<void>,
 ): Scale {
   // Publish before reporting success, so that successor nodes have the change if this node is lost.
-  const publish = (): Promise<void> => handover.publish();
   nodes.handle({
     "scale.add": (chosen, options) =>
       local.add(chosen.length, { ...options, chosen }).finally(publish),

@@ -1,7 +1,8 @@
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Threat, ThreatStatus, Threats } from "../../../api/services/threat-api.ts";
 import type { ThreatResponder } from "../../../supervisors/safeguards/threat-responder.ts";
-import type { Gossip } from "../gateway/gossip.ts";
+import { type Gossip, sumCounts } from "../gateway/gossip.ts";
+import { nameOf } from "../transport/node-message.ts";
 import type { NodeClient } from "./node-client.ts";
 
 /**
@@ -23,18 +24,16 @@ export function distributedThreats(
   });
 
   function list(): readonly Threat[] {
-    const others = gossip
-      .threats()
-      .flatMap(({ node, list }) => list.map((each) => ({ ...each, id: `${node}/${each.id}` })));
+    const others = [...gossip.counts].flatMap(([key, { threatList }]) =>
+      threatList.map((each) => ({ ...each, id: `${nameOf(key)}/${each.id}` })),
+    );
     return [...local.list(), ...others].sort((a, b) => b.detectedMs - a.detectedMs);
   }
 
   return {
     status() {
-      return [...gossip.threats()].reduce<ThreatStatus>(
-        (all, { status }) => (status === undefined ? all : both(all, status)),
-        local.status(),
-      );
+      const others = [...gossip.counts.values()].flatMap(({ threats }) => threats ?? []);
+      return others.reduce(both, local.status());
     },
 
     show(id) {
@@ -52,9 +51,9 @@ export function distributedThreats(
       const { who, kind } = act;
       // Reading and freezing are always allowed. A local user is not the user of that name on another machine.
       if (kind === "brake" || kind === "look" || who.local) return;
-      for (const { node, status } of gossip.threats())
-        if (status?.suspended.includes(who.name))
-          throw new MeshError("MESH_SUSPENDED", `${who.name} is suspended at node ${node}`);
+      for (const [key, { threats }] of gossip.counts)
+        if (threats?.suspended.includes(who.name))
+          throw new MeshError("MESH_SUSPENDED", `${who.name} is suspended at node ${nameOf(key)}`);
     },
     list,
     sign: (sign) => local.sign(sign),
@@ -63,11 +62,9 @@ export function distributedThreats(
 }
 
 function both(one: ThreatStatus, other: ThreatStatus): ThreatStatus {
-  const kinds = Object.keys(one.found) as (keyof ThreatStatus["found"])[];
-  const found = kinds.map((kind) => [kind, one.found[kind] + other.found[kind]]);
   return {
     open: one.open + other.open,
-    found: Object.fromEntries(found) as ThreatStatus["found"],
+    found: sumCounts(one.found, [other.found]),
     weightsLocked: one.weightsLocked || other.weightsLocked,
     held: one.held || other.held,
     suspended: [...new Set([...one.suspended, ...other.suspended])],

@@ -79,7 +79,7 @@ export class LinkSender<T> {
 
   /** The frame that carries `payload`; undefined when the window is full. */
   send(payload: T, nowMs: number): LinkFrame<T> | undefined {
-    if (this.#unacknowledged.length >= this.#windowFrames) return undefined;
+    if (!this.hasRoom) return undefined;
     const frame = { epoch: this.epoch, sequence: ++this.#sequence, payload };
     const dueMs = nowMs + this.#retryMs;
     this.#unacknowledged.push({ frame, sentMs: nowMs, tries: 1, dueMs });

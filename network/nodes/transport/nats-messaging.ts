@@ -13,11 +13,13 @@ import {
   noClient,
   refuseWebSocket,
 } from "../../../platform/nats-transport.ts";
-import { FrameStream } from "./frame-stream.ts";
+import { frameInbox, openFrameStream, streamedSubject } from "./frame-stream.ts";
 import type { Join, Messaging } from "./node-bus.ts";
 
 /** The client's entry to JetStream. */
 export type Kvm = import("@nats-io/kv").Kvm;
+/** Manages the streams, consumers and account. */
+export type JetStreamManager = Awaited<ReturnType<Kvm["js"]["jetstreamManager"]>>;
 
 /** Retry delay for reaching the server, and the interval between checks of a stream, ms. */
 const AGAIN_MS = 250;
@@ -79,12 +81,12 @@ export class NatsMessaging implements Messaging {
   readonly #name: string;
   readonly #log: Log;
   /** Undefined if frames use core NATS. */
-  readonly #frames: FrameStream | undefined;
+  readonly #frames: { readonly node: string; readonly replicas: number } | undefined;
   readonly #gcTrigger = new MinorGcTrigger();
   #listener: ((isConnected: boolean) => void) | undefined;
   /** The server's `max_payload` as last seen; the client forgets it while it has no connection. */
   #maxBytes = 1024 * 1024;
-  #connected = true;
+  connected = true;
   #closed = false;
 
   constructor(
@@ -100,14 +102,10 @@ export class NatsMessaging implements Messaging {
     this.#log = log;
     this.#frames =
       options.frames === "jetstream"
-        ? new FrameStream(name, options.name ?? "", this.replicas)
+        ? { node: options.name ?? "", replicas: this.replicas }
         : undefined;
     this.#follow().catch((error) => log.error({ error: errorText(error) }, "nats"));
     if (this.#frames !== undefined) void this.#keepFrames();
-  }
-
-  get connected(): boolean {
-    return this.#connected;
   }
 
   get maxBytes(): number {
@@ -182,14 +180,14 @@ export class NatsMessaging implements Messaging {
           "the NATS server refuses this node's login; retrying",
         );
       } else if (type === "disconnect") {
-        this.#connected = false;
+        this.connected = false;
         this.#log.warn({}, "the NATS server does not answer: this node continues alone");
         this.#listener?.(false);
       } else if (type === "reconnect") {
         isRefused = false;
         this.#log.info({}, "the NATS server is back");
         // Core NATS works at once, although a cluster without a leader stores nothing for seconds.
-        this.#connected = true;
+        this.connected = true;
         this.#listener?.(true);
       }
     }
@@ -203,14 +201,16 @@ export class NatsMessaging implements Messaging {
 
   /** Creates the stream for frames, if they use one. */
   async openFrames(): Promise<void> {
-    await this.#frames?.open(await (await this.jetStream())().js.jetstreamManager());
+    if (this.#frames === undefined) return;
+    const manager = await (await this.jetStream())().js.jetstreamManager();
+    await openFrameStream(manager, this.#name, this.#frames.node, this.#frames.replicas);
   }
 
   /** Recreates the frame stream whenever it is lost. Nothing waits for this, because retries bypass the stream. */
   async #keepFrames(): Promise<void> {
     await sleep(POLL_MS, undefined, { ref: false });
     for (let isMissed = false; !this.#closed; await sleep(POLL_MS, undefined, { ref: false })) {
-      if (!this.#connected) continue;
+      if (!this.connected) continue;
       try {
         await this.openFrames();
         if (isMissed) this.#log.info({}, "frames go through JetStream again");
@@ -229,7 +229,7 @@ export class NatsMessaging implements Messaging {
 
   publish(subject: string, bytes: Uint8Array, join?: Join): void {
     // While disconnected, the client would buffer the message without limit and send it too late.
-    if (!this.#connected || this.#closed) return;
+    if (!this.connected || this.#closed) return;
     const whole = join?.([bytes]) ?? bytes;
     // The client copies the bytes at the end of this event loop iteration, which creates garbage.
     this.#gcTrigger.add(whole.length);
@@ -238,8 +238,9 @@ export class NatsMessaging implements Messaging {
 
   subscribe(subject: string, listener: (bytes: Uint8Array, subject: string) => void): void {
     const prefix = `mesh30k.${this.#name}.`;
-    const isStreamed = subject === this.#frames?.subject;
-    this.#connection.subscribe(isStreamed ? this.#frames.inbox : prefix + subject, {
+    const node = this.#frames?.node;
+    const isStreamed = node !== undefined && subject === streamedSubject("*", node);
+    this.#connection.subscribe(isStreamed ? frameInbox(this.#name, node) : prefix + subject, {
       callback: (error, message) => {
         if (error !== null) {
           this.#log.error({ subject, error: errorText(error) }, "nats subscription");
@@ -261,7 +262,7 @@ export class NatsMessaging implements Messaging {
 
   async close(): Promise<void> {
     this.#closed = true;
-    this.#connected = false;
+    this.connected = false;
     await this.#connection.close();
   }
 }

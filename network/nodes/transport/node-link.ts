@@ -23,7 +23,7 @@ export class NodeLink<T> {
   readonly #receiver = new LinkReceiver<T>();
   readonly #clock = new ClockOffset();
   /** Number of frames received but not yet acknowledged. */
-  #unacknowledged = 0;
+  unacknowledged = 0;
   #pingAtMs = 0;
 
   /** `arrived` is called when the other end acknowledges a payload. */
@@ -39,11 +39,6 @@ export class NodeLink<T> {
   /** Number of sent frames that are unacknowledged. */
   get waiting(): number {
     return this.#sender.waiting;
-  }
-
-  /** Number of frames received but not yet acknowledged. */
-  get unacknowledged(): number {
-    return this.#unacknowledged;
   }
 
   /** Whether the window has room for another frame. */
@@ -82,8 +77,8 @@ export class NodeLink<T> {
 
   /** Takes the pending acknowledgement, which the caller must send; null if there is none. */
   takeAck(): Acknowledgement | null {
-    if (this.#unacknowledged === 0) return null;
-    this.#unacknowledged = 0;
+    if (this.unacknowledged === 0) return null;
+    this.unacknowledged = 0;
     return this.#receiver.acknowledgement;
   }
 
@@ -97,7 +92,7 @@ export class NodeLink<T> {
     else if (packet.ack) this.#sender.acknowledge(packet.ack, nowMs);
     // An early frame is dropped. By the time it is resent, its timestamps can be converted.
     if (packet.kind !== "frame" || this.clock === undefined) return { packets: [], payloads: [] };
-    this.#unacknowledged++;
+    this.unacknowledged++;
     return { packets: [], payloads: this.#receiver.take(packet.frame) };
   }
 }

@@ -55,7 +55,7 @@ export class NodeRpc {
     );
   }
 
-  /** Handles a QUESTION from another node. */
+  /** Handles a REQUEST from another node. */
   async onRequest(node: string, id: number, call: string, args: Uint8Array): Promise<void> {
     const answer = this.handlers[call];
     const { send } = this.#ports;
@@ -69,7 +69,7 @@ export class NodeRpc {
     }
   }
 
-  /** Handles a TOLD from another node. */
+  /** Handles a RESPONSE from another node. */
   onResponse(
     id: number,
     error: readonly [code: string, text: string] | null,

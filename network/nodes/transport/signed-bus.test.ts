@@ -13,7 +13,7 @@ import { readWord, signWord } from "../../../platform/trust/crypto/signed-messag
 import { TrustMemory } from "../../../platform/trust/lanes/trust-plan.ts";
 import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import type { LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
-import { SignedBus } from "./signed-bus.ts";
+import { signedBus } from "./signed-bus.ts";
 
 const START_MS = 1_800_000_000_000;
 const HOUR_MS = 3_600_000;
@@ -91,7 +91,7 @@ class Node {
   readonly foreign: string[] = [];
   readonly sessionIssuer: SessionIssuer;
   readonly trust: NodeTrust;
-  readonly bus: SignedBus;
+  readonly bus: ReturnType<typeof signedBus>;
   nowMs = START_MS;
 
   constructor(of: PassingRoot = root, aheadMs = 0) {
@@ -108,7 +108,7 @@ class Node {
       () => this.sessionIssuer.conductor,
       new RevokedRows(memory, 1, 1),
     );
-    this.bus = new SignedBus({
+    this.bus = signedBus({
       bus: server.connect(),
       trust: this.trust,
       clock: { nowMs: () => this.nowMs },

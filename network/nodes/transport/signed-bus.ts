@@ -17,7 +17,7 @@ import type { Join, LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
 /** The predecessor number of a log entry that may follow any other. */
 const ANYWHERE = Number.MAX_SAFE_INTEGER;
 
-/** Dependencies of {@link SignedBus}. */
+/** Dependencies of {@link signedBus}. */
 export interface SignedBusPorts {
   readonly bus: NodeBus;
   readonly trust: NodeTrust;
@@ -43,190 +43,57 @@ interface SignedRecord {
  * key under the mesh's root, for that exact subject or key, and only once. Any client with access to the server can
  * still block delivery.
  */
-export class SignedBus implements NodeBus {
-  readonly #ports: SignedBusPorts;
+export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): NodeBus {
   /** Verified keys, by certificate chain. */
-  readonly #verified = new Map<string, VerifiedKey>();
+  const verifiedKeys = new Map<string, VerifiedKey>();
   /** Limits verification of unknown certificates, which costs three signature checks whatever their source. */
-  readonly #budget = new VerificationBudget(Number.POSITIVE_INFINITY);
+  const budget = new VerificationBudget(Number.POSITIVE_INFINITY);
   /** The last seen revision of each record. */
-  readonly #revisions = new Map<string, number>();
-  readonly #signedHere = new Map<string, SignedRecord>();
-  #listener: RecordListener | undefined;
-  #number = 0;
-
-  constructor(ports: SignedBusPorts) {
-    this.#ports = ports;
-  }
-
-  get connected(): boolean {
-    return this.#ports.bus.connected;
-  }
-
-  get sharedStore(): NodeBus["sharedStore"] {
-    return this.#ports.bus.sharedStore;
-  }
-
-  get isStoreUp(): boolean {
-    return this.#ports.bus.isStoreUp;
-  }
-
-  get writesHeard(): number | undefined {
-    return this.#ports.bus.writesHeard;
-  }
-
-  stopWaiting(): void {
-    this.#ports.bus.stopWaiting?.();
-  }
-
-  get maxBytes(): number {
-    return this.#ports.bus.maxBytes;
-  }
-
-  publish(subject: string, bytes: Uint8Array, join?: Join): void {
-    const { bus, trust, clock } = this.#ports;
-    if (!bus.connected) return;
-    const key = trust.sessionKey(clock.nowMs());
-    bus.publish(subject, this.#sign(key, { about: subject, number: ++this.#number, bytes }, join));
-  }
-
-  subscribe(subject: string, listener: (bytes: Uint8Array, subject: string) => void): void {
-    this.#ports.bus.subscribe(subject, (sealed, at) => {
-      const message = this.#open(sealed, at, false);
-      if (message !== undefined) listener(message.bytes, at);
-    });
-  }
-
-  async write(write: BucketWrite): Promise<LeaseWritten> {
-    const { bus, trust } = this.#ports;
-    const { key, value, revision } = write;
-    const by = trust.lastingKey();
-    const bytes = bytesOf(value);
-    const message = this.#sign(by, { about: recordName(key), number: revision, bytes });
-    const seal = Buffer.from(message.subarray(0, message.length - bytes.length)).toString("base64");
-    const signed = { ...value, seal };
-    const written = await bus.write({ ...write, value: signed });
-    if (written.ok) {
-      const [certificate] = by.certificates;
-      this.#signedHere.set(key, { revision: written.revision, certificate });
-      this.#renewSigned(certificate);
-    }
-    return written;
-  }
+  const revisions = new Map<string, number>();
+  const signedRecords = new Map<string, SignedRecord>();
+  let recordListener: RecordListener | undefined;
+  let lastNumber = 0;
 
   /** Has records that were signed with a superseded key rewritten, because that key will expire. */
-  #renewSigned(certificate: Uint8Array): void {
-    for (const [key, signedHere] of this.#signedHere) {
+  function renewSigned(certificate: Uint8Array): void {
+    for (const [key, signedHere] of signedRecords) {
       if (signedHere.certificate === certificate) continue;
-      this.#signedHere.delete(key);
-      if (this.#revisions.get(key) === signedHere.revision)
-        this.#listener?.onForeign(key, signedHere.revision);
+      signedRecords.delete(key);
+      if (revisions.get(key) === signedHere.revision)
+        recordListener?.onForeign(key, signedHere.revision);
     }
-  }
-
-  watch(listener: RecordListener): Promise<void> {
-    this.#listener = listener;
-    return this.#ports.bus.watch({
-      onEntry: (key, value, revision) => {
-        const last = this.#revisions.get(key) ?? 0;
-        if (revision <= last) return;
-        this.#revisions.set(key, revision);
-        const { seal, ...record } = value as typeof value & { readonly seal?: unknown };
-        const head = Buffer.from(typeof seal === "string" ? seal : "", "base64");
-        const message = this.#open(Buffer.concat([head, bytesOf(record)]), recordName(key), true);
-        // Each record signs the revision that it replaces, so a replayed old record does not follow the last one.
-        if (message !== undefined && message.number >= last)
-          listener.onEntry(key, record as typeof value, revision);
-        else {
-          if (message !== undefined) this.#refuse("replay", recordName(key));
-          listener.onForeign(key, revision);
-        }
-      },
-      onForeign: (key, revision) => {
-        this.#revisions.set(key, revision);
-        listener.onForeign(key, revision);
-      },
-      onServerDataLoss: (madeMs) => {
-        this.#revisions.clear();
-        this.#signedHere.clear();
-        listener.onServerDataLoss(madeMs);
-      },
-      onConnection: (connected) => listener.onConnection(connected),
-    });
-  }
-
-  keep(name: string, bytes: Uint8Array): Promise<boolean> {
-    const { bus, trust } = this.#ports;
-    return bus.keep(
-      name,
-      this.#sign(trust.lastingKey(), { about: keptName(name), number: 0, bytes }),
-    );
-  }
-
-  async kept(name: string): Promise<Uint8Array | undefined> {
-    const sealed = await this.#ports.bus.kept(name);
-    // A deleted value is empty.
-    if (sealed === undefined || sealed.length === 0) return undefined;
-    return this.#open(sealed, keptName(name), true)?.bytes;
-  }
-
-  append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten> {
-    const { bus, trust } = this.#ports;
-    const message = { about: logName(log), number: after ?? ANYWHERE, bytes };
-    return bus.append(log, this.#sign(trust.lastingKey(), message), after);
-  }
-
-  async last(log: string): Promise<LogEntry | undefined> {
-    const { bus } = this.#ports;
-    const last = await bus.last(log);
-    if (last === undefined) return undefined;
-    const signedHere = (await this.entries(log)).at(-1);
-    // The next append must follow the log's true last entry, even a foreign one.
-    if (signedHere !== undefined) return { ...signedHere, number: last.number };
-    await bus.forget(log, last.number + 1);
-    return undefined;
   }
 
   /** Omits entries that fail authentication, and entries replayed from another position. */
-  async entries(log: string, from?: number): Promise<readonly LogEntry[]> {
-    const entries: LogEntry[] = [];
+  async function entries(log: string, from?: number): Promise<readonly LogEntry[]> {
+    const accepted: LogEntry[] = [];
     let before: number | undefined;
-    for (const entry of await this.#ports.bus.entries(log, from)) {
-      const message = this.#open(entry.bytes, logName(log), true);
+    for (const entry of await bus.entries(log, from)) {
+      const message = open(entry.bytes, logName(log), true);
       const follows =
         message?.number === ANYWHERE || before === undefined || message?.number === before;
       before = entry.number;
       if (message === undefined) continue;
-      if (follows) entries.push({ ...entry, bytes: message.bytes });
-      else this.#refuse("replay", logName(log));
+      if (follows) accepted.push({ ...entry, bytes: message.bytes });
+      else refuse("replay", logName(log));
     }
-    return entries;
+    return accepted;
   }
 
-  forget(log: string, before: number): Promise<void> {
-    return this.#ports.bus.forget(log, before);
-  }
-
-  close(): Promise<void> {
-    return this.#ports.bus.close();
-  }
-
-  #sign(key: WordKey, message: Word, join?: Join): Uint8Array {
-    const { trust } = this.#ports;
+  function sign(key: WordKey, message: Word, join?: Join): Uint8Array {
     trust.count("signed");
     return signWord(key, trust.meshId, message, join);
   }
 
   /** Checks, in order: format, certificates, expiry, replay, signature. */
-  #open(sealed: Uint8Array, about: string, lasting: boolean): SignedMessage | undefined {
-    const { trust, clock } = this.#ports;
+  function open(sealed: Uint8Array, about: string, lasting: boolean): SignedMessage | undefined {
     const message = readWord(sealed, about);
-    if (message === undefined) return this.#refuse("form", about);
-    const key = this.#verifyCertificates(message.certificates, lasting, clock.nowMs());
-    if (typeof key === "string") return this.#refuse(key, about);
+    if (message === undefined) return refuse("form", about);
+    const key = verifyCertificates(message.certificates, lasting, clock.nowMs());
+    if (typeof key === "string") return refuse(key, about);
     const window = lasting ? undefined : (key.windows.get(about) ?? new ReplayWindow());
-    if (window?.has(message.number)) return this.#refuse("replay", about);
-    if (!isSignedBy(key.verifier, trust.meshId, message)) return this.#refuse("signature", about);
+    if (window?.has(message.number)) return refuse("replay", about);
+    if (!isSignedBy(key.verifier, trust.meshId, message)) return refuse("signature", about);
     if (window !== undefined) {
       window.add(message.number);
       key.windows.set(about, window);
@@ -235,33 +102,148 @@ export class SignedBus implements NodeBus {
     return message;
   }
 
-  #verifyCertificates(
+  function verifyCertificates(
     certificates: readonly Uint8Array[],
     lasting: boolean,
     nowMs: number,
   ): VerifiedKey | Refusal {
     const name = String(lasting) + certificates.map(textOf).join("");
-    const known = this.#verified.get(name);
+    const known = verifiedKeys.get(name);
     if (known !== undefined) return nowMs < known.notAfterMs ? known : "expired";
     // A legitimate node sends often enough to get through among any number of forgers.
-    if (this.#budget.state(nowMs) !== "open") return "throttled";
-    const peerIdentity = this.#ports.trust.verifyChain(certificates, lasting, nowMs);
+    if (budget.state(nowMs) !== "open") return "throttled";
+    const peerIdentity = trust.verifyChain(certificates, lasting, nowMs);
     if (typeof peerIdentity === "string") {
-      this.#budget.failed(nowMs);
+      budget.failed(nowMs);
       return peerIdentity;
     }
     // Evict expired keys. Their certificates are rejected from now on.
-    for (const [other, { notAfterMs }] of this.#verified)
-      if (nowMs >= notAfterMs) this.#verified.delete(other);
+    for (const [other, { notAfterMs }] of verifiedKeys)
+      if (nowMs >= notAfterMs) verifiedKeys.delete(other);
     const verified = { ...peerIdentity, windows: new Map() };
-    this.#verified.set(name, verified);
+    verifiedKeys.set(name, verified);
     return verified;
   }
 
-  #refuse(refusal: Refusal, about: string): undefined {
-    this.#ports.trust.count(refusal);
-    this.#ports.onRefused(refusal, about);
+  function refuse(refusal: Refusal, about: string): undefined {
+    trust.count(refusal);
+    onRefused(refusal, about);
   }
+
+  return {
+    entries,
+    get connected(): boolean {
+      return bus.connected;
+    },
+
+    get sharedStore(): NodeBus["sharedStore"] {
+      return bus.sharedStore;
+    },
+
+    get isStoreUp(): boolean {
+      return bus.isStoreUp;
+    },
+
+    get writesHeard(): number | undefined {
+      return bus.writesHeard;
+    },
+
+    get maxBytes(): number {
+      return bus.maxBytes;
+    },
+
+    publish(subject: string, bytes: Uint8Array, join?: Join): void {
+      if (!bus.connected) return;
+      const key = trust.sessionKey(clock.nowMs());
+      bus.publish(subject, sign(key, { about: subject, number: ++lastNumber, bytes }, join));
+    },
+
+    subscribe(subject: string, listener: (bytes: Uint8Array, subject: string) => void): void {
+      bus.subscribe(subject, (sealed, at) => {
+        const message = open(sealed, at, false);
+        if (message !== undefined) listener(message.bytes, at);
+      });
+    },
+
+    async write(write: BucketWrite): Promise<LeaseWritten> {
+      const { key, value, revision } = write;
+      const by = trust.lastingKey();
+      const bytes = bytesOf(value);
+      const message = sign(by, { about: recordName(key), number: revision, bytes });
+      const seal = Buffer.from(message.subarray(0, message.length - bytes.length)).toString(
+        "base64",
+      );
+      const signed = { ...value, seal };
+      const written = await bus.write({ ...write, value: signed });
+      if (written.ok) {
+        const [certificate] = by.certificates;
+        signedRecords.set(key, { revision: written.revision, certificate });
+        renewSigned(certificate);
+      }
+      return written;
+    },
+
+    watch(listener: RecordListener): Promise<void> {
+      recordListener = listener;
+      return bus.watch({
+        onEntry: (key, value, revision) => {
+          const last = revisions.get(key) ?? 0;
+          if (revision <= last) return;
+          revisions.set(key, revision);
+          const { seal, ...record } = value as typeof value & { readonly seal?: unknown };
+          const head = Buffer.from(typeof seal === "string" ? seal : "", "base64");
+          const message = open(Buffer.concat([head, bytesOf(record)]), recordName(key), true);
+          // Each record signs the revision that it replaces, so a replayed old record does not follow the last one.
+          if (message !== undefined && message.number >= last)
+            listener.onEntry(key, record as typeof value, revision);
+          else {
+            if (message !== undefined) refuse("replay", recordName(key));
+            listener.onForeign(key, revision);
+          }
+        },
+        onForeign: (key, revision) => {
+          revisions.set(key, revision);
+          listener.onForeign(key, revision);
+        },
+        onServerDataLoss: (madeMs) => {
+          revisions.clear();
+          signedRecords.clear();
+          listener.onServerDataLoss(madeMs);
+        },
+        onConnection: (connected) => listener.onConnection(connected),
+      });
+    },
+
+    keep(name: string, bytes: Uint8Array): Promise<boolean> {
+      return bus.keep(name, sign(trust.lastingKey(), { about: keptName(name), number: 0, bytes }));
+    },
+
+    async kept(name: string): Promise<Uint8Array | undefined> {
+      const sealed = await bus.kept(name);
+      // A deleted value is empty.
+      if (sealed === undefined || sealed.length === 0) return undefined;
+      return open(sealed, keptName(name), true)?.bytes;
+    },
+
+    append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten> {
+      const message = { about: logName(log), number: after ?? ANYWHERE, bytes };
+      return bus.append(log, sign(trust.lastingKey(), message), after);
+    },
+
+    async last(log: string): Promise<LogEntry | undefined> {
+      const last = await bus.last(log);
+      if (last === undefined) return undefined;
+      const signedHere = (await entries(log)).at(-1);
+      // The next append must follow the log's true last entry, even a foreign one.
+      if (signedHere !== undefined) return { ...signedHere, number: last.number };
+      await bus.forget(log, last.number + 1);
+      return undefined;
+    },
+
+    forget: (log, before) => bus.forget(log, before),
+    stopWaiting: () => bus.stopWaiting?.(),
+    close: () => bus.close(),
+  };
 }
 
 function textOf({ buffer, byteOffset, length }: Uint8Array): string {

@@ -1,4 +1,5 @@
 /** Creates JetStream streams and buckets within the limits of the account and the server. */
+import type { JetStreamManager } from "./nats-messaging.ts";
 
 const MIB = 1024 * 1024;
 
@@ -6,20 +7,6 @@ const MIB = 1024 * 1024;
 const MAX_BYTES_REQUIRED = 10_113;
 /** JetStream error codes for a `max_bytes` that does not fit: no server, memory, storage, and the limit per stream. */
 const NO_ROOM: ReadonlySet<unknown> = new Set([10_005, 10_023, 10_028, 10_047, 10_122]);
-
-interface Limits {
-  readonly limits: { readonly max_storage: number; readonly storage_max_stream_bytes: number };
-}
-
-/** The part of the NATS client's JetStream manager that describes the account. Negative limits mean none. */
-export interface JetStreamAccount {
-  getAccountInfo(): Promise<Limits & { readonly tiers?: Partial<Record<`R${number}`, Limits>> }>;
-  readonly streams: {
-    list(): AsyncIterable<{
-      readonly config: { max_bytes: number; num_replicas: number; storage: string };
-    }>;
-  };
-}
 
 /** Creates a stream with these settings added to its own. */
 type Create<T> = (limit: { max_bytes?: number }) => Promise<T>;
@@ -29,7 +16,7 @@ type Create<T> = (limit: { max_bytes?: number }) => Promise<T>;
  * at most half of the account's unreserved storage, so that the next stream fits too. Rejects with the server's error.
  */
 export async function createWithinLimits<T>(
-  account: () => Promise<JetStreamAccount>,
+  account: () => Promise<JetStreamManager>,
   wantedBytes: number,
   replicas: number,
   create: Create<T>,
@@ -53,9 +40,10 @@ export async function createUpTo<T>(bytes: number, create: Create<T>): Promise<T
   }
 }
 
-async function allowedBytes(account: JetStreamAccount, replicas: number): Promise<number> {
+async function allowedBytes(account: JetStreamManager, replicas: number): Promise<number> {
   const info = await account.getAccountInfo();
-  const tier = info.tiers?.[`R${replicas}`];
+  const tier = info.tiers?.[`R${replicas}` as "R1" | "R3"];
+  // Negative limits mean none.
   const { max_storage, storage_max_stream_bytes } = (tier ?? info).limits;
   const perStream = storage_max_stream_bytes > 0 ? storage_max_stream_bytes : Infinity;
   if (max_storage < 0) return perStream;
