@@ -125,7 +125,5 @@ function deviationsOf(moved: number, reports: number, usual: number): number {
 }
 
 function sumOf(column: Uint32Array): number {
-  let sum = 0;
-  for (const value of column) sum += value;
-  return sum;
+  return column.reduce((sum, value) => sum + value, 0);
 }

@@ -55,12 +55,8 @@ export class SpikeWatch {
       this.#trials.clear();
       return { around: [], back, clusters: added };
     }
-    const now = new Set(spiking);
-    return {
-      around: this.#avoid(spiking, nowMs),
-      back: this.#readmit(now, nowMs),
-      clusters: added,
-    };
+    const around = this.#avoid(spiking, nowMs);
+    return { around, back: this.#readmit(new Set(spiking), nowMs), clusters: added };
   }
 
   #avoid(spiking: readonly number[], nowMs: number): readonly number[] {
