@@ -87,7 +87,8 @@ test.each(["the work ends", "a T is set"])("a warm-up waits until %s", async (re
     if (++checks === 2 && reason === "the work ends") clearInterval(work);
     return checks === 2 && reason === "a T is set";
   });
-  expect(checks).toBe(2);
+  // After the work, three calm periods have to pass, with a check between each two.
+  expect(checks).toBe(reason === "a T is set" ? 2 : 4);
 });
 
 test("every named agent of the warm-up acts in each operation", async () => {

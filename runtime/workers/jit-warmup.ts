@@ -31,8 +31,8 @@ const BUSY_PAUSE_MS = 20;
 const MAX_PAUSES = 5;
 /** A worker is busy above this rate of turns. The first call of a named agent takes as long as fifty tells. */
 const [BUSY_TURNS_PER_MS, BUSY_NAMED_TURNS_PER_MS] = [200, 4];
-/** With named agents, a warm-up begins once every worker has been below this rate for this long, ms. */
-const [CALM_TURNS_PER_MS, CALM_MS] = [0.5, 200];
+/** With named agents, a warm-up begins once every worker has been below this rate for longer than a wait for the store. */
+const [CALM_TURNS_PER_MS, CALM_MS, CALM_PERIODS] = [0.5, 200, 3];
 /** The spare pauses this long before and after a T, ms: the compiler's threads take a while to finish their jobs. */
 const BEFORE_T_MS = 400;
 const AFTER_T_MS = 100;
@@ -138,8 +138,11 @@ export function yieldToWorkers(
  */
 export async function untilCalm(plan: MeshPlan, isUrgent: () => boolean): Promise<void> {
   const isBusy = busyMeter(plan, systemClock, CALM_TURNS_PER_MS);
-  do await new Promise((resolve) => setTimeout(resolve, CALM_MS).unref());
-  while (isBusy() && !isUrgent());
+  let calm = 0;
+  do {
+    await new Promise((resolve) => setTimeout(resolve, CALM_MS).unref());
+    calm = isBusy() ? 0 : calm + 1;
+  } while (calm < CALM_PERIODS && !isUrgent());
 }
 
 function workersOf({ threads }: MeshPlan): number[] {
