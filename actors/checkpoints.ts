@@ -3,6 +3,7 @@ import { MeshError } from "../api/actor/errors.ts";
 import { errorText } from "../coordination/primitives/values.ts";
 import { SLOT_AUX, SLOT_FRAME, SlotState } from "../mailbox/layout.ts";
 import { FULL } from "../mailbox/ring.ts";
+import { binaryHeadBytes, binaryIn, writeBinaryHead } from "../mailbox/values/binary.ts";
 import type { AgentCell } from "./cell.ts";
 import type { Hooks } from "./hooks.ts";
 import { addressIn } from "./thread/addresses.ts";
@@ -72,9 +73,24 @@ export class Checkpoints {
     return this.#write(cell.self, cell.behavior.snapshot?.(cell.state));
   }
 
-  /** Like {@link prepare}, for a snapshot that is binary data. */
+  /** Like {@link prepare}, for binary data. It is copied once, behind the header that the codec would give it. */
   prepareBinary(agent: number, snapshot: Uint8Array): number {
-    return this.#write(agent, snapshot);
+    const { custody } = this.#thread.view;
+    const head = binaryHeadBytes(snapshot.length);
+    const length = head + snapshot.length;
+    const slot = length > this.#thread.plan.maxPayloadBytes ? FULL : this.#allocate(length);
+    if (slot === FULL) return this.#write(agent, snapshot);
+    const at = (slot + SLOT_FRAME) * 4;
+    writeBinaryHead(custody.bytes, at, snapshot.length);
+    custody.bytes.set(snapshot, at + head);
+    custody.describe(slot, agent, -1, 0);
+    custody.words[slot + SLOT_AUX] = length;
+    return slot;
+  }
+
+  /** A view of a snapshot that is binary data, valid until the next one is saved. */
+  binaryOf(agent: number): Uint8Array {
+    return binaryIn(this.bytesOf(agent));
   }
 
   /** Makes a prepared snapshot the agent's newest. `durably`: the turn that produced it was a durable one. */

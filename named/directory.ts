@@ -224,13 +224,11 @@ export class Directory {
 
   /** The rows that have a snapshot, highest revision first. */
   #snapshotsIn(from: number, to: number): { row: number; name: string; revision: number }[] {
-    const { checkpoints, codec } = this.#thread;
+    const { checkpoints } = this.#thread;
     const found = [];
     for (let row = from; row < to; row++) {
       if (!checkpoints.has(row)) continue;
-      const { name, revision } = readHead(
-        codec.decodeBytes(checkpoints.bytesOf(row)) as Uint8Array,
-      );
+      const { name, revision } = readHead(checkpoints.binaryOf(row));
       found.push({ row, name, revision });
     }
     return found.sort((a, b) => b.revision - a.revision);

@@ -249,10 +249,10 @@ export class WriteBehind {
   }
 
   #storedOf(activation: Activation, at: number): StoredAgent {
-    const { checkpoints, codec } = this.#thread;
+    const { checkpoints } = this.#thread;
     const { row, name, snapshot, record, tracked } = activation;
     const latest = checkpoints.has(row)
-      ? (codec.decodeInPlace(checkpoints.bytesOf(row)) as Uint8Array)
+      ? checkpoints.binaryOf(row)
       : ((snapshot ?? record) as Buffer);
     // A copy, because the next action changes the record in place.
     const end = at + latest.length;

@@ -1,4 +1,5 @@
 import { copyBytes, copyWords, type WordMemory } from "../copy.ts";
+import { binaryHeadBytes, writeBinaryHead } from "./binary.ts";
 import {
   createPackr,
   forgetKeys,
@@ -15,10 +16,6 @@ import { SmallReader, UNREAD } from "./small-reader.ts";
 import { NOT_SMALL, SmallWriter } from "./small-writer.ts";
 import { forgetShared } from "./tagged-values.ts";
 import { type ValuePolicy, ValueRewriter } from "./value-rewriter.ts";
-
-/** msgpack's encoding of an empty binary value, and its marker for one of up to 2^32 - 1 bytes. */
-const EMPTY_BINARY = [0xc4, 0];
-const BINARY_32 = 0xc6;
 
 const MODE = REUSE_BUFFER_MODE | RESET_BUFFER_MODE;
 
@@ -181,11 +178,10 @@ export class PayloadCodec {
    * buffer, after which the caller writes those bytes. This saves copying them twice.
    */
   encodeAhead(value: unknown, length: number): Uint8Array {
-    const end = this.encode(value) - EMPTY_BINARY.length;
-    const head = new DataView(new ArrayBuffer(5));
-    head.setUint8(0, BINARY_32);
-    head.setUint32(1, length);
-    return this.bytes.subarray(0, this.append(end, new Uint8Array(head.buffer)));
+    const end = this.encode(value) - binaryHeadBytes(0);
+    const head = new Uint8Array(5);
+    writeBinaryHead(head, 0, length, head.length);
+    return this.bytes.subarray(0, this.append(end, head));
   }
 
   #encode(packr: Packr, value: unknown, mode = MODE): number {

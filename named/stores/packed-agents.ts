@@ -19,13 +19,14 @@ export interface PackedAgents {
   readonly bytes: Uint8Array;
 }
 
-/** Copies a batch. */
-export function packAgents(agents: readonly StoredAgent[]): PackedAgents {
+/** Copies a batch, into `memory` if it fits. */
+export function packAgents(agents: readonly StoredAgent[], memory?: Uint8Array): PackedAgents {
   let length = 0;
   for (const { record, profile, rows } of agents)
     length += (record?.length ?? 0) + (profile?.length ?? 0) + (rows?.length ?? 0);
   const numbers = new Float64Array(agents.length * NUMBERS);
-  const bytes = new Uint8Array(length);
+  const bytes =
+    memory && length <= memory.length ? memory.subarray(0, length) : new Uint8Array(length);
   let end = 0;
   const put = (part: Uint8Array | undefined): number => {
     if (part === undefined) return -1;

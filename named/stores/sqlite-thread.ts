@@ -7,7 +7,6 @@ import {
 } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { DatabaseReply, DatabaseRequest } from "../../platform/databases/database-thread.ts";
-import type { PackedAgents } from "./packed-agents.ts";
 import { SqliteAgents, type SqliteFile } from "./sqlite-database.ts";
 import { sqliteError } from "./sqlite-errors.ts";
 
@@ -35,9 +34,7 @@ async function serve(port: MessagePort, { id, method, args }: Request): Promise<
       thrown instanceof MeshError ? thrown : sqliteError(file.path, (thrown as Error).message);
     reply = { id, error: message, code };
   }
-  // A batch goes back to the worker, which collects garbage often. Here, dozens would wait for a full collection.
-  const batch = method === "save" ? [(args[0] as PackedAgents).bytes.buffer as ArrayBuffer] : [];
-  port.postMessage(reply, batch);
+  port.postMessage(reply);
   if (method === "save") shrinking ??= setImmediate(shrink);
   if (method !== "close") return;
   clearImmediate(shrinking);

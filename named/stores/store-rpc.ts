@@ -5,6 +5,9 @@ import { DatabaseClient } from "../../platform/databases/database-thread.ts";
 import { type PackedAgents, packAgents, unpackAgents } from "./packed-agents.ts";
 import type { StoreAccess } from "./store.ts";
 
+/** Holds a usual batch with its profiles, bytes. */
+const BATCH_MEMORY_BYTES = 2 * 1024 * 1024;
+
 type Method = keyof StoreAccess;
 
 /** A call of one of the store's methods. */
@@ -41,8 +44,7 @@ export function bypassMain(callMain: StoreCall): StoreCall {
       throw error;
     });
     if (client === undefined || method === "nameFilter") return callMain(request);
-    const packed = method === "save" ? [(args[0] as PackedAgents).bytes.buffer as ArrayBuffer] : [];
-    return client.call(method, args, packed);
+    return client.call(method, args);
   };
 }
 
@@ -52,9 +54,20 @@ export function remoteStore(call: StoreCall): StoreAccess {
     (name: Method) =>
     (...args: unknown[]): Promise<never> =>
       call({ type: "store", method: name, args }) as Promise<never>;
+  // Copies would pile up on the store's thread until a full collection. And the first transfer of a buffer makes V8
+  // discard all of a thread's code that uses typed arrays, and check every later access.
+  let idle: Uint8Array | undefined;
   return {
     load: method("load"),
-    save: (agents) => method("save")(packAgents(agents)),
+    save(agents) {
+      const memory = idle ?? new Uint8Array(new SharedArrayBuffer(BATCH_MEMORY_BYTES));
+      idle = undefined;
+      return method("save")(packAgents(agents, memory)).then((refused) => {
+        // Not after an error, when the store may still be reading.
+        idle = memory;
+        return refused;
+      });
+    },
     saveBody: method("saveBody"),
     loadBody: method("loadBody"),
     rows: method("rows"),
@@ -69,7 +82,11 @@ export function remoteStore(call: StoreCall): StoreAccess {
 
 /** Main's end: carries out one request. */
 export function serveStore(store: StoreAccess, { method, args }: StoreRequest): Promise<unknown> {
-  if (method === "save") return store.save(unpackAgents(args[0] as PackedAgents));
+  if (method === "save") {
+    const packed = args[0] as PackedAgents;
+    // A store may keep the records, and the worker reuses their memory.
+    return store.save(unpackAgents({ ...packed, bytes: packed.bytes.slice() }));
+  }
   const serve = store[method];
   return serve === undefined ? Promise.resolve(undefined) : Reflect.apply(serve, store, args);
 }

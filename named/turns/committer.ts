@@ -346,7 +346,8 @@ export class Committer implements SnapshotListener {
     if (journal === undefined) return true;
     if (journal.fault !== undefined) return false;
     if (sends === undefined) return journal.hasRoom;
-    const lengths = [length + BINARY_HEADER_BYTES, ...sends.map(({ bytes }) => bytes)];
+    const lengths = [length + BINARY_HEADER_BYTES];
+    for (const { bytes } of sends) lengths.push(bytes);
     return !inbox.overflow.isFailing && journal.hasRoomFor(lengths);
   }
 
