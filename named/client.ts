@@ -21,7 +21,7 @@ import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
 import { threadTelemetry } from "../platform/logging/telemetry.ts";
 import { afterMicrotasks } from "../platform/scheduler.ts";
-import { RunAdmin } from "./admin/run-admin.ts";
+import { runAdmin } from "./admin/run-admin.ts";
 import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";
@@ -39,8 +39,8 @@ import {
 } from "./calls/stubs.ts";
 import { type MainEvents, openEvents } from "./events/main-events.ts";
 import { type GroupCall, groupHandle } from "./groups/group-calls.ts";
-import { GroupServer } from "./groups/group-rpc.ts";
-import { GroupRunner } from "./groups/group-runner.ts";
+import { groupServer } from "./groups/group-rpc.ts";
+import { groupRunner } from "./groups/group-runner.ts";
 import { type EnrolmentSource, KindSelections } from "./groups/kind-selections.ts";
 import { everyHandle } from "./groups/ticker.ts";
 import { ActivityReader } from "./kind-activity.ts";
@@ -97,8 +97,8 @@ export class NamedClient implements NamedAgents {
   readonly #finder: Finder;
   readonly #activity: ActivityReader;
   readonly #caller: Caller;
-  readonly #groups: Pick<GroupRunner, "run">;
-  readonly #server = new GroupServer((call) => this.#groups.run(call));
+  readonly #runGroup: ReturnType<typeof groupRunner>;
+  readonly #serveGroup = groupServer((call) => this.#runGroup(call));
   #kinds: readonly KindOutline[] = [];
   #stubs: Stubs | undefined;
   #onFeature: (request: FeatureRequest) => boolean = () => false;
@@ -116,11 +116,11 @@ export class NamedClient implements NamedAgents {
     this.#main = main;
     this.selections = new KindSelections(parts, options.enrolments);
     this.#finder = new Finder(main, store);
-    const groups = new GroupRunner(parts, this.selections, this.#finder);
+    const run = groupRunner(parts, this.selections, this.#finder);
     // T may be far away: a takeover counts from the start, but the time to confirm only from the result.
     const confirmed = (result: unknown): Promise<unknown> =>
       confirm(Promise.resolve(result), CALL_TIMEOUT_MS);
-    this.#groups = { run: (call) => confirm(groups.run(call).then(confirmed), CALL_TIMEOUT_MS) };
+    this.#runGroup = (call) => confirm(run(call).then(confirmed), CALL_TIMEOUT_MS);
     const oneWay = new OneWayCalls(main);
     this.#activity = new ActivityReader(main, table);
     const send: Caller["ask"] = (target, call, given) =>
@@ -163,7 +163,7 @@ export class NamedClient implements NamedAgents {
         confirm(oneWay.send(target, call, options), CALL_TIMEOUT_MS),
     };
     const sync = (): Promise<void> => this.#finder.sync({ name: RUNS_FIELD, index: [] }, {});
-    this.runs = new RunAdmin({ ...parts, caller: this.#caller, sync });
+    this.runs = runAdmin({ ...parts, caller: this.#caller, sync });
     this.#confirm = confirm;
     this.port = this.#openPort();
   }
@@ -176,7 +176,7 @@ export class NamedClient implements NamedAgents {
         this.#invoke(kind, this.#handle(kind, key, options, markAnonymous(origin)), action, args),
       all: async (kind, action, args, options, origin) => {
         const run = (call: GroupCall): unknown =>
-          this.#groups.run({ ...call, origin: markAnonymous(origin) });
+          this.#runGroup({ ...call, origin: markAnonymous(origin) });
         const handle = groupHandle("all", this.#outlineOf(kind), options, run);
         return this.#invoke(kind, handle, action, args);
       },
@@ -219,7 +219,7 @@ export class NamedClient implements NamedAgents {
   }
 
   all(kind: string, options?: object): never {
-    return groupHandle("all", this.#outlineOf(kind), options, this.#groups.run) as never;
+    return groupHandle("all", this.#outlineOf(kind), options, this.#runGroup) as never;
   }
 
   find(kind: string, where?: unknown, options?: FindOptions): never {
@@ -227,7 +227,7 @@ export class NamedClient implements NamedAgents {
   }
 
   every(kind: string, periodMs: number, options?: object): object {
-    return everyHandle(this.#main, this.#outlineOf(kind), periodMs, options, this.#groups.run);
+    return everyHandle(this.#main, this.#outlineOf(kind), periodMs, options, this.#runGroup);
   }
 
   #outlineOf(kind: string): KindOutline {
@@ -250,7 +250,7 @@ export class NamedClient implements NamedAgents {
   /** Carries out a worker's `ctx.all` or `ctx.delegate`, or passes on its events. */
   async serve(request: ClientRequest): Promise<unknown> {
     if (request.type === "missing feature") return this.#onFeature(request);
-    if (request.type === "group") return this.#server.serve(request);
+    if (request.type === "group") return this.#serveGroup(request);
     if (request.type === "fetch result") return this.#fetcher.fetch(request.target, request.reply);
     if (request.type === "deliver") this.#readAnswers();
     // Notices may have waited at their worker throughout a takeover.

@@ -342,7 +342,7 @@ export class Directory {
   #activate(name: string, free: number[]): Activation {
     const { table, catalog, profiles } = this.#parts;
     const row = free.pop() as number;
-    // Before the name is visible to `KindRows`.
+    // Before the name is visible to `kindLister`.
     const boundMs = this.#thread.ports.clock.nowMs();
     this.#rows.set(name, row);
     table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);

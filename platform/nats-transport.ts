@@ -12,13 +12,7 @@ type Transport = typeof import("@nats-io/transport-node");
 /** Login and TLS settings for a server. */
 export interface NatsAccess extends NatsLogin {
   /** Paths of PEM files. */
-  readonly tls?:
-    | {
-        readonly ca?: string | undefined;
-        readonly cert?: string | undefined;
-        readonly key?: string | undefined;
-      }
-    | undefined;
+  readonly tls?: { readonly [File in "ca" | "cert" | "key"]?: string | undefined } | undefined;
 }
 
 export type NatsConnection = Awaited<ReturnType<Transport["connect"]>>;
@@ -41,12 +35,9 @@ export async function connectNats(
   options: NatsConnectionOptions,
 ): Promise<NatsConnection> {
   refuseWebSocket(field, servers);
-  let transport: Transport;
-  try {
-    transport = await import("@nats-io/transport-node");
-  } catch (error) {
+  const transport = await import("@nats-io/transport-node").catch((error) => {
     throw noClient(field, packages, error);
-  }
+  });
   // The client ignores a URL's scheme.
   const tls = access.tls ?? (requiresTls(servers) ? {} : undefined);
   const connection = await transport.connect({
@@ -107,12 +98,9 @@ function securityOf(
   { credsAuthenticator }: Transport,
 ): NatsConnectionOptions {
   const guard = tls && handshakeGuard();
-  const authenticator = [
-    ...(guard === undefined ? [] : [guard.authenticator]),
-    ...(credentials === undefined
-      ? []
-      : [renewedLogin(`${field}.credentials`, credentials, credsAuthenticator)]),
-  ];
+  const authenticator = guard === undefined ? [] : [guard.authenticator];
+  if (credentials !== undefined)
+    authenticator.push(renewedLogin(`${field}.credentials`, credentials, credsAuthenticator));
   return {
     authenticator,
     ...defined({ user, pass: password, token }),

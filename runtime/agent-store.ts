@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { MeshError } from "../api/actor/errors.ts";
 import type { MeshOptions } from "../api/mesh/mesh-api.ts";
 import { restoreDump } from "../named/stores/dump.ts";
-import { SqliteStore } from "../named/stores/sqlite-store.ts";
+import { openSqliteStore } from "../named/stores/sqlite-store.ts";
 import type { AgentStore } from "../named/stores/store.ts";
 import { replaceFile } from "../platform/files/atomic-write.ts";
 import { JOURNAL_DIRECTORY } from "../storage/journal/journal-files.ts";
@@ -42,7 +42,7 @@ export async function openStore(
     const isEmpty = (statSync(sqlite, { throwIfNoEntry: false })?.size ?? 0) <= EMPTY_BYTES;
     // The store is created before the journal's first entry, so a journal with named rows has had one.
     const mayCreate = isEmpty && !sizeOfJournal(dataDir)?.named;
-    return withAgentsOf(from, await SqliteStore.open(sqlite, { mayCreate }));
+    return withAgentsOf(from, await openSqliteStore(sqlite, mayCreate));
   }
   if (existsSync(sqlite)) throw otherStore(dataDir, "a single node, in SQLite");
   if (!existsSync(shared)) replaceFile(shared, new Uint8Array(0));

@@ -4,6 +4,7 @@ import { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions, MeshWithKinds } from "../api/mesh/mesh-api.ts";
 import type { Devices } from "../api/named/device-access.ts";
 import type { UntypedKinds } from "../api/named/handle.ts";
+import { attempt } from "../coordination/primitives/values.ts";
 import { checkNodeVersion } from "../platform/node-version.ts";
 import { codeUrl } from "../platform/package-files.ts";
 
@@ -57,13 +58,8 @@ export async function createMesh(options: MeshOptions): Promise<Mesh> {
 
 /** Threads start from the package's own files, which a bundler does not copy. */
 function checkNotBundled(): void {
-  let hasFiles = false;
-  try {
-    hasFiles = existsSync(codeUrl("runtime/workers/shard.ts"));
-  } catch {
-    // A CommonJS bundle has no `import.meta.url`.
-  }
-  if (hasFiles) return;
+  // In a CommonJS bundle this throws, because that has no `import.meta.url`.
+  if (attempt(() => existsSync(codeUrl("runtime/workers/shard.ts")))) return;
   throw new MeshError(
     "MESH_BUNDLED",
     "mesh-30k cannot run from inside a bundle, because its threads start from its own files. Mark the package " +

@@ -21,7 +21,7 @@ import type { MeshFreezer } from "../api/mesh/mesh-services.ts";
 import { NO_PEERS, type Peers } from "../api/mesh/peers.ts";
 import type { Kpis } from "../coordination/kpis/kpis.ts";
 import { tagOf } from "../coordination/registry/child-ref.ts";
-import type { GlobalStats } from "../coordination/registry/summary.ts";
+import { type GlobalStats, readGlobalStats } from "../coordination/registry/summary.ts";
 import { RouteTable } from "../coordination/routing/routes.ts";
 import { controlOf } from "../mailbox/lanes.ts";
 import { CONTROL_EPOCH } from "../mailbox/layout.ts";
@@ -40,12 +40,12 @@ import { Scaling } from "../supervisors/scaling/scaling.ts";
 import type { ShardIncident } from "../supervisors/supervision-tree.ts";
 import { WorkerSupervisor } from "../supervisors/worker-supervisor.ts";
 import { approvalFrom, preserverIn } from "./approvals.ts";
-import { MainDeadLetterHost } from "./dead-letter-host.ts";
+import { deadLetterHost } from "./dead-letter-host.ts";
 import { Dispatcher } from "./dispatch/dispatcher.ts";
-import { Ingress } from "./ingress.ts";
+import { type Ingress, openIngress } from "./ingress.ts";
 import { MainOperations } from "./main-operations.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
-import { MeshReader } from "./mesh-reader.ts";
+import { type MeshReader, meshReader } from "./mesh-reader.ts";
 import { StatusMonitor } from "./status-monitor.ts";
 
 /**
@@ -126,7 +126,7 @@ export class MainServices {
     const { selector, orchestrator, delegations } = this.operations;
     this.orchestrator = orchestrator;
     this.incidents = new Incidents(log, (incident) => this.listeners.emit("incident", incident));
-    this.deadLetterStore = new DeadLetterStore(new MainDeadLetterHost(this));
+    this.deadLetterStore = new DeadLetterStore(deadLetterHost(this));
     if (!isShared) this.deadLetterStore.restore(from?.deadLetters ?? [], false);
     this.statusReader = new StatusReader(plan, view, workers, clock, this.#peers);
     this.workerSupervisor = new WorkerSupervisor({
@@ -137,7 +137,7 @@ export class MainServices {
       redelivered: (thread) => this.statusReader.redelivered(thread),
       replace: (thread, reason) => workers.replace(thread, reason),
     });
-    this.reader = new MeshReader(this, capabilities);
+    this.reader = meshReader(this, capabilities);
     this.adminActions = this.#createAdminActions(outside);
     this.freezer = this.#createFreezer(outside);
     this.scale = this.#createScaling(outside, routes);
@@ -145,7 +145,7 @@ export class MainServices {
     this.guards = this.#createSafeguards(outside, routes);
     if (from?.guards !== undefined && !isShared) this.guards.adopt(from.guards);
     const { modes } = this.guards;
-    this.ingress = new Ingress({ modes, spans, selector, orchestrator, delegations });
+    this.ingress = openIngress({ modes, spans, selector, orchestrator, delegations });
     this.#monitor = new StatusMonitor(this);
   }
 
@@ -370,7 +370,8 @@ export class MainServices {
   }
 
   stats(): GlobalStats {
-    return this.reader.stats(this.#clock.nowMs());
+    const { clusters, sectors } = this.thread.view;
+    return readGlobalStats(clusters, sectors, this.#clock.nowMs());
   }
 
   status(): MeshStatus {

@@ -26,7 +26,7 @@ import { systemLater } from "../platform/scheduler.ts";
 import { startTicker } from "../platform/ticker.ts";
 import type { MeshTrustOptions } from "../platform/trust/authority/mesh-trust.ts";
 import type { PassOnRequest } from "../platform/trust/authority/token-issuer.ts";
-import type { TrustService } from "../platform/trust/authority/trust-service.ts";
+import type { openTrustService, TrustService } from "../platform/trust/authority/trust-service.ts";
 import { systemDebugger } from "../platform/worker-stack.ts";
 import type { MeshJournal } from "../storage/journal/journal.ts";
 import { checkRestored, unrestoredStatus } from "../storage/restore-check.ts";
@@ -57,7 +57,7 @@ const STOP_GRACE_MS = 2000;
 
 /** The code that a mesh loads only if it signs, and only if it has stored keys. */
 export interface Signing extends Pick<MeshTrustOptions, "openKeys"> {
-  readonly TrustService: typeof TrustService;
+  readonly openTrustService: typeof openTrustService;
 }
 
 /** What `ThreadedMesh` needs in addition to its options. */
@@ -109,6 +109,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   readonly #droppedLines = droppedLinesCounter();
   #duty: Promise<void> = Promise.resolve();
   #stopping: Promise<void> | undefined;
+  #stopTrust: (() => void) | undefined;
   #stopTicker: (() => void) | undefined;
 
   constructor(
@@ -245,7 +246,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     const { trust, topology, workers, dataDir } = settings;
     if (trust === "off") return undefined;
     const options = { level: trust, topology, threads: workers + 1, dataDir, env: process.env };
-    return new signing.TrustService({ ...options, openKeys: signing.openKeys }, nodes, {
+    return signing.openTrustService({ ...options, openKeys: signing.openKeys }, nodes, {
       clock: systemClock,
       hand: (thread, session) => {
         if (thread === 0) this.#mainServices.dispatcher.thread.trust?.renew(session);
@@ -302,7 +303,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
       // Rates are computed between two ticks.
       TICK_MS / 2,
     );
-    this.#trust?.begin(log);
+    this.#stopTrust = this.#trust?.begin(log);
     this.#signal?.addEventListener("abort", this.#abort, { once: true });
     this.#adapterServices.open(this);
     if (this.#watch !== undefined) this.#reloads.watch(this.#watch);
@@ -362,7 +363,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#watchdog.stop();
     this.#reloads.close();
     this.#stopTicker?.();
-    this.#trust?.end();
+    this.#stopTrust?.();
     await this.#pool.stop(STOP_GRACE_MS);
     haltMain(this.#mainServices);
     await this.#duty;

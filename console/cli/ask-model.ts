@@ -21,7 +21,7 @@ export async function askModel(
   signal?: AbortSignal,
 ): Promise<LlmAnswer> {
   // Loaded on demand, because most sessions have no model.
-  const [{ ModelClient }, { readModelSettings }, { OpenAiTransport }] = await Promise.all([
+  const [{ ModelClient }, { readModelSettings }, { openAiTransport }] = await Promise.all([
     import("../../platform/llm/model-client.ts"),
     import("../../platform/llm/model-settings.ts"),
     import("../../platform/llm/openai-transport.ts"),
@@ -39,7 +39,7 @@ export async function askModel(
     omitted: ["stream", "max_tokens", "max_completion_tokens"],
     optional: ["temperature"],
   };
-  const transport = new OpenAiTransport(settings.endpoint);
+  const transport = openAiTransport(settings.endpoint);
   const late = AbortSignal.timeout(waitMs);
   const either = signal === undefined ? late : AbortSignal.any([signal, late]);
   const failed = (why: string): LanguageModelError =>

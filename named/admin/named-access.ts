@@ -12,7 +12,7 @@ import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import { withName } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
 import { outlineIn, unknownAction } from "../calls/stubs.ts";
-import { NamedAdmin, type NamedAdminParts } from "./named-admin.ts";
+import { type NamedAdminParts, namedAdmin } from "./named-admin.ts";
 
 /**
  * `parts.rows` with names as addresses. A message to a name is `"action"` or `["action", ...args]`. A joined agent
@@ -20,7 +20,6 @@ import { NamedAdmin, type NamedAdminParts } from "./named-admin.ts";
  */
 export function withNames(parts: NamedAdminParts): ActorAccess {
   const { view, client, rows } = parts;
-  const admin = new NamedAdmin(parts);
 
   const callOf = (name: string, message: unknown): Call => {
     const kind = outlineIn(client.kinds, kindOfName(name));
@@ -74,10 +73,7 @@ export function withNames(parts: NamedAdminParts): ActorAccess {
       const isSample = typeof target === "object" && isName(view, target?.select);
       return isSample ? askSample(target, message, options) : rows.ask(target, message, options);
     },
-    inspect: (address) => admin.inspect(address),
-    why: (address) => admin.why(address),
-    restart: (address, options) => admin.restart(address, options),
-    kill: (target) => admin.kill(target),
+    ...namedAdmin(parts),
   };
 }
 

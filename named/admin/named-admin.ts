@@ -16,6 +16,7 @@ import type { AgentDetails, StoredFacts } from "../../api/named/named-agents.ts"
 import type { Incident } from "../../api/services/incident-api.ts";
 import type { RestartOptions, RestartResult } from "../../api/services/restart-api.ts";
 import type { Why } from "../../api/services/why-api.ts";
+import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { addressOf, sectorAddress } from "../../coordination/topology/address.ts";
 import { impedanceClassName } from "../../coordination/topology/impedance-class.ts";
 import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts";
@@ -34,7 +35,7 @@ import { detailsOf } from "./agent-details.ts";
 /** Agents of a kind that are restarted at once. */
 const BATCH = 256;
 
-/** The dependencies of {@link NamedAdmin}. */
+/** The dependencies of {@link namedAdmin}. */
 export interface NamedAdminParts {
   readonly view: ThreadView;
   readonly client: NamedClient;
@@ -52,94 +53,18 @@ export interface NamedAdminParts {
  * An operator's actions on `kind:key`. An active agent is found by its row and an unloaded one in the store. Looking at
  * an agent neither activates nor creates it.
  */
-export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restart" | "kill"> {
-  readonly #parts: NamedAdminParts;
-  readonly #codec = new StateCodec();
+export function namedAdmin(
+  parts: NamedAdminParts,
+): Pick<ActorAccess, "inspect" | "why" | "restart" | "kill"> {
+  const { view, client, devices, rows, status, incidentsOf, assertNotFrozen } = parts;
+  const codec = new StateCodec();
   /** The agents of the latest resets, by reset id. */
-  readonly #resets = new Map<string, readonly string[]>();
+  const resets = new Map<string, readonly string[]>();
 
-  constructor(parts: NamedAdminParts) {
-    this.#parts = parts;
-  }
-
-  async inspect(address: string): Promise<Inspection> {
-    const name = this.#nameAt(address);
-    if (name === undefined) return this.#parts.rows.inspect(address);
-    const live = await this.#atRow(name, (row) => this.#parts.rows.inspect(row));
-    const found = live ?? this.#unloaded(name);
-    const named = { kind: kindOfName(name), key: keyOfName(name), active: live !== undefined };
-    const isLoaded =
-      live !== undefined && !("value" in live.state && live.state.value === NOT_LOADED);
-    // While the store is down, the row still shows what the agent waits for.
-    const unread = (error: unknown): Partial<StoredView> => {
-      if (live === undefined) throw error;
-      return { state: { unavailable: thrownMessage(error, 500) } };
-    };
-    const stored = isLoaded ? undefined : await this.#read(name).catch(unread);
-    if (live === undefined && stored === undefined) throw this.#missing(name);
-    const details =
-      isLoaded && "value" in found.state ? await this.#parts.client.details(name) : stored?.details;
-    // Clusters and leads say nothing about an agent that takes any free row.
-    const { cluster, sector, lead, coordinator, ...own } = found;
-    const clock = this.#parts.devices?.clockOf(name);
-    return {
-      ...own,
-      address: name,
-      incidents: this.#parts.incidentsOf(name),
-      ...(clock && { clock }),
-      state: this.#isRemote(name)
-        ? { unavailable: "it is on the device" }
-        : (stored?.state ?? found.state),
-      named: { ...named, ...details, ...(stored?.facts && { stored: stored.facts }) },
-    };
-  }
-
-  async why(address: string): Promise<Why> {
-    const name = this.#nameAt(address);
-    if (name === undefined) return this.#parts.rows.why(address);
-    const live = await this.#atRow(name, (row) => this.#parts.rows.why(row));
-    if (live !== undefined) return { ...live, address: name };
-    await this.#mustExist(name);
-    const { impedance, worker } = this.#unloaded(name);
-    return {
-      ...{ address: name, agentClass: impedance.agentClass, state: impedance.operationalState },
-      ...{ worker, workerAnswers: true, queue: { depth: 0 }, unloaded: true },
-    };
-  }
-
-  async kill(target: string): Promise<void> {
-    const { view, rows } = this.#parts;
-    return rows.kill(isName(view, target) ? rowAddressOf(view, target) : target);
-  }
-
-  async restart(address: string, options: RestartOptions = {}): Promise<RestartResult> {
-    const name = this.#nameAt(address);
-    if (name === undefined) return this.#parts.rows.restart(address, options);
-    const order = restartOrder(options);
-    this.#parts.assertNotFrozen("restart");
-    if (order.verb === "undo-restart") return this.#undo(name, order.restore);
-    const names = await this.#selected(name);
-    const restarted = await countOf(names, (each) => this.#restartRow(each));
-    if (order.verb !== "restart" || names.length === 0 || this.#isRemote(name))
-      return { restarted };
-    const resetId = `reset-${randomUUID().slice(0, 13)}`;
-    this.#resets.set(resetId, names);
-    if (this.#resets.size > MAX_RESETS) this.#resets.delete([...this.#resets.keys()][0]);
-    const statesReset = await countOf(names, (each) => this.#send([each, RESET, resetId])).catch(
-      (cause) => {
-        const text = `${thrownMessage(cause, 500)}; the reset id is ${resetId}`;
-        throw new MeshError(cause instanceof MeshError ? cause.code : "MESH_REQUEST", text, {
-          cause,
-        });
-      },
-    );
-    return { restarted: names.length, statesReset, resetId };
-  }
-
-  async #undo(address: string, resetId: string): Promise<RestartResult> {
+  async function undo(address: string, resetId: string): Promise<RestartResult> {
     const isMeant = (name: string): boolean => [name, `${kindOfName(name)}:*`].includes(address);
-    const names = this.#resets.get(resetId)?.filter(isMeant) ?? [];
-    const restored = await countOf(names, (name) => this.#send([name, UNDO_RESET, resetId]));
+    const names = resets.get(resetId)?.filter(isMeant) ?? [];
+    const restored = await countOf(names, (name) => send([name, UNDO_RESET, resetId]));
     if (restored > 0 && restored === names.length)
       return { restarted: restored, statesRestored: restored };
     throw new MeshError(
@@ -150,31 +75,29 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
   }
 
   /** The active agents of `kind:*`, or the one agent of a name. */
-  async #selected(name: string): Promise<readonly string[]> {
-    const { table, kinds } = this.#parts.client;
+  async function selected(name: string): Promise<readonly string[]> {
+    const { table, kinds } = client;
     const { name: kind } = outlineIn(kinds, kindOfName(name));
     if (keyOfName(name) === "*")
       return (table.rowsOfKind(kind) ?? []).flatMap((row) => table.nameOf(row) ?? []);
-    if (table.rowOf(name) < 0) await this.#mustExist(name);
+    if (table.rowOf(name) < 0) await mustExist(name);
     return [name];
   }
 
-  async #restartRow(name: string): Promise<boolean> {
-    const { view, rows } = this.#parts;
+  async function restartRow(name: string): Promise<boolean> {
     const row = rowIn(view, name);
     if (row < 0) return false;
     return (await rows.restart(addressOf(view.topology, row), { keepState: true })).restarted > 0;
   }
 
-  async #send(call: Call): Promise<boolean> {
-    const target = coordinatorOfName(this.#parts.view.topology, agentOf(call));
+  async function send(call: Call): Promise<boolean> {
+    const target = coordinatorOfName(view.topology, agentOf(call));
     const options = { timeoutMs: CALL_TIMEOUT_MS, priority: 2 } as const;
-    return resultOf((await this.#parts.rows.ask(target, call, options)) as Answer, call) === true;
+    return resultOf((await rows.ask(target, call, options)) as Answer, call) === true;
   }
 
   /** The name that an address stands for; undefined outside the named rows. Throws for an unused row or a bad key. */
-  #nameAt(address: string): string | undefined {
-    const { view, client } = this.#parts;
+  function nameAt(address: string): string | undefined {
     if (isName(view, address)) {
       checkKey(keyOfName(address));
       return address;
@@ -187,8 +110,7 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
   }
 
   /** Undefined unless the agent had the same row before and after the look. */
-  async #atRow<T>(name: string, look: (row: string) => Promise<T>): Promise<T | undefined> {
-    const { view } = this.#parts;
+  async function atRow<T>(name: string, look: (row: string) => Promise<T>): Promise<T | undefined> {
     const row = rowIn(view, name);
     if (row < 0) return undefined;
     const found = await look(addressOf(view.topology, row));
@@ -196,8 +118,7 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
   }
 
   /** An agent without a row has no measurements. */
-  #unloaded(name: string): Inspection {
-    const { view, status } = this.#parts;
+  function unloaded(name: string): Inspection {
     const sector = sectorOfName(name, view.topology.sectors);
     const { from } = namedRowsOf(view.topology, sector);
     return {
@@ -216,8 +137,8 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
     };
   }
 
-  async #read(name: string): Promise<StoredView | undefined> {
-    const { store } = this.#parts.client;
+  async function read(name: string): Promise<StoredView | undefined> {
+    const { store } = client;
     const { record, fields } = (await store.load([name]))[0] ?? {};
     if (record === undefined) return undefined;
     const { version, revision, dueMs, isBodyInStore, stateAt } = readHead(record);
@@ -227,11 +148,11 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
     const facts = { version, revision, stateBytes: bytes.length };
     let state: Inspection["state"];
     try {
-      state = { value: printed(this.#codec.decode(bytes), MAX_STATE_TEXT) };
+      state = { value: printed(codec.decode(bytes), MAX_STATE_TEXT) };
     } catch (error) {
       state = { unavailable: `the stored state cannot be decoded: ${thrownMessage(error, 200)}` };
     }
-    const outline = this.#parts.client.kinds.find((kind) => kind.name === kindOfName(name)) ?? {};
+    const outline = client.kinds.find((kind) => kind.name === kindOfName(name)) ?? {};
     const agent = {
       name,
       fields,
@@ -239,20 +160,18 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
       rows: new PendingRows(KEEP_ROWS, revision),
       awaiting: undefined,
     };
-    const details = await detailsOf({ store, codec: this.#codec }, outline, agent).catch(
-      () => ({}),
-    );
+    const details = await detailsOf({ store, codec }, outline, agent).catch(() => ({}));
     return { state, details, facts: { ...facts, ...(Number.isFinite(dueMs) && { dueMs }) } };
   }
 
-  async #mustExist(name: string): Promise<void> {
-    const [stored] = await this.#parts.client.store.load([name]);
-    if (stored?.record === undefined) throw this.#missing(name);
+  async function mustExist(name: string): Promise<void> {
+    const [stored] = await client.store.load([name]);
+    if (stored?.record === undefined) throw missing(name);
   }
 
   /** Throws MESH_UNKNOWN_KIND. */
-  #missing(name: string): MeshError {
-    const { remote } = outlineIn(this.#parts.client.kinds, kindOfName(name));
+  function missing(name: string): MeshError {
+    const { remote } = outlineIn(client.kinds, kindOfName(name));
     if (keyOfName(name) === "*")
       return new InvalidOptionError("address", name, "one agent; `agents` lists those of a kind");
     if (remote)
@@ -266,9 +185,82 @@ export class NamedAdmin implements Pick<ActorAccess, "inspect" | "why" | "restar
     );
   }
 
-  #isRemote(name: string): boolean {
-    return this.#parts.client.kinds.some((kind) => kind.remote && kind.name === kindOfName(name));
+  function isRemote(name: string): boolean {
+    return client.kinds.some((kind) => kind.remote && kind.name === kindOfName(name));
   }
+
+  return {
+    async inspect(address: string): Promise<Inspection> {
+      const name = nameAt(address);
+      if (name === undefined) return rows.inspect(address);
+      const live = await atRow(name, (row) => rows.inspect(row));
+      const found = live ?? unloaded(name);
+      const named = { kind: kindOfName(name), key: keyOfName(name), active: live !== undefined };
+      const isLoaded =
+        live !== undefined && !("value" in live.state && live.state.value === NOT_LOADED);
+      // While the store is down, the row still shows what the agent waits for.
+      const unread = (error: unknown): Partial<StoredView> => {
+        if (live === undefined) throw error;
+        return { state: { unavailable: thrownMessage(error, 500) } };
+      };
+      const stored = isLoaded ? undefined : await read(name).catch(unread);
+      if (live === undefined && stored === undefined) throw missing(name);
+      const details =
+        isLoaded && "value" in found.state ? await client.details(name) : stored?.details;
+      // Clusters and leads say nothing about an agent that takes any free row.
+      const { cluster, sector, lead, coordinator, ...own } = found;
+      const clock = devices?.clockOf(name);
+      return {
+        ...own,
+        address: name,
+        incidents: incidentsOf(name),
+        ...(clock && { clock }),
+        state: isRemote(name)
+          ? { unavailable: "it is on the device" }
+          : (stored?.state ?? found.state),
+        named: { ...named, ...details, ...(stored?.facts && { stored: stored.facts }) },
+      };
+    },
+
+    async why(address: string): Promise<Why> {
+      const name = nameAt(address);
+      if (name === undefined) return rows.why(address);
+      const live = await atRow(name, (row) => rows.why(row));
+      if (live !== undefined) return { ...live, address: name };
+      await mustExist(name);
+      const { impedance, worker } = unloaded(name);
+      return {
+        ...{ address: name, agentClass: impedance.agentClass, state: impedance.operationalState },
+        ...{ worker, workerAnswers: true, queue: { depth: 0 }, unloaded: true },
+      };
+    },
+
+    async kill(target: string): Promise<void> {
+      return rows.kill(isName(view, target) ? rowAddressOf(view, target) : target);
+    },
+
+    async restart(address: string, options: RestartOptions = {}): Promise<RestartResult> {
+      const name = nameAt(address);
+      if (name === undefined) return rows.restart(address, options);
+      const order = restartOrder(options);
+      assertNotFrozen("restart");
+      if (order.verb === "undo-restart") return undo(name, order.restore);
+      const names = await selected(name);
+      const restarted = await countOf(names, (each) => restartRow(each));
+      if (order.verb !== "restart" || names.length === 0 || isRemote(name)) return { restarted };
+      const resetId = `reset-${randomUUID().slice(0, 13)}`;
+      setNewest(resets, resetId, names, MAX_RESETS);
+      const statesReset = await countOf(names, (each) => send([each, RESET, resetId])).catch(
+        (cause) => {
+          const text = `${thrownMessage(cause, 500)}; the reset id is ${resetId}`;
+          throw new MeshError(cause instanceof MeshError ? cause.code : "MESH_REQUEST", text, {
+            cause,
+          });
+        },
+      );
+      return { restarted: names.length, statesReset, resetId };
+    },
+  };
 }
 
 interface StoredView {

@@ -5,8 +5,7 @@ import { kindOfName } from "../../api/named/name.ts";
 import type { RunDetails, RunEntry, RunQuery, RunSummary, Runs } from "../../api/named/runs.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { callOf, fieldsOf } from "../calls/call-header.ts";
-import type { Caller } from "../calls/stubs.ts";
-import { outlineIn } from "../calls/stubs.ts";
+import { type Caller, outlineIn } from "../calls/stubs.ts";
 import type { MainParts } from "../main.ts";
 import { anyValueOf, rangesOf } from "../queries/conditions.ts";
 import { RUNS_FIELD } from "../queries/fields.ts";
@@ -23,7 +22,7 @@ const PAGE = 64;
 const MAX_SHOWN = 1000;
 const TEXT = 200;
 
-/** The dependencies of {@link RunAdmin}. */
+/** The dependencies of {@link runAdmin}. */
 export interface RunAdminParts extends MainParts {
   readonly caller: Pick<Caller, "oneWay">;
   /** Resolves when the store has the runs of every worker. */
@@ -31,34 +30,12 @@ export interface RunAdminParts extends MainParts {
 }
 
 /** Reads runs from the store, so that looking at them needs no turn of their agents, and sends those agents commands. */
-export class RunAdmin implements Runs {
-  readonly #parts: RunAdminParts;
-  readonly #errors: StoredErrors;
-
-  constructor(parts: RunAdminParts) {
-    this.#parts = parts;
-    this.#errors = new StoredErrors(parts.codec, undefined, () => {});
-  }
-
-  async list({ agent, status, limit = 100 }: RunQuery = {}): Promise<RunSummary[]> {
-    if (status !== undefined && !STATUSES.includes(status))
-      throw new InvalidOptionError("status", status, `one of ${STATUSES.join(", ")}`);
-    if (!(Number.isInteger(limit) && limit >= 1))
-      throw new InvalidOptionError("limit", limit, "a whole number from 1 up");
-    const found: RunSummary[] = [];
-    for await (const names of this.#agents(agent)) {
-      const records = await Promise.all(names.map((name) => this.#recordsOf(name)));
-      for (const [i, name] of names.entries())
-        for (const record of records[i])
-          if ((status ?? record.status) === record.status) found.push(summaryOf(name, record));
-      if (found.length >= limit) break;
-    }
-    return found.slice(0, limit);
-  }
+export function runAdmin(parts: RunAdminParts): Runs {
+  const { main, store, codec, kinds, caller, sync } = parts;
+  const errors = new StoredErrors(codec, undefined, () => {});
 
   /** Pages of the agents that may have runs. */
-  async *#agents(agent: string | undefined): AsyncGenerator<readonly string[]> {
-    const { store, kinds, sync } = this.#parts;
+  async function* agentPages(agent: string | undefined): AsyncGenerator<readonly string[]> {
     if (agent !== undefined && (typeof agent !== "string" || agent === ""))
       throw new InvalidOptionError("agent", agent, "a kind, or kind:key");
     const isOne = agent?.includes(":") === true && agent !== `${kindOfName(agent)}:*`;
@@ -79,48 +56,32 @@ export class RunAdmin implements Runs {
     }
   }
 
-  async #recordsOf(name: string): Promise<RunRecord[]> {
-    const nowMs = wallNowMs(this.#parts.main.thread.ports.clock);
-    return (await this.#rowsOf(name).records())
+  async function recordsOf(name: string): Promise<RunRecord[]> {
+    const nowMs = wallNowMs(main.thread.ports.clock);
+    return (await rowsOf(name).records())
       .filter(({ status, expiresMs = nowMs }) => status !== "finished" && expiresMs >= nowMs)
       .sort((a, b) => a.startedMs - b.startedMs);
   }
 
-  #rowsOf(name: string): RunRows {
+  function rowsOf(name: string): RunRows {
     const activation = { name, rows: new PendingRows(KEEP_ROWS, 0) };
-    return new RunRows(this.#parts, { activation });
+    return new RunRows(parts, { activation });
   }
 
-  async #find(agent: string, id: string): Promise<RunRecord> {
+  async function find(agent: string, id: string): Promise<RunRecord> {
     if (typeof agent !== "string" || !agent.includes(":"))
       throw new InvalidOptionError("agent", agent, "kind:key");
-    outlineIn(this.#parts.kinds(), kindOfName(agent));
-    await this.#parts.sync();
-    const record = (await this.#recordsOf(agent)).find((each) => each.id === id);
+    outlineIn(kinds(), kindOfName(agent));
+    await sync();
+    const record = (await recordsOf(agent)).find((each) => each.id === id);
     if (record !== undefined) return record;
     throw notFound(agent, id);
   }
 
-  async show(agent: string, id: string): Promise<RunDetails> {
-    const { record, call, entries } = await this.#rowsOf(agent).load(await this.#find(agent, id));
-    // It has ended meanwhile.
-    if (call === undefined) throw notFound(agent, id);
-    const depthOf = ({ parent }: Entry): number => (parent < 0 ? 0 : 1 + depthOf(entries[parent]));
-    const { address } = fieldsOf(call.header);
-    return {
-      ...summaryOf(agent, record),
-      args: printed(call.args, TEXT),
-      ...(address !== undefined && { caller: address }),
-      history: entries.slice(-MAX_SHOWN).map((entry) => this.#entryOf(entry, depthOf(entry))),
-      shownMs: Math.round(wallNowMs(this.#parts.main.thread.ports.clock)),
-      omitted: Math.max(0, entries.length - MAX_SHOWN),
-    };
-  }
-
-  #entryOf(entry: Entry, depth: number): RunEntry {
+  function entryOf(entry: Entry, depth: number): RunEntry {
     const { type, name, id, startedMs, endedMs, attempts, order, error, bytes, value } = entry;
-    const thrown = error && this.#errors.decode(error);
-    let result = bytes === undefined ? value : this.#parts.codec.decode(bytes);
+    const thrown = error && errors.decode(error);
+    let result = bytes === undefined ? value : codec.decode(bytes);
     // The reply of a call wraps its result.
     if (bytes !== undefined && (type === "call" || type === "read")) result = Object(result).result;
     const text =
@@ -135,25 +96,59 @@ export class RunAdmin implements Runs {
     };
   }
 
-  async cancel(agent: string, id: string): Promise<void> {
-    const record = await this.#find(agent, id);
-    // It is compensating. By its turn it may have failed, and would then be deleted.
-    if (record.status === "open" && record.isCancelled) return;
-    await this.#send(agent, record, CANCEL);
-  }
-
-  async replay(agent: string, id: string): Promise<void> {
-    const record = await this.#find(agent, id);
-    if (record.status === "open")
-      throw new InvalidOptionError("id", id, "a run that is not open; this one is still running");
-    await this.#send(agent, record, RESUME);
-  }
-
-  async #send(agent: string, { id, failures }: RunRecord, action: string): Promise<void> {
-    const { main, caller } = this.#parts;
+  async function send(agent: string, { id, failures }: RunRecord, action: string): Promise<void> {
     const target = coordinatorOfName(main.thread.view.topology, agent);
     await caller.oneWay(target, callOf(agent, { run: id, failures }, action, []), { priority: 2 });
   }
+
+  return {
+    async list({ agent, status, limit = 100 }: RunQuery = {}): Promise<RunSummary[]> {
+      if (status !== undefined && !STATUSES.includes(status))
+        throw new InvalidOptionError("status", status, `one of ${STATUSES.join(", ")}`);
+      if (!(Number.isInteger(limit) && limit >= 1))
+        throw new InvalidOptionError("limit", limit, "a whole number from 1 up");
+      const found: RunSummary[] = [];
+      for await (const names of agentPages(agent)) {
+        const records = await Promise.all(names.map((name) => recordsOf(name)));
+        for (const [i, name] of names.entries())
+          for (const record of records[i])
+            if ((status ?? record.status) === record.status) found.push(summaryOf(name, record));
+        if (found.length >= limit) break;
+      }
+      return found.slice(0, limit);
+    },
+
+    async show(agent: string, id: string): Promise<RunDetails> {
+      const { record, call, entries } = await rowsOf(agent).load(await find(agent, id));
+      // It has ended meanwhile.
+      if (call === undefined) throw notFound(agent, id);
+      const depthOf = ({ parent }: Entry): number =>
+        parent < 0 ? 0 : 1 + depthOf(entries[parent]);
+      const { address } = fieldsOf(call.header);
+      return {
+        ...summaryOf(agent, record),
+        args: printed(call.args, TEXT),
+        ...(address !== undefined && { caller: address }),
+        history: entries.slice(-MAX_SHOWN).map((entry) => entryOf(entry, depthOf(entry))),
+        shownMs: Math.round(wallNowMs(main.thread.ports.clock)),
+        omitted: Math.max(0, entries.length - MAX_SHOWN),
+      };
+    },
+
+    async cancel(agent: string, id: string): Promise<void> {
+      const record = await find(agent, id);
+      // It is compensating. By its turn it may have failed, and would then be deleted.
+      if (record.status === "open" && record.isCancelled) return;
+      await send(agent, record, CANCEL);
+    },
+
+    async replay(agent: string, id: string): Promise<void> {
+      const record = await find(agent, id);
+      if (record.status === "open")
+        throw new InvalidOptionError("id", id, "a run that is not open; this one is still running");
+      await send(agent, record, RESUME);
+    },
+  };
 }
 
 function notFound(agent: string, id: unknown): MeshError {

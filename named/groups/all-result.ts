@@ -145,27 +145,16 @@ export function allResult(
     if (outcome?.status === "skipped")
       skippedBy[outcome.reason] = (skippedBy[outcome.reason] ?? 0) + 1;
   }
-  const selected = counts.ready + counts.failed + counts.transit + counts.skipped;
-  const addressed = Math.max(1, selected - counts.skipped);
-  const quorum =
-    selected === 0
-      ? NO_AGENTS
-      : decideQuorum(
-          {
-            addressed,
-            ready: counts.ready,
-            conflict: 0,
-            failed: counts.failed,
-            skipped: counts.skipped,
-          },
-          thresholds,
-        );
+  const { ready, failed, transit, skipped } = counts;
+  const selected = ready + failed + transit + skipped;
+  const tally = { addressed: Math.max(1, selected - skipped), ready, conflict: 0, failed, skipped };
+  const quorum = selected === 0 ? NO_AGENTS : decideQuorum(tally, thresholds);
   let values: Map<string, unknown> | undefined;
   let outcomes: Outcomes | undefined;
   let acting: AllResult<unknown>["acting"] | undefined;
   const result: AllResult<unknown> = {
     status: quorum.achieved ? "SUCCESS" : "PARTIAL",
-    coverage: selected === 0 ? 1 : counts.ready / selected,
+    coverage: selected === 0 ? 1 : ready / selected,
     quorum,
     get values() {
       if (values !== undefined) return values;

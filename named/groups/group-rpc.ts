@@ -12,7 +12,7 @@ export interface GroupRequest {
   readonly call?: Call;
 }
 
-/** The worker's end, over a function that calls {@link GroupServer.serve}. Rejects with the reason of an abort. */
+/** The worker's end, over a function that calls {@link groupServer}. Rejects with the reason of an abort. */
 export async function callMain(
   send: (request: GroupRequest) => Promise<unknown>,
   id: string,
@@ -36,30 +36,26 @@ export async function callMain(
   }
 }
 
-/** Main's end. */
-export class GroupServer {
-  readonly #run: (call: Call) => Promise<unknown>;
-  readonly #running = new Map<string, AbortController>();
+/** Main's end. It never rejects: an error is part of the reply. */
+export function groupServer(
+  run: (call: Call) => Promise<unknown>,
+): (request: GroupRequest) => Promise<Reply> {
+  const running = new Map<string, AbortController>();
 
-  constructor(run: (call: Call) => Promise<unknown>) {
-    this.#run = run;
-  }
-
-  /** Never rejects: an error is part of the reply. */
-  async serve({ id, call }: GroupRequest): Promise<Reply> {
+  return async function serve({ id, call }: GroupRequest): Promise<Reply> {
     if (call === undefined) {
-      this.#running.get(id)?.abort();
+      running.get(id)?.abort();
       return {};
     }
     const controller = new AbortController();
-    this.#running.set(id, controller);
+    running.set(id, controller);
     try {
       const options = { ...call.options, signal: controller.signal };
-      return { value: await this.#run({ ...call, options }) };
+      return { value: await run({ ...call, options }) };
     } catch (error) {
       return { error: describeError(error) };
     } finally {
-      this.#running.delete(id);
+      running.delete(id);
     }
-  }
+  };
 }

@@ -19,7 +19,7 @@ import { callOf } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
 import { outlineIn } from "../calls/stubs.ts";
-import type { MainParts, NamedMain } from "../main.ts";
+import type { MainParts } from "../main.ts";
 import type { Finder } from "../queries/finder.ts";
 import { hasUser } from "../users.ts";
 import { allResult, failedOutcome, type Outcomes, RowOutcomes } from "./all-result.ts";
@@ -42,113 +42,100 @@ const OFFLINE = Object.freeze({ status: "skipped", reason: "offline" } as const)
 const OVERRUN = Object.freeze({ status: "skipped", reason: "overrun" } as const);
 
 /** Carries out `all` as a scatter-gather and `delegate` as a delegation, on main. */
-export class GroupRunner {
-  readonly #parts: MainParts;
-  readonly #main: NamedMain;
-  readonly #selections: KindSelections;
-  readonly #finder: Finder;
+export function groupRunner(
+  parts: MainParts,
+  selections: KindSelections,
+  finder: Finder,
+): (call: GroupCall | TaskCall) => Promise<unknown> {
+  const { main } = parts;
+  const { topology } = main.thread.view;
+  const { clock } = main.thread.ports;
 
-  constructor(parts: MainParts, selections: KindSelections, finder: Finder) {
-    this.#parts = parts;
-    this.#main = parts.main;
-    this.#selections = selections;
-    this.#finder = finder;
-  }
-
-  run(call: GroupCall | TaskCall): Promise<unknown> {
-    if (call.verb === "task") return this.#main.ingress.delegate(call.task, call.options);
-    return call.verb === "all" ? this.#all(call) : this.#delegate(call);
-  }
-
-  async #all(call: GroupCall): Promise<unknown> {
+  async function all(call: GroupCall): Promise<unknown> {
     const { kind, caller, tick } = call;
     const options = call.options as AllOptions | AllForecastOptions;
-    const startedMs = this.#nowMs();
+    const startedMs = clock.nowMs();
     // Checked now, so that a wrong option loads no agent and is reported for a kind without agents too.
     checkAllOptions(options, startedMs);
     const hasT = tick !== undefined || (options.at ?? "now") !== "now";
     options.signal?.throwIfAborted();
-    const isRemote = this.#selections.isRemote(kind);
-    const keys = await this.#keysOf(call);
+    const isRemote = selections.isRemote(kind);
+    const keys = await keysOf(call);
     const loads = !isRemote && (options.stored === true || options.where !== undefined);
     if (options.where !== undefined && !isRemote && !hasT && options.forecast !== true) {
       const { thresholds } = planGather(settingsOf(options)[1], QUORUM);
-      const outcomes = await callMatches(this.#main, call, keys as Set<string>);
-      return allResult(outcomes, undefined, undefined, thresholds, this.#nowMs() - startedMs);
+      const outcomes = await callMatches(main, call, keys as Set<string>);
+      return allResult(outcomes, undefined, undefined, thresholds, clock.nowMs() - startedMs);
     }
     const isMeant = (name: string): boolean => keys?.has(keyOfName(name)) !== false;
     // With `where`, other agents of the kind must be able to give up their rows until the matches are loaded.
     if (keys !== undefined && loads)
-      await this.#load(
-        await this.#inactive(kind, new Roster(kind, [], []), keys),
-        new Map(),
-        options,
-      );
-    const lease = loads ? { id: this.#parts.newId(), ms: LEASE_MS } : undefined;
+      await loadAll(await inactiveOf(kind, new Roster(kind, [], []), keys), new Map(), options);
+    const lease = loads ? { id: parts.newId(), ms: LEASE_MS } : undefined;
     const outcomes: Outcomes = new Map();
     try {
       // With the lease first, every agent is in this roster or already in the store.
       const fleet = isRemote
-        ? await this.#selections.devices(kind, (name) => hasT && isMeant(name))
+        ? await selections.devices(kind, (name) => hasT && isMeant(name))
         : undefined;
-      let roster = fleet?.roster ?? (await this.#selections.roster(kind, lease));
+      let roster = fleet?.roster ?? (await selections.roster(kind, lease));
       for (const name of fleet?.offline.filter(isMeant) ?? [])
         outcomes.set(keyOfName(name), OFFLINE);
       if (lease !== undefined) {
-        await this.#load(await this.#inactive(kind, roster, keys), outcomes, options);
-        roster = await this.#selections.roster(kind, lease);
+        await loadAll(await inactiveOf(kind, roster, keys), outcomes, options);
+        roster = await selections.roster(kind, lease);
         roster.forEach((_, key) => void outcomes.delete(key));
       }
       roster = withoutCaller(roster, caller);
       if (keys !== undefined) roster = roster.without((_, key) => !keys.has(key));
       if (tick !== undefined) roster = withoutBehind(roster, tick, outcomes);
-      if (options.forecast === true) return await this.#forecast(call, roster);
-      return await this.#scatter(call, roster, outcomes, startedMs);
+      if (options.forecast === true) return await forecastOf(call, roster);
+      return await scatter(call, roster, outcomes, startedMs);
     } finally {
-      if (lease !== undefined) this.#selections.roster(kind, { ...lease, ms: 0 }).catch(() => {});
+      if (lease !== undefined) selections.roster(kind, { ...lease, ms: 0 }).catch(() => {});
     }
   }
 
   /** The keys that `where` and the caller's permissions leave; undefined if the call is for all agents. */
-  async #keysOf(call: GroupCall): Promise<Set<string> | undefined> {
+  async function keysOf(call: GroupCall): Promise<Set<string> | undefined> {
     const { kind, action, args, options, origin } = call;
     const { where, stored, signal } = options as AllOptions;
-    const outline = outlineIn(this.#parts.kinds(), kind);
+    const outline = outlineIn(parts.kinds(), kind);
     const isRestricted = hasUser(origin) && (outline.hasRule || origin.admits !== undefined);
     if (where === undefined && !isRestricted) return undefined;
     const keys = new Set<string>();
     if (where !== undefined) {
       // As the user, or the filter would reveal fields that `find` does not show.
-      const matches = this.#finder.find(outline, where, signal ? { signal } : {}, origin);
+      const matches = finder.find(outline, where, signal ? { signal } : {}, origin);
       for await (const { key } of matches) keys.add(key);
     } else {
       const { roster, offline } = outline.remote
-        ? await this.#selections.devices(kind, () => false)
-        : { roster: await this.#selections.roster(kind), offline: [] };
+        ? await selections.devices(kind, () => false)
+        : { roster: await selections.roster(kind), offline: [] };
       roster.forEach((_, key) => void keys.add(key));
       for (const name of offline) keys.add(keyOfName(name));
       if (stored === true && outline.remote !== true)
-        for await (const name of this.#storedNames(kind)) keys.add(keyOfName(name));
+        for await (const name of storedNames(kind)) keys.add(keyOfName(name));
     }
     if (!isRestricted) return keys;
-    return new Set((await allowedKeys(this.#main, outline, origin, keys, { action, args })).keys());
+    return new Set((await allowedKeys(main, outline, origin, keys, { action, args })).keys());
   }
 
-  async *#storedNames(kind: string): AsyncGenerator<string> {
+  async function* storedNames(kind: string): AsyncGenerator<string> {
     let page: readonly string[] = [];
     do {
-      page = await this.#parts.store.names(kind, page.at(-1), PAGE);
+      page = await parts.store.names(kind, page.at(-1), PAGE);
       yield* page;
     } while (page.length === PAGE);
   }
 
   /** The stored agents, or those of `keys`, that are not active. Throws MESH_TOO_MANY_AGENTS if a sector has too few rows for its agents. */
-  async #inactive(
+  async function inactiveOf(
     kind: string,
     roster: Roster,
     keys: ReadonlySet<string> | undefined,
   ): Promise<string[]> {
-    const { sectors, named } = this.#main.thread.view.topology;
+    const { sectors, named } = topology;
     const active = new Set(roster.names().values());
     const needed = new Int32Array(sectors);
     const count = (name: string): void => {
@@ -158,7 +145,7 @@ export class GroupRunner {
     };
     for (const name of active) count(name);
     const inactive: string[] = [];
-    const names = keys ? Array.from(keys, (key) => `${kind}:${key}`) : this.#storedNames(kind);
+    const names = keys ? Array.from(keys, (key) => `${kind}:${key}`) : storedNames(kind);
     for await (const name of names) {
       if (active.has(name)) continue;
       count(name);
@@ -168,18 +155,17 @@ export class GroupRunner {
   }
 
   /** Gives each agent the outcome that it has unless the operation reaches it. */
-  async #load(
+  async function loadAll(
     names: string[],
     outcomes: Outcomes,
     given: Pick<AllOptions, "signal" | "priority">,
   ): Promise<void> {
-    const { topology } = this.#main.thread.view;
     const { signal, priority = 1 } = given;
     const load = async (name: string): Promise<void> => {
       const target = coordinatorOfName(topology, name);
       const options = { priority, timeoutMs: CALL_TIMEOUT_MS };
       try {
-        const answer = await this.#main.ingress.ask(target, [name, Verb.LOAD], options);
+        const answer = await main.ingress.ask(target, [name, Verb.LOAD], options);
         const exists = resultOf(answer as Answer, [name, "a request to load it"]);
         if (exists === true)
           outcomes.set(keyOfName(name), { status: "skipped", reason: "unloaded" });
@@ -193,7 +179,7 @@ export class GroupRunner {
     }
   }
 
-  async #scatter(
+  async function scatter(
     call: GroupCall,
     roster: Roster,
     outcomes: Outcomes,
@@ -201,7 +187,7 @@ export class GroupRunner {
   ): Promise<AllResult<unknown>> {
     const { kind, action, args, options, tick } = call;
     const [operation, settings] = settingsOf(
-      tick ? dueIn(tick.dueMs - this.#nowMs(), options) : options,
+      tick ? dueIn(tick.dueMs - clock.nowMs(), options) : options,
     );
     let rows: RowOutcomes | undefined;
     const gather: ScatterOptions = {
@@ -219,23 +205,23 @@ export class GroupRunner {
     const result =
       roster.size === 0
         ? undefined
-        : await this.#main.ingress
-            .scatterGather({ ...operation, payload }, gather)
-            .catch((error) => {
-              // A fleet that is offline is a result, as a part of it is.
-              if (error?.skippedBy?.offline !== roster.size) throw error;
-              return undefined;
-            });
+        : await main.ingress.scatterGather({ ...operation, payload }, gather).catch((error) => {
+            // A fleet that is offline is a result, as a part of it is.
+            if (error?.skippedBy?.offline !== roster.size) throw error;
+            return undefined;
+          });
     const { thresholds } = planGather(gather, QUORUM);
-    return allResult(outcomes, rows, result, thresholds, this.#nowMs() - startedMs);
+    return allResult(outcomes, rows, result, thresholds, clock.nowMs() - startedMs);
   }
 
-  async #forecast({ kind, action, options }: GroupCall, roster: Roster): Promise<Forecast> {
-    const { topology } = this.#main.thread.view;
+  async function forecastOf(
+    { kind, action, options }: GroupCall,
+    roster: Roster,
+  ): Promise<Forecast> {
     const [operation, gather] = settingsOf(options);
     if (roster.size === 0)
       throw new MeshError("MESH_NOBODY", `forecast: ${kind} has no active agent`);
-    const forecast = await this.#main.orchestrator.forecast(
+    const forecast = await main.orchestrator.forecast(
       { ...operation, payload: [kind, action] },
       { ...gather, select: selectionOf(roster) },
     );
@@ -247,16 +233,15 @@ export class GroupRunner {
     return { ...forecast, skips };
   }
 
-  async #delegate({ kind, action, args, options, caller }: GroupCall): Promise<unknown> {
-    const { topology } = this.#main.thread.view;
-    const roster = withoutCaller(await this.#selections.roster(kind), caller);
+  async function delegate({ kind, action, args, options, caller }: GroupCall): Promise<unknown> {
+    const roster = withoutCaller(await selections.roster(kind), caller);
     if (roster.size === 0) {
       const text = `delegate: ${kind} has no active agent besides the caller; call some first, and give the kind a long idleMs`;
       throw new MeshError("MESH_NO_CAPABLE_AGENT", text);
     }
-    const isPlain = this.#selections.isRemote(kind) || this.#main.thread.view.names?.hasOldPeers;
+    const isPlain = selections.isRemote(kind) || main.thread.view.names?.hasOldPeers;
     const task = callOf(kind, isPlain ? undefined : caller, action, args);
-    const { agent, answer } = await this.#main.ingress.delegate(task, {
+    const { agent, answer } = await main.ingress.delegate(task, {
       timeoutMs: CALL_TIMEOUT_MS,
       ...options,
       to: selectionOf(roster),
@@ -264,9 +249,10 @@ export class GroupRunner {
     return resultOf(answer, [roster.nameAt(indexOfAddress(topology, agent)) ?? kind, action]);
   }
 
-  #nowMs(): number {
-    return this.#main.thread.ports.clock.nowMs();
-  }
+  return function run(call: GroupCall | TaskCall): Promise<unknown> {
+    if (call.verb === "task") return main.ingress.delegate(call.task, call.options);
+    return call.verb === "all" ? all(call) : delegate(call);
+  };
 }
 
 /** Throws InvalidOptionError if an option of `all` has a wrong value. */

@@ -12,7 +12,7 @@ import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { fittingNames } from "../calls/name-batches.ts";
 import type { MainParts, NamedMain } from "../main.ts";
-import { KindRows, type Listed, type Listing } from "./listing.ts";
+import { type KindLister, kindLister, type Listed, type Listing } from "./listing.ts";
 import { Roster } from "./roster.ts";
 
 /** Time that a sector gets to list its agents, ms. */
@@ -45,7 +45,7 @@ export interface Fleet {
 /** Finds the rows of named agents for operations and delegations, and resolves `kind:*` and `kind:key`. */
 export class KindSelections implements NamedSelections {
   readonly #main: NamedMain;
-  readonly #rows: KindRows;
+  readonly #list: KindLister;
   readonly #kinds: () => readonly KindOutline[];
   /** By kind, its latest roster. Only the rows on other nodes are used. */
   readonly #rosters = new Map<string, Roster>();
@@ -58,7 +58,7 @@ export class KindSelections implements NamedSelections {
   constructor({ main, table, kinds }: MainParts, enrolments: EnrolmentSource | undefined) {
     this.#enrolments = enrolments;
     this.#main = main;
-    this.#rows = new KindRows(table, main.thread.view.topology, main.thread.ports.clock);
+    this.#list = kindLister(table, main.thread.view.topology, main.thread.ports.clock);
     this.#kinds = kinds;
   }
 
@@ -206,7 +206,7 @@ export class KindSelections implements NamedSelections {
 
   #listHere(sector: number, kind: string): Listed {
     const index = this.#kinds().findIndex(({ name }) => name === kind);
-    return this.#rows.list(sector, index);
+    return this.#list(sector, index);
   }
 
   #selectionsOfClass(selection: string): string[] {

@@ -26,6 +26,9 @@ export interface Listed {
   readonly listedMs: number;
 }
 
+/** Lists a sector. `kind` is an index in the outline. */
+export type KindLister = (sector: number, kind: number) => Listed;
+
 /** What has been read of a sector's named rows. The arrays are by place among them. */
 interface KnownSector {
   readonly versions: Int32Array;
@@ -37,28 +40,22 @@ interface KnownSector {
  * Reads local sectors from shared memory, so it works on any thread and while a sector's worker hangs. A key is
  * decoded once for as long as its agent keeps the row, and a sector that has not changed is not listed again.
  */
-export class KindRows {
-  readonly #table: NameTable;
-  readonly #topology: Topology;
-  readonly #clock: Clock;
-  readonly #sectors = new Map<number, KnownSector>();
+export function kindLister(table: NameTable, topology: Topology, clock: Clock): KindLister {
+  const sectors = new Map<number, KnownSector>();
 
-  constructor(table: NameTable, topology: Topology, clock: Clock) {
-    this.#table = table;
-    this.#topology = topology;
-    this.#clock = clock;
+  function keyAt(row: number): string | undefined {
+    const name = table.nameOf(row);
+    return name === undefined ? undefined : keyOfName(name);
   }
 
-  /** `kind` is an index in the outline. */
-  list(sector: number, kind: number): Listed {
-    const table = this.#table;
-    const { from, to } = namedRowsOf(this.#topology, sector);
-    const { versions, keys, byKind } = getOrCreate(this.#sectors, sector, () => ({
+  return function list(sector: number, kind: number): Listed {
+    const { from, to } = namedRowsOf(topology, sector);
+    const { versions, keys, byKind } = getOrCreate(sectors, sector, () => ({
       versions: new Int32Array(to - from),
       keys: new Array(to - from),
       byKind: new Map(),
     }));
-    const checkedMs = this.#clock.nowMs();
+    const checkedMs = clock.nowMs();
     table.readVersions(sector, versions, (place) => {
       keys[place] = undefined;
       if (byKind.size > 0) byKind.clear();
@@ -68,32 +65,25 @@ export class KindRows {
     const seen = { rows: [] as number[], keys: [] as string[] };
     for (let row = from; row < to; row++) {
       if (table.kindOf(row) !== kind) continue;
-      const key = keys[row - from] ?? this.#keyOf(row);
+      const key = keys[row - from] ?? keyAt(row);
       if (key === undefined) continue;
       keys[row - from] = key;
       seen.rows.push(row);
       seen.keys.push(key);
     }
-    const listedMs = this.#clock.nowMs();
+    const listedMs = clock.nowMs();
     // A row that has changed hands meanwhile may have done so before that time.
     const agents = withoutAgents(seen, (row) => table.versionOf(row) !== versions[row - from]);
     byKind.set(kind, agents);
     return { agents, listedMs };
-  }
-
-  #keyOf(row: number): string | undefined {
-    const name = this.#table.nameOf(row);
-    return name === undefined ? undefined : keyOfName(name);
-  }
+  };
 }
 
 /** The part of a listing from the row `from` on that fits in a reply. */
 export function pageOf(whole: Listing, from: number, maxBytes: number): Listing {
   const agents = whole.agents.filter(([row]) => row >= from);
-  const count = fittingNames(
-    agents.map(([, name]) => name),
-    maxBytes,
-  );
+  const names = agents.map(([, name]) => name);
+  const count = fittingNames(names, maxBytes);
   if (count === agents.length) return { ...whole, agents };
   return { ...whole, agents: agents.slice(0, count), next: agents[count][0] };
 }
@@ -101,12 +91,12 @@ export function pageOf(whole: Listing, from: number, maxBytes: number): Listing 
 /** A worker's answers to `list-named` requests, and the leases by which they keep a kind's agents loaded. */
 export class KindLeases {
   readonly #thread: NamedThread;
-  readonly #rows: KindRows;
+  readonly #list: KindLister;
   readonly #leases = new Map<string, { readonly kind: number; readonly untilMs: number }>();
 
   constructor(thread: NamedThread, table: NameTable) {
     this.#thread = thread;
-    this.#rows = new KindRows(table, thread.view.topology, thread.ports.clock);
+    this.#list = kindLister(table, thread.view.topology, thread.ports.clock);
   }
 
   /** Whether a lease keeps the agent loaded. */
@@ -127,7 +117,7 @@ export class KindLeases {
     }
     if (lease !== undefined)
       this.#leases.set(lease.id, { kind, untilMs: ports.clock.nowMs() + lease.ms });
-    const { agents, listedMs } = this.#rows.list(sector, kind);
+    const { agents, listedMs } = this.#list(sector, kind);
     const named = agents.rows.map((row, i) => [row, `${name}:${agents.keys[i]}`] as const);
     return pageOf({ agents: named, listedMs }, from, plan.maxPayloadBytes);
   }

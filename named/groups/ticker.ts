@@ -43,7 +43,7 @@ export function everyHandle(
     const { codec } = main.thread;
     const args = codec.decodeOwn(codec.encode(call.args, "arguments")) as unknown[];
     const prepares = outline.remote === true || outline.actions[call.action].prepares === true;
-    return new TickLoop(main, { ...call, args }, periodMs, prepares, run);
+    return startTicks(main, { ...call, args }, periodMs, prepares, run);
   });
   checkAllOptions(options ?? {}, main.thread.ports.clock.nowMs());
   return handle;
@@ -53,166 +53,149 @@ export function everyHandle(
  * Each tick is an operation whose T is a whole number of periods after the start. An agent has at most one unfinished
  * tick: later ones leave it out, so nothing piles up in its mailbox and the other agents keep their pace.
  */
-class TickLoop implements Ticker {
-  ticks = 0;
-  overruns = 0;
-  isStopped = false;
-  readonly #main: NamedMain;
-  readonly #call: GroupCall;
-  readonly #options: EveryOptions;
-  readonly #periodMs: number;
-  readonly #run: Run;
-  readonly #open = new Set<OpenTick>();
-  readonly #loggedMs = new Map<string, number>();
-  readonly #unlisten: () => void;
+function startTicks(
+  main: NamedMain,
+  call: GroupCall,
+  periodMs: number,
+  prepares: boolean,
+  run: Run,
+): Ticker {
+  const { thread } = main;
+  const { clock } = thread.ports;
+  const given: EveryOptions = call.options;
+  const { onTick, onError, onOverrun } = given;
+  const ticker = { ticks: 0, overruns: 0, isStopped: false, stop, [Symbol.asyncDispose]: stop };
+  const openTicks = new Set<OpenTick>();
+  const loggedMs = new Map<string, number>();
   /** Ends the current sleep. */
-  #wake: (() => void) | undefined;
+  let wake: (() => void) | undefined;
 
-  constructor(main: NamedMain, call: GroupCall, periodMs: number, prepares: boolean, run: Run) {
-    this.#main = main;
-    this.#call = call;
-    this.#options = call.options;
-    this.#periodMs = periodMs;
-    this.#run = run;
-    this.#unlisten = main.listeners.on("state", () => main.isRunning || this.stop());
-    call.options.signal?.addEventListener("abort", this.stop);
-    if (call.options.signal?.aborted === true) this.stop();
-    const leadMs = prepares
-      ? Math.min(0.9 * periodMs, PREPARED_LEAD_MS)
-      : Math.min(periodMs / 2, PLAIN_LEAD_MS);
-    void this.#loop(this.#nowMs(), leadMs);
+  async function stop(): Promise<void> {
+    ticker.isStopped = true;
+    unlisten();
+    given.signal?.removeEventListener("abort", stop);
+    wake?.();
+    const nowMs = clock.nowMs();
+    for (const { dueMs, controller } of openTicks) if (dueMs > nowMs) controller.abort();
+    await Promise.all([...openTicks].map(({ ended }) => ended));
   }
 
-  readonly stop = async (): Promise<void> => {
-    this.isStopped = true;
-    this.#unlisten();
-    this.#options.signal?.removeEventListener("abort", this.stop);
-    this.#wake?.();
-    const nowMs = this.#nowMs();
-    for (const { dueMs, controller } of this.#open) if (dueMs > nowMs) controller.abort();
-    await Promise.all([...this.#open].map(({ ended }) => ended));
-  };
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.stop();
-  }
-
-  async #loop(startMs: number, leadMs: number): Promise<void> {
-    const periodMs = this.#periodMs;
+  async function loop(startMs: number): Promise<void> {
     let previous: OpenTick | undefined;
-    for (let tick = 1; !this.isStopped; tick++) {
+    for (let tick = 1; !ticker.isStopped; tick++) {
       const dueMs = startMs + tick * periodMs;
-      await this.#sleep(dueMs - leadMs);
+      await sleep(dueMs - leadMs);
       // Agents may use most of a period, so the previous tick gets until shortly before this one.
-      if (previous !== undefined && this.#open.has(previous))
-        await this.#sleep(dueMs - leadMs / 4, previous.ended);
-      if (this.isStopped) return;
+      if (previous !== undefined && openTicks.has(previous))
+        await sleep(dueMs - leadMs / 4, previous.ended);
+      if (ticker.isStopped) return;
       // After a stall, continue with the tick that is nearest to now.
-      const missed = Math.max(0, Math.round((this.#nowMs() - dueMs) / periodMs));
-      if (missed > 0) this.#overrun({ tick, ticks: missed, keys: undefined });
+      const missed = Math.max(0, Math.round((clock.nowMs() - dueMs) / periodMs));
+      if (missed > 0) reportOverrun({ tick, ticks: missed, keys: undefined });
       tick += missed;
-      if (!this.isStopped) previous = this.#begin(tick, startMs + tick * periodMs);
+      if (!ticker.isStopped) previous = begin(tick, startMs + tick * periodMs);
     }
   }
 
   /** Resolves at `untilMs`, when `sooner` does, or at a stop. */
-  #sleep(untilMs: number, sooner?: Promise<void>): Promise<void> {
-    const { thread } = this.#main;
+  function sleep(untilMs: number, sooner?: Promise<void>): Promise<void> {
     return new Promise((resolve) => {
-      if (this.isStopped) return resolve();
+      if (ticker.isStopped) return resolve();
       const timer = thread.wheel.schedule(untilMs, { onTimer: () => resolve() }, 0);
-      this.#wake = () => {
+      wake = () => {
         thread.wheel.cancel(timer);
         resolve();
       };
-      sooner?.then(this.#wake);
+      sooner?.then(wake);
       thread.nudge();
     });
   }
 
-  #begin(tick: number, dueMs: number): OpenTick | undefined {
-    const earlier = [...this.#open];
+  function begin(tick: number, dueMs: number): OpenTick | undefined {
+    const earlier = [...openTicks];
     if (earlier.length >= MAX_OPEN || earlier.some(({ isPending }) => isPending === undefined)) {
-      this.#overrun({ tick, ticks: 1, keys: undefined });
+      reportOverrun({ tick, ticks: 1, keys: undefined });
       return undefined;
     }
     const controller = new AbortController();
     const open: OpenTick = { dueMs, controller, isPending: undefined, ended: Promise.resolve() };
-    const { windowMs = Math.max(WINDOW_MS, this.#periodMs) } = this.#options;
-    const options = { ...this.#options, windowMs, signal: controller.signal };
+    const { windowMs = Math.max(WINDOW_MS, periodMs) } = given;
+    const options = { ...given, windowMs, signal: controller.signal };
     const own: TickCall = {
       dueMs,
-      isBehind: (row) => earlier.some((each) => this.#open.has(each) && each.isPending?.(row)),
-      onBehind: (keys) => this.#overrun({ tick, ticks: 1, keys }),
+      isBehind: (row) => earlier.some((each) => openTicks.has(each) && each.isPending?.(row)),
+      onBehind: (keys) => reportOverrun({ tick, ticks: 1, keys }),
       onScatter: (isPending) => {
         open.isPending = isPending;
         // Otherwise each open tick would keep all earlier ones in memory.
         earlier.length = 0;
       },
     };
-    this.#open.add(open);
-    open.ended = this.#run({ ...this.#call, options, tick: own })
-      .finally(() => this.#open.delete(open))
+    openTicks.add(open);
+    open.ended = run({ ...call, options, tick: own })
+      .finally(() => openTicks.delete(open))
       .then(
-        (result) => this.#onResult(result as AllResult<unknown>, tick),
-        (error) => this.#onError(error, tick),
+        (result) => reportResult(result as AllResult<unknown>, tick),
+        (error) => reportError(error, tick),
       );
     return open;
   }
 
-  #onResult(result: AllResult<unknown>, tick: number): void {
-    this.ticks++;
-    const { onTick } = this.#options;
-    if (onTick !== undefined) this.#callBack(() => onTick(result, tick));
+  function reportResult(result: AllResult<unknown>, tick: number): void {
+    ticker.ticks++;
+    if (onTick !== undefined) callBack(() => onTick(result, tick));
     if (onTick !== undefined || result.failed === 0) return;
     for (const [key, outcome] of result.outcomes) {
       if (outcome.status !== "failed") continue;
       const fields = { tick, failed: result.failed, key, error: outcome.error.message };
-      this.#log("the action of a tick failed", fields);
+      log("the action of a tick failed", fields);
       return;
     }
   }
 
-  #onError(error: unknown, tick: number): void {
-    if (this.isStopped) return;
-    const { onError } = this.#options;
+  function reportError(error: unknown, tick: number): void {
+    if (ticker.isStopped) return;
     if (error instanceof MeshError && error.code === "MESH_NOBODY_IN_TIME")
-      this.#overrun({ tick, ticks: 1, keys: undefined });
-    else if (onError !== undefined) this.#callBack(() => onError(error, tick));
-    else this.#log("a tick could not be sent", { tick, error: thrownMessage(error, 500) });
+      reportOverrun({ tick, ticks: 1, keys: undefined });
+    else if (onError !== undefined) callBack(() => onError(error, tick));
+    else log("a tick could not be sent", { tick, error: thrownMessage(error, 500) });
   }
 
-  #overrun(overrun: Overrun): void {
-    this.overruns += overrun.ticks;
-    const { onOverrun } = this.#options;
+  function reportOverrun(overrun: Overrun): void {
+    ticker.overruns += overrun.ticks;
     const { tick, keys } = overrun;
-    if (onOverrun !== undefined) this.#callBack(() => onOverrun(overrun));
+    if (onOverrun !== undefined) callBack(() => onOverrun(overrun));
     else {
-      const fields = { tick, overruns: this.overruns, keys: keys?.slice(0, 10) };
-      this.#log(
+      const fields = { tick, overruns: ticker.overruns, keys: keys?.slice(0, 10) };
+      log(
         "agents missed a tick because of an overrun; shorten the action or lengthen the period",
         fields,
       );
     }
   }
 
-  async #callBack(callback: () => unknown): Promise<void> {
+  async function callBack(callback: () => unknown): Promise<void> {
     try {
       await callback();
     } catch (error) {
-      this.#log("a callback of `every` threw", { error: thrownMessage(error, 500) });
+      log("a callback of `every` threw", { error: thrownMessage(error, 500) });
     }
   }
 
-  #log(text: string, fields: object): void {
-    const nowMs = this.#nowMs();
-    if (nowMs - (this.#loggedMs.get(text) ?? Number.NEGATIVE_INFINITY) < LOG_EVERY_MS) return;
-    this.#loggedMs.set(text, nowMs);
-    const { kind, action } = this.#call;
-    this.#main.thread.ports.log.warn({ kind, action, periodMs: this.#periodMs, ...fields }, text);
+  function log(text: string, fields: object): void {
+    const nowMs = clock.nowMs();
+    if (nowMs - (loggedMs.get(text) ?? Number.NEGATIVE_INFINITY) < LOG_EVERY_MS) return;
+    loggedMs.set(text, nowMs);
+    const { kind, action } = call;
+    thread.ports.log.warn({ kind, action, periodMs, ...fields }, text);
   }
 
-  #nowMs(): number {
-    return this.#main.thread.ports.clock.nowMs();
-  }
+  const unlisten = main.listeners.on("state", () => main.isRunning || stop());
+  given.signal?.addEventListener("abort", stop);
+  if (given.signal?.aborted === true) stop();
+  const leadMs = prepares
+    ? Math.min(0.9 * periodMs, PREPARED_LEAD_MS)
+    : Math.min(periodMs / 2, PLAIN_LEAD_MS);
+  void loop(clock.nowMs());
+  return ticker;
 }

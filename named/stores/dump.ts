@@ -91,22 +91,18 @@ export class DumpWriter {
 
   addAgent(agent: StoredAgent): void {
     this.#add(Type.AGENT, agent);
-    if (agent.fields !== undefined) this.#addPart(Type.FIELDS, Buffer.from(agent.fields));
+    if (agent.fields !== undefined) this.#add(Type.FIELDS, { record: Buffer.from(agent.fields) });
   }
 
   /** Adds a page of rows to the latest agent. Returns the range of the next page, or undefined if this one is empty. */
   addRows(page: Uint8Array): KeyRange | undefined {
     const last = [...readWrites(page)].at(-1);
-    if (last !== undefined) this.#addPart(Type.ROWS, page);
+    if (last !== undefined) this.#add(Type.ROWS, { record: page });
     return last && rangeAfter(FIRST_ROWS, last[0]);
   }
 
-  #addPart(type: number, record: Uint8Array): void {
-    this.#add(type, { name: "", revision: 0, record, dueMs: undefined, profile: undefined });
-  }
-
   addBody({ name, revision, body }: StoredBody): void {
-    this.#add(Type.BODY, { name, revision, record: body, dueMs: undefined, profile: undefined });
+    this.#add(Type.BODY, { name, revision, record: body });
   }
 
   /** The dump of a writer that has no file. */
@@ -145,8 +141,9 @@ export class DumpWriter {
     );
   }
 
-  #add(type: number, { name, revision, dueMs, profile, record }: Omit<StoredAgent, "hash">): void {
-    const data = record as Uint8Array;
+  #add(type: number, given: Partial<StoredAgent>): void {
+    const { name = "", revision = 0, dueMs, profile } = given;
+    const data = given.record as Uint8Array;
     const [nameBytes, profileBytes] = [Buffer.byteLength(name), profile?.length ?? 0];
     const length = HEADER_BYTES + nameBytes + profileBytes + data.length;
     if (this.#at + length > this.#chunk.length) this.flush();

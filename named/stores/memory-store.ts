@@ -4,8 +4,8 @@ import { firstAfter } from "../../coordination/primitives/quantile.ts";
 import { type Dump, DumpWriter, FIRST_ROWS } from "./dump.ts";
 import { changedEntries, type IndexHit } from "./index-entries.ts";
 import { type ByteString, blobOf, byteStringOf, type KeyRange } from "./ordered-keys.ts";
-import { appendWrites, KEEP_ROWS, pageLength, readWrites, replacesRows } from "./row-writes.ts";
-import { agentOfSwap, hasSameRecord, matchSwaps, bytesOf as ownBytes } from "./rows.ts";
+import { KEEP_ROWS, pageLength, readWrites, replacesRows } from "./row-writes.ts";
+import { agentOfSwap, hasSameRecord, matchSwaps, pageOf } from "./rows.ts";
 import { SortedMap } from "./sorted-map.ts";
 import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 
@@ -119,12 +119,7 @@ export class MemoryStore implements AgentStore {
     const keys = rows.keysIn(range);
     const values = keys.map((key) => rows.get(key) as ByteString);
     keys.length = pageLength(values.map(({ length }) => length));
-    return ownBytes(
-      appendWrites(
-        KEEP_ROWS,
-        keys.map((key, i) => [key, blobOf(values[i])]),
-      ),
-    );
+    return pageOf(keys.map((key, i) => [key, blobOf(values[i])]));
   }
 
   async reindex(agents: readonly StoredAgent[]): Promise<void> {

@@ -3,7 +3,7 @@
 import { hashOf } from "../../actors/thread/names.ts";
 import type { IndexHit } from "./index-entries.ts";
 import { byteStringOf } from "./ordered-keys.ts";
-import { appendWrites, KEEP_ROWS } from "./row-writes.ts";
+import { appendWrites, KEEP_ROWS, type Row } from "./row-writes.ts";
 import type { StoredAgent, Swap } from "./store.ts";
 
 /** A blob in memory of its own, so that posting it to a thread does not copy a whole pool. */
@@ -30,14 +30,14 @@ export function agentOfRow(name: string, row: Readonly<Record<string, unknown>>)
   };
 }
 
-/** Rows of `table_rows`, encoded as writes. */
+/** A page of rows, encoded as writes, in memory of its own. */
+export function pageOf(rows: readonly Row[]): Uint8Array {
+  return bytesOf(appendWrites(KEEP_ROWS, rows));
+}
+
+/** The same for rows of `table_rows`. */
 export function pageOfRows(rows: readonly Readonly<Record<string, unknown>>[]): Uint8Array {
-  return bytesOf(
-    appendWrites(
-      KEEP_ROWS,
-      rows.map(({ key, value }) => [byteStringOf(key), bytesOf(value)]),
-    ),
-  );
+  return pageOf(rows.map(({ key, value }) => [byteStringOf(key), bytesOf(value)]));
 }
 
 /** A row of `index_entries` that is joined with its agent. */

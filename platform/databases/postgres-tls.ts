@@ -11,7 +11,7 @@ import {
   type SecureVersion,
 } from "node:tls";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import { attempt } from "../../coordination/primitives/values.ts";
+import { attempt, defined } from "../../coordination/primitives/values.ts";
 
 const MODES = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] as const;
 type Mode = (typeof MODES)[number];
@@ -141,12 +141,8 @@ function tlsOptions(tls: PgTls): ConnectionOptions {
     rejectUnauthorized: mustVerify || ca !== undefined,
     // Anyone can get a certificate from a public authority, so without `ca` only the name proves anything.
     checkServerIdentity: mode === "verify-full" || ca === undefined ? checkHost : () => undefined,
-    ...(ca && { ca }),
-    ...(crl && { crl }),
     ...(cert && { cert, key: readFileSync(tls.key.path) }),
-    ...(passphrase && { passphrase }),
-    ...(minVersion && { minVersion }),
-    ...(maxVersion && { maxVersion }),
+    ...defined({ ca, crl, passphrase, minVersion, maxVersion }),
   };
 }
 

@@ -167,7 +167,7 @@ export class PgClient {
     const client = new PgClient(driver, config);
     try {
       await driver.connect();
-      await client.#configure(config);
+      await client.#configure();
     } catch (error) {
       client.destroy();
       throw error;
@@ -175,14 +175,8 @@ export class PgClient {
     return client;
   }
 
-  async #configure({
-    name,
-    otherUrls,
-    queryMs,
-    settings,
-    isDurable,
-    avoidsTransactions,
-  }: PgConfig): Promise<void> {
+  async #configure(): Promise<void> {
+    const { name, otherUrls, queryMs, settings, isDurable, avoidsTransactions } = this.#config;
     const { rows } = await this.#send(FACTS, undefined, CONNECT_MS);
     const [{ pid, version, read_only }] = rows;
     if (otherUrls?.length && read_only === "on")

@@ -3,6 +3,7 @@ import { createRequire } from "node:module";
 import { MeshError } from "../../api/actor/errors.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
+import { isNodeAtLeast } from "../node-version.ts";
 
 /** A prepared statement with positional parameters. */
 export interface SqliteStatement {
@@ -66,22 +67,16 @@ interface OwnSqlite {
 type PackagedSqlite = new (path: string, options: { readonly: boolean }) => SqliteDatabase;
 
 /** The first Node version whose SQLite needs no flag. */
-const OWN_FROM: readonly [number, number] = [22, 13];
+const OWN_FROM = "22.13";
 
 /** Whether Node has SQLite or `libsql` is installed. Loads neither. */
 export function hasSqlite(): boolean {
-  return (
-    nodeHasSqlite() || Boolean(attempt(() => createRequire(import.meta.url).resolve("libsql")))
-  );
-}
-
-function nodeHasSqlite(): boolean {
-  const [major, minor] = process.versions.node.split(".").map(Number);
-  return major > OWN_FROM[0] || (major === OWN_FROM[0] && minor >= OWN_FROM[1]);
+  if (isNodeAtLeast(OWN_FROM)) return true;
+  return Boolean(attempt(() => createRequire(import.meta.url).resolve("libsql")));
 }
 
 function ownSqlite(): OwnSqlite | undefined {
-  if (!nodeHasSqlite()) return undefined;
+  if (!isNodeAtLeast(OWN_FROM)) return undefined;
   // Loading it warns that it is experimental, in plain text on the stream of the JSON log.
   const { emitWarning } = process;
   process.emitWarning = () => {};

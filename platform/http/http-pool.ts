@@ -1,5 +1,6 @@
 /** HTTP keep-alive connection pool, with limits on connections, request time and response size. */
 import { MeshError } from "../../api/actor/errors.ts";
+import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { carriesResult } from "./http-answer.ts";
 import { HttpConnections, type Incoming, type Outgoing } from "./http-connections.ts";
 import { TOO_LONG } from "./http-retry.ts";
@@ -14,11 +15,7 @@ export interface PoolBounds {
 }
 
 /** One request. */
-export interface HttpRequest {
-  readonly method: "GET" | "POST";
-  readonly url: string;
-  readonly headers: Readonly<Record<string, string>>;
-  readonly body?: string;
+export interface HttpRequest extends Omit<Outgoing, "onSend"> {
   /** Time from getting a connection to the end of the response, ms. */
   readonly timeoutMs: number;
   /**
@@ -83,7 +80,8 @@ export class HttpPool {
       const pieces: Uint8Array[] = [];
       for await (const chunk of response.chunks) pieces.push(chunk);
       const body = new TextDecoder().decode(Buffer.concat(pieces));
-      return { status: response.status, retryAfter: retryAfterOf(response), body };
+      const [retryAfter] = [response.headers["retry-after"]].flat();
+      return { status: response.status, retryAfter, body };
     } finally {
       response?.finish();
       leave?.();
@@ -120,8 +118,7 @@ export class HttpPool {
   /** Resolves with a release function when a connection is available. */
   async enter(url: string, signal: AbortSignal): Promise<() => void> {
     const origin = originOf(url);
-    const line = this.#lines.get(origin) ?? new Semaphore(this.#bounds.connections);
-    this.#lines.set(origin, line);
+    const line = getOrCreate(this.#lines, origin, () => new Semaphore(this.#bounds.connections));
     await line.enter(signal);
     return () => line.leave();
   }
@@ -270,9 +267,4 @@ class RequestDeadline {
 /** The part of a URL that is safe to log. Logins, paths and queries may contain secrets. */
 export function originOf(url: string): string {
   return new URL(url).origin;
-}
-
-function retryAfterOf({ headers }: OpenResponse): string | undefined {
-  const value = headers["retry-after"];
-  return Array.isArray(value) ? value[0] : value;
 }

@@ -1,5 +1,5 @@
 import { afterEach, assert, beforeEach, test, vi } from "vitest";
-import { BackoffBroadcast } from "./backoff-broadcast.ts";
+import { type BackoffBroadcast, broadcastBackoff } from "./backoff-broadcast.ts";
 import { PAUSE_BYTES, SharedBackoff } from "./shared-backoff.ts";
 
 beforeEach(() => void vi.useFakeTimers());
@@ -20,7 +20,7 @@ test("a node that joins during a backoff observes it too, and nothing is sent on
       hear = listener;
     };
     const nodes = { tellOthers, onTold };
-    const teller: BackoffBroadcast = new BackoffBroadcast({ pause, nodes, name: "0", clock });
+    const teller: BackoffBroadcast = broadcastBackoff(pause, nodes, "0", clock);
     heard.set(teller, hear);
     return { pause, teller };
   };

@@ -1,7 +1,7 @@
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { createLog } from "../logging/log.ts";
-import { BudgetShares } from "./budget-shares.ts";
+import { type BudgetShares, shareBudgets } from "./budget-shares.ts";
 import { BudgetTree, budgetBytes, type Refusal } from "./llm-budget.ts";
 
 const TOPOLOGY = createTopology({ sectors: 2, clustersPerSector: 1, agentsPerCluster: 5 });
@@ -42,7 +42,7 @@ class Node {
         ledger = JSON.stringify(rewrite(read())) ?? ledger;
       },
     };
-    this.shares = new BudgetShares(this.budget, nodes, "0", log, isLasting);
+    this.shares = shareBudgets(this.budget, nodes, "0", log, isLasting);
     // Polls only when the test does.
     this.shares.close();
     open.push(this.shares);

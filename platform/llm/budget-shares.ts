@@ -22,77 +22,66 @@ const REST_LOOKS = 20;
 /** Access to the ledger that all nodes share. */
 export type LedgerNodes = Pick<Nodes, "keys" | "rewriteBudgets">;
 
-/** Runs on main in a multi-node mesh. Reserves from the shared budgets what this node's calls need. */
-export class BudgetShares {
-  readonly #budget: BudgetTree;
-  readonly #nodes: LedgerNodes;
-  /** Key of these budgets among those of all agent modules. */
-  readonly #name: string;
-  readonly #log: Log;
-  /** Spending still counts after all nodes have stopped. */
-  readonly #isLasting: boolean;
-  /** The purses that have a limit. */
-  readonly #purses: readonly number[];
-  /** By purse: total reserved from the ledger, minus what was returned. */
-  readonly #taken: Float64Array;
-  /** The part of `#taken` that other nodes wrote off when they considered this node lost. */
-  #writtenOff: Float64Array;
-  /** By purse: the free amount at the last idle check. */
-  readonly #free: Float64Array;
-  /** This node's shares as recorded in the ledger; undefined before its first write. */
-  #reported: Shares | undefined;
-  /** This node's key in the ledger. */
-  #reportedAs = "";
-  #checkCount = 0;
-  #isWriting = false;
-  /** The last ledger write failed. */
-  #isLedgerFailing = false;
-  readonly #timer: NodeJS.Timeout;
-
-  constructor(budget: BudgetTree, nodes: LedgerNodes, name: string, log: Log, isLasting = false) {
-    this.#isLasting = isLasting;
-    this.#budget = budget;
-    this.#nodes = nodes;
-    this.#name = name;
-    this.#log = log;
-    this.#purses = limitedPurses(budget);
-    this.#taken = new Float64Array(budget.purses);
-    this.#writtenOff = new Float64Array(budget.purses);
-    this.#free = new Float64Array(budget.purses);
-    this.#timer = setInterval(() => void this.look(), LOOK_MS).unref();
-  }
-
+/** A node's part in the shared budgets. */
+export interface BudgetShares {
   /** Runs one check. Resolves when its result is in the ledger. */
-  async look(): Promise<void> {
-    if (this.#isWriting) return;
-    this.#isWriting = true;
+  look(): Promise<void>;
+  close(): void;
+}
+
+/**
+ * Runs on main in a multi-node mesh, and reserves from the shared budgets what this node's calls need. `name` is their
+ * key among those of all agent modules. With `isLasting`, spending still counts after all nodes have stopped.
+ */
+export function shareBudgets(
+  budget: BudgetTree,
+  nodes: LedgerNodes,
+  name: string,
+  log: Log,
+  isLasting = false,
+): BudgetShares {
+  const purses = limitedPurses(budget);
+  /** By purse: total reserved from the ledger, minus what was returned. */
+  const reserved = new Float64Array(budget.purses);
+  /** By purse: the free amount at the last idle check. */
+  const lastFree = new Float64Array(budget.purses);
+  /** The part of `reserved` that other nodes wrote off when they considered this node lost. */
+  let lastWrittenOff: Float64Array = new Float64Array(budget.purses);
+  /** This node's shares as recorded in the ledger; undefined before its first write. */
+  let reported: Shares | undefined;
+  /** This node's key in the ledger. */
+  let reportedAs = "";
+  let checkCount = 0;
+  let isWriting = false;
+  /** The last ledger write failed. */
+  let isLedgerFailing = false;
+
+  async function look(): Promise<void> {
+    if (isWriting) return;
+    isWriting = true;
     try {
-      const isRest = this.#checkCount++ % REST_LOOKS === 0;
-      if (isRest) this.#giveBack();
-      const needs = this.#needs();
-      if (needs.size === 0 && !(isRest && this.#hasUpdates())) return;
-      await this.#write(needs);
-      this.#isLedgerFailing = false;
+      const isRest = checkCount++ % REST_LOOKS === 0;
+      if (isRest) giveBack();
+      const needs = takeNeeds();
+      if (needs.size === 0 && !(isRest && hasUpdates())) return;
+      await write(needs);
+      isLedgerFailing = false;
     } catch (error) {
       // An unconfirmed reservation is not used, and returned amounts are reported with the next write.
-      if (!this.#isLedgerFailing && (error as MeshError).code !== "MESH_NOT_JOINED")
-        this.#log.warn({ error: String(error) }, "cannot reserve more from the shared budgets");
-      this.#isLedgerFailing = true;
+      if (!isLedgerFailing && (error as MeshError).code !== "MESH_NOT_JOINED")
+        log.warn({ error: String(error) }, "cannot reserve more from the shared budgets");
+      isLedgerFailing = true;
     } finally {
-      this.#isWriting = false;
+      isWriting = false;
     }
   }
 
-  close(): void {
-    clearInterval(this.#timer);
-  }
-
   /** By purse: the shortfall that calls have reported. */
-  #needs(): Map<number, number> {
+  function takeNeeds(): Map<number, number> {
     const needs = new Map<number, number>();
-    for (const purse of this.#purses) {
-      const wanted = this.#budget.takeWanted(purse);
-      const free = this.#budget.freeIn(purse);
+    for (const purse of purses) {
+      const wanted = budget.takeWanted(purse);
+      const free = budget.freeIn(purse);
       if (wanted > 0 && wanted > free) needs.set(purse, wanted - free);
     }
     return needs;
@@ -102,46 +91,46 @@ export class BudgetShares {
    * Returns idle reservations, including those too small for a waiting call. If every node kept such a remainder, they
    * would deadlock. The next node to ask finds the remainders pooled, and reserves a whole call's worth or nothing.
    */
-  #giveBack(): void {
-    for (const purse of this.#purses) {
-      const free = this.#budget.freeIn(purse);
-      const isIdle = free > 0 && free === this.#free[purse];
-      if (isIdle && this.#budget.takeBack(purse, free)) this.#taken[purse] -= free;
-      this.#free[purse] = free;
+  function giveBack(): void {
+    for (const purse of purses) {
+      const free = budget.freeIn(purse);
+      const isIdle = free > 0 && free === lastFree[purse];
+      if (isIdle && budget.takeBack(purse, free)) reserved[purse] -= free;
+      lastFree[purse] = free;
     }
   }
 
-  #hasUpdates(): boolean {
+  function hasUpdates(): boolean {
     // Also write after rejoining under a new key: the ledger entry tells other nodes that the run continues.
-    if (this.#reportedAs !== this.#nodes.keys[0]) return true;
-    return this.#purses.some((purse) => {
-      const [taken, spent] = this.#shareOf(purse, this.#writtenOff);
-      const [reportedTaken, reportedSpent] = this.#reported?.[purse] ?? [0, 0];
+    if (reportedAs !== nodes.keys[0]) return true;
+    return purses.some((purse) => {
+      const [taken, spent] = shareOf(purse, lastWrittenOff);
+      const [reportedTaken, reportedSpent] = reported?.[purse] ?? [0, 0];
       return taken !== reportedTaken || spent !== reportedSpent;
     });
   }
 
-  #shareOf(purse: number, writtenOff: Float64Array): Share {
-    const spent = this.#budget.spentFrom(purse) - writtenOff[purse];
-    return [Math.max(0, this.#taken[purse] - writtenOff[purse]), Math.max(0, spent)];
+  function shareOf(purse: number, writtenOff: Float64Array): Share {
+    const spent = budget.spentFrom(purse) - writtenOff[purse];
+    return [Math.max(0, reserved[purse] - writtenOff[purse]), Math.max(0, spent)];
   }
 
-  async #write(needs: ReadonlyMap<number, number>): Promise<void> {
+  async function write(needs: ReadonlyMap<number, number>): Promise<void> {
     let ledger = NEW_LEDGER;
     let own = "";
-    let writtenOff = this.#writtenOff;
+    let writtenOff = lastWrittenOff;
     const drawn = new Map<number, number>();
-    await this.#nodes.rewriteBudgets(this.#name, (before) => {
-      const { keys } = this.#nodes;
+    await nodes.rewriteBudgets(name, (before) => {
+      const { keys } = nodes;
       own = keys[0];
-      ledger = this.#withoutLostNodes((before ?? NEW_LEDGER) as BudgetLedger, new Set(keys));
-      writtenOff = ledger.nodes[own] === undefined ? this.#allWrittenOff() : this.#writtenOff;
+      ledger = withoutLostNodes((before ?? NEW_LEDGER) as BudgetLedger, new Set(keys));
+      writtenOff = ledger.nodes[own] === undefined ? allWrittenOff() : lastWrittenOff;
       const shares: Record<string, Share> = {};
-      for (const purse of this.#purses) {
-        const share = this.#shareOf(purse, writtenOff);
+      for (const purse of purses) {
+        const share = shareOf(purse, writtenOff);
         const [others] = othersShare(ledger, own, purse);
         // Spending beyond the reservation is already included in the need.
-        const left = (this.#budget.limitOf(purse) ?? 0) - others - share[0];
+        const left = (budget.limitOf(purse) ?? 0) - others - share[0];
         const portion = portionOf(left, needs.get(purse) ?? Number.POSITIVE_INFINITY);
         drawn.set(purse, portion);
         if (portion + usedOf(share) > 0) shares[purse] = [share[0] + portion, share[1]];
@@ -149,31 +138,32 @@ export class BudgetShares {
       ledger = { ...ledger, nodes: { ...ledger.nodes, [own]: shares } };
       return isDeepStrictEqual(ledger, before) ? undefined : ledger;
     });
-    this.#writtenOff = writtenOff;
-    this.#reported = ledger.nodes[own];
-    this.#reportedAs = own;
-    for (const purse of this.#purses) {
+    lastWrittenOff = writtenOff;
+    reported = ledger.nodes[own];
+    reportedAs = own;
+    for (const purse of purses) {
       const [, spent] = othersShare(ledger, own, purse);
       // The written-off amount is in the others' total, but is also counted as spent here.
-      this.#budget.setElsewhere(purse, Math.max(0, spent - writtenOff[purse]));
+      budget.setElsewhere(purse, Math.max(0, spent - writtenOff[purse]));
       const portion = drawn.get(purse) ?? 0;
-      this.#taken[purse] += portion;
-      this.#budget.put(purse, portion);
+      reserved[purse] += portion;
+      budget.put(purse, portion);
     }
   }
 
   /** Drops lost nodes from the ledger. If a joining node finds no live node in it, a new run begins. */
-  #withoutLostNodes(ledger: BudgetLedger, living: ReadonlySet<string>): BudgetLedger {
+  function withoutLostNodes(ledger: BudgetLedger, living: ReadonlySet<string>): BudgetLedger {
     const left = withoutGone(ledger, living);
-    const isNew = this.#reported === undefined && Object.keys(left.nodes).length === 0;
-    return isNew && !this.#isLasting ? NEW_LEDGER : left;
+    const isNew = reported === undefined && Object.keys(left.nodes).length === 0;
+    return isNew && !isLasting ? NEW_LEDGER : left;
   }
 
-  #allWrittenOff(): Float64Array {
-    return this.#writtenOff.map((before, purse) => {
-      return before + usedOf(this.#reported?.[purse] ?? [0, 0]);
-    });
+  function allWrittenOff(): Float64Array {
+    return lastWrittenOff.map((before, purse) => before + usedOf(reported?.[purse] ?? [0, 0]));
   }
+
+  const timer = setInterval(() => void look(), LOOK_MS).unref();
+  return { look, close: () => clearInterval(timer) };
 }
 
 /** The purses that have a limit. */

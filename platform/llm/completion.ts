@@ -129,52 +129,42 @@ const CODES = {
   refused: "MESH_REMOTE_REFUSED",
 } as const;
 
-/** One call. */
-export class Completion {
-  readonly #settings: ModelSettings;
-  readonly #ports: ModelPorts;
-  readonly #traits: ModelTraits;
-  readonly #request: ChatRequest;
-  readonly #call: ModelCall;
-  readonly #origin: string;
+/** Makes one call. */
+export function runCompletion(
+  settings: ModelSettings,
+  ports: ModelPorts,
+  traits: ModelTraits,
+  request: ChatRequest,
+  call: ModelCall,
+): Promise<Answered> {
+  const { transport, clock, budget, saveSpending, pause } = ports;
+  const { attempts, backOff } = settings;
+  const { mostPromptTokens, choices } = request;
+  const { signal } = call;
+  const origin = originOf(settings.endpoint.url);
   /** Fields that this call leaves out. Other calls do so only once that has helped. */
-  readonly #omitted = new Set<string>();
+  const ownOmitted = new Set<string>();
   /** The response whose deltas the caller has. */
-  #shown: ChatResponse | undefined;
+  let shown: ChatResponse | undefined;
   /** The caller has output that it cannot discard. */
-  #isCommitted = false;
-  #pauseReason = "too many calls";
+  let isCommitted = false;
+  let pauseReason = "too many calls";
 
-  constructor(
-    settings: ModelSettings,
-    ports: ModelPorts,
-    traits: ModelTraits,
-    request: ChatRequest,
-    call: ModelCall,
-  ) {
-    this.#settings = settings;
-    this.#ports = ports;
-    this.#traits = traits;
-    this.#request = request;
-    this.#call = call;
-    this.#origin = originOf(settings.endpoint.url);
-  }
-
-  /** Makes the call. Without a limit from the user, an answer that is cut off and therefore useless gets more tokens. */
-  async run(): Promise<Answered> {
-    const { maxTokens } = this.#request;
-    if (maxTokens !== undefined) return this.#retry(maxTokens);
-    if (this.#traits.needsHigherLimit) return this.#withHigherLimit(DEFAULT_MAX_TOKENS);
-    const first = this.#retry(DEFAULT_MAX_TOKENS);
+  /** Without a limit from the user, an answer that is cut off and therefore useless gets more tokens. */
+  async function run(): Promise<Answered> {
+    const { maxTokens } = request;
+    if (maxTokens !== undefined) return retry(maxTokens);
+    if (traits.needsHigherLimit) return withHigherLimit(DEFAULT_MAX_TOKENS);
+    const first = retry(DEFAULT_MAX_TOKENS);
     const isUseless = (answer: Answered): boolean =>
       ranOutReasoning(answer) ||
-      (answer.finish === "length" && Boolean(answer.toolCalls ?? this.#call.output));
+      (answer.finish === "length" && Boolean(answer.toolCalls ?? call.output));
     const ranOut = await first.then(isUseless, (error) => error?.cause?.isOutOfTokens);
-    const hasLimit = LIMIT_FIELDS.some((field) => !this.#traits.omitted.has(field));
-    if (!ranOut || !hasLimit || this.#isCommitted) return first;
+    const hasLimit = LIMIT_FIELDS.some((field) => !traits.omitted.has(field));
+    if (!ranOut || !hasLimit || isCommitted) return first;
     try {
-      const answer = await this.#withHigherLimit(2 * DEFAULT_MAX_TOKENS);
-      this.#traits.needsHigherLimit = true;
+      const answer = await withHigherLimit(2 * DEFAULT_MAX_TOKENS);
+      traits.needsHigherLimit = true;
       return answer;
     } catch (error) {
       const isTooMuch =
@@ -185,13 +175,13 @@ export class Completion {
   }
 
   /** Asks for {@link HIGHER_LIMIT}, or for half of what the budget has left, but for at least `least`. */
-  async #withHigherLimit(least: number): Promise<Answered> {
+  async function withHigherLimit(least: number): Promise<Answered> {
     for (let maxTokens = HIGHER_LIMIT; ; ) {
       try {
-        return await this.#retry(maxTokens);
+        return await retry(maxTokens);
       } catch (error) {
         if (!(error instanceof BudgetError)) throw error;
-        const { nanoUsd, tokens } = this.#mostOf(maxTokens);
+        const { nanoUsd, tokens } = mostOf(maxTokens);
         const share = Math.min(error.left.tokens / tokens, error.left.nanoUsd / (nanoUsd || 1));
         if (share >= 1 || maxTokens === least) throw error;
         maxTokens = Math.max(least, Math.floor((maxTokens * share) / 2));
@@ -199,11 +189,9 @@ export class Completion {
     }
   }
 
-  async #retry(maxTokens: number): Promise<Answered> {
-    const { attempts, backOff } = this.#settings;
-    const { clock, pause } = this.#ports;
+  async function retry(maxTokens: number): Promise<Answered> {
     for (let attempt = 1; ; ) {
-      const outcome = await this.#attempt(maxTokens);
+      const outcome = await attemptOnce(maxTokens);
       if (!("error" in outcome)) return outcome;
       const { error, body } = outcome;
       const said = error instanceof EndpointError ? error : undefined;
@@ -212,58 +200,57 @@ export class Completion {
       const failure = (code: string, text: string): LlmError =>
         new LlmError(code, text, { cause: error, status: said?.status });
       if (isTooLong(error)) throw failure(TOO_LONG, why);
-      if (kind === "rejected" && said && this.#omitRefusedField(said, body)) continue;
+      if (kind === "rejected" && said && omitRefusedField(said, body)) continue;
       if (kind !== "transient" && kind !== "rate-limited")
-        throw failure(CODES[kind], `${this.#origin}: ${why}`);
+        throw failure(CODES[kind], `${origin}: ${why}`);
       const askedMs = said?.waitMs(clock.nowMs());
       const isPaused = kind === "rate-limited" && pause !== undefined;
-      if (isPaused) this.#beginPause(pause, askedMs, why);
-      if (this.#isCommitted)
-        throw failure("MESH_REMOTE_BROKEN", `${this.#origin} broke off its answer: ${why}`);
+      if (isPaused) beginPause(pause, askedMs, why);
+      if (isCommitted)
+        throw failure("MESH_REMOTE_BROKEN", `${origin} broke off its answer: ${why}`);
       if (isPaused) continue;
-      if (!this.#call.hasDeadline && attempt >= attempts) {
-        const text = `${this.#origin} has not answered in ${attempt} attempts: ${why}`;
+      if (!call.hasDeadline && attempt >= attempts) {
+        const text = `${origin} has not answered in ${attempt} attempts: ${why}`;
         throw failure("MESH_REMOTE_UNAVAILABLE", text);
       }
-      const waitMs = askedMs ?? backOffMs(backOff, attempt, this.#chance());
+      const waitMs = askedMs ?? backOffMs(backOff, attempt, chance());
       attempt++;
-      await this.#wait(waitMs, `${this.#origin}: ${why}`);
+      await wait(waitMs, `${origin}: ${why}`);
     }
   }
 
   /** Leaves out a field that the endpoint refuses and that the user did not ask for. False if there is none. */
-  #omitRefusedField(error: EndpointError, body: Fields): boolean {
-    if (this.#isCommitted) return false;
+  function omitRefusedField(error: EndpointError, body: Fields): boolean {
+    if (isCommitted) return false;
     // The limit changes its name at most once, and is never dropped: budgets depend on it.
-    const isRenamed = LIMIT_FIELDS.some((field) => this.#omitted.has(field));
+    const isRenamed = LIMIT_FIELDS.some((field) => ownOmitted.has(field));
     const optional = [
       "stream_options",
       ...(isRenamed ? [] : LIMIT_FIELDS),
       "stream",
-      ...(this.#settings.optional ?? []),
+      ...(settings.optional ?? []),
     ];
     const sent = [
       ...optional.filter((field) => field in body),
       ...optionalMessageFields(body.messages),
     ];
     const refused = sent.find((field) => error.refuses(field));
-    if (refused !== undefined) this.#omitted.add(refused);
+    if (refused !== undefined) ownOmitted.add(refused);
     return refused !== undefined;
   }
 
-  async #attempt(maxTokens: number): Promise<Answered | Failed> {
-    const { transport, budget, saveSpending } = this.#ports;
-    this.#call.signal.throwIfAborted();
+  async function attemptOnce(maxTokens: number): Promise<Answered | Failed> {
+    signal.throwIfAborted();
     // Wait for a connection first, so that queued calls reserve no budget.
-    const leave = await transport.enter(this.#call.signal);
+    const leave = await transport.enter(signal);
     let slot: number | undefined;
     const bill = { cost: NOTHING };
     try {
-      await this.#waitOutPause();
-      const most = this.#mostOf(maxTokens);
-      slot = budget && (await this.#reserve(budget, most));
-      if (saveSpending) await untilAborted(saveSpending(), [this.#call.signal]);
-      return await this.#send(maxTokens, most, bill);
+      await waitOutPause();
+      const most = mostOf(maxTokens);
+      slot = budget && (await reserve(budget, most));
+      if (saveSpending) await untilAborted(saveSpending(), [signal]);
+      return await send(maxTokens, most, bill);
     } finally {
       if (slot !== undefined) budget?.settle(slot, bill.cost);
       // Until the refund is saved, a crash only counts too much.
@@ -273,18 +260,19 @@ export class Completion {
   }
 
   /** Makes one request, and keeps `bill` at what it may have cost so far. */
-  async #send(maxTokens: number, most: Amount, bill: { cost: Amount }): Promise<Answered | Failed> {
-    const { transport, clock } = this.#ports;
-    const { signal } = this.#call;
-    const { choices } = this.#request;
-    const body = this.#request.body(maxTokens, this.#fieldsToOmit());
-    const response = new ChatResponse(choices, clock, (delta) => this.#show(delta, response));
+  async function send(
+    maxTokens: number,
+    most: Amount,
+    bill: { cost: Amount },
+  ): Promise<Answered | Failed> {
+    const body = request.body(maxTokens, fieldsToOmit());
+    const response = new ChatResponse(choices, clock, (delta) => show(delta, response));
     const bytesPerToken =
       RESPONSE_BYTES_PER_TOKEN + RESPONSE_BYTES_PER_LOGPROB * (Number(body.top_logprobs) || 0);
     const {
       timeoutMs = Math.min(HOUR_MS, Math.max(MIN_TIMEOUT_MS, TIMEOUT_MS_PER_TOKEN * maxTokens)),
       maxResponseBytes = MIN_RESPONSE_BYTES + bytesPerToken * maxTokens * choices,
-    } = this.#settings;
+    } = settings;
     let sentMs = clock.nowMs();
     let error: unknown;
     signal.throwIfAborted();
@@ -307,36 +295,41 @@ export class Completion {
     }
     const { usage, isWhole } = response;
     if (usage !== undefined) {
-      const cost = amountOf(this.#settings.chat, usage.promptTokens, usage.completionTokens);
+      const cost = amountOf(settings.chat, usage.promptTokens, usage.completionTokens);
       // An unfinished model may have written more than was reported.
       if (isWhole || cost.tokens > most.tokens) bill.cost = cost;
       const overrun = usage.completionTokens - maxTokens * choices;
-      this.#traits.overrunTokens = Math.max(this.#traits.overrunTokens, overrun);
+      traits.overrunTokens = Math.max(traits.overrunTokens, overrun);
     } else if (response.estimatedTokens === 0 && isUnbilled(error, body)) bill.cost = NOTHING;
     if (error instanceof CallerError) throw error.cause;
     signal.throwIfAborted();
     // A complete answer has been billed, so it is used even if the stream failed afterwards.
-    if (isWhole) return this.#answered(response, bill.cost, sentMs, maxTokens);
+    if (isWhole) return answered(response, bill.cost, sentMs, maxTokens);
     return { error: error ?? new Error("the stream ended prematurely"), body };
   }
 
   /** This call's own finding about the limit's name takes precedence over an earlier one. */
-  #fieldsToOmit(): ReadonlySet<string> {
-    const omitted = new Set([...this.#traits.omitted, ...this.#omitted]);
-    if (LIMIT_FIELDS.some((field) => this.#omitted.has(field)))
-      for (const field of LIMIT_FIELDS) if (!this.#omitted.has(field)) omitted.delete(field);
+  function fieldsToOmit(): ReadonlySet<string> {
+    const omitted = new Set([...traits.omitted, ...ownOmitted]);
+    if (LIMIT_FIELDS.some((field) => ownOmitted.has(field)))
+      for (const field of LIMIT_FIELDS) if (!ownOmitted.has(field)) omitted.delete(field);
     return omitted;
   }
 
-  #answered(response: ChatResponse, cost: Amount, sentMs: number, maxTokens: number): Answered {
+  function answered(
+    response: ChatResponse,
+    cost: Amount,
+    sentMs: number,
+    maxTokens: number,
+  ): Answered {
     const { usage, firstMs, estimatedTokens } = response;
-    const nowMs = this.#ports.clock.nowMs();
-    const omitted = this.#fieldsToOmit();
-    this.#traits.omitted.clear();
-    for (const field of omitted) this.#traits.omitted.add(field);
-    this.#ports.pause?.shared.clear();
-    this.#restartBefore(response);
-    const [first, ...alternatives] = response.results(this.#request.wantsJson);
+    const nowMs = clock.nowMs();
+    const omitted = fieldsToOmit();
+    traits.omitted.clear();
+    for (const field of omitted) traits.omitted.add(field);
+    pause?.shared.clear();
+    restartBefore(response);
+    const [first, ...alternatives] = response.results(request.wantsJson);
     // Some servers report `tool_calls` even for a call that the limit has cut off.
     const isCutOff =
       (usage?.completionTokens ?? 0) >= maxTokens &&
@@ -345,7 +338,7 @@ export class Completion {
       ...first,
       ...(isCutOff && { finish: "length" }),
       ...(alternatives.length > 0 && { alternatives }),
-      promptTokens: usage?.promptTokens ?? this.#request.mostPromptTokens,
+      promptTokens: usage?.promptTokens ?? mostPromptTokens,
       completionTokens: usage?.completionTokens ?? estimatedTokens,
       ...(usage?.reasoningTokens && { reasoningTokens: usage.reasoningTokens }),
       usd: cost.nanoUsd / NANO_USD,
@@ -354,83 +347,81 @@ export class Completion {
     };
   }
 
-  #show(delta: LlmDelta, response: ChatResponse): void {
-    const { onDelta, canRestart, omitsToolDeltas } = this.#call;
+  function show(delta: LlmDelta, response: ChatResponse): void {
+    const { onDelta, canRestart, omitsToolDeltas } = call;
     if (onDelta === undefined || (omitsToolDeltas && delta.type === "tool-call")) return;
     try {
-      this.#restartBefore(response);
-      this.#shown = response;
+      restartBefore(response);
+      shown = response;
       // Reasoning is not part of the answer, so repeating it does no harm.
-      this.#isCommitted ||= !canRestart && delta.type !== "reasoning";
+      isCommitted ||= !canRestart && delta.type !== "reasoning";
       onDelta(delta);
     } catch (error) {
       throw new CallerError(error);
     }
   }
 
-  #restartBefore(response: ChatResponse): void {
-    if (this.#shown !== undefined && this.#shown !== response)
-      this.#call.onDelta?.({ type: "restart" });
+  function restartBefore(response: ChatResponse): void {
+    if (shown !== undefined && shown !== response) call.onDelta?.({ type: "restart" });
   }
 
-  #mostOf(maxTokens: number): Amount {
-    const { mostPromptTokens, choices } = this.#request;
-    const completionTokens = maxTokens * choices + this.#traits.overrunTokens;
-    return amountOf(this.#settings.chat, mostPromptTokens, completionTokens);
+  function mostOf(maxTokens: number): Amount {
+    const completionTokens = maxTokens * choices + traits.overrunTokens;
+    return amountOf(settings.chat, mostPromptTokens, completionTokens);
   }
 
   /** Returns the call's slot. Waits while other calls' reservations are in the way. Throws BudgetError. */
-  async #reserve(budget: BudgetTree, most: Amount): Promise<number> {
-    const { clock } = this.#ports;
-    const untilMs = clock.nowMs() + (this.#settings.timeoutMs ?? MIN_TIMEOUT_MS);
+  async function reserve(budget: BudgetTree, most: Amount): Promise<number> {
+    const untilMs = clock.nowMs() + (settings.timeoutMs ?? MIN_TIMEOUT_MS);
     for (;;) {
-      const reserved = budget.reserve(this.#call.agent ?? 0, most);
+      const reserved = budget.reserve(call.agent ?? 0, most);
       if ("call" in reserved) return reserved.call;
       const { refusal } = reserved;
       if (refusal.final || clock.nowMs() >= untilMs) throw new BudgetError(refusal, most);
       const why = `budget of ${refusal.node}: calls in flight have reserved the remainder`;
-      await this.#wait(LOOK_MS * (1 + 4 * this.#chance()), why);
+      await wait(LOOK_MS * (1 + 4 * chance()), why);
     }
   }
 
   /** Pauses all threads on all nodes. This call's next attempt waits like any other. */
-  #beginPause(
+  function beginPause(
     { shared, log, onBegin }: NonNullable<ModelPorts["pause"]>,
     askedMs: number | undefined,
     why: string,
   ): void {
-    const nowMs = this.#ports.clock.nowMs();
+    const nowMs = clock.nowMs();
     const strikes = shared.strike(nowMs);
     const isNew = shared.waitMs(nowMs) === 0;
-    shared.begin(nowMs + (askedMs ?? backOffMs(this.#settings.backOff, strikes, this.#chance())));
-    this.#pauseReason = `too many calls: ${why}`;
+    shared.begin(nowMs + (askedMs ?? backOffMs(backOff, strikes, chance())));
+    pauseReason = `too many calls: ${why}`;
     if (!isNew) return;
     onBegin();
-    if (strikes === this.#settings.attempts)
-      log.warn({ why, pauses: strikes }, `${this.#origin} keeps rate-limiting; calls are waiting`);
+    if (strikes === attempts)
+      log.warn({ why, pauses: strikes }, `${origin} keeps rate-limiting; calls are waiting`);
   }
 
   /** Waits out the shared pause, plus jitter so that calls do not all resume at once. */
-  async #waitOutPause(): Promise<void> {
-    const { pause, clock } = this.#ports;
+  async function waitOutPause(): Promise<void> {
     for (;;) {
       const waitMs = pause?.shared.waitMs(clock.nowMs()) ?? 0;
       if (waitMs === 0) return;
-      const spreadMs = this.#chance() * Math.min(MAX_SPREAD_MS, waitMs / 10);
-      await this.#wait(waitMs + spreadMs, `${this.#origin}: ${this.#pauseReason}`);
+      const spreadMs = chance() * Math.min(MAX_SPREAD_MS, waitMs / 10);
+      await wait(waitMs + spreadMs, `${origin}: ${pauseReason}`);
     }
   }
 
-  async #wait(delayMs: number, why: string): Promise<void> {
-    const { signal, sleep, waitsFor } = this.#call;
+  async function wait(delayMs: number, why: string): Promise<void> {
+    const { sleep, waitsFor } = call;
     signal.throwIfAborted();
     waitsFor?.(why);
     await untilAborted(sleep?.(delayMs, signal) ?? delay(delayMs, undefined, { signal }), [signal]);
   }
 
-  #chance(): number {
-    return this.#call.random?.next() ?? Math.random();
+  function chance(): number {
+    return call.random?.next() ?? Math.random();
   }
+
+  return run();
 }
 
 /** Whether reasoning, rather than the answer, used most of the tokens before the limit was reached. */

@@ -55,7 +55,6 @@ export interface Refusal {
   readonly node: string;
   /** Waiting cannot help, because too much has already been spent. */
   readonly final: boolean;
-  readonly limit: Amount;
   readonly left: Amount;
 }
 
@@ -107,7 +106,7 @@ export class BudgetTree {
     const call = this.#freeCall();
     if (call < 0) {
       const none = { nanoUsd: 0, tokens: 0 };
-      return { refusal: { node: "calls", final: false, limit: none, left: none } };
+      return { refusal: { node: "calls", final: false, left: none } };
     }
     const cluster = Math.floor(agent / this.#topology.agentsPerCluster);
     const amounts = [toUnits(most.nanoUsd), toUnits(most.tokens)];
@@ -227,7 +226,7 @@ export class BudgetTree {
     const used = (purse: number): number => this.spentFrom(purse) + this.#read(purse, ELSEWHERE);
     const left = { nanoUsd: nanoUsd - used(first), tokens: tokens - used(first + 1) };
     const final = most.nanoUsd > left.nanoUsd || most.tokens > left.tokens;
-    return { node: names[tier], final, limit: { nanoUsd, tokens }, left };
+    return { node: names[tier], final, left };
   }
 
   #freeCall(): number {

@@ -3,14 +3,14 @@ import { join } from "node:path";
 import type { AdapterService, AgentHost } from "../../api/mesh/agent-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
-import { BackoffBroadcast } from "./backoff-broadcast.ts";
-import { BudgetShares, limitedPurses } from "./budget-shares.ts";
+import { broadcastBackoff } from "./backoff-broadcast.ts";
+import { limitedPurses, shareBudgets } from "./budget-shares.ts";
 import { BudgetTree, budgetBytes } from "./llm-budget.ts";
 import { ModelClient } from "./model-client.ts";
 import { readModelSettings } from "./model-settings.ts";
-import { type ChatTransport, OpenAiTransport } from "./openai-transport.ts";
+import { type ChatTransport, openAiTransport } from "./openai-transport.ts";
 import { PAUSE_BYTES, SharedBackoff } from "./shared-backoff.ts";
-import { SpendingFile } from "./spending-file.ts";
+import { openSpendingFile } from "./spending-file.ts";
 
 /** What a worker asks of main: to tell the other nodes of a pause, and to store the spending. */
 const [PAUSED, SPENT] = ["paused", "spent"];
@@ -50,7 +50,7 @@ export function openModel(field: string, options: unknown, host: ModelHost): Mod
   // The call fails only when the mesh is shutting down.
   const onBegin = (): void => void host.call(PAUSED).catch(() => {});
   return new ModelClient(settings, {
-    transport: host.transport ?? new OpenAiTransport(settings.endpoint),
+    transport: host.transport ?? openAiTransport(settings.endpoint),
     clock,
     budget: new BudgetTree(shared, offset + PAUSE_BYTES, topology, settings.limits, thread),
     pause: { shared: new SharedBackoff(shared, offset), log, onBegin },
@@ -69,26 +69,26 @@ export function attendModel(
   const budget = new BudgetTree(shared, offset + PAUSE_BYTES, topology, limits, 0);
   const isLasting = dataDir !== undefined && Object.values(limits).some(Boolean);
   // Next to the journal, so that `fresh` sets it aside too.
-  const file =
+  const save =
     isLasting && nodes === undefined
-      ? new SpendingFile(join(dataDir, "journal", `llm-spending-${name}.json`), period, budget)
+      ? openSpendingFile(join(dataDir, "journal", `llm-spending-${name}.json`), period, budget)
       : undefined;
   const ledger = period === "" ? name : `${name} ${period}`;
   const purses = limitedPurses(budget);
   const isShared = nodes !== undefined && purses.length > 0;
-  const shares = isShared ? new BudgetShares(budget, nodes, ledger, log, isLasting) : undefined;
+  const shares = isShared ? shareBudgets(budget, nodes, ledger, log, isLasting) : undefined;
   // A single node gets the whole budget.
-  if (!isShared && !file) for (const purse of purses) budget.put(purse, budget.limitOf(purse) ?? 0);
+  if (!isShared && !save) for (const purse of purses) budget.put(purse, budget.limitOf(purse) ?? 0);
   const pause = new SharedBackoff(shared, offset);
-  const broadcast = nodes && new BackoffBroadcast({ pause, nodes, name, clock });
+  const broadcast = nodes && broadcastBackoff(pause, nodes, name, clock);
   return {
-    call: async (request) => (request === SPENT ? file?.save() : broadcast?.tell()),
+    call: async (request) => (request === SPENT ? save?.() : broadcast?.tell()),
     close: async () => {
       broadcast?.close();
       shares?.close();
-      await file
-        ?.save()
-        .catch(({ message }) => log.warn({ error: message }, "refunds of the budget are lost"));
+      await save?.().catch(({ message }) =>
+        log.warn({ error: message }, "refunds of the budget are lost"),
+      );
     },
   };
 }

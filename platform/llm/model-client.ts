@@ -3,7 +3,7 @@
 import type { LlmAnswer, LlmChatMessage, LlmDelta } from "../../api/mesh/llm-api.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { type ChatRequest, chatRequest } from "./chat-request.ts";
-import { Completion, type ModelCall, type ModelPorts, type ModelTraits } from "./completion.ts";
+import { type ModelCall, type ModelPorts, type ModelTraits, runCompletion } from "./completion.ts";
 import { fieldsOf } from "./json-fields.ts";
 import type { ModelSettings } from "./model-settings.ts";
 import { inModelSpan } from "./model-spans.ts";
@@ -56,7 +56,7 @@ export class ModelClient {
     setNewest(this.#traits, model, traits, MAX_MODELS);
     const run = (asked: ChatRequest): Promise<ModelAnswer> =>
       inModelSpan(this.settings, asked, () =>
-        new Completion(this.settings, this.#ports, traits, asked, call).run(),
+        runCompletion(this.settings, this.#ports, traits, asked, call),
       );
     const { output } = call;
     if (output === undefined) return run(request);

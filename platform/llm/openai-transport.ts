@@ -7,7 +7,7 @@ import { parseJson } from "../../coordination/primitives/values.ts";
 import { HttpPool } from "../http/http-pool.ts";
 import { EndpointError } from "./endpoint-error.ts";
 import { type Fields, fieldsOf } from "./json-fields.ts";
-import { ResponsesReader, responsesBody } from "./responses-api.ts";
+import { responsesBody, responsesReader } from "./responses-api.ts";
 
 /** The limits and callbacks of one request. */
 export interface ChatExchange {
@@ -70,59 +70,17 @@ interface ExchangeInit extends RequestInit {
 }
 
 /** A {@link ChatTransport} for OpenAI-compatible endpoints. It never retries. */
-export class OpenAiTransport implements ChatTransport {
-  readonly #endpoint: Endpoint;
-  readonly #pool: HttpPool;
-  #sdk: Promise<Sdk> | undefined;
+export function openAiTransport(endpoint: Endpoint): ChatTransport & Pick<HttpPool, "close"> {
+  // Each request has its own size limit.
+  const pool = new HttpPool({ connections: endpoint.connections, maxResponseBytes: 0 });
+  let loading: Promise<Sdk> | undefined;
 
-  constructor(endpoint: Endpoint) {
-    this.#endpoint = endpoint;
-    // Each request has its own size limit.
-    this.#pool = new HttpPool({ connections: endpoint.connections, maxResponseBytes: 0 });
-  }
-
-  enter(signal: AbortSignal): Promise<() => void> {
-    return this.#pool.enter(this.#endpoint.url, signal);
-  }
-
-  async send(body: Fields, exchange: ChatExchange): Promise<boolean> {
-    this.#sdk ??= this.#load();
-    const sdk = await this.#sdk;
-    let failure: unknown;
-    const fetchOptions: ExchangeInit = {
-      exchange,
-      fail: (error) => {
-        failure = error;
-      },
-    };
-    try {
-      const options = { fetchOptions: fetchOptions as never };
-      if (this.#endpoint.api !== "responses") {
-        const sent = sdk.client.chat.completions.create(body as never, options);
-        return await readResponse(await sent.asResponse(), sdk, exchange, "choices");
-      }
-      const sent = sdk.client.responses.create(responsesBody(body) as never, options);
-      const reader = new ResponsesReader(exchange.onChunk);
-      const onChunk = (event: unknown): void => reader.add(event);
-      return await readResponse(await sent.asResponse(), sdk, { ...exchange, onChunk }, "output");
-    } catch (error) {
-      if (failure !== undefined) throw failure;
-      if (!(error instanceof sdk.APIError)) throw error;
-      throw EndpointError.inResponse({ error: error.error });
-    }
-  }
-
-  /** Closes all connections. */
-  close(): Promise<void> {
-    return this.#pool.close();
-  }
-
-  async #load(): Promise<Sdk> {
+  async function loadSdk(): Promise<Sdk> {
     const [{ OpenAI, APIError }, { Stream }] = await Promise.all([
       import("openai"),
       import("openai/streaming"),
     ]);
-    const { origin, pathname, search } = new URL(this.#endpoint.url);
+    const { origin, pathname, search } = new URL(endpoint.url);
     const client = new OpenAI({
       // Azure's portal shows the URL with its last part.
       baseURL: origin + pathname.replace(/(?:\/chat\/completions|\/responses)?\/*$/, ""),
@@ -130,17 +88,17 @@ export class OpenAiTransport implements ChatTransport {
       maxRetries: 0,
       timeout: NEVER_MS,
       logLevel: "off",
-      fetch: (url, init) => this.#fetch(`${url}${search}`, init as ExchangeInit),
+      fetch: (url, init) => post(`${url}${search}`, init as ExchangeInit),
     });
     return { client, Stream, APIError };
   }
 
-  async #fetch(url: string, { body, exchange, fail }: ExchangeInit): Promise<Response> {
+  async function post(url: string, { body, exchange, fail }: ExchangeInit): Promise<Response> {
     // The package's own headers are not sent: it takes an organization, a project and more from the environment.
-    const { headers } = this.#endpoint;
+    const { headers } = endpoint;
     try {
       const init = { method: "POST", headers, body: body ?? null, signal: exchange.signal };
-      const response = await this.#pool.fetch(url, init, exchange);
+      const response = await pool.fetch(url, init, exchange);
       if (response.ok) return response;
       throw new EndpointError(response.status, await response.text(), response.headers);
     } catch (error) {
@@ -148,6 +106,36 @@ export class OpenAiTransport implements ChatTransport {
       throw error;
     }
   }
+
+  return {
+    enter: (signal) => pool.enter(endpoint.url, signal),
+    close: () => pool.close(),
+    async send(body: Fields, exchange: ChatExchange): Promise<boolean> {
+      loading ??= loadSdk();
+      const sdk = await loading;
+      let failure: unknown;
+      const fetchOptions: ExchangeInit = {
+        exchange,
+        fail: (error) => {
+          failure = error;
+        },
+      };
+      try {
+        const options = { fetchOptions: fetchOptions as never };
+        if (endpoint.api !== "responses") {
+          const sent = sdk.client.chat.completions.create(body as never, options);
+          return await readResponse(await sent.asResponse(), sdk, exchange, "choices");
+        }
+        const sent = sdk.client.responses.create(responsesBody(body) as never, options);
+        const onChunk = responsesReader(exchange.onChunk);
+        return await readResponse(await sent.asResponse(), sdk, { ...exchange, onChunk }, "output");
+      } catch (error) {
+        if (failure !== undefined) throw failure;
+        if (!(error instanceof sdk.APIError)) throw error;
+        throw EndpointError.inResponse({ error: error.error });
+      }
+    },
+  };
 }
 
 /** Reads events or one JSON value. The first character tells which, because content types are often wrong. */

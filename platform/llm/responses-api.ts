@@ -81,68 +81,35 @@ const TEXT_EVENTS = new Map<unknown, string>([
 ]);
 
 /** Turns the events of one response, or the whole response, into the chunks of a chat completion. */
-export class ResponsesReader {
-  readonly #onChunk: (chunk: Fields) => void;
+export function responsesReader(onChunk: (chunk: Fields) => void): (data: unknown) => void {
   /** The text fields, and the ids of the calls, whose content has come as deltas. */
-  readonly #streamed = new Set<unknown>();
+  const streamed = new Set<unknown>();
   /** By item id. */
-  readonly #callIds = new Map<unknown, unknown>();
-  readonly #items: Fields[] = [];
+  const callIds = new Map<unknown, unknown>();
+  const doneItems: Fields[] = [];
   /** Whether the message that is being streamed is a remark on the way to the answer. */
-  #isCommentary = false;
+  let isCommentary = false;
 
-  constructor(onChunk: (chunk: Fields) => void) {
-    this.#onChunk = onChunk;
-  }
-
-  add(data: unknown): void {
-    const event = fieldsOf(data);
-    const { type, delta } = event;
-    const item = fieldsOf(event.item);
-    const field = TEXT_EVENTS.get(type);
-    if (field !== undefined) {
-      const part = field === "content" && this.#isCommentary ? "commentary" : field;
-      this.#streamed.add(part);
-      this.#emitText(part, delta);
-    } else if (type === "response.output_item.added" && item.type === "message")
-      this.#isCommentary = item.phase === "commentary";
-    else if (type === "response.output_item.added" && item.type === "function_call") {
-      this.#callIds.set(item.id ?? item.call_id, item.call_id);
-      this.#emitToolCall(item.call_id, item.name, "");
-    } else if (
-      type === "response.function_call_arguments.delta" &&
-      this.#callIds.has(event.item_id)
-    ) {
-      const id = this.#callIds.get(event.item_id);
-      this.#streamed.add(id);
-      this.#emitToolCall(id, undefined, delta);
-    } else if (type === "response.output_item.done") this.#items.push(item);
-    else if (type === "error") this.#onChunk({ error: event });
-    else if (type === undefined) this.#finish(event);
-    else if (/^response\.(completed|incomplete|failed)$/.test(textOf(type)))
-      this.#finish({ output: [], ...fieldsOf(event.response) });
-  }
-
-  #finish(response: Fields): void {
+  function finish(response: Fields): void {
     const { status, output } = response;
     const error = response.error ?? (status === "failed" ? "the response has failed" : undefined);
     if (error || !Array.isArray(output)) {
-      this.#onChunk({ error });
+      onChunk({ error });
       return;
     }
-    const items = output.length > 0 ? listOf(output) : this.#items;
-    for (const item of items) this.#emitRest(item);
+    const items = output.length > 0 ? listOf(output) : doneItems;
+    for (const item of items) emitRest(item);
     const isCall = ({ type }: Fields): boolean => type === "function_call";
     const isPlain = (item: Fields): boolean =>
       isCall(item) || (item.type === "message" && !item.phase);
     // Reasoning that nothing follows is refused when it is sent back.
     const kept = items.slice(0, items.findLastIndex(({ type }) => type !== "reasoning") + 1);
-    if (!kept.every(isPlain)) this.#emitDelta({ response_items: kept });
+    if (!kept.every(isPlain)) emitDelta({ response_items: kept });
     const { reason } = fieldsOf(response.incomplete_details);
     const cut = reason === "content_filter" ? reason : "length";
     const whole = items.some(isCall) ? "tool_calls" : "stop";
     const usage = fieldsOf(response.usage);
-    this.#onChunk({
+    onChunk({
       choices: [{ delta: {}, finish_reason: status === "incomplete" ? cut : whole }],
       usage: {
         prompt_tokens: usage.input_tokens,
@@ -153,32 +120,57 @@ export class ResponsesReader {
   }
 
   /** Reports what has not come as deltas. */
-  #emitRest(item: Fields): void {
-    if (item.type === "function_call" && !this.#streamed.has(item.call_id))
-      this.#emitToolCall(item.call_id, item.name, item.arguments);
+  function emitRest(item: Fields): void {
+    if (item.type === "function_call" && !streamed.has(item.call_id))
+      emitToolCall(item.call_id, item.name, item.arguments);
     for (const { text, refusal, annotations } of [
       ...listOf(item.summary),
       ...listOf(item.content),
     ]) {
       const own = item.phase === "commentary" ? "commentary" : "content";
       const field = item.type === "reasoning" ? "reasoning" : refusal ? "refusal" : own;
-      this.#emitDelta({ annotations: annotations ?? null });
-      if (!this.#streamed.has(field)) this.#emitText(field, textOf(text ?? refusal));
+      emitDelta({ annotations: annotations ?? null });
+      if (!streamed.has(field)) emitText(field, textOf(text ?? refusal));
     }
   }
 
   /** Commentary counts as reasoning, so that the text is the final answer alone. */
-  #emitText(part: string, text: unknown): void {
-    this.#emitDelta({ [part === "commentary" ? "reasoning" : part]: text });
+  function emitText(part: string, text: unknown): void {
+    emitDelta({ [part === "commentary" ? "reasoning" : part]: text });
   }
 
-  #emitToolCall(id: unknown, name: unknown, text: unknown): void {
-    this.#emitDelta({
+  function emitToolCall(id: unknown, name: unknown, text: unknown): void {
+    emitDelta({
       tool_calls: [{ id, function: { name: textOf(name), arguments: textOf(text) } }],
     });
   }
 
-  #emitDelta(delta: Fields): void {
-    this.#onChunk({ choices: [{ delta }] });
+  function emitDelta(delta: Fields): void {
+    onChunk({ choices: [{ delta }] });
   }
+
+  return function add(data: unknown): void {
+    const event = fieldsOf(data);
+    const { type, delta } = event;
+    const item = fieldsOf(event.item);
+    const field = TEXT_EVENTS.get(type);
+    if (field !== undefined) {
+      const part = field === "content" && isCommentary ? "commentary" : field;
+      streamed.add(part);
+      emitText(part, delta);
+    } else if (type === "response.output_item.added" && item.type === "message")
+      isCommentary = item.phase === "commentary";
+    else if (type === "response.output_item.added" && item.type === "function_call") {
+      callIds.set(item.id ?? item.call_id, item.call_id);
+      emitToolCall(item.call_id, item.name, "");
+    } else if (type === "response.function_call_arguments.delta" && callIds.has(event.item_id)) {
+      const id = callIds.get(event.item_id);
+      streamed.add(id);
+      emitToolCall(id, undefined, delta);
+    } else if (type === "response.output_item.done") doneItems.push(item);
+    else if (type === "error") onChunk({ error: event });
+    else if (type === undefined) finish(event);
+    else if (/^response\.(completed|incomplete|failed)$/.test(textOf(type)))
+      finish({ output: [], ...fieldsOf(event.response) });
+  };
 }

@@ -7,42 +7,38 @@ const NEWLINE = 10;
 /** Retry delay for a full pipe, ms. Its reader is only slow, so the line is not dropped. */
 const PIPE_WAIT_MS = 10;
 
-/** A file that is appended to, or stderr. Writes are synchronous. */
-export class LogDestination {
-  readonly #path: string | undefined;
-  #descriptor: number | undefined;
-  /** Only the start of the last line was written. */
-  #isTorn = false;
+/** Writes one line with its line break, synchronously; false when it could not be written whole. */
+export type WriteLine = (line: string) => boolean;
 
-  /** Throws when the file cannot be opened, unless the disk is full, in which case each write retries. */
-  constructor(path: string | undefined) {
-    this.#path = path;
-    try {
-      this.#open();
-    } catch (error) {
-      if (!isDiskFull(error)) throw error;
-    }
+/** Appends to a file, or to stderr. Throws if it cannot be opened, unless the disk is full: then each write retries. */
+export function openLogDestination(path: string | undefined): WriteLine {
+  let descriptor: number | undefined;
+  /** Only the start of the last line was written. */
+  let isTorn = false;
+
+  function open(): number {
+    descriptor ??= path === undefined ? STDERR : openSync(path, "a");
+    return descriptor;
   }
 
-  /** Writes one line with its line break; false when it could not be written whole. */
-  write(line: string): boolean {
-    const bytes = Buffer.from(this.#isTorn ? `\n${line}` : line);
+  try {
+    open();
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+  }
+  return function write(line: string): boolean {
+    const bytes = Buffer.from(isTorn ? `\n${line}` : line);
     let written = 0;
     while (written < bytes.length) {
       try {
-        written += writeSync(this.#open(), bytes, written);
+        written += writeSync(open(), bytes, written);
       } catch (error) {
         const { code } = error as NodeJS.ErrnoException;
         if (code !== "EAGAIN" && code !== "EBUSY") break;
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PIPE_WAIT_MS);
       }
     }
-    if (written > 0) this.#isTorn = bytes[written - 1] !== NEWLINE;
+    if (written > 0) isTorn = bytes[written - 1] !== NEWLINE;
     return written === bytes.length;
-  }
-
-  #open(): number {
-    this.#descriptor ??= this.#path === undefined ? STDERR : openSync(this.#path, "a");
-    return this.#descriptor;
-  }
+  };
 }

@@ -5,7 +5,7 @@ import { isatty } from "node:tty";
 import { describeError, type ErrorDetails, formatError } from "../../api/actor/error-details.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
-import { LogDestination } from "./log-destination.ts";
+import { openLogDestination, type WriteLine } from "./log-destination.ts";
 import { RecentLog } from "./recent-log.ts";
 import { harmlessJson } from "./terminal-safe-json.ts";
 
@@ -52,11 +52,11 @@ function loadPino(): typeof import("pino") {
 export function createLog(options: LogOptions): Log {
   const { level, file, dropped } = options;
   if (level === "silent") return SILENT;
-  const destination = new LogDestination(file);
+  const writeLine = openLogDestination(file);
   let opened: Log | undefined;
   const open = (): Log | undefined => {
     // If that fails, the next line retries.
-    opened ??= attempt(() => openPino(options, destination));
+    opened ??= attempt(() => openPino(options, writeLine));
     return opened;
   };
   setTimeout(open, LOAD_AFTER_MS).unref();
@@ -70,10 +70,7 @@ export function createLog(options: LogOptions): Log {
   return log;
 }
 
-function openPino(
-  { level, file, thread, dropped, recent }: LogOptions,
-  destination: LogDestination,
-): Log {
+function openPino({ level, file, thread, dropped, recent }: LogOptions, writeLine: WriteLine): Log {
   const { pino } = loadPino();
   const isRead = file === undefined && isatty(STDERR);
   const written = isRead ? readableLine : harmlessJson;
@@ -81,11 +78,10 @@ function openPino(
   let unreported = 0;
   const write = (line: string): void => {
     kept?.add(line);
-    if (!destination.write(written(line))) {
+    if (!writeLine(written(line))) {
       unreported++;
       if (dropped !== undefined) Atomics.add(dropped, 0, 1);
-    } else if (unreported > 0 && destination.write(written(gapLine(line, unreported))))
-      unreported = 0;
+    } else if (unreported > 0 && writeLine(written(gapLine(line, unreported)))) unreported = 0;
   };
   return pino(
     {

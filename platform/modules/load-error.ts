@@ -72,15 +72,11 @@ function addSourceLine(error: SyntaxError): void {
 function importOf(message: string): string | undefined {
   const [, missing, importer] = NOT_FOUND.exec(message) ?? [];
   if (missing === undefined) return undefined;
-  try {
-    const lines = readFileSync(pathOf(importer), "utf8").split("\n");
-    const name = basename(missing).replaceAll(/\W/g, "\\$&");
-    const specifier = new RegExp(`\\b(?:from|import)\\W+(?:[^"']*/)?(?<=["'/])${name}["'/]`);
-    const line = lines.findIndex((each) => specifier.test(each));
-    return line < 0 ? undefined : `${importer}:${line + 1}`;
-  } catch {
-    return undefined;
-  }
+  const lines = attempt(() => readFileSync(pathOf(importer), "utf8"), "").split("\n");
+  const name = basename(missing).replaceAll(/\W/g, "\\$&");
+  const specifier = new RegExp(`\\b(?:from|import)\\W+(?:[^"']*/)?(?<=["'/])${name}["'/]`);
+  const line = lines.findIndex((each) => specifier.test(each));
+  return line < 0 ? undefined : `${importer}:${line + 1}`;
 }
 
 function stackOf(error: unknown): string {

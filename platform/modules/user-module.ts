@@ -2,10 +2,11 @@ import { isMainThread } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
 import { enableSourceMaps, loadErrorText } from "./load-error.ts";
 import { exportsOf } from "./module-exports.ts";
-import { loadTypeScript } from "./source-loader.ts";
 
 /** Node's errors for `import`, `export` and `import.meta` in a file that it treats as CommonJS. */
 const ES_SYNTAX = /outside a module$|^Unexpected token 'export'$/;
+
+let registering: Promise<void> | undefined;
 
 /**
  * The exports of the module that an option names. Rejects with MESH_AGENT_MODULE, MESH_KINDS_MODULE,
@@ -18,7 +19,10 @@ export async function importUserModule(
   // Not on main, where the host program decides how its stack traces look.
   if (!isMainThread) enableSourceMaps();
   try {
-    if (/\.[mc]?ts$/.test(new URL(url).pathname)) await loadTypeScript();
+    if (/\.[mc]?ts$/.test(new URL(url).pathname)) {
+      registering ??= registerTsx();
+      await registering;
+    }
     return exportsOf(await import(url)) as object;
   } catch (cause) {
     throw new MeshError(
@@ -26,6 +30,21 @@ export async function importUserModule(
       `${option}: cannot import ${url}: ${loadErrorText(cause)}${fixHint(cause)}`,
       { cause },
     );
+  }
+}
+
+/**
+ * Lets this thread load TypeScript modules: through the tsx package if it is installed, and otherwise through Node's
+ * type stripping, which knows neither `enum` nor `./step.js` for `step.ts`. Rejects if there is neither.
+ */
+async function registerTsx(): Promise<void> {
+  const { typescript } = process.features as { readonly typescript?: unknown };
+  // Both, because a file outside a package may be either. The names are not literal imports, so tsx stays optional.
+  for (const name of ["tsx/cjs/api", "tsx/esm/api"]) {
+    const api = (await import(name).catch(() => undefined)) as { register(): unknown } | undefined;
+    if (api !== undefined) api.register();
+    else if (!typescript)
+      throw new Error("this version of Node needs a package to load TypeScript: npm install tsx");
   }
 }
 

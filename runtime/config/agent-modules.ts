@@ -108,7 +108,10 @@ function readFixedModules(options: MeshOptions, topology: Topology): AgentModule
     );
     const module = moduleOf(source, options);
     // Plain paths can number thousands and all share `agentOptions`, so the URL alone is the key.
-    const key = module.options === agentOptions ? module.url : keyOf(module);
+    const key =
+      module.options === agentOptions
+        ? module.url
+        : `${module.url} ${JSON.stringify(module.options)}`;
     let place = places.get(key);
     if (place === undefined) {
       place = modules.push(module) - 1;
@@ -123,10 +126,6 @@ function readFixedModules(options: MeshOptions, topology: Topology): AgentModule
     moduleOptions: modules.map(({ options: own }) => own),
     moduleOf: placeOf,
   };
-}
-
-function keyOf({ url, options }: Module): string {
-  return `${url} ${JSON.stringify(options)}`;
 }
 
 type SourceOf = (address: string, impedanceClass: ImpedanceClass) => AgentSource;

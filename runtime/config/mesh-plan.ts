@@ -5,6 +5,7 @@ import {
   planLanes,
 } from "../../actors/thread/memory.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { createRegistry } from "../../coordination/registry/registry.ts";
 import type { TrustPlan } from "../../platform/trust/lanes/trust-plan.ts";
 import { topologyFrom } from "../../storage/freeze/cut-topology.ts";
@@ -54,17 +55,14 @@ export function planMesh(
     supervision: settings.supervision,
     restart: settings.restart,
     modules: settings.modules,
-    ...(settings.moduleOf === undefined ? {} : { moduleOf: settings.moduleOf }),
     moduleOptions: settings.moduleOptions,
     moduleMemory: modules.memory,
     capabilities: modules.capabilities,
-    ...(children !== undefined && { children }),
     seed: settings.seed,
     values: settings.values,
     hasNodes: options.nodes !== undefined,
     predictor,
-    ...(journal !== undefined && { journal }),
-    ...(trust !== undefined && { trust }),
+    ...defined({ moduleOf: settings.moduleOf, children, journal, trust }),
     memory: createMemory(topology, threads, lanes, custodyBytes, predictor, children, overflow),
   };
   const registry = createRegistry(plan.memory.registry, topology.rows);

@@ -8,6 +8,7 @@ import type {
   Request,
 } from "../../actors/thread/control-requests.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
+import { errorText } from "../../coordination/primitives/values.ts";
 import { OFFLINE, staysDown } from "../../coordination/registry/agent-state.ts";
 import { rowOfRef } from "../../coordination/registry/child-ref.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
@@ -37,47 +38,14 @@ function isOwnBusiness(request: Request, asker: number, topology: Topology): boo
 }
 
 /** Carries out CONTROL requests; they travel on the urgent lane and are answered at once, between turns. */
-export class ControlHandler {
-  readonly #dispatcher: Dispatcher;
-  readonly #repairHandler: RepairHandler;
-  readonly #restarts: OperatorRestarts;
+export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word: number) => void {
+  const { thread, view, ports, hooks, cells, payloadReader, inbox, outbox, aborts } = dispatcher;
+  const { lifecycle, turnRunner, deathWatch, checkpoints, resourceSnapshots } = dispatcher;
+  const { supervisionTree, roles, heartbeats, sectorCoordinator, backupCoordinator } = dispatcher;
+  const repairHandler = new RepairHandler(dispatcher);
+  const restarts = new OperatorRestarts(dispatcher);
 
-  constructor(dispatcher: Dispatcher) {
-    this.#dispatcher = dispatcher;
-    this.#repairHandler = new RepairHandler(dispatcher);
-    this.#restarts = new OperatorRestarts(dispatcher);
-  }
-
-  onControl(ring: FrameMemory, word: number): void {
-    const { payloadReader, outbox, ports, view } = this.#dispatcher;
-    const target = Frame.target(ring.words, word);
-    const asker = Frame.source(ring.words, word);
-    const id = Frame.operation(ring.doubles, word);
-    try {
-      const request = payloadReader.decodeAt(ring.words, ring.bytes, word) as Request;
-      if (asker !== view.topology.orchestrator && !isOwnBusiness(request, asker, view.topology))
-        throw new Error(`the agent at ${asker} may not request ${request.verb}`);
-      const answer = this.#execute(target, request, asker);
-      if (id === 0) return;
-      if (answer instanceof Promise) {
-        answer
-          .catch((error: unknown) => ({ error: String(error) }))
-          .then((value) => {
-            outbox.posts.replyControl(target, asker, id, value);
-            this.#dispatcher.thread.nudge();
-          });
-      } else {
-        outbox.posts.replyControl(target, asker, id, answer);
-      }
-    } catch (error) {
-      ports.log.error({ target, error: String(error) }, "a control request failed");
-      if (id !== 0) outbox.posts.replyControl(target, asker, id, { error: String(error) });
-    }
-  }
-
-  #execute(target: number, request: Request, asker: number): unknown {
-    const { deathWatch, lifecycle, checkpoints, supervisionTree, turnRunner } = this.#dispatcher;
-    const { hooks, view, sectorCoordinator } = this.#dispatcher;
+  function execute(target: number, request: Request, asker: number): unknown {
     switch (request.verb) {
       case "watch":
         deathWatch.watch(request.watcher, request.watched);
@@ -86,7 +54,7 @@ export class ControlHandler {
         deathWatch.unwatch(request.watcher, request.watched);
         return undefined;
       case "abort":
-        this.#dispatcher.aborts.receive(asker, target, request);
+        aborts.receive(asker, target, request);
         return undefined;
       case "list-named":
         return hooks.named?.list(request);
@@ -112,27 +80,27 @@ export class ControlHandler {
         deathWatch.renew(request.thread);
         return undefined;
       case "deputise":
-        this.#dispatcher.backupCoordinator.assume(request.thread);
+        backupCoordinator.assume(request.thread);
         return undefined;
       case "heal":
-        return this.#repairHandler.heal(request);
+        return repairHandler.heal(request);
       case "share-context":
-        return this.#repairHandler.share(target);
+        return repairHandler.share(target);
       case "give-up":
-        return { adopted: this.#failOverCluster(target) };
+        return { adopted: failOverCluster(target) };
       case "inspect":
-        return this.#inspect(target);
+        return inspectAgent(target);
       case "restart":
       case "restart-keeping-state":
       case "undo-restart":
-        return this.#restarts.execute(request);
+        return restarts.execute(request);
       case "join":
-        return this.#join(request.from, request.to);
+        return join(request.from, request.to);
       case "leave":
         for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent);
         return {};
       case "move-in":
-        return this.#adoptAgents(request);
+        return adoptAgents(request);
       case "move-out":
         sectorCoordinator.leave(sectorOf(view.topology, request.from));
         for (let agent = request.from; agent < request.to; agent++) lifecycle.leave(agent, OFFLINE);
@@ -150,22 +118,22 @@ export class ControlHandler {
         hooks.named?.expect(request.from, request.to, request.names ?? []);
         return checkpoints.adoptStates(request.from, request.to, request.states);
       case "withdraw":
-        return this.#withdraw(target, new Set(request.asks));
+        return withdraw(target, new Set(request.asks));
       case "pause":
-        return { suspended: this.#countSuspended(request.from, request.to) };
+        return { suspended: countSuspended(request.from, request.to) };
       case "resume":
         for (let agent = request.from; agent < request.to; agent++) turnRunner.wake(agent);
         return {};
       case "look":
-        return this.#callReadOnlyHook(target, request.look);
+        return callReadOnlyHook(target, request.look);
       case "clock":
-        return { reading: this.#dispatcher.thread.remotes.clocks.reading(target) ?? null };
+        return { reading: thread.remotes.clocks.reading(target) ?? null };
       case "disable":
         view.registry.capabilitiesLow[target] &= ~request.low;
         view.registry.capabilitiesHigh[target] &= ~request.high;
         return { disabled: true };
       case "kill":
-        return this.#kill(target);
+        return kill(target);
       case "quarantine":
         supervisionTree.quarantine(target, request.reason, request.failure);
         return undefined;
@@ -176,8 +144,7 @@ export class ControlHandler {
   }
 
   /** Killing a role removes only its holder; another one takes over. */
-  #kill(target: number): { killed: string } {
-    const { supervisionTree, roles, view } = this.#dispatcher;
+  function kill(target: number): { killed: string } {
     const { topology } = view;
     const kind = kindOf(topology, target);
     if (kind === "lead") roles.loseLead(clusterOf(topology, target), BY_OPERATOR);
@@ -187,26 +154,24 @@ export class ControlHandler {
   }
 
   /** Has another lead of the sector adopt the cluster, at the request of the breakers or an operator. */
-  #failOverCluster(lead: number): boolean {
-    const { roles, view } = this.#dispatcher;
+  function failOverCluster(lead: number): boolean {
     const cluster = clusterOf(view.topology, lead);
     return view.roleTable.adopterOf(cluster) >= 0 || roles.adopt(cluster, "given up on request");
   }
 
   /** Only suspended turns can be open here, because requests are handled between turns. */
-  #countSuspended(from: number, to: number): number {
+  function countSuspended(from: number, to: number): number {
     let suspended = 0;
-    for (let agent = from; agent < to; agent++)
-      if (this.#dispatcher.cells.cellOf(agent)?.busy === true) suspended++;
+    for (let agent = from; agent < to; agent++) if (cells.cellOf(agent)?.busy === true) suspended++;
     return suspended;
   }
 
   /** Calls a read-only hook on the current state, between turns. */
-  #callReadOnlyHook(
+  function callReadOnlyHook(
     agent: number,
     look: Look,
   ): { readonly found: unknown } | { readonly hookless: true } {
-    const cell = this.#dispatcher.cells.cellOf(agent);
+    const cell = cells.cellOf(agent);
     if (cell?.alive !== true) return { hookless: true };
     const { behavior, state } = cell;
     switch (look.hook) {
@@ -226,8 +191,7 @@ export class ControlHandler {
   }
 
   /** Withdraws these asks: removes them from the mailbox, and ends a turn that is handling one of them. */
-  #withdraw(agent: number, asks: ReadonlySet<number>): unknown {
-    const { cells, lifecycle, inbox, view } = this.#dispatcher;
+  function withdraw(agent: number, asks: ReadonlySet<number>): unknown {
     const slot = cells.cellOf(agent)?.slot ?? 0;
     const running = slot === 0 ? 0 : outsideAsk(view, slot);
     inbox.withdraw(agent, new Set([...asks].filter((ask) => ask !== running)));
@@ -236,21 +200,20 @@ export class ControlHandler {
     return ready === undefined ? { released: true } : ready.then(() => ({ released: true }));
   }
 
-  #join(from: number, to: number): unknown {
+  function join(from: number, to: number): unknown {
     const starting: Promise<void>[] = [];
     for (let agent = from; agent < to; agent++) {
-      const ready = this.#dispatcher.lifecycle.join(agent);
+      const ready = lifecycle.join(agent);
       if (ready !== undefined) starting.push(ready);
     }
     return starting.length === 0 ? {} : Promise.all(starting).then(() => ({}));
   }
 
   /** Starts agents that another node, or no node, was running. With `states: "none"`, local snapshots are stale. */
-  #adoptAgents({ from, to, states }: MoveRequest): unknown {
-    const { cells, checkpoints, lifecycle, view, resourceSnapshots } = this.#dispatcher;
+  function adoptAgents({ from, to, states }: MoveRequest): unknown {
     const starting: Promise<void>[] = [];
     if (states !== "cut") resourceSnapshots.forget(from, to);
-    this.#dispatcher.hooks.named?.adopt(sectorOf(view.topology, from), states !== "none");
+    hooks.named?.adopt(sectorOf(view.topology, from), states !== "none");
     for (let agent = from; agent < to; agent++) {
       if (states === "none" && cells.cellOf(agent)?.alive !== true) checkpoints.forget(agent);
       // It was down in the cut, or was isolated for a threat on its previous node.
@@ -258,7 +221,6 @@ export class ControlHandler {
       const ready = states === "cut" ? lifecycle.begin(agent) : lifecycle.join(agent);
       if (ready !== undefined) starting.push(ready);
     }
-    const { heartbeats } = this.#dispatcher;
     const begun = (): object => {
       heartbeats.refresh(clusterOf(view.topology, from));
       return {};
@@ -266,32 +228,57 @@ export class ControlHandler {
     return starting.length === 0 ? begun() : Promise.all(starting).then(begun);
   }
 
-  #inspect(agent: number): InspectReply {
-    const { cells, view } = this.#dispatcher;
+  function inspectAgent(agent: number): InspectReply {
     const cell = cells.cellOf(agent);
     const children = cells.childrenOf(agent).map((child) => addressOf(view.topology, child));
-    const head = this.#dispatcher.thread.mailboxes.peek(agent);
-    const clock = this.#dispatcher.thread.remotes.clocks.reading(agent);
+    const head = thread.mailboxes.peek(agent);
+    const clock = thread.remotes.clocks.reading(agent);
     return {
       state: printed(cell?.state, MAX_STATE_TEXT),
       children,
-      ...(cell !== undefined && cell.slot !== 0 && { message: this.#messageIn(cell.slot) }),
+      ...(cell !== undefined && cell.slot !== 0 && { message: messageIn(cell.slot) }),
       ...(cell?.extras?.waitsFor !== undefined && { waitsFor: cell.extras.waitsFor }),
       ...(cell?.extras?.waitedFor !== undefined && { waitedFor: cell.extras.waitedFor }),
       ...(clock !== undefined && { clock }),
-      ...(head !== EMPTY && { head: this.#messageIn(head) }),
+      ...(head !== EMPTY && { head: messageIn(head) }),
     };
   }
 
-  #messageIn(entry: MessageEntry): string {
-    const { custody, overflow } = this.#dispatcher.view;
+  function messageIn(entry: MessageEntry): string {
+    const { custody, overflow } = view;
     try {
       const { words, bytes } = isOverflowed(entry) ? overflow.read(entry) : custody;
       const at = (isOverflowed(entry) ? 0 : entry) + SLOT_FRAME;
-      const message = this.#dispatcher.payloadReader.decodeAt(words, bytes, at);
+      const message = payloadReader.decodeAt(words, bytes, at);
       return printed(message, MAX_MESSAGE_TEXT);
     } catch (error) {
-      return `(cannot be read: ${error instanceof Error ? error.message : String(error)})`;
+      return `(cannot be read: ${errorText(error)})`;
     }
   }
+
+  return function onControl(ring: FrameMemory, word: number): void {
+    const target = Frame.target(ring.words, word);
+    const asker = Frame.source(ring.words, word);
+    const id = Frame.operation(ring.doubles, word);
+    try {
+      const request = payloadReader.decodeAt(ring.words, ring.bytes, word) as Request;
+      if (asker !== view.topology.orchestrator && !isOwnBusiness(request, asker, view.topology))
+        throw new Error(`the agent at ${asker} may not request ${request.verb}`);
+      const answer = execute(target, request, asker);
+      if (id === 0) return;
+      if (answer instanceof Promise) {
+        answer
+          .catch((error: unknown) => ({ error: String(error) }))
+          .then((value) => {
+            outbox.posts.replyControl(target, asker, id, value);
+            thread.nudge();
+          });
+      } else {
+        outbox.posts.replyControl(target, asker, id, answer);
+      }
+    } catch (error) {
+      ports.log.error({ target, error: String(error) }, "a control request failed");
+      if (id !== 0) outbox.posts.replyControl(target, asker, id, { error: String(error) });
+    }
+  };
 }

@@ -16,7 +16,7 @@ import {
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import type { Dispatcher } from "./dispatcher.ts";
-import { SuspectReplay } from "./suspect-replay.ts";
+import { replaySuspects } from "./suspect-replay.ts";
 
 /** Only the last frame taken can be ahead of its lane's position, and taking it adds few messages after it. */
 const NEWEST_MESSAGES = 4096;
@@ -157,7 +157,7 @@ function findSuspects(
 
 /**
  * The suspects that are not delivered again. Of several that have reached `maxDeliveries` only the one whose turn began
- * last is: they were replayed one after another ({@link SuspectReplay}). At twice that many deaths all are, so that the
+ * last is: they were replayed one after another ({@link replaySuspects}). At twice that many deaths all are, so that the
  * deaths end even if that was the wrong one.
  */
 function poisonAmong(
@@ -189,7 +189,7 @@ function redeliver(
   const isLastAttempt = [...suspects]
     .filter((slot) => !poison.has(slot) && words[slot + SLOT_DEATHS] >= plan.maxDeliveries - 1)
     .map((slot) => Frame.target(words, slot + SLOT_FRAME));
-  if (isLastAttempt.length > 1) new SuspectReplay(dispatcher, isLastAttempt).start();
+  if (isLastAttempt.length > 1) replaySuspects(dispatcher, isLastAttempt);
   const receivers = new Set<number>();
   for (const slot of messages) {
     if (isOverflowed(slot)) {

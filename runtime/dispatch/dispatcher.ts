@@ -53,7 +53,7 @@ import { ConflictReporter } from "../../supervisors/conflicts/conflict-reporter.
 import { Heartbeats } from "../../supervisors/heartbeats.ts";
 import { Roles } from "../../supervisors/roles.ts";
 import { SupervisionTree } from "../../supervisors/supervision-tree.ts";
-import { ControlHandler } from "./control-handler.ts";
+import { controlHandler } from "./control-handler.ts";
 import { tellMain } from "./main-frames.ts";
 
 /**
@@ -104,7 +104,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
   readonly freezeBarrier: FreezeBarrier;
   /** Undefined on a mesh without a data directory. */
   readonly journal: ThreadJournal | undefined;
-  readonly #controlHandler: ControlHandler;
+  readonly #onControl: ReturnType<typeof controlHandler>;
   #inCycle = false;
   #lane!: InLane;
   #laneIndex = 0;
@@ -174,7 +174,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
       freezeGate: this.freezeBarrier,
       journal: this.journal,
     });
-    this.#controlHandler = new ControlHandler(this);
+    this.#onControl = controlHandler(this);
   }
 
   get plan(): MeshPlan {
@@ -365,7 +365,7 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
         return true;
       case FrameKind.CONTROL:
         if (this.hooks.gateway !== undefined) return this.inbox.accept(ring, word, end, this.#lane);
-        this.#controlHandler.onControl(ring, word);
+        this.#onControl(ring, word);
         this.#lastCommandCycle = this.thread.counters.cycle;
         return true;
       default:

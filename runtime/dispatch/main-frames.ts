@@ -1,5 +1,6 @@
 import { readReceipts } from "../../actors/messaging/ack-batcher.ts";
 import { readResponses } from "../../actors/sending/packed-responses.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { FrameKind, frameTrinary } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
@@ -46,12 +47,8 @@ export function tellMain(
       return true;
     }
     case FrameKind.DEAD_LETTER: {
-      let message: unknown;
-      try {
-        message = payloadReader.decodeAt(words, bytes, word);
-      } catch {
-        // A dead letter may be dead because it cannot be decoded.
-      }
+      // A dead letter may be dead because it cannot be decoded.
+      const message = attempt(() => payloadReader.decodeAt(words, bytes, word));
       sink?.onDeadLetter(words, doubles, word, message);
       return true;
     }

@@ -13,39 +13,27 @@ const CHECK_MS = 2;
  * Lets the agents whose turns were all open at several deaths of their worker take those turns one after another. If
  * the worker dies again, the turn that began last caused it, and the others need not become dead letters with it.
  */
-export class SuspectReplay implements TimerTarget {
-  readonly #dispatcher: Dispatcher;
-  readonly #held: AgentCell[];
-  readonly #aloneMs: number;
-  #running: AgentCell | undefined;
-  #untilMs = 0;
-
-  /** Holds the agents back. Call {@link start} once their messages are in the mailboxes. */
-  constructor(dispatcher: Dispatcher, agents: readonly number[]) {
-    this.#dispatcher = dispatcher;
-    const cells = agents.flatMap((agent) => dispatcher.cells.cellOf(agent) ?? []);
-    this.#held = cells.filter(({ alive, busy }) => alive && !busy).reverse();
-    this.#aloneMs = Math.min(ALONE_MS, HELD_MS / agents.length);
-    for (const cell of this.#held) cell.busy = true;
-  }
-
-  start(): void {
-    this.#dispatcher.thread.wheel.schedule(this.#dispatcher.ports.clock.nowMs(), this, 0);
-  }
-
-  onTimer(_data: number, nowMs: number): void {
-    const { turnRunner } = this.#dispatcher;
-    const { wheel, mailboxes } = this.#dispatcher.thread;
-    const running = this.#running;
-    const isAtWork = running?.alive === true && (running.busy || mailboxes.depth[running.self] > 0);
-    if (!isAtWork || nowMs >= this.#untilMs) {
-      const next = this.#held.pop();
-      if (next === undefined) return;
-      this.#running = next;
-      this.#untilMs = nowMs + this.#aloneMs;
-      next.busy = false;
-      turnRunner.wake(next.self);
-    }
-    wheel.schedule(nowMs + CHECK_MS, this, 0);
-  }
+export function replaySuspects(dispatcher: Dispatcher, agents: readonly number[]): void {
+  const { wheel, mailboxes } = dispatcher.thread;
+  const cells = agents.flatMap((agent) => dispatcher.cells.cellOf(agent) ?? []);
+  const held = cells.filter(({ alive, busy }) => alive && !busy).reverse();
+  const aloneMs = Math.min(ALONE_MS, HELD_MS / agents.length);
+  let running: AgentCell | undefined;
+  let untilMs = 0;
+  const timer: TimerTarget = {
+    onTimer(_data, nowMs) {
+      const isAtWork =
+        running?.alive === true && (running.busy || mailboxes.depth[running.self] > 0);
+      if (!isAtWork || nowMs >= untilMs) {
+        running = held.pop();
+        if (running === undefined) return;
+        untilMs = nowMs + aloneMs;
+        running.busy = false;
+        dispatcher.turnRunner.wake(running.self);
+      }
+      wheel.schedule(nowMs + CHECK_MS, timer, 0);
+    },
+  };
+  for (const cell of held) cell.busy = true;
+  wheel.schedule(dispatcher.ports.clock.nowMs(), timer, 0);
 }

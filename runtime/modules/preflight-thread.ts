@@ -3,6 +3,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import type { Behavior } from "../../api/actor/behavior.ts";
 import { describeError } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { openTelemetry } from "../../platform/logging/telemetry.ts";
 import { turnOfEventLoop } from "../../platform/scheduler.ts";
@@ -48,18 +49,10 @@ function membersOf(behavior: Behavior): Pick<ModuleOutline, "settings" | "hooks"
   for (const name of names) {
     const value: unknown = Reflect.get(behavior, name);
     if (typeof value === "function") hooks.push(name);
-    else if (isCloneable(value)) settings[name] = value;
+    // Only what can be sent to main.
+    else if (attempt(() => structuredClone([value]))) settings[name] = value;
   }
   return { settings, hooks };
-}
-
-function isCloneable(value: unknown): boolean {
-  try {
-    structuredClone(value);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 parentPort?.postMessage({ meshTrial: await load(workerData.meshTrial as Trial) });

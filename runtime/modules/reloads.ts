@@ -7,13 +7,13 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Log } from "../../api/actor/ports.ts";
 import type { ReloadOptions, ReloadResult } from "../../api/services/reload-api.ts";
 import { createTopology, type Topology } from "../../coordination/topology/topology.ts";
-import { SerialTasks } from "../../platform/promises.ts";
+import { SerialTasks, withinMs } from "../../platform/promises.ts";
 import { isUsersFile } from "../config/agent-modules.ts";
 import type { ModuleVersions } from "./module-versions.ts";
-import { ModuleWatch } from "./module-watch.ts";
+import { watchModules } from "./module-watch.ts";
 import { orderVersion, type VersionOrder, type VersionReply } from "./reload-channel.ts";
 import { tryVersion } from "./reload-preflight.ts";
-import { type Failures, VersionWatch } from "./version-watch.ts";
+import { type Failures, watchVersion } from "./version-watch.ts";
 
 /** A version that does not load within this time is refused, ms. */
 const LOAD_MS = 20_000;
@@ -49,7 +49,7 @@ export class Reloads {
   readonly #versions: ModuleVersions;
   readonly #ports: ReloadPorts;
   readonly #topology: Topology;
-  #watch: ModuleWatch | undefined;
+  #stopWatching: (() => void) | undefined;
   /** Serializes reloads. */
   readonly #reloads = new SerialTasks();
 
@@ -81,7 +81,7 @@ export class Reloads {
   watch(options: ReloadOptions): void {
     const { plan, log } = this.#ports;
     const files = this.placesOf(undefined).map((place) => plan.modules[place]);
-    this.#watch = new ModuleWatch(files, log, (url) => {
+    this.#stopWatching = watchModules(files, log, (url) => {
       this.reload(url, options).catch((error: Error) =>
         log.warn({ module: url, error: error.message }, "not reloaded"),
       );
@@ -89,7 +89,7 @@ export class Reloads {
   }
 
   close(): void {
-    this.#watch?.close();
+    this.#stopWatching?.();
   }
 
   /** Paths of the modules that match `name`. */
@@ -178,7 +178,7 @@ export class Reloads {
       sources[place] = old;
       for (const [thread, of] of unreadable) states.set(thread, of);
     };
-    const watch = new VersionWatch(place, next, plan, this.#topology, failures, goBack);
+    const watch = watchVersion(place, next, plan, this.#topology, failures, goBack);
     // Set before the command, so that a worker that starts meanwhile loads the new version.
     sources[place] = next;
     const forward = (): VersionOrder => ({ step: "forward", module: place, url: next });
@@ -194,10 +194,10 @@ export class Reloads {
         unreadable.set(thread, reply.unreadable);
         // Another worker failed before this one answered.
         if (sources[place] === old) states.set(thread, reply.unreadable);
-        watch.changed(thread);
+        watch.changed.add(thread);
       }
     });
-    const own = refusal ?? (await watch.first(windowMs));
+    const own = refusal ?? (await withinMs(watch.failure, windowMs));
     watch.close();
     const why = await agree(own);
     if (why === undefined) {

@@ -4,7 +4,7 @@ import { expect, test, vi } from "vitest";
 import { hashOf } from "../../actors/thread/names.ts";
 import { NameFilter } from "../../named/stores/name-filter.ts";
 import { packAgents, unpackAgents } from "../../named/stores/packed-agents.ts";
-import { SqliteStore } from "../../named/stores/sqlite-store.ts";
+import { openSqliteStore } from "../../named/stores/sqlite-store.ts";
 import { until } from "../support/mesh.ts";
 import { run, startNamed, temporaryDirectory } from "../support/named.ts";
 import { stored } from "../support/store-contract.ts";
@@ -13,7 +13,7 @@ const keys = (count, prefix) => Array.from({ length: count }, (_, i) => `${prefi
 const addToEach = (mesh, some) => Promise.all(some.map((key) => mesh.get("counter", key).add()));
 
 test("a store's filter has the names from before, during and after its scan, and few others", async () => {
-  const store = await SqliteStore.open(join(temporaryDirectory(), "agents.sqlite"));
+  const store = await openSqliteStore(join(temporaryDirectory(), "agents.sqlite"));
   const save = (names) => store.save(names.map((name) => stored(name, 1, "state")));
   const before = [...keys(2500, "a:"), "b:", "b:\0", "b:é"];
   const [during, after] = [keys(50, "a:-"), keys(50, "c:")];

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
 import { MemoryStore } from "../../named/stores/memory-store.ts";
-import { SqliteStore } from "../../named/stores/sqlite-store.ts";
+import { openSqliteStore } from "../../named/stores/sqlite-store.ts";
 import { recordsOf, storeContract, stored } from "../support/store-contract.ts";
 
 const root = mkdtempSync(join(tmpdir(), "mesh-stores-"));
@@ -14,14 +14,14 @@ afterAll(() => rmSync(root, { recursive: true }));
 describe("the memory store", () => storeContract(async () => new MemoryStore()));
 
 describe("the SQLite store", () => {
-  storeContract(() => SqliteStore.open(newPath()));
+  storeContract(() => openSqliteStore(newPath()));
 
   test("keeps its agents in a private file", async () => {
     const path = newPath();
-    const first = await SqliteStore.open(path);
+    const first = await openSqliteStore(path);
     await Promise.all([first.save([stored("a:1", 1, "kept")]), first.close()]);
     await expect(first.counts()).rejects.toMatchObject({ code: "MESH_STORE" });
-    const second = await SqliteStore.open(path);
+    const second = await openSqliteStore(path);
     expect(await recordsOf(second, "a:1")).toEqual(["kept"]);
     await second.close();
     expect(statSync(path).mode & 0o777).toBe(0o600);
@@ -35,7 +35,7 @@ describe("the SQLite store", () => {
 
   test("gives back the space of destroyed agents: much soon, the rest when it closes", async () => {
     const path = newPath();
-    const store = await SqliteStore.open(path);
+    const store = await openSqliteStore(path);
     await fill(store);
     await store.save([stored("a:1", 1, "kept")]);
     await destroy(store, names.slice(5));
@@ -50,12 +50,12 @@ describe("the SQLite store", () => {
   test("shrinks a file of an earlier release when it opens", async () => {
     const path = newPath();
     copyFileSync(new URL("../fixtures/device-keys/agents.sqlite", import.meta.url), path);
-    const first = await SqliteStore.open(path);
+    const first = await openSqliteStore(path);
     const counts = await first.counts();
     await fill(first);
     await destroy(first, names);
     await first.close();
-    const second = await SqliteStore.open(path);
+    const second = await openSqliteStore(path);
     expect(statSync(path).size).toBeLessThan(MIB);
     expect(await second.counts()).toEqual(counts);
     await second.close();
@@ -65,7 +65,7 @@ describe("the SQLite store", () => {
     const path = newPath();
     const damage = "not a database ".repeat(100);
     writeFileSync(path, damage);
-    await expect(SqliteStore.open(path)).rejects.toThrow(path);
+    await expect(openSqliteStore(path)).rejects.toThrow(path);
     expect(readFileSync(path, "utf8")).toBe(damage);
   });
 });

@@ -7,7 +7,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { attempt } from "../../../coordination/primitives/values.ts";
-import { ModuleWatch } from "../../../runtime/modules/module-watch.ts";
+import { watchModules } from "../../../runtime/modules/module-watch.ts";
 import { type FrontEnd, say } from "../../command/front-end.ts";
 import { report } from "../../command/perform.ts";
 import { StopSignals } from "../../command/stop-signals.ts";
@@ -29,7 +29,7 @@ export async function watchKinds<Outcome extends { readonly restarts: boolean }>
     say(frontEnd, escapeControls(`${message}: ${JSON.stringify(fields)}`));
   for (let outcome: Outcome | undefined; ; ) {
     const change = new AbortController();
-    const watch = new ModuleWatch(sourcesOf(kinds), { warn }, () => change.abort());
+    const stopWatching = watchModules(sourcesOf(kinds), { warn }, () => change.abort());
     try {
       outcome = await run(change.signal, outcome === undefined);
       if (!outcome.restarts) return outcome;
@@ -38,7 +38,7 @@ export async function watchKinds<Outcome extends { readonly restarts: boolean }>
       report(frontEnd, error, "brief");
       if (!(await waitForChange(frontEnd, change.signal))) return outcome;
     } finally {
-      watch.close();
+      stopWatching();
     }
     say(frontEnd, "the kinds have changed; restarting");
   }

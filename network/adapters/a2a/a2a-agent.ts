@@ -7,7 +7,7 @@ import type { A2aAgentOptions, AgentHost } from "../../../api/mesh/agent-api.ts"
 import { requireA2a } from "../../../platform/a2a/a2a-sdk.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
 import { HttpPool } from "../../../platform/http/http-pool.ts";
-import { KindOptions, REQUEST_OPTIONS, type Retries } from "../../../platform/kind-options.ts";
+import { KindOptions, REQUEST_OPTIONS } from "../../../platform/kind-options.ts";
 import { messageKey } from "../shared/message-key.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
 import { A2aPeers } from "./a2a-peer.ts";
@@ -27,79 +27,12 @@ const CONNECTIONS = 64;
 /** Lower bound on the first poll interval when it comes from the agent's ETA, ms. */
 const MIN_MS = 5;
 
-interface A2aSettings extends Retries {
-  readonly url: string;
-  readonly skill: string | undefined;
-}
-
-/** Sends the current message and polls its task. Rejects at the deadline, which the caller sees as TRANSIT. */
-async function exchange(
-  { url: template, skill, timeoutMs, attempts, backOff }: A2aSettings,
-  peers: A2aPeers,
-  message: unknown,
-  ctx: ActorContext,
-): Promise<Result> {
-  const { deadlineMs, operation } = ctx.envelope;
-  const isBound = Number.isFinite(deadlineMs);
-  const url = addressed(template, ctx.address);
-  const startedMs = ctx.clock.nowMs();
-  const metadata = {
-    agent: ctx.address,
-    ...(skill !== undefined && { skill }),
-    // Also send a relative timeout, because the remote clock may differ from ours.
-    ...(isBound && { deadlineMs, timeoutMs: Math.max(1, Math.round(deadlineMs - startedMs)) }),
-    ...(operation !== undefined && { operation: { id: operation.id, verb: operation.verb } }),
-  };
-  const sent = { url, key: messageKey(ctx), message, metadata, timeoutMs, signal: ctx.signal };
-  let taskId: string | undefined;
-  let pace = backOff;
-  for (let failed = 0, polls = 0, wait = 1; ; wait++) {
-    const heard = await peers.exchange({ ...sent, taskId }, ctx.clock);
-    switch (heard.kind) {
-      case "result":
-        return heard.result;
-      case "refused":
-        throw new MeshError("MESH_REMOTE_REFUSED", heard.why);
-      case "retry":
-        failed++;
-        break;
-      case "crowded":
-        polls++;
-        break;
-      case "forgotten":
-        taskId = undefined;
-        failed++;
-        break;
-      case "working":
-        // Reset the backoff once the task is accepted, so that the first poll comes when it may be done.
-        if (taskId === undefined) {
-          wait = 1;
-          const soonMs = Math.max(MIN_MS, peers.etaMs(url, skill) ?? backOff.firstMs);
-          pace = { ...backOff, firstMs: Math.min(backOff.firstMs, soonMs) };
-        }
-        taskId = heard.taskId;
-        failed = 0;
-        polls++;
-        break;
-      default:
-        heard satisfies never;
-    }
-    if (!isBound && (failed >= attempts || polls >= MAX_POLLS))
-      throw new MeshError("MESH_REMOTE_UNAVAILABLE", `remote task failed: ${heard.why}`);
-    ctx.waitsFor(heard.why);
-    const askedMs = "waitMs" in heard ? heard.waitMs : undefined;
-    await ctx.timers.sleep(askedMs ?? backOffMs(pace, wait, ctx.random.next()));
-  }
-}
-
 /** Creates the A2A behavior. Throws InvalidOptionError for a bad option, or MESH_NO_A2A if the SDK is missing. */
 export function createAgent(options: A2aAgentOptions, _host: AgentHost): Behavior {
   const read = new KindOptions("agent.a2a", options, MEMBERS);
-  const settings: A2aSettings = {
-    url: read.required("url"),
-    skill: read.text("skill"),
-    ...read.retries(30_000),
-  };
+  const template = read.required("url");
+  const skill = read.text("skill");
+  const { timeoutMs, attempts, backOff } = read.retries(30_000);
   const pool = new HttpPool({
     connections: CONNECTIONS,
     maxResponseBytes: read.number("maxResponseBytes", 1_048_576, 1, 67_108_864),
@@ -108,14 +41,69 @@ export function createAgent(options: A2aAgentOptions, _host: AgentHost): Behavio
   read.oneLogin("url", "authorization" in headers);
   const peers = new A2aPeers(pool, headers, read.origins("origins"));
   requireA2a();
-  const { url, skill, timeoutMs } = settings;
+
+  /** Sends the current message and polls its task. Rejects at the deadline, which the caller sees as TRANSIT. */
+  async function receive(_state: null, message: unknown, ctx: ActorContext): Promise<Result> {
+    const { deadlineMs, operation } = ctx.envelope;
+    const isBound = Number.isFinite(deadlineMs);
+    const url = addressed(template, ctx.address);
+    const startedMs = ctx.clock.nowMs();
+    const metadata = {
+      agent: ctx.address,
+      ...(skill !== undefined && { skill }),
+      // Also send a relative timeout, because the remote clock may differ from ours.
+      ...(isBound && { deadlineMs, timeoutMs: Math.max(1, Math.round(deadlineMs - startedMs)) }),
+      ...(operation !== undefined && { operation: { id: operation.id, verb: operation.verb } }),
+    };
+    const sent = { url, key: messageKey(ctx), message, metadata, timeoutMs, signal: ctx.signal };
+    let taskId: string | undefined;
+    let pace = backOff;
+    for (let failed = 0, polls = 0, wait = 1; ; wait++) {
+      const heard = await peers.exchange({ ...sent, taskId }, ctx.clock);
+      switch (heard.kind) {
+        case "result":
+          return heard.result;
+        case "refused":
+          throw new MeshError("MESH_REMOTE_REFUSED", heard.why);
+        case "retry":
+          failed++;
+          break;
+        case "crowded":
+          polls++;
+          break;
+        case "forgotten":
+          taskId = undefined;
+          failed++;
+          break;
+        case "working":
+          // Reset the backoff once the task is accepted, so that the first poll comes when it may be done.
+          if (taskId === undefined) {
+            wait = 1;
+            const soonMs = Math.max(MIN_MS, peers.etaMs(url, skill) ?? backOff.firstMs);
+            pace = { ...backOff, firstMs: Math.min(backOff.firstMs, soonMs) };
+          }
+          taskId = heard.taskId;
+          failed = 0;
+          polls++;
+          break;
+        default:
+          heard satisfies never;
+      }
+      if (!isBound && (failed >= attempts || polls >= MAX_POLLS))
+        throw new MeshError("MESH_REMOTE_UNAVAILABLE", `remote task failed: ${heard.why}`);
+      ctx.waitsFor(heard.why);
+      const askedMs = "waitMs" in heard ? heard.waitMs : undefined;
+      await ctx.timers.sleep(askedMs ?? backOffMs(pace, wait, ctx.random.next()));
+    }
+  }
+
   return defineAgent<null, unknown, unknown>({
     capabilities: read.names("capabilities", ["a2a"]),
     init: () => null,
-    receive: (_state, message, ctx) => exchange(settings, peers, message, ctx),
+    receive,
     // No probe for URL templates: each heartbeat would fetch thousands of cards.
-    ...(!isTemplate(url) && {
-      probe: (_state, { clock }) => peers.probe({ url, timeoutMs }, skill, clock),
+    ...(!isTemplate(template) && {
+      probe: (_state, { clock }) => peers.probe({ url: template, timeoutMs }, skill, clock),
     }),
   }) as Behavior;
 }

@@ -8,15 +8,11 @@ import { retryAfterMs } from "../../../platform/back-off.ts";
 import { classifyResponse } from "../../../platform/http/http-answer.ts";
 import { HttpPool, type HttpReply, originOf } from "../../../platform/http/http-pool.ts";
 import { isRetryableError } from "../../../platform/http/http-retry.ts";
-import { KindOptions, REQUEST_OPTIONS, type Retries } from "../../../platform/kind-options.ts";
+import { KindOptions, REQUEST_OPTIONS } from "../../../platform/kind-options.ts";
 import { RemoteAgents, type Systems } from "../shared/remote-agents.ts";
 import type { Heard, RemoteRequest, RemoteTransport } from "../shared/remote-turns.ts";
 import { remoteTurns } from "../shared/remote-turns.ts";
-import {
-  readWebhookTarget,
-  type WebhookTarget,
-  webhookHeaders,
-} from "../shared/request-signature.ts";
+import { readWebhookTarget, webhookHeaders } from "../shared/request-signature.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
 import { httpProbe } from "./http-probes.ts";
 
@@ -34,66 +30,61 @@ const MEMBERS: readonly (keyof HttpAgentOptions)[] = [
 const MAX_POLLS = 1000;
 const TOO_MANY = 429;
 
-interface HttpSettings extends Retries, WebhookTarget {
-  readonly probeUrl: string | undefined;
-}
-
-/** Makes one POST. Rejects if the turn has ended. */
-async function post(
-  settings: HttpSettings,
-  pool: HttpPool,
-  agents: RemoteAgents,
-  { key, body, isRepeated }: RemoteRequest,
-  ctx: ActorContext,
-): Promise<Heard> {
-  const { timeoutMs } = settings;
-  const url = addressed(settings.url, ctx.address);
-  const sentMs = ctx.clock.nowMs();
-  let reply: HttpReply;
-  try {
-    const headers = webhookHeaders(settings, key, sentMs, body);
-    reply = await pool.send({ method: "POST", url, timeoutMs, body, signal: ctx.signal, headers });
-  } catch (error) {
-    // Do not retry if the turn has ended (possibly just after this attempt failed) or the error is permanent.
-    ctx.signal.throwIfAborted();
-    if (!isRetryableError(error)) throw error;
-    agents.missed(ctx);
-    const { message, code } = error as NodeJS.ErrnoException;
-    return { kind: "retry", why: message || String(code) };
-  }
-  const heardMs = ctx.clock.nowMs();
-  agents.reached(ctx);
-  const outcome = classifyResponse(reply, isRepeated);
-  if (outcome.kind === "result") return { ...outcome, sentMs, heardMs, isRepeated };
-  if (outcome.kind === "refused") return outcome;
-  const waitMs = retryAfterMs(reply.retryAfter, ctx.clock.nowMs());
-  // Under load most requests get 429, repeatedly. They are waiting, so this does not count as a failure.
-  const kind = reply.status === TOO_MANY ? "transit" : outcome.kind;
-  return { kind, why: `status ${reply.status}`, waitMs };
-}
-
 /** Creates the HTTP behavior. Throws InvalidOptionError for a bad option. */
 export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavior {
   const read = new KindOptions("agent.http", options, MEMBERS);
-  const settings: HttpSettings = {
-    ...readWebhookTarget("agent.http", read),
-    ...read.retries(10_000),
-    probeUrl: read.url("probeUrl"),
-  };
-  read.oneLogin("probeUrl", "authorization" in settings.headers);
+  const target = readWebhookTarget("agent.http", read);
+  const { timeoutMs, attempts, backOff } = read.retries(10_000);
+  const probeUrl = read.url("probeUrl");
+  read.oneLogin("probeUrl", "authorization" in target.headers);
   const pool = new HttpPool({
     connections: read.number("connections", 64, 1, 10_000),
     maxResponseBytes: read.number("maxResponseBytes", 65_536, 1, 67_108_864),
   });
-  const { url, probeUrl, headers, timeoutMs } = settings;
-  const agents = new RemoteAgents(systemsOf(settings));
+  const agents = new RemoteAgents(systemsOf(target.url, probeUrl));
+
+  /** Makes one POST. Rejects if the turn has ended. */
+  async function post({ key, body, isRepeated }: RemoteRequest, ctx: ActorContext): Promise<Heard> {
+    const url = addressed(target.url, ctx.address);
+    const sentMs = ctx.clock.nowMs();
+    let reply: HttpReply;
+    try {
+      const headers = webhookHeaders(target, key, sentMs, body);
+      reply = await pool.send({
+        method: "POST",
+        url,
+        timeoutMs,
+        body,
+        signal: ctx.signal,
+        headers,
+      });
+    } catch (error) {
+      // Do not retry if the turn has ended (possibly just after this attempt failed) or the error is permanent.
+      ctx.signal.throwIfAborted();
+      if (!isRetryableError(error)) throw error;
+      agents.missed(ctx);
+      const { message, code } = error as NodeJS.ErrnoException;
+      return { kind: "retry", why: message || String(code) };
+    }
+    const heardMs = ctx.clock.nowMs();
+    agents.reached(ctx);
+    const outcome = classifyResponse(reply, isRepeated);
+    if (outcome.kind === "result") return { ...outcome, sentMs, heardMs, isRepeated };
+    if (outcome.kind === "refused") return outcome;
+    const waitMs = retryAfterMs(reply.retryAfter, ctx.clock.nowMs());
+    // Under load most requests get 429, repeatedly. They are waiting, so this does not count as a failure.
+    const kind = reply.status === TOO_MANY ? "transit" : outcome.kind;
+    return { kind, why: `status ${reply.status}`, waitMs };
+  }
+
   const transport: RemoteTransport = {
-    backOff: settings.backOff,
-    attempt: (request, ctx) => post(settings, pool, agents, request, ctx),
-    isSpent: (failed, polls) => failed >= settings.attempts || failed + polls >= MAX_POLLS,
-    nameOf: ({ address }) => originOf(addressed(url, address)),
+    backOff,
+    attempt: post,
+    isSpent: (failed, polls) => failed >= attempts || failed + polls >= MAX_POLLS,
+    nameOf: ({ address }) => originOf(addressed(target.url, address)),
   };
-  const get = (at: string) => pool.send({ method: "GET", url: at, headers, timeoutMs });
+  const get = (url: string) =>
+    pool.send({ method: "GET", url, headers: target.headers, timeoutMs });
   const probe = probeUrl === undefined ? undefined : httpProbe(probeUrl, agents, get);
   return defineAgent<null, unknown, unknown>({
     capabilities: read.names("capabilities", ["http"]),
@@ -107,7 +98,7 @@ export function createAgent(options: HttpAgentOptions, _host: AgentHost): Behavi
 }
 
 /** Paths of one server may or may not lead to different devices. */
-function systemsOf({ url, probeUrl = "" }: HttpSettings): Systems {
+function systemsOf(url: string, probeUrl = ""): Systems {
   if (isTemplate(url.split("/")[2] ?? "")) return "each";
   return isTemplate(url) || isTemplate(probeUrl) ? "unknown" : "one";
 }

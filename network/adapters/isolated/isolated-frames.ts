@@ -7,70 +7,56 @@ import type { ValueMode } from "../../../mailbox/values/value-modes.ts";
 const MAX_FRAME_BYTES = 17 * 1024 * 1024;
 const LENGTH_BYTES = 4;
 
-/** Writes frames. */
-export class FrameWriter {
-  readonly #codec: PayloadCodec;
-  readonly #write: (bytes: Uint8Array) => void;
+/** Writes frames. The returned function throws RangeError if an encoded value exceeds {@link MAX_FRAME_BYTES}. */
+export function frameWriter(
+  write: (bytes: Uint8Array) => void,
+  mode: ValueMode = "convert",
+): (value: unknown) => void {
+  const codec = new PayloadCodec(undefined, { mode });
 
-  constructor(write: (bytes: Uint8Array) => void, mode: ValueMode = "convert") {
-    this.#codec = new PayloadCodec(undefined, { mode });
-    this.#write = write;
-  }
-
-  /** Throws RangeError if the encoded value exceeds {@link MAX_FRAME_BYTES}. */
-  send(value: unknown): void {
-    const length = this.#codec.encode(value);
+  return function send(value: unknown): void {
+    const length = codec.encode(value);
     if (length > MAX_FRAME_BYTES)
       throw new RangeError(`a frame of ${length} bytes: expected at most ${MAX_FRAME_BYTES}`);
     const frame = Buffer.alloc(LENGTH_BYTES + length);
     frame.writeUInt32LE(length, 0);
-    frame.set(this.#codec.bytes.subarray(0, length), LENGTH_BYTES);
-    this.#write(frame);
-  }
+    frame.set(codec.bytes.subarray(0, length), LENGTH_BYTES);
+    write(frame);
+  };
 }
 
-/** Reassembles frames from chunks. The maximum frame size limits how much is buffered. */
-export class FrameReader {
-  readonly #codec = new PayloadCodec();
-  readonly #maxBytes: number;
-  readonly #check: ((bytes: Buffer) => void) | undefined;
-  #pieces: Buffer[] = [];
-  #held = 0;
-
-  /** `check` runs before decoding, and throws to reject a frame. */
-  constructor(maxBytes: number = MAX_FRAME_BYTES, check?: (bytes: Buffer) => void) {
-    this.#maxBytes = maxBytes;
-    this.#check = check;
-  }
-
-  /** Calls `onFrame` for each complete frame. Throws RangeError if one is too long, or msgpack's error if malformed. */
-  take(piece: Buffer, onFrame: (value: unknown) => void): void {
-    this.#pieces.push(piece);
-    this.#held += piece.length;
-    while (this.#held >= LENGTH_BYTES) {
+/**
+ * Reassembles frames from chunks, of which at most `maxBytes` are buffered. `check` runs before decoding, and throws to
+ * reject a frame. The returned function throws RangeError if a frame is too long, or msgpack's error if it is malformed.
+ */
+export function frameReader(
+  onFrame: (value: unknown) => void,
+  maxBytes: number = MAX_FRAME_BYTES,
+  check?: (bytes: Buffer) => void,
+): (piece: Buffer) => void {
+  const codec = new PayloadCodec();
+  let pieces: Buffer[] = [];
+  let held = 0;
+  return function take(piece: Buffer): void {
+    pieces.push(piece);
+    held += piece.length;
+    while (held >= LENGTH_BYTES) {
       // Concatenate only when a frame is complete, to avoid copying a long frame once per chunk.
-      if (this.#pieces[0].length < LENGTH_BYTES) this.#join();
-      const length = this.#pieces[0].readUInt32LE(0);
-      if (length > this.#maxBytes)
-        throw new RangeError(`a frame of ${length} bytes: expected at most ${this.#maxBytes}`);
+      if (pieces[0].length < LENGTH_BYTES) pieces = [Buffer.concat(pieces)];
+      const length = pieces[0].readUInt32LE(0);
+      if (length > maxBytes)
+        throw new RangeError(`a frame of ${length} bytes: expected at most ${maxBytes}`);
       const whole = LENGTH_BYTES + length;
-      if (this.#held < whole) return;
-      if (this.#pieces[0].length < whole) this.#join();
-      const [first] = this.#pieces;
-      const value = this.#decode(first.subarray(LENGTH_BYTES, whole));
-      this.#held -= whole;
-      if (first.length === whole) this.#pieces.shift();
-      else this.#pieces[0] = first.subarray(whole);
+      if (held < whole) return;
+      if (pieces[0].length < whole) pieces = [Buffer.concat(pieces)];
+      const [first] = pieces;
+      const bytes = first.subarray(LENGTH_BYTES, whole);
+      check?.(bytes);
+      const value = codec.decodeBytes(bytes);
+      held -= whole;
+      if (first.length === whole) pieces.shift();
+      else pieces[0] = first.subarray(whole);
       onFrame(value);
     }
-  }
-
-  #decode(bytes: Buffer): unknown {
-    this.#check?.(bytes);
-    return this.#codec.decodeBytes(bytes);
-  }
-
-  #join(): void {
-    this.#pieces = [Buffer.concat(this.#pieces)];
-  }
+  };
 }

@@ -17,15 +17,13 @@ import { enableSourceMaps, loadErrorText } from "../../../platform/modules/load-
 import { exportsOf } from "../../../platform/modules/module-exports.ts";
 import { PendingRequests } from "../../../platform/pending-requests.ts";
 import { catchStrayErrors, reportStrayError } from "../../../platform/stray-errors.ts";
-import { FrameReader, FrameWriter } from "./isolated-frames.ts";
+import { frameReader, frameWriter } from "./isolated-frames.ts";
 import type { ChildMessage, Order } from "./isolated-messages.ts";
 
 const pipe = new Socket({ fd: 3, readable: true, writable: true });
 const write = (bytes: Uint8Array): void => void pipe.write(bytes);
 /** Replaced, like the codec, once the value mode of the mesh is known. */
-let writer = new FrameWriter(write);
-const reader = new FrameReader();
-const say = (childMessage: ChildMessage): void => writer.send(childMessage);
+let say: (childMessage: ChildMessage) => void = frameWriter(write);
 /** Encodes snapshots, which only this module's processes decode. */
 let codec = new PayloadCodec();
 const states = new Map<number, unknown>();
@@ -42,7 +40,8 @@ let behavior: Behavior | undefined;
 pipe.on("close", () => process.exit(0));
 pipe.on("error", () => process.exit(0));
 let turns: Promise<void> | undefined;
-pipe.on("data", (piece: Buffer) => reader.take(piece, (order) => hear(order as never)));
+const take = frameReader((order) => hear(order as never));
+pipe.on("data", take);
 
 function hear(
   order:
@@ -51,7 +50,7 @@ function hear(
 ): void {
   if ("module" in order) {
     const { values: mode = "convert" } = order;
-    writer = new FrameWriter(write, mode);
+    say = frameWriter(write, mode);
     codec = new PayloadCodec(undefined, {
       mode,
       errorOf: (path, problem) => new UnsupportedValueError(path, problem),

@@ -14,7 +14,7 @@ import { PendingRequests } from "../../../platform/pending-requests.ts";
 import { realPause } from "../../../platform/scheduler.ts";
 import { reportStrayError, STRAYS_PER_WINDOW } from "../../../platform/stray-errors.ts";
 import { isolatedCommand, type Reach } from "./isolated-command.ts";
-import { FrameReader, FrameWriter } from "./isolated-frames.ts";
+import { frameReader, frameWriter } from "./isolated-frames.ts";
 import { type ChildMessage, type Order, readChildMessage } from "./isolated-messages.ts";
 import { checkExpansion, checkValues } from "./isolated-values.ts";
 
@@ -66,7 +66,7 @@ export class IsolatedProcess {
   readonly #limits: IsolationLimits;
   readonly #turns = new PendingRequests<OpenTurn>();
   #child: ChildProcess | undefined;
-  #writer: FrameWriter | undefined;
+  #writer: ((order: Order) => void) | undefined;
   #ready: Promise<void> | undefined;
   /** Rejects the callers waiting for the current process to start. Has no effect once it is ready. */
   #failStart: ((error: Error) => void) | undefined;
@@ -128,7 +128,7 @@ export class IsolatedProcess {
 
   /** Sends a command to the process. Does nothing if it has died. */
   send(order: Order): void {
-    this.#writer?.send(order);
+    this.#writer?.(order);
   }
 
   async #start(): Promise<void> {
@@ -138,9 +138,8 @@ export class IsolatedProcess {
     const child = this.#spawn();
     const pipe = child.stdio[3] as Duplex;
     this.#child = child;
-    this.#writer = new FrameWriter((bytes) => pipe.write(bytes), this.#limits.values);
+    this.#writer = frameWriter((bytes) => pipe.write(bytes), this.#limits.values);
     this.#memoryTimer = setInterval(() => this.#checkMemory(child), LOOK_MS).unref();
-    const reader = new FrameReader(this.#limits.frameBytes, checkValues);
     await new Promise<void>((resolve, reject) => {
       const late = (): void => this.#kill(child, `it did not start within ${START_MS} ms`);
       const timer = setTimeout(late, START_MS);
@@ -164,10 +163,11 @@ export class IsolatedProcess {
           resolve();
         }
       };
+      const take = frameReader(hear, this.#limits.frameBytes, checkValues);
       pipe.on("data", (piece: Buffer) => {
         if (this.#child !== child) return;
         try {
-          reader.take(piece, hear);
+          take(piece);
         } catch (error) {
           this.#kill(child, String((error as Error).message));
         }

@@ -7,7 +7,7 @@ import type { ActorContext } from "../../../api/actor/context.ts";
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import type { AgentHost, NatsAgentOptions } from "../../../api/mesh/agent-api.ts";
 import { classifyResponse } from "../../../platform/http/http-answer.ts";
-import { KindOptions, REQUEST_OPTIONS, type Retries } from "../../../platform/kind-options.ts";
+import { KindOptions, REQUEST_OPTIONS } from "../../../platform/kind-options.ts";
 import { withoutLogin } from "../../../platform/nats-login.ts";
 import { refuseWebSocket, requireNatsClient } from "../../../platform/nats-transport.ts";
 import { RemoteAgents } from "../shared/remote-agents.ts";
@@ -36,45 +36,6 @@ const HOUR_MS = 3_600_000;
 const SERVER = /^(?:nats|tls):\/\/[^\s,]+$/i;
 const PREFIX = /^[\w-]+(?:\.[\w-]+)*$/;
 
-interface NatsSettings extends Retries {
-  readonly prefix: string;
-  readonly presenceMs: number | undefined;
-}
-
-function transportOf(
-  { prefix, presenceMs, timeoutMs, attempts, backOff }: NatsSettings,
-  line: NatsClient,
-  agents: RemoteAgents,
-  presence: NatsPresence | undefined,
-): RemoteTransport {
-  /** Without announcements, requests show whether an agent is there. */
-  const notePresence = ({ kind }: NatsReply, ctx: ActorContext): void => {
-    if (kind === "reply") agents.reached(ctx);
-    else if (kind !== "refused" && line.trouble === undefined) agents.missed(ctx);
-  };
-  return {
-    backOff,
-    isSpent: (failed, polls) => failed >= attempts || polls >= MAX_POLLS,
-    async attempt({ body, isRepeated }, ctx) {
-      if (presence?.isHere(ctx) === false) {
-        const silence = `no presence announcement on ${prefix}.here for ${presenceMs} ms`;
-        return { kind: "away", why: line.trouble ?? silence };
-      }
-      const subject = `${prefix}.ask.${placeOf(ctx.address)}`;
-      const sentMs = ctx.clock.nowMs();
-      const reply = await line.request({ subject, body, timeoutMs, signal: ctx.signal });
-      if (presence === undefined) notePresence(reply, ctx);
-      if (reply.kind === "silent") return { kind: "retry", why: reply.why };
-      if (reply.kind !== "reply") return reply;
-      const outcome = classifyResponse({ ...reply, retryAfter: undefined });
-      if (outcome.kind === "result")
-        return { ...outcome, sentMs, heardMs: ctx.clock.nowMs(), isRepeated };
-      const why = outcome.kind === "refused" ? outcome.why : `status ${reply.status}`;
-      return { kind: outcome.kind, why: `${subject}: ${why}` };
-    },
-  };
-}
-
 /** Creates the NATS behavior. Throws InvalidOptionError for a bad option, or MESH_NO_NATS if the client is missing. */
 export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavior {
   const read = new KindOptions("agent.nats", options, MEMBERS);
@@ -82,7 +43,7 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
   const prefix = prefixOf(read);
   const presenceMs =
     read.raw("presenceMs") === undefined ? undefined : read.number("presenceMs", 0, 10, HOUR_MS);
-  const settings: NatsSettings = { prefix, presenceMs, ...read.retries(10_000) };
+  const { timeoutMs, attempts, backOff } = read.retries(10_000);
   const tls = read.within("tls", ["ca", "cert", "key"]);
   const agents = new RemoteAgents("unknown");
   const presence =
@@ -114,12 +75,38 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
   requireNatsClient("agent.nats", "@nats-io/transport-node");
   const probe = natsProbe({
     subject: `${prefix}.probe`,
-    timeoutMs: settings.timeoutMs,
+    timeoutMs,
     showPresence: presence === undefined,
     line,
     agents,
     clock,
   });
+  /** Without announcements, requests show whether an agent is there. */
+  const notePresence = ({ kind }: NatsReply, ctx: ActorContext): void => {
+    if (kind === "reply") agents.reached(ctx);
+    else if (kind !== "refused" && line.trouble === undefined) agents.missed(ctx);
+  };
+  const transport: RemoteTransport = {
+    backOff,
+    isSpent: (failed, polls) => failed >= attempts || polls >= MAX_POLLS,
+    async attempt({ body, isRepeated }, ctx) {
+      if (presence?.isHere(ctx) === false) {
+        const silence = `no presence announcement on ${prefix}.here for ${presenceMs} ms`;
+        return { kind: "away", why: line.trouble ?? silence };
+      }
+      const subject = `${prefix}.ask.${placeOf(ctx.address)}`;
+      const sentMs = ctx.clock.nowMs();
+      const reply = await line.request({ subject, body, timeoutMs, signal: ctx.signal });
+      if (presence === undefined) notePresence(reply, ctx);
+      if (reply.kind === "silent") return { kind: "retry", why: reply.why };
+      if (reply.kind !== "reply") return reply;
+      const outcome = classifyResponse({ ...reply, retryAfter: undefined });
+      if (outcome.kind === "result")
+        return { ...outcome, sentMs, heardMs: ctx.clock.nowMs(), isRepeated };
+      const why = outcome.kind === "refused" ? outcome.why : `status ${reply.status}`;
+      return { kind: outcome.kind, why: `${subject}: ${why}` };
+    },
+  };
   return defineAgent<null, unknown, unknown>({
     capabilities: read.names("capabilities", ["nats"]),
     init(ctx) {
@@ -128,7 +115,7 @@ export function createAgent(options: NatsAgentOptions, host: AgentHost): Behavio
       line.open();
       return null;
     },
-    ...remoteTurns(transportOf(settings, line, agents, presence), agents),
+    ...remoteTurns(transport, agents),
     ...(isProbed && { probe: (_state, ctx) => probe(ctx, placeOf(ctx.address)) }),
   }) as Behavior;
 }

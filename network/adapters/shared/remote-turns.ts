@@ -4,7 +4,7 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import { type Result, ready } from "../../../api/actor/result.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { type BackOff, backOffMs } from "../../../platform/back-off.ts";
-import { messageBody } from "./message-body.ts";
+import { withCollections } from "../../../platform/json-collections.ts";
 import { messageKey } from "./message-key.ts";
 import type { Exchange, RemoteAgents } from "./remote-agents.ts";
 
@@ -85,6 +85,27 @@ export function remoteTurns(
       return answer.result;
     },
   };
+}
+
+/**
+ * The current message as a JSON request body, identical for each attempt. `arrivalMs` is T by the remote system's
+ * clock. Throws if the message cannot be serialized.
+ */
+export function messageBody(
+  id: string,
+  message: unknown,
+  ctx: ActorContext,
+  arrivalMs?: number,
+): string {
+  const { deadlineMs, operation } = ctx.envelope;
+  const body = {
+    id,
+    agent: ctx.address,
+    message,
+    ...(Number.isFinite(deadlineMs) && { deadlineMs }),
+    ...(operation && { operation: { id: operation.id, verb: operation.verb, arrivalMs } }),
+  };
+  return JSON.stringify(body, withCollections);
 }
 
 /** Retries until the request is answered. Rejects at the deadline, which the caller sees as TRANSIT. */

@@ -271,7 +271,7 @@ describe("node records", () => {
     const a = await new Node().watch();
     await a.bus.write({ key: "sector.1", value: leaseId(1), revision: 0 });
     a.nowMs += 20 * DAY_MS;
-    a.sessionIssuer.succeed(ephemeralConductor(a.nowMs, root));
+    a.sessionIssuer.conductor = ephemeralConductor(a.nowMs, root);
     await a.bus.write({ key: "node.a", value: leaseId(1), revision: 0 });
     assert.deepEqual(a.foreign, ["sector.1"]);
     await a.bus.write({ key: "sector.1", value: leaseId(1), revision: 1 });

@@ -12,24 +12,21 @@ export interface Accused {
 }
 
 /** Detects threads that forge batches, from their readers' failure counts. Reports each at most once a minute. */
-export class ForgeryDetector {
-  readonly #memory: TrustMemory;
-  readonly #windows: { from: number; sinceMs: number; reportedMs: number }[];
+export function forgeryDetector(
+  memory: TrustMemory,
+  threads: number,
+  startMs: number,
+): (nowMs: number) => readonly Accused[] {
+  const windows = Array.from({ length: threads }, () => ({
+    from: 0,
+    sinceMs: startMs,
+    reportedMs: Number.NEGATIVE_INFINITY,
+  }));
 
-  constructor(memory: TrustMemory, threads: number, nowMs: number) {
-    this.#memory = memory;
-    this.#windows = Array.from({ length: threads }, () => ({
-      from: 0,
-      sinceMs: nowMs,
-      reportedMs: Number.NEGATIVE_INFINITY,
-    }));
-  }
-
-  /** Returns the threads to report now. */
-  check(nowMs: number): readonly Accused[] {
+  return function check(nowMs: number): readonly Accused[] {
     const found: Accused[] = [];
-    for (const [thread, window] of this.#windows.entries()) {
-      const now = this.#memory.accusations(thread);
+    for (const [thread, window] of windows.entries()) {
+      const now = memory.accusations(thread);
       const count = (now - window.from) >>> 0;
       if (count >= SUSPICIOUS_FAILURES && nowMs - window.reportedMs >= WITHIN_MS) {
         found.push({ thread, count });
@@ -39,5 +36,5 @@ export class ForgeryDetector {
       window.sinceMs = nowMs;
     }
     return found;
-  }
+  };
 }

@@ -5,7 +5,7 @@ import { assert, expect, test } from "vitest";
 import { createTopology } from "../../../coordination/topology/topology.ts";
 import { systemClock } from "../../clock.ts";
 import { KeyStore } from "../keys/key-store.ts";
-import { SessionKeys } from "../lanes/session-keys.ts";
+import { sessionKeys } from "../lanes/session-keys.ts";
 import { SESSION_SLOTS, type Session, TrustMemory } from "../lanes/trust-plan.ts";
 import { MeshTrust } from "./mesh-trust.ts";
 
@@ -35,7 +35,7 @@ test("a session is found while it is valid, however often keys are revoked and r
       last = next;
     };
     const found = (session: Session, atMs: number): unknown =>
-      new SessionKeys(trust.plan, memory, 1).find(session.number, 1, atMs);
+      sessionKeys(trust.plan, memory, 1)(session.number, 1, atMs);
     for (let times = 0; times < SESSION_SLOTS + 1; times++) {
       store.revoke({ from: 0, to: 1 });
       await store.rotate({ from: 0, to: 2 });
@@ -65,7 +65,7 @@ test("a mesh without a key store trusts its threads for as long as it runs", () 
       session = next;
     });
     if (hours % 24 !== 0) continue;
-    const found = new SessionKeys(trust.plan, memory, 1).find(session.number, 1, nowMs);
+    const found = sessionKeys(trust.plan, memory, 1)(session.number, 1, nowMs);
     assert.notTypeOf(found, "string", `after ${hours / 24} days: ${found}`);
   }
 });

@@ -18,7 +18,7 @@ import { toHex } from "../crypto/signed-head.ts";
 import { certificateOf } from "../keys/identity-file.ts";
 import { type KeyEnvironment, keyPaths, keysVersion } from "../keys/key-files.ts";
 import type { KeyStore } from "../keys/key-store.ts";
-import { SealKeys } from "../keys/seal-keys.ts";
+import { cachingUnseal } from "../keys/seal-keys.ts";
 import { type EvidenceRecord, EvidenceTap } from "../lanes/evidence-tap.ts";
 import { TokenChecks } from "../lanes/token-checks.ts";
 import {
@@ -28,7 +28,7 @@ import {
   TrustMemory,
   type TrustPlan,
 } from "../lanes/trust-plan.ts";
-import { type Accused, ForgeryDetector } from "./forgery-detector.ts";
+import { type Accused, forgeryDetector } from "./forgery-detector.ts";
 import { NodeTrust } from "./node-trust.ts";
 import { RevokedRows } from "./revoked-rows.ts";
 import {
@@ -95,8 +95,9 @@ export class MeshTrust {
   /** Set only when there is no key store. */
   readonly #root: PassingRoot | undefined;
   #conductorMs: number;
-  readonly #accused: ForgeryDetector;
-  readonly #sealKeys = new SealKeys();
+  /** Threads with too many recent verification failures to be accidental. Each is reported at most once a minute. */
+  readonly accused: (nowMs: number) => readonly Accused[];
+  readonly #unseal = cachingUnseal();
   /** The key store cached for tokens, and the version of its files when it was read. */
   #keyStore: KeyStore | undefined;
   #keyStoreVersion = "";
@@ -118,7 +119,7 @@ export class MeshTrust {
     const { rows } = topology;
     const memory = new SharedArrayBuffer(TrustMemory.bytes(threads, rows));
     this.#memory = new TrustMemory(memory, threads, rows);
-    this.#accused = new ForgeryDetector(this.#memory, threads, options.nowMs);
+    this.accused = forgeryDetector(this.#memory, threads, options.nowMs);
     this.#kept = options.openKeys !== undefined;
     if (this.#kept) this.#reportedVersion = keysVersion(dataDir as string);
     const store = this.#kept ? this.#store() : undefined;
@@ -151,15 +152,10 @@ export class MeshTrust {
   renew(nowMs: number, hand: SessionHand): void {
     if (this.#root !== undefined && nowMs - this.#conductorMs >= RENEW_CONDUCTOR_MS) {
       this.#conductorMs = nowMs;
-      this.#sessionIssuer.succeed(ephemeralConductor(nowMs, this.#root));
+      this.#sessionIssuer.conductor = ephemeralConductor(nowMs, this.#root);
     }
     for (const [thread, { epoch, sinceMs }] of [...this.#open])
       if (nowMs - sinceMs >= RENEW_SESSION_MS) hand(thread, this.open(thread, epoch, nowMs));
-  }
-
-  /** Threads with too many recent verification failures to be accidental. Each is reported at most once a minute. */
-  accused(nowMs: number): readonly Accused[] {
-    return this.#accused.check(nowMs);
   }
 
   /** Called twice a second: picks up external changes to the keys, and renews what is due. */
@@ -257,7 +253,7 @@ export class MeshTrust {
    */
   #replaceConductor(conductor: SessionSigner, nowMs: number, hand: SessionHand): void {
     const { notAfterMs } = certificateOf(this.#sessionIssuer.conductor.chain[1]);
-    this.#sessionIssuer.succeed(conductor);
+    this.#sessionIssuer.conductor = conductor;
     const isEnding = notAfterMs < nowMs + LIFETIME_MS.session;
     for (const [thread, { epoch }] of [...this.#open])
       if (isEnding || this.#sessionIssuer.hasRoom(thread, nowMs))
@@ -363,7 +359,7 @@ export class MeshTrust {
 
   #store(): KeyStore {
     const { dataDir, env, topology, openKeys } = this.#options;
-    const store = (openKeys as typeof KeyStore.open)(dataDir as string, env, this.#sealKeys);
+    const store = (openKeys as typeof KeyStore.open)(dataDir as string, env, this.#unseal);
     const { sectors, clustersPerSector, agentsPerCluster } = store.identities.shape;
     const [has, wants] = [
       [sectors, clustersPerSector, agentsPerCluster],

@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { MESH_ID_BYTES } from "../crypto/certificate.ts";
 import { LIFETIME_MS } from "../crypto/certificate-chain.ts";
 import { EVERY_ROW, issueIdentity, issueRoot, issueSession, signerOf } from "../crypto/identity.ts";
@@ -51,7 +52,8 @@ export function ephemeralConductor(
  */
 export class SessionIssuer {
   readonly #memory: TrustMemory;
-  #conductor: SessionSigner;
+  /** May be replaced by another conductor of the same root. */
+  conductor: SessionSigner;
   #serial = 0;
   readonly #numbers = new Map<number, number>();
   /** By thread and shared-memory slot, when that slot's session expires, ms since 1970. */
@@ -59,16 +61,7 @@ export class SessionIssuer {
 
   constructor(memory: TrustMemory, conductor: SessionSigner) {
     this.#memory = memory;
-    this.#conductor = conductor;
-  }
-
-  get conductor(): SessionSigner {
-    return this.#conductor;
-  }
-
-  /** Switches to another conductor of the same root. */
-  succeed(conductor: SessionSigner): void {
-    this.#conductor = conductor;
+    this.conductor = conductor;
   }
 
   /** Whether a thread's next session can be stored without evicting one that is still valid. */
@@ -78,7 +71,7 @@ export class SessionIssuer {
 
   /** Issues a session for a thread's incarnation. */
   open(thread: number, epoch: number, nowMs: number): Session {
-    const { meshId, signer, chain } = this.#conductor;
+    const { meshId, signer, chain } = this.conductor;
     const number = this.#nextNumber(thread);
     this.#numbers.set(thread, number);
     this.#endsOf(thread)[number % SESSION_SLOTS] = nowMs + LIFETIME_MS.session;
@@ -94,9 +87,7 @@ export class SessionIssuer {
   }
 
   #endsOf(thread: number): Float64Array {
-    const ends = this.#endsMs.get(thread) ?? new Float64Array(SESSION_SLOTS);
-    this.#endsMs.set(thread, ends);
-    return ends;
+    return getOrCreate(this.#endsMs, thread, () => new Float64Array(SESSION_SLOTS));
   }
 }
 

@@ -60,8 +60,8 @@ const LIMITS = {
   killsMs: 10 * MINUTE_MS,
   revocations: 8,
   revocationsMs: 10 * MINUTE_MS,
-  unguarded: 12,
-  unguardedMs: 5 * MINUTE_MS,
+  safeguards: 12,
+  safeguardsMs: 5 * MINUTE_MS,
   decisions: 40,
   decisionsMs: 10 * MINUTE_MS,
   reads: 300,
@@ -111,7 +111,7 @@ class Known {
   readonly removed = new ActWindow(LIMITS.removedMs);
   readonly kills = new ActWindow(LIMITS.killsMs);
   readonly revocations = new ActWindow(LIMITS.revocationsMs);
-  readonly unguarded = new ActWindow(LIMITS.unguardedMs);
+  readonly unguarded = new ActWindow(LIMITS.safeguardsMs);
   readonly decisions = new ActWindow(LIMITS.decisionsMs);
   readonly reads = new ActWindow(LIMITS.readsMs);
 
@@ -289,15 +289,10 @@ export class OperatorWatch {
         return undefined;
       case "kill":
         known.kills.put(`${this.#serial++}`, 1, nowMs);
-        return over("kills", known.kills.count(nowMs), LIMITS.kills, "kills");
+        return over("kills", known.kills.count(nowMs), "kills");
       case "revoke":
         known.revocations.put(target, share > LIMITS.wideShare ? LIMITS.revocations + 1 : 1, nowMs);
-        return over(
-          "revocations",
-          known.revocations.sum(nowMs),
-          LIMITS.revocations,
-          "keys revoked",
-        );
+        return over("revocations", known.revocations.sum(nowMs), "keys revoked");
       case "unguard": {
         // An operator who undoes their own removal leaves every safeguard as it was.
         if (act.takesBack === true && known.removed.has(target, nowMs)) {
@@ -309,31 +304,29 @@ export class OperatorWatch {
         known.unguarded.put(target, before + first, nowMs);
         // The target is back in service, so it no longer counts as removed.
         known.removed.drop(target);
-        return over(
-          "safeguards",
-          known.unguarded.sum(nowMs),
-          LIMITS.unguarded,
-          "safeguards undone",
-        );
+        return over("safeguards", known.unguarded.sum(nowMs), "safeguards undone");
       }
       case "decide":
         known.decisions.put(`${this.#serial++}`, 1, nowMs);
-        return over("decisions", known.decisions.count(nowMs), LIMITS.decisions, "decisions");
+        return over("decisions", known.decisions.count(nowMs), "decisions");
       case "read":
         known.reads.put(target, 1, nowMs);
-        return over("reads", known.reads.count(nowMs), LIMITS.reads, "agents read");
+        return over("reads", known.reads.count(nowMs), "agents read");
       default:
         return undefined;
     }
   }
 }
 
-interface Broken {
-  readonly rule: OperatorRule;
-  readonly why: string;
-}
+type Broken = Omit<OperatorAlarm, "freezes">;
 
-function over(rule: OperatorRule, got: number, most: number, what: string): Broken | undefined {
+/** Checks a rule whose limit has the same name. */
+function over(
+  rule: OperatorRule & keyof typeof LIMITS,
+  got: number,
+  what: string,
+): Broken | undefined {
+  const most = LIMITS[rule];
   if (got <= most) return undefined;
   return { rule, why: `${Math.ceil(got)} ${what}, above the usual maximum of ${most}` };
 }

@@ -18,7 +18,7 @@ import { CERTIFICATE_BYTES } from "../crypto/certificate.ts";
 import { checkChain } from "../crypto/certificate-chain.ts";
 import { keyPaths } from "./key-files.ts";
 import { KeyStore } from "./key-store.ts";
-import { SealKeys } from "./seal-keys.ts";
+import { cachingUnseal } from "./seal-keys.ts";
 import { type SealSecret, seal, sealKeyOf, unseal } from "./sealed-file.ts";
 
 const SHAPE = { sectors: 3, clustersPerSector: 2, agentsPerCluster: 4 };
@@ -163,7 +163,7 @@ describe("a key store", () => {
     const env = { MESH_KEYS_PASSPHRASE: "a long passphrase" };
     await KeyStore.init(data, SHAPE, env);
     let made = 0;
-    const sealKeys = new SealKeys((secret: SealSecret, head: Uint8Array) => {
+    const sealKeys = cachingUnseal((secret: SealSecret, head: Uint8Array) => {
       made++;
       return sealKeyOf(secret, head);
     });

@@ -54,7 +54,7 @@ import {
 } from "./key-files.ts";
 import { addKeyOrders, readKeyOrders } from "./key-orders-file.ts";
 import { readRevokedFile } from "./revoked-file.ts";
-import { SealKeys } from "./seal-keys.ts";
+import { cachingUnseal, type Unseal } from "./seal-keys.ts";
 import { randomSecret, seal } from "./sealed-file.ts";
 
 /** Keys generated per turn of the event loop, which blocks the loop for about two milliseconds. */
@@ -76,7 +76,7 @@ export interface IdentityState {
 export class KeyStore {
   readonly #paths: KeyPaths;
   readonly #env: KeyEnvironment;
-  readonly #sealKeys: SealKeys;
+  readonly #open: Unseal;
   readonly identities: Identities;
   revoked: RevocationList;
   #states: IdentityStates | undefined;
@@ -85,11 +85,11 @@ export class KeyStore {
     paths: KeyPaths,
     env: KeyEnvironment,
     identities: Identities,
-    sealKeys: SealKeys = new SealKeys(),
+    unseal: Unseal = cachingUnseal(),
   ) {
     this.#paths = paths;
     this.#env = env;
-    this.#sealKeys = sealKeys;
+    this.#open = unseal;
     this.identities = identities;
     this.revoked = this.#readRevoked();
   }
@@ -131,14 +131,14 @@ export class KeyStore {
 
   /**
    * Opens a data directory's key store. Throws MESH_KEYS if it is missing or incomplete. A caller that opens it
-   * repeatedly should pass the same `sealKeys` cache.
+   * repeatedly should pass the same `unseal`, for its cache.
    */
-  static open(dataDir: string, env: KeyEnvironment, sealKeys?: SealKeys): KeyStore {
+  static open(dataDir: string, env: KeyEnvironment, unseal?: Unseal): KeyStore {
     const paths = keyPaths(dataDir);
     const identities = readIdentities(readKeys(paths.identities), paths.identities);
     // Fail now if the sealing secret is missing, rather than when the mesh needs it.
     openingSecret(paths.folder, readKeys(paths.issuers), env);
-    return new KeyStore(paths, env, identities, sealKeys);
+    return new KeyStore(paths, env, identities, unseal);
   }
 
   /** The root's public key. */
@@ -417,7 +417,7 @@ export class KeyStore {
   #unseal(purpose: string, path: string): Uint8Array {
     const sealed = readKeys(path);
     const secret = openingSecret(this.#paths.folder, sealed, this.#env);
-    return this.#sealKeys.unseal(sealed, secret, purpose);
+    return this.#open(sealed, secret, purpose);
   }
 
   /** Rereads the identities, since another process may have issued some. */

@@ -16,11 +16,7 @@ import {
 import { type KeyEnvironment, newSealSecret, readKeys } from "./key-files.ts";
 import { randomSecret, seal } from "./sealed-file.ts";
 
-interface SignerPaths {
-  readonly folder: string;
-  readonly sealed: string;
-  readonly publicKey: string;
-}
+type SignerPaths = Readonly<Record<"folder" | "sealed" | "publicKey", string>>;
 
 function pathsIn(dataDir: string): SignerPaths {
   const folder = join(dataDir, "audit");

@@ -27,7 +27,7 @@ import { HashTree } from "../crypto/hash-tree.ts";
 import { SignedBatch } from "../crypto/signed-batch.ts";
 import { VerificationBudget } from "../crypto/verification-budget.ts";
 import { EvidenceTap, isMessageOf } from "./evidence-tap.ts";
-import { SessionKeys } from "./session-keys.ts";
+import { type FindSession, sessionKeys } from "./session-keys.ts";
 import type { Refusal, TrustMemory, TrustPlan } from "./trust-plan.ts";
 
 const BATCH_CELLS = BATCH_BYTES / CELL_BYTES;
@@ -74,7 +74,7 @@ export class LaneGuard {
   readonly #lane: InLane;
   readonly #self: number;
   readonly #source: number;
-  readonly #keys: SessionKeys;
+  readonly #findSession: FindSession;
   readonly #memory: TrustMemory;
   readonly #placement: Uint8Array;
   readonly #tap: EvidenceTap;
@@ -113,7 +113,7 @@ export class LaneGuard {
     this.#memory = memory;
     this.#placement = placement;
     this.#tap = new EvidenceTap(plan.tap);
-    this.#keys = new SessionKeys(plan, memory, this.#source);
+    this.#findSession = sessionKeys(plan, memory, this.#source);
     this.#signed = new SignedBatch(plan.meshId);
     this.#epoch = lane.ring.doubles[RING_SEEN_EPOCH_F64];
     this.#sequence = lane.ring.doubles[RING_SEEN_SEQUENCE_F64];
@@ -326,7 +326,7 @@ export class LaneGuard {
     if (!(Number.isSafeInteger(epoch) && Number.isSafeInteger(sequence) && sequence > 0))
       return "form";
     if (epoch < this.#epoch) return "epoch";
-    const session = this.#keys.find(Frame.flags(words, 0), epoch, nowMs);
+    const session = this.#findSession(Frame.flags(words, 0), epoch, nowMs);
     if (typeof session === "string") return session;
     const last = epoch === this.#epoch ? this.#sequence : 0;
     if (sequence <= last && !(again && sequence === last)) return "replay";

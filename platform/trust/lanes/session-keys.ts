@@ -14,39 +14,32 @@ export interface KnownSession {
 /** Verified sessions cached per thread. Batches of one incarnation may still arrive after the next has begun. */
 const MAX_KEPT = 4;
 
+/** Returns a thread's session with this number and epoch, or the reason to reject it. */
+export type FindSession = (number: number, epoch: number, nowMs: number) => KnownSession | Refusal;
+
 /** A reader's cache of another thread's verified sessions, so that each is verified once. */
-export class SessionKeys {
-  readonly #plan: TrustPlan;
-  readonly #memory: TrustMemory;
-  readonly #thread: number;
-  #known: readonly KnownSession[] = [];
+export function sessionKeys(plan: TrustPlan, memory: TrustMemory, thread: number): FindSession {
+  let verified: readonly KnownSession[] = [];
 
-  constructor(plan: TrustPlan, memory: TrustMemory, thread: number) {
-    this.#plan = plan;
-    this.#memory = memory;
-    this.#thread = thread;
-  }
-
-  /** Returns the thread's session with this number and epoch, or the reason to reject it. */
-  find(number: number, epoch: number, nowMs: number): KnownSession | Refusal {
-    let session = this.#known.find((known) => known.number === number && known.epoch === epoch);
-    if (session === undefined) {
-      const found = this.#verify(number, epoch, nowMs);
-      if (typeof found === "string") return found;
-      session = found;
-      this.#known = [session, ...this.#known].slice(0, MAX_KEPT);
-    }
-    return nowMs >= session.notBeforeMs && nowMs < session.notAfterMs ? session : "expired";
-  }
-
-  #verify(number: number, epoch: number, nowMs: number): KnownSession | Refusal {
-    const posted = this.#memory.find(this.#thread, number);
+  function verify(number: number, epoch: number, nowMs: number): KnownSession | Refusal {
+    const posted = memory.find(thread, number);
     if (posted === undefined) return "unknown-key";
-    const chain = checkUnderRoot(this.#plan, posted, nowMs);
+    const chain = checkUnderRoot(plan, posted, nowMs);
     if (chain === "expired" || chain === "not-yet") return "expired";
     if (typeof chain === "string") return "certificate";
-    const { thread, epoch: certified, kind, notBeforeMs, notAfterMs } = chain.last;
-    if (kind !== "session" || thread !== this.#thread || certified !== epoch) return "unknown-key";
+    const { thread: owner, epoch: certified, kind, notBeforeMs, notAfterMs } = chain.last;
+    if (kind !== "session" || owner !== thread || certified !== epoch) return "unknown-key";
     return { number, epoch, notBeforeMs, notAfterMs, verifier: chain.verifier };
   }
+
+  return function find(number: number, epoch: number, nowMs: number): KnownSession | Refusal {
+    let session = verified.find((known) => known.number === number && known.epoch === epoch);
+    if (session === undefined) {
+      const found = verify(number, epoch, nowMs);
+      if (typeof found === "string") return found;
+      session = found;
+      verified = [session, ...verified].slice(0, MAX_KEPT);
+    }
+    return nowMs >= session.notBeforeMs && nowMs < session.notAfterMs ? session : "expired";
+  };
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { messageBody } from "./message-body.ts";
+import { messageBody } from "./remote-turns.ts";
 
 test("a Map and a Set reach a remote agent as an object and an array", () => {
   const ctx = { address: "a", envelope: { deadlineMs: Number.POSITIVE_INFINITY } };
