@@ -1,8 +1,8 @@
-import { MessageTraces } from "../actors/inspection/message-traces.ts";
+import { type MessageTraces, messageTraces } from "../actors/inspection/message-traces.ts";
 import type { ControlSender } from "../actors/messaging/control-sender.ts";
-import { LiveMesh } from "../actors/operations/history/live.ts";
+import { liveMesh } from "../actors/operations/history/live.ts";
 import { OperationHistory } from "../actors/operations/history/operation-history.ts";
-import { OperationSpans } from "../actors/operations/history/operation-spans.ts";
+import { operationSpans } from "../actors/operations/history/operation-spans.ts";
 import { PastOperations } from "../actors/operations/history/past-operations.ts";
 import { DatedOperations } from "../actors/operations/orchestrator/dated-operations.ts";
 import { Forecasts } from "../actors/operations/orchestrator/forecasts.ts";
@@ -16,10 +16,10 @@ import {
 import { Resends } from "../actors/operations/orchestrator/resends.ts";
 import { Selector } from "../actors/operations/orchestrator/selection.ts";
 import { type DelegationPorts, Delegations } from "../actors/operations/tasks/delegations.ts";
-import { MeshTasks } from "../actors/operations/tasks/mesh-tasks.ts";
-import { TaskForecaster } from "../actors/operations/tasks/task-forecaster.ts";
+import { type MeshTasks, meshTasks } from "../actors/operations/tasks/mesh-tasks.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import { NO_PEERS } from "../api/mesh/peers.ts";
+import type { Live } from "../api/services/live-api.ts";
 import { bitsOf } from "../coordination/registry/capability.ts";
 import { UnfinishedOperations } from "../storage/unfinished-operations.ts";
 import type { ConflictFacade } from "../supervisors/conflicts/conflict-facade.ts";
@@ -50,7 +50,7 @@ export class MainOperations {
   readonly resends: Resends;
   readonly dated: DatedOperations;
   readonly scores: KpiRecorder;
-  readonly live: LiveMesh;
+  readonly live: Live;
   readonly past: PastOperations;
   readonly traces: MessageTraces;
 
@@ -66,15 +66,15 @@ export class MainOperations {
 
     this.scores = new KpiRecorder(clock.nowMs());
     listeners.on("workerBack", ({ afterMs }) => this.scores.recovered(clock.nowMs(), afterMs));
-    this.live = new LiveMesh(view, gathers, this.scores, clock);
+    this.live = liveMesh(view, gathers, this.scores, clock);
     const history = new OperationHistory(view, gathers, clock);
     // Watches after `live`, because it reads each operation's result from there.
     this.past = new PastOperations(this.live, parts.conflicts, outside.store !== undefined);
     gathers.watch(this.past);
-    gathers.watch(new OperationSpans(spans, view.topology));
+    gathers.watch(operationSpans(spans, view.topology));
     this.dated = new DatedOperations(thread, gathers);
     gathers.watch(this.dated);
-    this.traces = new MessageTraces(view, {
+    this.traces = messageTraces(view, {
       operation: async (id, options) => history.trace(id, options),
       history: (limit) => this.past.list(limit),
     });
@@ -110,7 +110,6 @@ export class MainOperations {
 
     const { taskTable } = this.delegations;
     const openTasksOf = (agent: number): number => this.delegations.openTasksOf(agent);
-    const outlook = new TaskForecaster({ view, selector, forecasts, capabilities, openTasksOf });
-    this.tasks = new MeshTasks({ ...ports, peers, taskTable, outlook, capabilities, requests });
+    this.tasks = meshTasks({ ...ports, peers, taskTable, openTasksOf, capabilities, requests });
   }
 }

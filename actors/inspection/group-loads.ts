@@ -1,5 +1,5 @@
 import type { Clock } from "../../api/actor/ports.ts";
-import type { GroupLevel, GroupLoad } from "../../api/services/live-api.ts";
+import type { GroupLevel, GroupLoad, Live } from "../../api/services/live-api.ts";
 import { CountRates } from "../../coordination/primitives/count-rates.ts";
 import { totalDelayOf } from "../../coordination/registry/agent-impedance.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
@@ -8,62 +8,50 @@ import type { ThreadView } from "../thread/memory.ts";
 import { countAgents } from "./agent-counts.ts";
 
 /** Sums the registry's columns by cluster or sector, on demand. */
-export class GroupLoads {
-  readonly #view: ThreadView;
-  readonly #clock: Clock;
-  readonly #rates: Readonly<Record<GroupLevel, CountRates>>;
-
-  constructor(view: ThreadView, clock: Clock) {
-    this.#view = view;
-    this.#clock = clock;
-    const { clusters, sectors } = view.topology;
-    this.#rates = { cluster: new CountRates(clusters), sector: new CountRates(sectors) };
-  }
-
-  read(level: GroupLevel): readonly GroupLoad[] {
-    const { topology, placement, clusters, sectors } = this.#view;
+export function groupLoads(view: ThreadView, clock: Clock): Live["loads"] {
+  const { registry, topology, placement, clusters, sectors } = view;
+  const rates = {
+    cluster: new CountRates(topology.clusters),
+    sector: new CountRates(topology.sectors),
+  };
+  return (level: GroupLevel): readonly GroupLoad[] => {
     const { meanImpedance } = level === "cluster" ? clusters : sectors;
     const size = level === "cluster" ? topology.agentsPerCluster : topology.agentsPerSector;
     const handled = new Uint32Array(topology.agents / size);
-    const sums = Array.from(handled, (_, group) => this.#add(group, size, handled));
-    const perS = this.#rates[level].sample(handled, this.#clock.nowMs());
-    return sums.map((sum, group) => {
+    for (let row = 0; row < topology.agents; row++)
+      handled[Math.floor(row / size)] += registry.handled[row];
+    const perS = rates[level].sample(handled, clock.nowMs());
+    return Array.from(handled, (_, group) => ({
+      address: level === "cluster" ? clusterAddress(topology, group) : sectorAddress(group),
+      ...sumRows(view, group * size, (group + 1) * size),
       // Other nodes do not report their agents' handled counts.
-      const isCounted = placement[group * size] !== 0 && !Number.isNaN(perS[group]);
-      return {
-        address: level === "cluster" ? clusterAddress(topology, group) : sectorAddress(group),
-        ...sum,
-        handledPerS: isCounted ? perS[group] : null,
-        meanImpedance: meanImpedance[group],
-      };
-    });
-  }
+      handledPerS: placement[group * size] === 0 || Number.isNaN(perS[group]) ? null : perS[group],
+      meanImpedance: meanImpedance[group],
+    }));
+  };
+}
 
-  #add(
-    group: number,
-    size: number,
-    handled: Uint32Array,
-  ): Pick<GroupLoad, "agents" | "busy" | "messages" | "bytes" | "meanDelayMs"> {
-    const { registry } = this.#view;
-    const from = group * size;
-    const to = from + size;
-    let busy = 0;
-    let messages = 0;
-    let bytes = 0;
-    let measured = 0;
-    let delayMs = 0;
-    for (let row = from; row < to; row++) {
-      const depth = registry.queueDepth[row];
-      if (depth > 0 || registry.currentSinceMs[row] > 0) busy++;
-      messages += depth;
-      bytes += registry.queueBytes[row];
-      handled[group] += registry.handled[row];
-      const own = isBeating(registry.state[row]) ? totalDelayOf(registry, row) : undefined;
-      if (own === undefined) continue;
-      measured++;
-      delayMs += own;
-    }
-    const meanDelayMs = measured === 0 ? null : delayMs / measured;
-    return { agents: countAgents(this.#view, from, to), busy, messages, bytes, meanDelayMs };
+function sumRows(
+  view: ThreadView,
+  from: number,
+  to: number,
+): Pick<GroupLoad, "agents" | "busy" | "messages" | "bytes" | "meanDelayMs"> {
+  const { registry } = view;
+  let busy = 0;
+  let messages = 0;
+  let bytes = 0;
+  let measured = 0;
+  let delayMs = 0;
+  for (let row = from; row < to; row++) {
+    const depth = registry.queueDepth[row];
+    if (depth > 0 || registry.currentSinceMs[row] > 0) busy++;
+    messages += depth;
+    bytes += registry.queueBytes[row];
+    const own = isBeating(registry.state[row]) ? totalDelayOf(registry, row) : undefined;
+    if (own === undefined) continue;
+    measured++;
+    delayMs += own;
   }
+  const meanDelayMs = measured === 0 ? null : delayMs / measured;
+  return { agents: countAgents(view, from, to), busy, messages, bytes, meanDelayMs };
 }

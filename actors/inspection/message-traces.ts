@@ -19,67 +19,33 @@ export interface NodeTrace extends Trace {
   readonly before?: { readonly place: number; readonly messageId: string };
 }
 
-/** Traces messages back to their origin and forward to their effects. */
-export class MessageTraces implements Traces {
-  readonly #view: ThreadView;
-  readonly operation: Traces["operation"];
-  readonly history: Traces["history"];
-
-  /** `of` supplies the operation traces, which are recorded elsewhere. */
-  constructor(view: ThreadView, of: Pick<Traces, "operation" | "history">) {
-    this.#view = view;
-    this.operation = of.operation;
-    this.history = of.history;
-  }
-
-  async of(target: string): Promise<NodeTrace> {
-    const view = this.#view;
-    const names = new TracedNames(view);
-    const last = this.#find(target, names);
-    if (last === undefined)
-      throw new MeshError(
-        "MESH_NOT_TRACED",
-        `trace: no record of ${target}: each thread keeps its last sends only`,
-      );
-    const { path, reachedOrigin } = walkCauses(view, this.#idOf(last));
-    const hops: Hop[] = [];
-    for (const message of path.toReversed())
-      hops.push(this.#hopOf(message, names, hops.at(-1)?.sentMs));
-    const cause = path.at(-1)?.cause;
-    const isAway = cause !== undefined && cause.thread < 0;
-    return {
-      target,
-      hops,
-      reachedOrigin,
-      effects: this.#effectsOf(last, names),
-      elapsedMs: last.createdMs - (hops[0]?.sentMs ?? last.createdMs),
-      ...(isAway && { before: { place: cause.thread, messageId: this.#idOf(cause) } }),
-    };
-  }
-
+/** One node's traces. */
+export interface MessageTraces extends Traces {
+  of(target: string): Promise<NodeTrace>;
   /** The local effects of a message sent by the node at index `place`, which knows it as `messageId`. */
-  async effectsOf(messageId: string, place: number): Promise<readonly Hop[]> {
-    const { topology, traces } = this.#view;
-    const [sender, sequence] = messageId.split("#");
-    const source = sender === OUTSIDE ? topology.orchestrator : indexOfAddress(topology, sender);
-    const arrived = traces.arrived(place, Number(sequence), source);
-    return arrived === undefined ? [] : this.#effectsOf(arrived, new TracedNames(this.#view));
-  }
+  effectsOf(messageId: string, place: number): Promise<readonly Hop[]>;
+}
 
-  #effectsOf({ thread, sequence, createdMs }: TracedMessage, names: TracedNames): readonly Hop[] {
-    return this.#view.traces
+/** Traces messages back to their origin and forward to their effects. Operations are recorded elsewhere. */
+export function messageTraces(
+  view: ThreadView,
+  operations: Pick<Traces, "operation" | "history">,
+): MessageTraces {
+  const { topology, traces } = view;
+
+  function effectsOf(
+    { thread, sequence, createdMs }: TracedMessage,
+    names: TracedNames,
+  ): readonly Hop[] {
+    return traces
       .effectsOf(thread, sequence, MAX_EFFECTS)
-      .map((effect) => this.#hopOf(effect, names, createdMs));
+      .map((effect) => hopOf(effect, names, createdMs));
   }
 
-  #find(address: string, names: TracedNames): TracedMessage | undefined {
+  function find(address: string, names: TracedNames): TracedMessage | undefined {
     // A key may contain "#", and a message id contains no name.
-    if (isName(this.#view, address)) return names.lastTo(address);
-    return address.includes("#") ? findMessage(this.#view, address) : this.#lastTo(address, names);
-  }
-
-  #lastTo(address: string, names: TracedNames): TracedMessage | undefined {
-    const { topology, traces } = this.#view;
+    if (isName(view, address)) return names.lastTo(address);
+    if (address.includes("#")) return findMessage(view, address);
     const index = indexOfAddress(topology, address);
     const kind = index < 0 ? undefined : kindOf(topology, index);
     if (kind !== "agent" && kind !== "spawned")
@@ -87,14 +53,14 @@ export class MessageTraces implements Traces {
         address,
         "the address of an agent, or the id of a message such as sector-1/cluster-1/agent-1#4711",
       );
-    const name = this.#view.names?.nameOf(index);
+    const name = view.names?.nameOf(index);
     return name === undefined ? traces.lastTo(index) : names.lastTo(name);
   }
 
-  #hopOf(message: TracedMessage, names: TracedNames, sinceMs: number | undefined): Hop {
+  function hopOf(message: TracedMessage, names: TracedNames, sinceMs: number | undefined): Hop {
     const { createdMs } = message;
     return {
-      messageId: this.#idOf(message),
+      messageId: idOf(message),
       from: names.from(message),
       to: names.to(message),
       sentMs: createdMs,
@@ -102,7 +68,42 @@ export class MessageTraces implements Traces {
     };
   }
 
-  #idOf({ source, sequence }: Pick<TracedMessage, "source" | "sequence">): string {
-    return messageIdOf(this.#view.topology, source, sequence);
+  function idOf({ source, sequence }: Pick<TracedMessage, "source" | "sequence">): string {
+    return messageIdOf(topology, source, sequence);
   }
+
+  return {
+    ...operations,
+
+    async of(target: string): Promise<NodeTrace> {
+      const names = new TracedNames(view);
+      const last = find(target, names);
+      if (last === undefined)
+        throw new MeshError(
+          "MESH_NOT_TRACED",
+          `trace: no record of ${target}: each thread keeps its last sends only`,
+        );
+      const { path, reachedOrigin } = walkCauses(view, idOf(last));
+      const hops: Hop[] = [];
+      for (const message of path.toReversed())
+        hops.push(hopOf(message, names, hops.at(-1)?.sentMs));
+      const cause = path.at(-1)?.cause;
+      const isAway = cause !== undefined && cause.thread < 0;
+      return {
+        target,
+        hops,
+        reachedOrigin,
+        effects: effectsOf(last, names),
+        elapsedMs: last.createdMs - (hops[0]?.sentMs ?? last.createdMs),
+        ...(isAway && { before: { place: cause.thread, messageId: idOf(cause) } }),
+      };
+    },
+
+    async effectsOf(messageId: string, place: number): Promise<readonly Hop[]> {
+      const [sender, sequence] = messageId.split("#");
+      const source = sender === OUTSIDE ? topology.orchestrator : indexOfAddress(topology, sender);
+      const arrived = traces.arrived(place, Number(sequence), source);
+      return arrived === undefined ? [] : effectsOf(arrived, new TracedNames(view));
+    },
+  };
 }

@@ -4,13 +4,10 @@ import type {
   AgentOperations,
   CellColumn,
   EndedOperation,
-  GroupLevel,
-  GroupLoad,
   Live,
   LiveOperation,
   OperationCounts,
 } from "../../../api/services/live-api.ts";
-import type { ArrivalErrorCounts } from "../../../coordination/kpis/kpis.ts";
 import { ACTIVE, DEGRADED, VACANT_SLOT } from "../../../coordination/registry/agent-state.ts";
 import {
   MARK_ACTED,
@@ -25,7 +22,7 @@ import {
 import { reportedState } from "../../../coordination/registry/presence.ts";
 import { FLAG_DEGRADED } from "../../../coordination/registry/registry.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
-import { GroupLoads } from "../../inspection/group-loads.ts";
+import { groupLoads } from "../../inspection/group-loads.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import {
   bitsOf,
@@ -35,7 +32,7 @@ import {
   strategyOf,
 } from "../orchestrator/gather.ts";
 import type { KpiRecorder } from "../orchestrator/kpi-recorder.ts";
-import type { GatherWatcher, ScatterGather } from "../orchestrator/scatter-gather.ts";
+import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
 import { momentsOf } from "./operation-timings.ts";
 
 /** Running operations that are listed at once. */
@@ -51,91 +48,38 @@ const NOBODY = 254;
 const MARKS = 8;
 
 /** Implements `mesh.live`: reads the registry for visualizations, and keeps the results of recent operations. */
-export class LiveMesh implements Live, GatherWatcher {
-  endedCount = 0;
-  readonly #view: ThreadView;
-  readonly #gathers: ScatterGather;
-  readonly #scores: KpiRecorder;
-  readonly #clock: Clock;
-  readonly #loads: GroupLoads;
-  readonly #ended: EndedOperation[] = [];
-  #newest: readonly Pick<SectorShare, "sector" | "map">[] = [];
-  #newestOperation = 0;
+export function liveMesh(
+  view: ThreadView,
+  gathers: ScatterGather,
+  scores: KpiRecorder,
+  clock: Clock,
+): Live {
+  const { registry, topology } = view;
+  const recent: EndedOperation[] = [];
+  let endedCount = 0;
+  let latestShares: readonly Pick<SectorShare, "sector" | "map">[] = [];
+  let latestOperation = 0;
 
-  constructor(view: ThreadView, gathers: ScatterGather, scores: KpiRecorder, clock: Clock) {
-    this.#view = view;
-    this.#gathers = gathers;
-    this.#scores = scores;
-    this.#clock = clock;
-    this.#loads = new GroupLoads(view, clock);
-    gathers.watch(this);
-  }
-
-  began(gather: Gather): void {
-    this.#newestOperation = gather.operation;
-    // Keep only the bitmaps: the gather itself has a row for each agent.
-    this.#newest = Array.from(gather.shares.values(), ({ sector, map }) => ({ sector, map }));
-  }
-
-  ended(gather: Gather, end: GatherEnd): void {
-    this.endedCount++;
-    if (this.#ended.length === MAX_ENDED) this.#ended.shift();
-    this.#ended.push({
-      ...this.#describe(gather, countsOf(gather)),
-      endedMs: this.#clock.nowMs(),
-      end,
-      moments: momentsOf(gather),
-      ...(gather.plan.isPart === true && { isPart: true }),
-    });
-  }
-
-  cells(column: CellColumn, into: Uint8Array): void {
-    const { registry, topology } = this.#view;
-    const { agents } = topology;
-    if (into.length < agents)
-      throw new RangeError(`into: expected at least ${agents} bytes, got ${into.length}`);
-    if (column === "impedance") this.#impedance(into);
-    else if (column === "operation") this.#marks(into);
-    else if (column === "class") into.set(registry.class.subarray(0, agents));
-    else if (column === "state")
-      for (let row = 0; row < agents; row++) {
-        const slow = (registry.flags[row] & FLAG_DEGRADED) !== 0;
-        const state = reportedState(registry, row);
-        into[row] = slow && state === ACTIVE ? DEGRADED : state;
-      }
-  }
-
-  operations(): readonly LiveOperation[] {
-    const newest = this.#gathers.all.reverse().slice(0, MAX_LIVE);
-    return newest.map((gather) => this.#describe(gather));
-  }
-
-  operationsOf(agents: readonly ActorRef[]): AgentOperations {
-    const theirs = [...this.#gathers.sharesOf(Int32Array.from(agents)).values()];
-    const takesPart = ({ shares }: Gather): boolean =>
-      theirs.some(({ sector, map }) => {
-        const addressed = shares.get(sector)?.map;
-        return addressed?.some((word, at) => (word & map[at]) !== 0) === true;
+  gathers.watch({
+    began({ operation, shares }: Gather): void {
+      latestOperation = operation;
+      // Keep only the bitmaps: the gather itself has a row for each agent.
+      latestShares = Array.from(shares.values(), ({ sector, map }) => ({ sector, map }));
+    },
+    ended(gather: Gather, end: GatherEnd): void {
+      endedCount++;
+      if (recent.length === MAX_ENDED) recent.shift();
+      recent.push({
+        ...describe(gather, countsOf(gather)),
+        endedMs: clock.nowMs(),
+        end,
+        moments: momentsOf(gather),
+        ...(gather.plan.isPart === true && { isPart: true }),
       });
-    const found = this.#gathers.all.reverse().filter(takesPart);
-    const newest = found.slice(0, MAX_LIVE).map((gather) => this.#describe(gather));
-    return { count: found.length, newest };
-  }
+    },
+  });
 
-  endedOperations(): readonly EndedOperation[] {
-    return [...this.#ended];
-  }
-
-  loads(level: GroupLevel): readonly GroupLoad[] {
-    return this.#loads.read(level);
-  }
-
-  arrivalErrorsBelow(boundsMs: readonly number[]): ArrivalErrorCounts {
-    return this.#scores.arrivalErrorsBelow(boundsMs);
-  }
-
-  #impedance(into: Uint8Array): void {
-    const { registry, topology } = this.#view;
+  function fillImpedance(into: Uint8Array): void {
     for (let row = 0; row < topology.agents; row++) {
       const state = reportedState(registry, row);
       const step = (registry.score[row] / POINTS_PER_STEP) | 0;
@@ -144,22 +88,21 @@ export class LiveMesh implements Live, GatherWatcher {
     }
   }
 
-  #marks(into: Uint8Array): void {
-    const { registry, topology } = this.#view;
+  function fillMarks(into: Uint8Array): void {
     into.fill(0, 0, topology.agents);
-    for (const { sector, map } of this.#newest)
+    for (const { sector, map } of latestShares)
       for (const bit of bitsOf(map)) {
         const agent = sector * topology.agentsPerSector + bit;
-        into[agent] = markIn(registry.mark[agent], this.#newestOperation);
+        into[agent] = markIn(registry.mark[agent], latestOperation);
       }
   }
 
-  #describe(gather: Gather, agents: OperationCounts = this.#countMarks(gather)): LiveOperation {
+  function describe(gather: Gather, agents: OperationCounts = countMarks(gather)): LiveOperation {
     const { plan, shares } = gather;
     const { facts, flags, createdMs } = plan;
     const strategy = strategyOf(plan);
-    const { confirmed } = this.#gathers.gateOf(gather);
-    const seen = this.#reach(gather);
+    const { confirmed } = gathers.gateOf(gather);
+    const seen = reach(gather);
     return {
       id: facts.messageId,
       verb: facts.verb,
@@ -175,20 +118,27 @@ export class LiveMesh implements Live, GatherWatcher {
   }
 
   /** Counts from the agents' registry marks, which are more recent than the sectors' reports. */
-  #countMarks(gather: Gather): OperationCounts {
-    const { mark } = this.#view.registry;
+  function countMarks(gather: Gather): OperationCounts {
     const counts = new Uint32Array(MARKS);
     for (const share of gather.shares.values()) {
       const first = share.sector * share.agents;
       for (let bit = 0; bit < share.agents; bit++)
-        if (share.addresses(bit)) counts[markIn(mark[first + bit], gather.operation)]++;
+        if (share.addresses(bit)) counts[markIn(registry.mark[first + bit], gather.operation)]++;
     }
-    return countsOfMarks(gather, counts);
+    return {
+      selected: gather.selected + gather.leftOut,
+      planned: counts[MARK_PLANNED],
+      sent: counts[MARK_SENT],
+      ready: counts[MARK_READY] + counts[MARK_ACTED],
+      acted: counts[MARK_ACTED],
+      conflict: counts[MARK_CONFLICT],
+      failed: counts[MARK_FAILED],
+      skipped: counts[MARK_SKIPPED] + gather.leftOut,
+    };
   }
 
   /** The sectors and clusters (`reached`) in which an agent has the operation's mark, and the clusters addressed. */
-  #reach(gather: Gather): Record<"sectors" | "expected" | "reached", number> {
-    const { registry, topology } = this.#view;
+  function reach(gather: Gather): Record<"sectors" | "expected" | "reached", number> {
     const { agentsPerCluster, agentsPerSector } = topology;
     let sectors = 0;
     let expected = 0;
@@ -211,18 +161,47 @@ export class LiveMesh implements Live, GatherWatcher {
     }
     return { sectors, expected, reached };
   }
-}
 
-function countsOfMarks({ selected, leftOut }: Gather, counts: Uint32Array): OperationCounts {
   return {
-    selected: selected + leftOut,
-    planned: counts[MARK_PLANNED],
-    sent: counts[MARK_SENT],
-    ready: counts[MARK_READY] + counts[MARK_ACTED],
-    acted: counts[MARK_ACTED],
-    conflict: counts[MARK_CONFLICT],
-    failed: counts[MARK_FAILED],
-    skipped: counts[MARK_SKIPPED] + leftOut,
+    get endedCount(): number {
+      return endedCount;
+    },
+
+    cells(column: CellColumn, into: Uint8Array): void {
+      const { agents } = topology;
+      if (into.length < agents)
+        throw new RangeError(`into: expected at least ${agents} bytes, got ${into.length}`);
+      if (column === "impedance") fillImpedance(into);
+      else if (column === "operation") fillMarks(into);
+      else if (column === "class") into.set(registry.class.subarray(0, agents));
+      else if (column === "state")
+        for (let row = 0; row < agents; row++) {
+          const slow = (registry.flags[row] & FLAG_DEGRADED) !== 0;
+          const state = reportedState(registry, row);
+          into[row] = slow && state === ACTIVE ? DEGRADED : state;
+        }
+    },
+
+    operations(): readonly LiveOperation[] {
+      const newest = gathers.all.reverse().slice(0, MAX_LIVE);
+      return newest.map((gather) => describe(gather));
+    },
+
+    operationsOf(agents: readonly ActorRef[]): AgentOperations {
+      const theirs = [...gathers.sharesOf(Int32Array.from(agents)).values()];
+      const takesPart = ({ shares }: Gather): boolean =>
+        theirs.some(({ sector, map }) => {
+          const addressed = shares.get(sector)?.map;
+          return addressed?.some((word, at) => (word & map[at]) !== 0) === true;
+        });
+      const found = gathers.all.reverse().filter(takesPart);
+      const newest = found.slice(0, MAX_LIVE).map((gather) => describe(gather));
+      return { count: found.length, newest };
+    },
+
+    endedOperations: () => [...recent],
+    loads: groupLoads(view, clock),
+    arrivalErrorsBelow: (boundsMs) => scores.arrivalErrorsBelow(boundsMs),
   };
 }
 

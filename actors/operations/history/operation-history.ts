@@ -28,7 +28,6 @@ interface Remembered extends TierRecord, Pick<OperationTrace, "verb" | "strategy
   readonly leftOut: number;
   readonly gateMs: number | undefined;
   readonly endedMs: number | undefined;
-  readonly shares: readonly (ShareRecord & { rows: Float32Array | undefined })[];
 }
 
 /** Keeps the traces of running and recently ended operations. */
@@ -38,7 +37,6 @@ export class OperationHistory implements GatherWatcher {
   readonly #clock: Clock;
   /** Oldest first. */
   readonly #ended: Remembered[] = [];
-  #rowBytes = 0;
 
   constructor(view: ThreadView, gathers: ScatterGather, clock: Clock) {
     this.#view = view;
@@ -48,17 +46,12 @@ export class OperationHistory implements GatherWatcher {
   }
 
   ended(gather: Gather, end: GatherEnd): void {
-    const remembered = this.#remember(gather, end, this.#clock.nowMs());
-    this.#ended.push(remembered);
-    this.#rowBytes += rowBytesOf(remembered);
-    if (this.#ended.length > MAX_ENDED) {
-      const [oldest] = this.#ended.splice(0, 1);
-      this.#rowBytes -= rowBytesOf(oldest);
-    }
-    for (const old of this.#ended) {
-      if (this.#rowBytes <= MAX_ROW_BYTES) break;
-      this.#rowBytes -= rowBytesOf(old);
-      for (const share of old.shares) share.rows = undefined;
+    if (this.#ended.push(this.#remember(gather, end, this.#clock.nowMs())) > MAX_ENDED)
+      this.#ended.shift();
+    let rowBytes = 0;
+    for (const { shares } of this.#ended.toReversed()) {
+      for (const { rows } of shares) rowBytes += rows?.byteLength ?? 0;
+      if (rowBytes > MAX_ROW_BYTES) for (const share of shares) share.rows = undefined;
     }
   }
 
@@ -134,11 +127,7 @@ export class OperationHistory implements GatherWatcher {
 }
 
 /** Copies only the traced fields, so that the share can be collected and its rows dropped later. */
-function shareRecord(share: ShareRecord): ShareRecord & { rows: Float32Array | undefined } {
+function shareRecord(share: ShareRecord): ShareRecord {
   const { sector, map, maps, rows, takenMs, plannedMs, reportedMs, arrivedMs } = share;
   return { sector, map, maps, rows, takenMs, plannedMs, reportedMs, arrivedMs };
-}
-
-function rowBytesOf({ shares }: Remembered): number {
-  return shares.reduce((sum, { rows }) => sum + (rows?.byteLength ?? 0), 0);
 }

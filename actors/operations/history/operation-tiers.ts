@@ -31,6 +31,7 @@ import {
   clusterAddress,
   sectorAddress,
 } from "../../../coordination/topology/address.ts";
+import type { IndexRange } from "../../../coordination/topology/placement.ts";
 import { clusterOf, type Topology } from "../../../coordination/topology/topology.ts";
 import {
   ROW_ACT_ERROR,
@@ -40,7 +41,6 @@ import {
   rowFloats,
 } from "../../../mailbox/operation-frame.ts";
 import { bitsOf, type SectorShare } from "../orchestrator/gather.ts";
-import type { AgentRange } from "../orchestrator/selection.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 
 /** The fields of a sector's share that a trace needs. */
@@ -150,7 +150,7 @@ export function slowestPaths(
   record: TierRecord,
   tiers: readonly SectorTier[],
   topology: Topology,
-  spans: readonly AgentRange[] | undefined,
+  spans: readonly IndexRange[] | undefined,
   limit: number,
 ): { readonly paths: readonly AgentPath[]; readonly total: number } {
   // In descending order; ties keep the order of the agents.
@@ -171,31 +171,23 @@ export function slowestPaths(
       if (slowest.length > limit) slowest.pop();
     }
   }
-  const tierBySector = new Map(tiers.map((tier, i) => [record.shares[i].sector, tier]));
-  const paths = slowest.map((times) => {
-    const tier = tierBySector.get(times.share.sector) as SectorTier;
-    return pathOf(times, tier, topology);
-  });
+  const paths = slowest.map((times) =>
+    pathOf(times, tiers[record.shares.indexOf(times.share)], topology),
+  );
   return { paths, total };
 }
 
 function pathOf(times: AgentTimes, tier: SectorTier, topology: Topology): AgentPath {
   const { agent, mark, plannedMs, sentMs, readyMs, actedMs } = times;
+  const known = Object.entries({ plannedMs, sentMs, readyMs, actedMs });
   const lead = clusterAddress(topology, clusterOf(topology, agent));
   return {
     address: addressOf(topology, agent),
     outcome: OUTCOMES[mark],
     sector: tier.hop,
     cluster: tier.clusters.find(({ address }) => address === lead) as ClusterHop,
-    ...known("plannedMs", plannedMs),
-    ...known("sentMs", sentMs),
-    ...known("readyMs", readyMs),
-    ...known("actedMs", actedMs),
+    ...Object.fromEntries(known.filter(([, ms]) => !Number.isNaN(ms))),
   };
-}
-
-function known<Name extends string>(name: Name, ms: number): { [name in Name]?: number } {
-  return (Number.isNaN(ms) ? {} : { [name]: ms }) as { [name in Name]?: number };
 }
 
 /** Sorts as slower than any real time. */
@@ -225,15 +217,10 @@ function* timesOf(
     const at = place++ * stride;
     if (timed) {
       const plannedMs = mark === MARK_SKIPPED ? Number.NaN : arrivalMs - column(at, ROW_LEAD);
-      yield {
-        share,
-        agent,
-        mark,
-        plannedMs,
-        sentMs: plannedMs + column(at, ROW_RELEASE_ERROR),
-        readyMs: arrivalMs + column(at, ROW_READY_ERROR),
-        actedMs: arrivalMs + column(at, ROW_ACT_ERROR),
-      };
+      const sentMs = plannedMs + column(at, ROW_RELEASE_ERROR);
+      const readyMs = arrivalMs + column(at, ROW_READY_ERROR);
+      const actedMs = arrivalMs + column(at, ROW_ACT_ERROR);
+      yield { share, agent, mark, plannedMs, sentMs, readyMs, actedMs };
     } else {
       // Without a T nothing is scheduled: a lead sends to its agents as soon as it has its part.
       const sentMs = share.plannedMs > 0 ? share.plannedMs : Number.NaN;

@@ -129,32 +129,20 @@ async function resumeOpen(
   return wholeOf(conclude(again), unphased, blocked);
 }
 
-function tiersOf({
-  gather,
-  end,
-  sectors,
-  startedMs,
-  endedMs,
-  facts,
-}: Ended): Pick<CascadeResult, "sectors" | "clusters"> {
-  const elapsedMs = (atMs: number): number => (atMs > 0 ? atMs : endedMs) - startedMs;
-  let expected = 0;
-  let reached = 0;
-  let reporting = 0;
-  let plannedMs = 0;
-  for (const share of gather.shares.values()) {
-    expected += clustersOf(share, facts.topology);
-    reached += share.clusters;
-    if (share.plannedMs === 0) continue;
-    reporting++;
-    plannedMs = Math.max(plannedMs, share.plannedMs);
-  }
+function tiersOf(ended: Ended): Pick<CascadeResult, "sectors" | "clusters"> {
+  const { gather, end, sectors, endedMs, facts } = ended;
+  const elapsedMs = (atMs: number): number => (atMs > 0 ? atMs : endedMs) - gather.plan.createdMs;
+  const shares = [...gather.shares.values()];
+  const expected = shares.reduce((sum, share) => sum + clustersOf(share, facts.topology), 0);
+  const reached = shares.reduce((sum, { clusters }) => sum + clusters, 0);
+  const reporting = shares.filter(({ plannedMs }) => plannedMs !== 0).length;
+  const plannedMs = shares.reduce((latest, share) => Math.max(latest, share.plannedMs), 0);
   // Without a gate, a sector's report counts as its confirmation.
   const confirmed =
     end === "gate-failed" ? sectors.confirmed : Math.max(sectors.confirmed, reporting);
   return {
     sectors: {
-      expected: gather.shares.size,
+      expected: shares.length,
       reached: confirmed,
       elapsedMs: elapsedMs(sectors.openedMs),
     },

@@ -8,7 +8,6 @@ import type { Skip } from "./skips.ts";
 export interface Ended {
   readonly gather: Gather;
   readonly end: GatherEnd;
-  readonly startedMs: number;
   readonly endedMs: number;
   readonly sectors: { readonly confirmed: number; readonly openedMs: number };
   readonly facts: OutcomeFacts;

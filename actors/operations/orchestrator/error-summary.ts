@@ -2,7 +2,7 @@ import type { ErrorSummary, GatherResult } from "../../../api/mesh/operation-api
 import { firstAfter } from "../../../coordination/primitives/quantile.ts";
 
 /** The accuracy target: 90% of arrivals should be within this time of T, ms. */
-const CLOSE_MS = 50;
+export const CLOSE_MS = 50;
 
 /** Distribution of |errors|, ms, and the shares within ± 50 ms and within ± `windowMs`. */
 export function summarizeErrors(errors: Float64Array, windowMs: number): ErrorSummary {

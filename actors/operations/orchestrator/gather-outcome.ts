@@ -10,7 +10,6 @@ import type {
 } from "../../../api/mesh/operation-api.ts";
 import { decideQuorum, type QuorumThresholds } from "../../../coordination/planning/quorum.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
-import type { Topology } from "../../../coordination/topology/topology.ts";
 import {
   OperationFlag,
   ROW_ACT_ERROR,
@@ -30,9 +29,7 @@ import type { Gather, GatherCounts, SectorShare } from "./gather.ts";
 import { type Skip, skipPlan } from "./skips.ts";
 
 /** What a result needs in addition to the sectors' reports. */
-export interface OutcomeFacts {
-  readonly topology: Topology;
-  readonly names?: AddressView["names"];
+export interface OutcomeFacts extends AddressView {
   readonly windowMs: number;
   readonly thresholds: QuorumThresholds;
   /** Selected, and in no share of the operation. */
@@ -60,7 +57,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   const addressed = sentTo - counts.skipped;
   const { ready, conflict } = counts;
   const refusals = refusalsOf(gathers, facts);
-  const { leftOut, skips, skippedBy } = facts;
+  const { leftOut, skippedBy } = facts;
   const skipped = Object.values(skippedBy).reduce((sum, count) => sum + count, 0);
   // With no agent addressed the quorum must fail; the plan has the skip reasons.
   const quorum = decideQuorum(
@@ -68,12 +65,8 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
     facts.thresholds,
   );
   const timed = plan.arrivalMs > 0;
-  const columns = new Columns(gathers, sentTo, timed);
   const { windowMs, topology } = facts;
-  const errors = (column: number): Float64Array =>
-    timed ? columns.of(column) : new Float64Array(0);
-  const readyErrors = (): Float64Array =>
-    timed ? columns.ofReady(ROW_READY_ERROR) : new Float64Array(0);
+  const errors = (column: number): Float64Array => errorsOf(gathers, column);
   return {
     status: quorum.achieved ? "SUCCESS" : "PARTIAL",
     operationId: plan.facts.messageId,
@@ -98,7 +91,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
       return makeMessage(gathers, facts);
     },
     get arrival() {
-      return summarizeErrors(readyErrors(), windowMs);
+      return summarizeErrors(errors(ROW_READY_ERROR), windowMs);
     },
     get acting() {
       return summarizeErrors(errors(ROW_ACT_ERROR), windowMs);
@@ -107,11 +100,11 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
       return summarizeErrors(errors(ROW_RELEASE_ERROR), windowMs);
     },
     get idleMs() {
-      const all = readyErrors();
+      const all = errors(ROW_READY_ERROR);
       return all.reduce((sum, error) => sum + Math.max(0, -error), 0) / Math.max(1, all.length);
     },
     get latency() {
-      return quantiles(columns.latencies());
+      return quantiles(latenciesOf(gathers));
     },
     get conflicts() {
       return gathers.flatMap(({ conflicts }) =>
@@ -119,20 +112,10 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
       );
     },
     *plan() {
-      yield* plansOf(gathers, topology, skips);
+      yield* plansOf(gathers, facts);
       for (const skip of leftOut) yield skipPlan(skip, topology);
     },
-    *outcomes() {
-      yield* outcomesOf(gathers, topology, skips);
-      for (const { agent, reason } of leftOut)
-        yield {
-          address: addressOf(topology, agent),
-          state: 0,
-          skipped: true,
-          reason,
-          failed: false,
-        };
-    },
+    outcomes: () => outcomesOf(gathers, facts),
     resume: (options) => facts.resume(options),
   };
 }
@@ -151,24 +134,6 @@ export function refusalsOf(gathers: readonly Gather[], view: AddressView): Refus
   return reports;
 }
 
-/** The errors by which an operation's predictions are judged, ms; negative is early. Empty without a T. */
-export interface Punctuality {
-  /** READY − T of all agents that were READY. */
-  readonly ready: Float64Array;
-  /** Arrival − T, where arrival is the time of acting with `hold`, and of READY otherwise. */
-  readonly arrival: Float64Array;
-}
-
-/** How punctual the agents of an attempt were. */
-export function punctualityOf(gather: Gather): Punctuality {
-  const { arrivalMs, flags } = gather.plan;
-  if (arrivalMs === 0) return { ready: new Float64Array(0), arrival: new Float64Array(0) };
-  const columns = new Columns([gather], gather.selected, true);
-  const ready = columns.ofReady(ROW_READY_ERROR);
-  const holds = (flags & OperationFlag.HOLD) !== 0;
-  return { ready, arrival: holds ? columns.of(ROW_ACT_ERROR) : ready };
-}
-
 /** An agent that does not hold for T acts in the turn that makes it READY. */
 function actedIn(gathers: readonly Gather[]): number {
   let acted = 0;
@@ -185,58 +150,42 @@ function sumOf(gathers: readonly Gather[]): GatherCounts {
   return sum;
 }
 
-/** Column-wise access to the timing rows of all agents. */
-class Columns {
-  readonly #gathers: readonly Gather[];
-  readonly #agents: number;
-  readonly #timed: boolean;
-
-  constructor(gathers: readonly Gather[], agents: number, timed: boolean) {
-    this.#gathers = gathers;
-    this.#agents = agents;
-    this.#timed = timed;
-  }
-
-  /** A column, for the agents that have a value in it. */
-  of(column: number): Float64Array {
-    return this.#pick(column, column, false);
-  }
-
-  /** A column, for the agents that were READY. */
-  ofReady(column: number): Float64Array {
-    return this.#pick(column, this.#timed ? ROW_READY_ERROR : 0, true);
-  }
-
-  #pick(column: number, present: number, isOfReady: boolean): Float64Array {
-    const values = new Float64Array(this.#agents);
-    let count = 0;
-    for (const { shares, counts } of this.#gathers) {
-      // Agents in CONFLICT have a time too; only the bitmaps distinguish them from READY ones.
-      const isMixed = isOfReady && counts.conflict + counts.failed > 0;
-      for (const share of shares.values()) {
-        const { rows = NO_ROWS } = share;
-        const bits = isMixed ? [...share.bits()] : [];
-        for (let at = 0, place = 0; at < rows.length; at += rowFloats(this.#timed), place++) {
-          if (Number.isNaN(rows[at + present])) continue;
-          if (!isMixed || share.stateOf(bits[place]) === 1) values[count++] = rows[at + column];
-        }
-      }
-    }
-    return values.subarray(0, count);
-  }
-
-  /** Time from sending to READY, for each agent. */
-  latencies(): Float64Array {
-    // Without a T, a row holds only that latency.
-    if (!this.#timed) return this.ofReady(0).slice();
-    const errors = this.ofReady(ROW_READY_ERROR);
-    const leads = this.ofReady(ROW_LEAD);
-    const releases = this.ofReady(ROW_RELEASE_ERROR);
-    return errors.map((error, i) => error + leads[i] - releases[i]);
-  }
+/** A column of the timing rows, ms from T; empty without a T. That of READY − T has only the agents that were READY. */
+export function errorsOf(gathers: readonly Gather[], column: number): Float64Array {
+  if (gathers[0].plan.arrivalMs === 0) return new Float64Array(0);
+  return columnOf(gathers, column, column === ROW_READY_ERROR);
 }
 
-const NO_ROWS = new Float32Array(0);
+/** Time from sending to READY, for each agent. */
+function latenciesOf(gathers: readonly Gather[]): Float64Array {
+  // Without a T, a row holds only that latency.
+  if (gathers[0].plan.arrivalMs === 0) return columnOf(gathers, 0, true);
+  const leads = columnOf(gathers, ROW_LEAD, true);
+  const releases = columnOf(gathers, ROW_RELEASE_ERROR, true);
+  return errorsOf(gathers, ROW_READY_ERROR).map((error, i) => error + leads[i] - releases[i]);
+}
+
+/** A column of the timing rows: for the agents that were READY, or else for those that have a value in it. */
+function columnOf(gathers: readonly Gather[], column: number, isOfReady: boolean): Float64Array {
+  const timed = gathers[0].plan.arrivalMs > 0;
+  const present = isOfReady && timed ? ROW_READY_ERROR : column;
+  const values = new Float64Array(gathers.reduce((sum, { selected }) => sum + selected, 0));
+  let count = 0;
+  for (const { shares, counts } of gathers) {
+    // Agents in CONFLICT have a time too; only the bitmaps distinguish them from READY ones.
+    const isMixed = isOfReady && counts.conflict + counts.failed > 0;
+    for (const share of shares.values()) {
+      const { rows } = share;
+      if (rows === undefined) continue;
+      const bits = isMixed ? [...share.bits()] : [];
+      for (let at = 0, place = 0; at < rows.length; at += rowFloats(timed), place++) {
+        if (Number.isNaN(rows[at + present])) continue;
+        if (!isMixed || share.stateOf(bits[place]) === 1) values[count++] = rows[at + column];
+      }
+    }
+  }
+  return values.subarray(0, count);
+}
 
 interface AgentShare {
   readonly gather: Gather;
@@ -245,9 +194,12 @@ interface AgentShare {
   readonly agent: number;
   readonly address: string;
   readonly row: Float32Array | undefined;
+  readonly skip: Skip | undefined;
 }
 
-function* agentsOf(gathers: readonly Gather[], topology: Topology): Iterable<AgentShare> {
+function* agentsOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<AgentShare> {
+  const { topology } = facts;
+  const skips = new Map(facts.skips.map((skip) => [skip.agent, skip]));
   for (const gather of gathers) {
     const timed = gather.plan.arrivalMs > 0;
     for (const share of gather.shares.values()) {
@@ -256,25 +208,16 @@ function* agentsOf(gathers: readonly Gather[], topology: Topology): Iterable<Age
         const agent = share.sector * topology.agentsPerSector + bit;
         const from = place++ * ROW_FLOATS;
         const row = timed ? share.rows?.subarray(from, from + ROW_FLOATS) : undefined;
-        yield { gather, share, bit, agent, address: addressOf(topology, agent), row };
+        const address = addressOf(topology, agent);
+        yield { gather, share, bit, agent, address, row, skip: skips.get(agent) };
       }
     }
   }
 }
 
-function byAgent(skips: readonly Skip[]): ReadonlyMap<number, Skip> {
-  return new Map(skips.map((skip) => [skip.agent, skip]));
-}
-
-function* plansOf(
-  gathers: readonly Gather[],
-  topology: Topology,
-  skips: readonly Skip[],
-): Iterable<AgentPlan> {
-  const skipOf = byAgent(skips);
-  for (const { gather, agent, address, row } of agentsOf(gathers, topology)) {
-    const skip = skipOf.get(agent);
-    if (skip !== undefined) yield skipPlan(skip, topology);
+function* plansOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<AgentPlan> {
+  for (const { gather, address, row, skip } of agentsOf(gathers, facts)) {
+    if (skip !== undefined) yield skipPlan(skip, facts.topology);
     else if (row !== undefined && !Number.isNaN(row[ROW_LEAD])) {
       yield {
         status: "SCHEDULED",
@@ -288,15 +231,9 @@ function* plansOf(
   }
 }
 
-function* outcomesOf(
-  gathers: readonly Gather[],
-  topology: Topology,
-  skips: readonly Skip[],
-): Iterable<AgentOutcome> {
-  const skipOf = byAgent(skips);
-  for (const { gather, share, bit, agent, address, row } of agentsOf(gathers, topology)) {
-    const { values, plan } = gather;
-    const skip = skipOf.get(agent);
+function* outcomesOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<AgentOutcome> {
+  for (const { gather, share, bit, agent, address, row, skip } of agentsOf(gathers, facts)) {
+    const { values } = gather;
     const hasNoResult = share.has(ProgressMap.FAILED, bit);
     const refusal = hasNoResult ? gather.refusals.get(agent) : undefined;
     const readyErrorMs = row?.[ROW_READY_ERROR] ?? Number.NaN;
@@ -308,27 +245,28 @@ function* outcomesOf(
       ...(skip !== undefined && { reason: skip.reason }),
       failed: hasNoResult && refusal === undefined,
       ...(refusal !== undefined && { refusal }),
-      ...(plan.arrivalMs > 0 && !Number.isNaN(readyErrorMs) && { readyErrorMs }),
+      ...(!Number.isNaN(readyErrorMs) && { readyErrorMs }),
       ...(!Number.isNaN(actErrorMs) && { actErrorMs }),
       ...(values?.has(agent) === true && { value: values.get(agent) }),
     };
   }
+  for (const { agent, reason } of facts.leftOut) {
+    const address = addressOf(facts.topology, agent);
+    yield { address, state: 0, skipped: true, reason, failed: false };
+  }
 }
 
-function makeMessage(
-  gathers: readonly Gather[],
-  { topology, skips, wallOffsetMs }: OutcomeFacts,
-): MeshMessage {
+function makeMessage(gathers: readonly Gather[], facts: OutcomeFacts): MeshMessage {
   const [{ plan, digest }] = gathers;
   const compensations: Record<string, Compensation> = {};
-  for (const entry of plansOf(gathers, topology, skips)) {
+  for (const entry of plansOf(gathers, facts)) {
     if (entry.status === "SKIP") continue;
     const { address, leadTimeMs, expectedProcessingMs, confidence } = entry;
     compensations[address] = { leadTimeMs, expectedProcessingMs, confidence };
   }
-  const targets = Array.from(agentsOf(gathers, topology), ({ address }) => address);
-  const { facts, payload } = plan;
-  return meshMessageOf(facts, plan, { targets, compensations, payload, digest, wallOffsetMs });
+  const targets = Array.from(agentsOf(gathers, facts), ({ address }) => address);
+  const content = { targets, compensations, payload: plan.payload, digest };
+  return meshMessageOf(plan.facts, plan, { ...content, wallOffsetMs: facts.wallOffsetMs });
 }
 
 /** The progress of an operation, for `onProgress`. */

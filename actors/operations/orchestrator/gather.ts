@@ -20,6 +20,7 @@ import {
 } from "../../../mailbox/operation-frame.ts";
 import type { FrameMemory } from "../../../mailbox/ring.ts";
 import type { OperationFacts } from "../../sending/shared-payloads.ts";
+import type { OperationTimes } from "../../thread/wave-gate.ts";
 import type { SectorOperation } from "../sector/sector-operation.ts";
 import { PROGRESS_MAPS, ProgressMap } from "../sector/sector-progress.ts";
 import type { AgentValues } from "./agent-values.ts";
@@ -28,17 +29,13 @@ import type { DatedTime } from "./operation-times.ts";
 /** Conflict details, and refusal messages, that an operation keeps. Further ones are only counted. */
 const MAX_CONFLICTS = 10_000;
 
-/** The parameters of an operation, as its frames carry them. Times are ms of the mesh clock. */
-export interface GatherPlan {
+/** The parameters of an operation, as its frames carry them. Times are ms of the mesh clock; a T of 0 means as soon as possible. */
+export interface GatherPlan extends OperationTimes {
   readonly payload: unknown;
   readonly facts: OperationFacts;
   /** For a retry: the number of the first attempt. */
   readonly root: number | undefined;
   readonly createdMs: number;
-  /** T; 0 means as soon as possible. */
-  readonly arrivalMs: number;
-  readonly closeMs: number;
-  readonly deadlineMs: number;
   /** Set if T follows the wall clock. */
   readonly dated?: DatedTime;
   readonly readyBy: number;
@@ -108,9 +105,8 @@ export class SectorShare {
 
   /** Addresses agent `bit` of the sector. Idempotent. */
   add(bit: number): void {
-    const mask = 1 << (bit & 31);
-    if ((this.map[bit >>> 5] & mask) !== 0) return;
-    this.map[bit >>> 5] |= mask;
+    if (this.addresses(bit)) return;
+    this.map[bit >>> 5] |= 1 << (bit & 31);
     this.selected++;
   }
 
@@ -197,9 +193,13 @@ export class SectorShare {
     }
     this.clusters = words[word + REPORT_CLUSTERS];
     const rows = words[word + REPORT_ROWS];
-    if (rows > 0) {
-      const from = word + REPORT_MAPS + PROGRESS_MAPS * count;
-      this.#readRows(words, from, first, rows, rowFloats(timed));
+    if (rows > 0 && first === 0) this.#received = 0;
+    if (rows > 0 && this.#received + rows <= this.selected) {
+      const stride = rowFloats(timed);
+      const from = words.byteOffset + (word + REPORT_MAPS + PROGRESS_MAPS * count) * 4;
+      this.rows ??= new Float32Array(this.selected * stride);
+      this.rows.set(new Float32Array(words.buffer, from, rows * stride), this.#received * stride);
+      this.#received += rows;
     }
     this.plannedMs = doubles[(word >>> 1) + REPORT_PLANNED_F64];
     this.takenMs = doubles[(word >>> 1) + REPORT_TAKEN_F64];
@@ -208,21 +208,6 @@ export class SectorShare {
     this.final = true;
     this.reportedMs = Frame.createdMs(doubles, word);
     this.arrivedMs = nowMs;
-  }
-
-  #readRows(
-    words: Int32Array,
-    from: number,
-    firstWord: number,
-    rows: number,
-    stride: number,
-  ): void {
-    if (firstWord === 0) this.#received = 0;
-    if (this.#received + rows > this.selected) return;
-    this.rows ??= new Float32Array(this.selected * stride);
-    const source = new Float32Array(words.buffer, words.byteOffset + from * 4, rows * stride);
-    this.rows.set(source, this.#received * stride);
-    this.#received += rows;
   }
 
   /** Bit positions of the addressed agents, ascending. */

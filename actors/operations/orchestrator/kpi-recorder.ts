@@ -1,17 +1,15 @@
 import type { RecoveryScope } from "../../../coordination/kpis/kpi.ts";
-import type { KpiChanges } from "../../../coordination/kpis/kpi-shares.ts";
-import { type ArrivalErrorCounts, KpiStats, type Kpis } from "../../../coordination/kpis/kpis.ts";
+import { KpiStats } from "../../../coordination/kpis/kpis.ts";
 import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
 import type { QuorumCounts } from "../../../coordination/planning/quorum.ts";
-import { OperationFlag } from "../../../mailbox/operation-frame.ts";
+import { OperationFlag, ROW_ACT_ERROR, ROW_READY_ERROR } from "../../../mailbox/operation-frame.ts";
 import type { Ended } from "./ended.ts";
-import { punctualityOf } from "./gather-outcome.ts";
+import { CLOSE_MS } from "./error-summary.ts";
+import { errorsOf } from "./gather-outcome.ts";
 
 /** Samples of the count of conflicts: one a minute, for the last hour. */
 const SAMPLE_MS = 60_000;
 const SAMPLES = 60;
-/** An arrival within this time of T counts as accurate, ms. */
-const CLOSE_MS = 50;
 
 const NO_TIMED = { timed: 0, hits: 0, within50: 0 };
 const NO_COUNTS = { skipped: 0, addressed: 0, ready: 0, conflict: 0, transit: 0, ...NO_TIMED };
@@ -30,14 +28,14 @@ export type ScoreAnswers = (
  * that holds, the time of acting counts. A cascade's latency lasts until its quorum was READY and T had come. The
  * conflict rate covers operations, broadcasts, samples and delegations, but not single asks.
  */
-export class KpiRecorder {
-  readonly #stats = new KpiStats();
+export class KpiRecorder extends KpiStats {
   /** Conflicts since the start, as of each of the last minutes; the oldest first. */
   readonly #conflicts: number[] = [0];
   #sampledMs: number;
   #cascadeMs: number | undefined;
 
   constructor(nowMs: number) {
+    super();
     this.#sampledMs = nowMs;
   }
 
@@ -55,7 +53,9 @@ export class KpiRecorder {
       for (const key of ["addressed", "ready", "conflict", "transit", "skipped"] as const)
         sum[key] += outcome[key];
       if (outcome.arrivalMs !== undefined) sum.timed += outcome.addressed;
-      const { ready, arrival } = punctualityOf(gather);
+      const ready = errorsOf([gather], ROW_READY_ERROR);
+      const holds = (gather.plan.flags & OperationFlag.HOLD) !== 0;
+      const arrival = holds ? errorsOf([gather], ROW_ACT_ERROR) : ready;
       for (const error of ready) {
         if (error <= facts.windowMs) sum.hits++;
         errors.push(error);
@@ -68,7 +68,7 @@ export class KpiRecorder {
     }
     const achieved = attempts.every(({ outcome }) => outcome.quorum.achieved);
     const times = { elapsedMs, quorumMs, plannedWaitMs: plannedWaitMs(attempts) };
-    this.#stats.addOperation({ endedMs, kind, achieved, ...sum, ...times }, errors);
+    this.addOperation({ endedMs, kind, achieved, ...sum, ...times }, errors);
     if (kind === "cascade") this.#cascadeMs = endedMs;
   }
 
@@ -82,17 +82,17 @@ export class KpiRecorder {
     const transit = addressed - ready - conflict;
     const counts = { addressed, ready, conflict, transit, skipped, ...NO_TIMED };
     const achieved = ready === addressed;
-    this.#stats.addOperation({ endedMs, kind, achieved, ...counts, elapsedMs });
+    this.addOperation({ endedMs, kind, achieved, ...counts, elapsedMs });
   }
 
   /** Records that a worker with its sectors, or another `scope`, recovered after `ms`. */
   recovered(endedMs: number, ms: number, scope: RecoveryScope = "worker"): void {
-    this.#stats.addRecovery(endedMs, { scope, ms });
+    this.addRecovery(endedMs, { scope, ms });
   }
 
   /** Samples availability and the conflict count; called about once a second. */
   tick(nowMs: number, activeShare: number, conflicts: number): void {
-    this.#stats.sampleAvailability(nowMs, activeShare);
+    this.sampleAvailability(nowMs, activeShare);
     if (nowMs - this.#sampledMs < SAMPLE_MS) return;
     this.#sampledMs = nowMs;
     this.#conflicts.push(conflicts);
@@ -107,19 +107,6 @@ export class KpiRecorder {
   /** How long ago the last cascade ended, ms; undefined when there was none. */
   sinceCascadeMs(nowMs: number): number | undefined {
     return this.#cascadeMs === undefined ? undefined : nowMs - this.#cascadeMs;
-  }
-
-  arrivalErrorsBelow(boundsMs: readonly number[]): ArrivalErrorCounts {
-    return this.#stats.arrivalErrorsBelow(boundsMs);
-  }
-
-  /** See {@link KpiStats.changes}. */
-  changes(since: number, nowMs: number, most?: number): KpiChanges {
-    return this.#stats.changes(since, nowMs, most);
-  }
-
-  kpis(nowMs: number): Kpis {
-    return this.#stats.kpis(nowMs);
   }
 }
 

@@ -1,28 +1,22 @@
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { CutClasses } from "../../../api/mesh/cut.ts";
-import type { BroadcastOptions } from "../../../api/mesh/mesh-api.ts";
 import type { ResumeOptions } from "../../../api/mesh/operation-api.ts";
 import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
-import type { ArrivalTime } from "../../../coordination/planning/arrival-time.ts";
-import { defined } from "../../../coordination/primitives/values.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import type { Gather, GatherPlan } from "./gather.ts";
-import type { JournaledOperation } from "./operation-journal.ts";
+import type { JournaledOperation, UnfinishedOperation } from "./operation-journal.ts";
 import {
   type GatherSettings,
   type OperationPlan,
   planGather,
   planOperation,
 } from "./operation-plan.ts";
-import { pickAgents, type Selector } from "./selection.ts";
+import type { Routed, Selector } from "./selection.ts";
 
 /** One attempt of an operation. */
-export interface Attempt {
+export interface Attempt extends Routed {
   readonly plan: OperationPlan;
   readonly settings: GatherSettings;
-  readonly agents: Int32Array;
-  /** Selected agents that the routes exclude, for example behind open breakers. */
-  readonly shut: Int32Array;
   /** Those of `agents` that were READY earlier, and have yet to act. */
   readonly ready?: readonly number[];
   readonly kind: OperationKind;
@@ -47,12 +41,12 @@ export interface ClassTurn {
 
 /** The attempt that resumes a journaled operation of the previous process, with its remaining time. */
 export function attemptOf(
-  journaled: JournaledOperation,
+  journaled: UnfinishedOperation,
   nowMs: number,
   wallOffsetMs: number,
 ): Attempt {
   const { operation, messageId, kind, agents, plan, arrivalMs, deadlineMs, windowMs } = journaled;
-  const { next, isDate } = journaled;
+  const { next, isDate, ready } = journaled;
   const leftMs = Math.max(0, deadlineMs - nowMs);
   // If T has passed, agents still run until the deadline, and act immediately.
   const at: OperationPlan["at"] =
@@ -65,32 +59,12 @@ export function attemptOf(
     plan: { ...plan, at, ttlMs: movesWithT ? Number.POSITIVE_INFINITY : leftMs },
     settings: planGather({ windowMs }, 0.95, leftMs),
     agents,
+    ready,
     shut: new Int32Array(0),
     kind,
     isWave: false,
     ...(next !== undefined && { next }),
     root: { operation, messageId },
-  };
-}
-
-/** The attempt that sends a message to all selected agents as soon as possible. */
-export function broadcastAttempt(
-  message: unknown,
-  options: BroadcastOptions,
-  nowMs: number,
-  selector: Pick<Selector, "split">,
-): Attempt {
-  const { priority, ttlMs, select, timeoutMs, requiresCapabilities = [] } = options;
-  const plan = planOperation(
-    { payload: message, at: "now", requiresCapabilities, ...defined({ priority, ttlMs }) },
-    nowMs,
-  );
-  return {
-    plan,
-    settings: planGather(defined({ timeoutMs }), 0.95),
-    ...selector.split(select, requiresCapabilities),
-    kind: "broadcast",
-    isWave: false,
   };
 }
 
@@ -143,12 +117,10 @@ export interface AttemptRequest {
 /** The agents of an attempt that were neither READY nor in CONFLICT, the skipped ones included. */
 export function unfinishedAgents({ shut }: Attempt, gather: Gather): Int32Array {
   const undone: number[] = [];
-  for (const share of gather.shares.values()) {
-    for (const bit of share.bits()) {
-      const isDone = share.has(ProgressMap.DONE, bit) && !share.has(ProgressMap.FAILED, bit);
-      if (!isDone) undone.push(share.sector * share.agents + bit);
-    }
-  }
+  for (const share of gather.shares.values())
+    for (const bit of share.bits())
+      if (!share.has(ProgressMap.DONE, bit) || share.has(ProgressMap.FAILED, bit))
+        undone.push(share.sector * share.agents + bit);
   return Int32Array.from([...undone, ...shut]);
 }
 
@@ -160,19 +132,18 @@ export function attemptAfter(
   attempt: Attempt,
   gather: Gather,
   options: ResumeOptions,
-  mesh: {
-    readonly nowMs: number;
-    readonly wallOffsetMs: number;
-    readonly isRoutable: (agent: number) => boolean;
-  },
+  selector: Pick<Selector, "route">,
+  nowMs: number,
+  wallOffsetMs: number,
 ): Attempt {
-  const late: number[] = [];
-  for (const share of gather.shares.values())
-    for (const bit of share.late) late.push(share.sector * share.agents + bit);
+  const { settings, plan } = attempt;
   // Use the current routes: a breaker may have opened or closed meanwhile.
-  const left = unfinishedAgents(attempt, gather);
-  const agents = pickAgents(left, mesh.isRoutable);
-  const shut = pickAgents(left, (agent) => !mesh.isRoutable(agent));
+  const route = (all: Int32Array): Routed =>
+    selector.route(all, settings.select, plan.requiresCapabilities);
+  const late = [...gather.shares.values()].flatMap((share) =>
+    share.late.map((bit) => share.sector * share.agents + bit),
+  );
+  const { agents, shut } = route(unfinishedAgents(attempt, gather));
   if (agents.length === 0) {
     const why =
       shut.length === 0
@@ -181,16 +152,14 @@ export function attemptAfter(
     throw new MeshError("MESH_NOTHING_LEFT", `resume: ${why}`);
   }
   const { next: _, turn: __, ...rest } = attempt;
-  const { settings, plan } = attempt;
-  const at: ArrivalTime = options.at ?? "now";
-  const replanned = planOperation({ payload: plan.payload, at }, mesh.nowMs, mesh.wallOffsetMs);
+  const asked = { payload: plan.payload, at: options.at ?? "now" };
   const root = attempt.root ?? {
     operation: gather.operation,
     messageId: gather.plan.facts.messageId,
   };
   return {
     ...rest,
-    plan: { ...plan, at: replanned.at },
+    plan: { ...plan, at: planOperation(asked, nowMs, wallOffsetMs).at },
     settings: {
       ...settings,
       timeoutMs: options.timeoutMs ?? settings.timeoutMs,
@@ -199,7 +168,7 @@ export function attemptAfter(
     },
     agents,
     shut,
-    ready: late.filter(mesh.isRoutable),
+    ready: [...route(Int32Array.from(late)).agents],
     isWave: false,
     root,
   };

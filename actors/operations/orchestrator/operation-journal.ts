@@ -136,7 +136,7 @@ export class OperationJournal {
     const left: UnfinishedOperation[] = [];
     const { operations, states } = this.#mesh.takeUnfinished();
     for (const [operation, { opened, outcomes }] of operations) {
-      const stored = this.#decode(opened.value as Uint8Array);
+      const stored = this.#codec.decodeBytes(opened.value as Uint8Array) as Encoded;
       const { map, ...rest } = shifted(stored, -wallOffsetMs(this.#thread.ports.clock));
       const agents: number[] = [];
       const ready: number[] = [];
@@ -155,11 +155,6 @@ export class OperationJournal {
     return left;
   }
 
-  #decode(bytes: Uint8Array): Encoded {
-    this.#codec.adopt(bytes, bytes.length);
-    return this.#codec.decodeOwn(bytes.length) as Encoded;
-  }
-
   /** Main's own part of the journal. */
   get #journal(): JournalHooks {
     return this.#hooks.journal as JournalHooks;
@@ -168,9 +163,8 @@ export class OperationJournal {
 
 /** The record under which a node journals its agents' outcomes in another node's operation. A restart resumes nothing from it. */
 export function recordOfPart(messageId: string): Uint8Array {
-  const codec = PayloadCodec.forwarding();
-  const length = codec.encode({ messageId, arrivalMs: 0, deadlineMs: 0, map: new Uint8Array(0) });
-  return codec.bytes.slice(0, length);
+  const record = { messageId, arrivalMs: 0, deadlineMs: 0, map: new Uint8Array(0) };
+  return PayloadCodec.forwarding().encodeBytes(record);
 }
 
 function shifted<T extends Omit<JournaledOperation, "agents">>(operation: T, byMs: number): T {

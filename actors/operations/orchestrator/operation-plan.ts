@@ -1,5 +1,6 @@
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import { type RoutingStrategy, VERBS, type Verb } from "../../../api/actor/message.ts";
+import type { CutGather } from "../../../api/mesh/cut.ts";
 import type { GatherOptions, Operation } from "../../../api/mesh/operation-api.ts";
 import {
   type Arrival,
@@ -7,6 +8,7 @@ import {
   readArrivalTime,
 } from "../../../coordination/planning/arrival-time.ts";
 import { QUORUM_BASES } from "../../../coordination/planning/quorum.ts";
+import { defined } from "../../../coordination/primitives/values.ts";
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { checkSendOptions } from "../../sending/send-options.ts";
 import type { OperationFacts } from "../../sending/shared-payloads.ts";
@@ -45,7 +47,8 @@ export interface ScatterOptions extends Omit<GatherOptions, "select"> {
 }
 
 /** How an operation is gathered, with every default filled in. */
-export interface GatherSettings {
+export interface GatherSettings
+  extends Pick<ScatterOptions, "onProgress" | "onScatter" | "onGathered" | "call"> {
   readonly select: Selection;
   readonly windowMs: number;
   /** The caller set the window, so it is not extended for the reports of devices. */
@@ -53,22 +56,13 @@ export interface GatherSettings {
   readonly timeoutMs: number;
   /** The caller set the timeout, so it also ends an operation with a T. */
   readonly isTimeoutChosen: boolean;
-  readonly thresholds: {
-    readonly requiredReadyRate: number;
-    readonly maxConflictRate: number;
-    readonly maxTransitRate: number;
-    readonly quorumOf?: "selected";
-  };
+  readonly thresholds: CutGather["thresholds"];
   /** The required READY rate, if the caller set it. It also applies to each class of a priority-first cascade. */
   readonly quorum: number | undefined;
   readonly signal: AbortSignal | undefined;
   readonly answers: boolean;
   /** Answers are compared, and an agent that contradicts the majority is treated as faulty. */
   readonly oneTruth: boolean;
-  readonly onProgress: GatherOptions["onProgress"];
-  readonly onScatter?: ScatterOptions["onScatter"];
-  readonly call?: ScatterOptions["call"];
-  readonly onGathered?: ScatterOptions["onGathered"];
 }
 
 /**
@@ -119,7 +113,7 @@ export function planGather(
   usualMs: number = USUAL_MS,
 ): GatherSettings {
   checkSendOptions(options as { readonly timeoutMs?: number });
-  const { quorumOf = "addressed" } = options;
+  const { quorumOf = "addressed", onProgress, onScatter, onGathered, call } = options;
   if (!QUORUM_BASES.includes(quorumOf))
     throw new InvalidOptionError("quorumOf", quorumOf, '"addressed" or "selected"');
   return {
@@ -138,10 +132,7 @@ export function planGather(
     signal: options.signal,
     answers: (options.answers ?? false) || options.oneTruth === true,
     oneTruth: options.oneTruth ?? false,
-    onProgress: options.onProgress,
-    onScatter: options.onScatter,
-    call: options.call,
-    onGathered: options.onGathered,
+    ...defined({ onProgress, onScatter, onGathered, call }),
   };
 }
 

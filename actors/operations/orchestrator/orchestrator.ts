@@ -33,7 +33,6 @@ import {
   type AttemptRequest,
   attemptAfter,
   attemptOf,
-  broadcastAttempt,
   journaledOf,
   noAgentInTime,
   unfinishedAgents,
@@ -50,18 +49,12 @@ import {
   type ScatterOptions,
 } from "./operation-plan.ts";
 import { laterClasses, type TimeLimits, timesAt } from "./operation-times.ts";
-import {
-  afterOthers,
-  askPeople,
-  cascadeByClass,
-  peopleOf,
-  wholeAfter,
-} from "./priority-cascade.ts";
-import { PriorityPhases, type TurnPorts } from "./priority-phases.ts";
+import { afterOthers, askPeople, peopleOf, wholeAfter } from "./priority-cascade.ts";
+import { runPhases, type TurnPorts } from "./priority-phases.ts";
 import { readCarried } from "./resumed-operation.ts";
 import type { GatherAbout } from "./scatter-gather.ts";
 import { limitSectorTier } from "./sector-tier.ts";
-import { SkipStreaks } from "./skip-streaks.ts";
+import { skipStreakLog } from "./skip-streaks.ts";
 import { countSkips, type Skip, skippedBySectors, unroutable } from "./skips.ts";
 
 /** Share of the sectors that must confirm before a wave proceeds. */
@@ -95,13 +88,12 @@ export interface OrchestratorPorts extends TurnPorts {
 export class Orchestrator {
   readonly #ports: OrchestratorPorts;
   readonly #tag: string;
-  readonly #skips = new WeakMap<Attempt, readonly Skip[]>();
-  readonly #streaks: SkipStreaks;
+  readonly #logStreaks: (gather: Gather, skips: readonly Skip[]) => void;
   readonly #attempted = (attempt: Attempt): Promise<Ended> => this.#run(attempt);
 
   constructor(ports: OrchestratorPorts) {
     this.#ports = ports;
-    this.#streaks = new SkipStreaks(ports.thread);
+    this.#logStreaks = skipStreakLog(ports.thread);
     this.#tag = Math.floor(ports.random.next() * 2 ** 32).toString(36);
   }
 
@@ -134,7 +126,15 @@ export class Orchestrator {
     return new Promise((resolve, reject) => {
       const nowMs = this.#now();
       options.signal?.throwIfAborted();
-      const attempt = broadcastAttempt(message, options, nowMs, selector);
+      const { priority, ttlMs, select, timeoutMs, requiresCapabilities = [] } = options;
+      const asked = { payload: message, requiresCapabilities, ...defined({ priority, ttlMs }) };
+      const attempt: Attempt = {
+        plan: planOperation({ ...asked, at: "now" }, nowMs),
+        settings: planGather(defined({ timeoutMs }), 0.95),
+        ...selector.split(select, requiresCapabilities),
+        kind: "broadcast",
+        isWave: false,
+      };
       const abort = (): void => gathers.end(gather, "aborted");
       const onEnd = (ended: Gather, end: GatherEnd): void => {
         options.signal?.removeEventListener("abort", abort);
@@ -159,9 +159,10 @@ export class Orchestrator {
       };
       const operation = gathers.nextOperation();
       const shares = gathers.sharesOf(attempt.agents);
-      const plan = { ...this.#planGather(attempt, operation, nowMs, shares.size), flags: 0 };
+      const leftOut = unroutable(thread.view, attempt.shut);
+      const plan = this.#planGather(attempt, operation, nowMs, shares.size, leftOut);
       const about = aboutOf(attempt, plan);
-      const gather = gathers.scatter(operation, plan, shares, { about, onEnd });
+      const gather = gathers.scatter(operation, { ...plan, flags: 0 }, shares, { about, onEnd });
       options.signal?.addEventListener("abort", abort, { once: true });
     });
   }
@@ -184,33 +185,22 @@ export class Orchestrator {
     usualMs?: number,
   ): Promise<CascadeResult> {
     const { strategy = "wave" } = options;
-    switch (strategy) {
-      case "wave":
-      case "parallel": {
-        const quorum = strategy === "parallel" ? PARALLEL_QUORUM : 0.95;
-        const settings = planGather(options, quorum, usualMs);
-        const attempt = this.#attempt(operation, settings, "cascade", strategy === "wave");
-        return cascadeOutcome(strategy, conclude([await this.#run(attempt)]), []);
-      }
-      case "priority-first":
-        return this.#cascadeByPriority(
-          this.#attempt(operation, planGather(options, 0.95, usualMs), "cascade", false),
-          options.peopleTimeoutMs,
-        );
-      default:
-        throw new MeshError(
-          "MESH_INVALID_OPTION",
-          `strategy: expected wave, parallel or priority-first, got ${strategy}`,
-        );
+    if (strategy !== "wave" && strategy !== "parallel" && strategy !== "priority-first") {
+      const problem = `expected wave, parallel or priority-first, got ${strategy}`;
+      throw new MeshError("MESH_INVALID_OPTION", `strategy: ${problem}`);
     }
+    const settings = planGather(options, strategy === "parallel" ? PARALLEL_QUORUM : 0.95, usualMs);
+    const attempt = this.#attempt(operation, settings, "cascade", strategy === "wave");
+    return strategy === "priority-first"
+      ? this.#cascadeByPriority(attempt, options.peopleTimeoutMs)
+      : cascadeOutcome(strategy, conclude([await this.#run(attempt)]), []);
   }
 
   async #cascadeByPriority(asked: Attempt, peopleMs: number | undefined): Promise<CascadeResult> {
     const { registry, routes } = this.#ports.thread.view;
     const whole = { ...asked, turn: { expiresMs: this.#now() + asked.plan.ttlMs } };
     const people = askPeople(whole, peopleMs, registry, this.#attempted);
-    const turns = new PriorityPhases(this.#ports, this.#attempted, whole, routes.mode);
-    const { ended, phases } = await turns.all((take) => cascadeByClass(whole, registry, take));
+    const { ended, phases } = await runPhases(this.#ports, this.#attempted, whole, routes.mode);
     const unphased = peopleOf(whole, registry);
     // People who are asked separately are counted with their own operation.
     conclude(ended, people !== undefined, people === undefined ? unphased.length : 0);
@@ -228,12 +218,9 @@ export class Orchestrator {
       conclude(ended);
       return;
     }
-    const { selector, thread } = this.#ports;
-    const { registry } = thread.view;
-    const whole = wholeAfter(attempt, next, selector);
-    const turns = new PriorityPhases(this.#ports, this.#attempted, whole, FULL, last);
-    const all = await turns.all((take) => cascadeByClass(whole, registry, take, next.from, ended));
-    conclude(all.ended);
+    const whole = wholeAfter(attempt, next, this.#ports.selector);
+    const resumed = { from: next.from, last, ended };
+    conclude((await runPhases(this.#ports, this.#attempted, whole, FULL, resumed)).ended);
   }
 
   #now(): number {
@@ -260,10 +247,7 @@ export class Orchestrator {
 
   /** Resumes a journaled operation of the previous process in its remaining time. No caller waits for the result. */
   async resumePending(journaled: UnfinishedOperation): Promise<void> {
-    const attempt = {
-      ...attemptOf(journaled, this.#now(), this.#wallOffsetMs()),
-      ready: journaled.ready,
-    };
+    const attempt = attemptOf(journaled, this.#now(), this.#wallOffsetMs());
     // The process may have ended between two phases.
     const ended = attempt.agents.length > 0 ? [await this.#run(attempt)] : [];
     await this.#runRemainingPhases(attempt, attempt.next, journaled.operation, ended);
@@ -287,7 +271,7 @@ export class Orchestrator {
     const isPromised = kind !== "broadcast" && changes(attempt.plan);
     const isKept = isPromised && journal?.open(journaledOf(attempt, root, plan)) === true;
     const flags = plan.flags | (isKept ? OperationFlag.JOURNALED : 0);
-    const ended = await this.#gather(attempt, operation, { ...plan, flags }, shares);
+    const ended = await this.#gather(attempt, operation, { ...plan, flags }, shares, []);
     const next = attempt.next && laterClasses(attempt.next, shiftMs);
     if (isKept) await (next === undefined ? journal.close(root) : journal.flushed());
     await this.#runRemainingPhases(attempt, next, root, [ended]);
@@ -295,19 +279,21 @@ export class Orchestrator {
   }
 
   async #run(attempt: Attempt): Promise<Ended> {
-    const { gathers, journal, later } = this.#ports;
+    const { gathers, journal, later, thread } = this.#ports;
     const { signal } = attempt.settings;
     signal?.throwIfAborted();
     const operation = gathers.nextOperation();
     const shares = gathers.sharesOf(attempt.agents, attempt.ready);
     const nowMs = this.#now();
-    const plan = this.#planGather(attempt, operation, nowMs, shares.size);
+    // The reasons are read once: routes may change while the attempt waits for the journal.
+    const leftOut = unroutable(thread.view, attempt.shut);
+    const plan = this.#planGather(attempt, operation, nowMs, shares.size, leftOut);
     const { refusal, begun } = attempt.turn ?? {};
     if (refusal !== undefined || isInVain(plan.arrivalMs, plan.deadlineMs, nowMs))
       for (const share of shares.values()) share.skipAll(vainReason(refusal));
     if (journal === undefined || !changes(attempt.plan)) {
       begun?.();
-      return this.#gather(attempt, operation, plan, shares);
+      return this.#gather(attempt, operation, plan, shares, leftOut);
     }
     const root = plan.root ?? operation;
     while (!journal.open(journaledOf(attempt, root, plan))) {
@@ -319,7 +305,7 @@ export class Orchestrator {
     let ended: Ended;
     try {
       const flags = plan.flags | OperationFlag.JOURNALED;
-      ended = await this.#gather(attempt, operation, { ...plan, flags }, shares);
+      ended = await this.#gather(attempt, operation, { ...plan, flags }, shares, leftOut);
     } catch (error) {
       // An operation that a stop cuts off stays in the journal, and resumes at the next start.
       if (!(error instanceof MeshStoppedError)) journal.forget(root);
@@ -335,16 +321,15 @@ export class Orchestrator {
     operation: number,
     gatherPlan: GatherPlan,
     shares: ReadonlyMap<number, SectorShare>,
+    leftOut: readonly Skip[],
   ): Promise<Ended> {
     const { gathers, thread, later } = this.#ports;
     const { settings } = attempt;
     const startedMs = gatherPlan.createdMs;
     const { view } = thread;
-    const leftOut = this.#leftOut(attempt);
     return new Promise<Ended>((resolve, reject) => {
       let quorumMs: number | undefined;
       let fault: { readonly error: unknown } | undefined;
-      let gather: Gather;
       let cancelTier: (() => void) | undefined;
       const abort = (): void => {
         gather.cancelled = settings.signal?.reason;
@@ -372,12 +357,12 @@ export class Orchestrator {
         const isNobody = end !== "gate-failed" && ended.addressed === 0;
         if (end !== "gate-failed" && !isNobody) this.#onGatherEnded(attempt, ended);
         const endedMs = thread.ports.clock.nowMs();
-        const { confirmed, openedMs } = gathers.gateOf(ended);
+        const sectors = gathers.gateOf(ended);
         const resume: Ended["resume"] = (options, isLater) =>
           this.#resume(attempt, ended, options, isLater);
         const skips = skippedBySectors(view, ended);
         const allSkips = [...leftOut, ...skips];
-        this.#streaks.record(ended, allSkips);
+        this.#logStreaks(ended, allSkips);
         settings.onGathered?.(ended, allSkips);
         const facts: OutcomeFacts = {
           topology: view.topology,
@@ -393,19 +378,21 @@ export class Orchestrator {
           resume: async (options) => conclude([await resume(options, false)])[0].outcome,
         };
         const outcome = gatherOutcome([ended], facts);
-        const sectors = { confirmed, openedMs };
         const nobody = isNobody
           ? this.#noRecipientsError(attempt, ended, facts.skippedBy)
           : undefined;
-        const times = { startedMs, endedMs };
         const score: Ended["score"] = (attempts, others) =>
           this.#ports.score(attempt.kind, attempts, others);
         const unreachable = (): Skip[] => unroutable(view, unfinishedAgents(attempt, ended));
-        const report = { gather: ended, end, ...times, sectors, facts, outcome, nobody, fault };
+        const report = { gather: ended, end, endedMs, sectors, facts, outcome, nobody, fault };
         resolve({ ...report, resume, unreachable, score });
       };
       const about = aboutOf(attempt, gatherPlan);
-      gather = gathers.scatter(operation, gatherPlan, shares, { about, onReport: look, onEnd });
+      const gather = gathers.scatter(operation, gatherPlan, shares, {
+        about,
+        onReport: look,
+        onEnd,
+      });
       settings.onScatter?.((agent) => gather.isPending(agent, view.topology.agentsPerSector));
       settings.signal?.addEventListener("abort", abort, { once: true });
       // An event loop timer is enough here, rather than the wheel: the timeout concerns only this thread.
@@ -439,7 +426,13 @@ export class Orchestrator {
     return Math.max(nowMs, plan.arrivalMs) - startedMs;
   }
 
-  #planGather(attempt: Attempt, operation: number, nowMs: number, sectors: number): GatherPlan {
+  #planGather(
+    attempt: Attempt,
+    operation: number,
+    nowMs: number,
+    sectors: number,
+    leftOut: Skip[],
+  ): GatherPlan {
     const { plan, settings } = attempt;
     const offsetMs = this.#wallOffsetMs();
     const arrivalMs = this.#arrivalMs(attempt, nowMs, offsetMs);
@@ -477,15 +470,8 @@ export class Orchestrator {
       requiresLow,
       requiresHigh,
       ...(settings.call && { call: settings.call }),
-      ...(attempt.shut.length > 0 && { leftOut: countSkips(this.#leftOut(attempt)) }),
+      ...(leftOut.length > 0 && { leftOut: countSkips(leftOut) }),
     };
-  }
-
-  /** The reasons are read once: routes may change while an attempt waits for the journal. */
-  #leftOut(attempt: Attempt): readonly Skip[] {
-    const skips = this.#skips.get(attempt) ?? unroutable(this.#ports.thread.view, attempt.shut);
-    this.#skips.set(attempt, skips);
-    return skips;
   }
 
   #arrivalMs(attempt: Attempt, nowMs: number, offsetMs: number): number {
@@ -524,20 +510,13 @@ export class Orchestrator {
     isLater = false,
   ): Promise<Ended> {
     const { spans, selector, admit } = this.#ports;
-    const { settings, plan } = attempt;
-    const bits = selector.bitsFor(settings.select, plan.requiresCapabilities);
-    const isRoutable = (agent: number): boolean => selector.isRoutable(agent, bits);
     const rest = (): Attempt =>
-      attemptAfter(attempt, gather, options, {
-        nowMs: this.#now(),
-        wallOffsetMs: this.#wallOffsetMs(),
-        isRoutable,
-      });
+      attemptAfter(attempt, gather, options, selector, this.#now(), this.#wallOffsetMs());
     const again = (): Promise<Ended> => this.#run(isLater ? afterOthers(rest()) : rest());
     const request: AttemptRequest = {
       operation: "resume",
       agents: () => rest().agents.length,
-      priority: plan.priority,
+      priority: attempt.plan.priority,
       scatters: true,
       signal: options.signal,
     };

@@ -9,9 +9,17 @@ import {
 } from "../../../coordination/topology/impedance-class.ts";
 import { conclude, type Ended } from "./ended.ts";
 import type { Attempt } from "./operation-attempt.ts";
-import type { Run } from "./priority-phases.ts";
 import { pickAgents, type Selector } from "./selection.ts";
 import type { Skip } from "./skips.ts";
+
+/** Runs the phase of one class. */
+export type Run = (attempt: Attempt) => Promise<Ended>;
+
+/** The phases of a cascade that have run, and their attempts. */
+export interface PhasesRun {
+  readonly ended: readonly Ended[];
+  readonly phases: readonly CascadePhase[];
+}
 
 /** The phases in order, each with its class and default quorum. */
 const PHASES: readonly (readonly [ImpedanceClass, number])[] = [
@@ -45,7 +53,7 @@ export async function cascadeByClass(
   run: Run,
   from = 0,
   before: readonly Ended[] = [],
-): Promise<{ readonly ended: readonly Ended[]; readonly phases: readonly CascadePhase[] }> {
+): Promise<PhasesRun> {
   const ended: Ended[] = [...before];
   const phases: CascadePhase[] = [];
   const { settings } = whole;

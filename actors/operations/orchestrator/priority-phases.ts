@@ -6,16 +6,14 @@ import type { Ended } from "./ended.ts";
 import type { Attempt, AttemptRequest } from "./operation-attempt.ts";
 import type { OperationJournal } from "./operation-journal.ts";
 import { changes } from "./operation-plan.ts";
+import { cascadeByClass, type PhasesRun, type Run } from "./priority-cascade.ts";
 import type { ScatterGather } from "./scatter-gather.ts";
-import { pickAgents, type Selector } from "./selection.ts";
+import type { Routed, Selector } from "./selection.ts";
 
 /** How often a waiting phase checks whether the mesh has thawed, ms. */
 const LOOK_MS = 5;
 
-/** Runs the phase of one class. */
-export type Run = (attempt: Attempt) => Promise<Ended>;
-
-/** Dependencies of {@link PriorityPhases}. */
+/** Dependencies of {@link runPhases}. */
 export interface TurnPorts {
   readonly thread: ThreadContext;
   readonly gathers: ScatterGather;
@@ -35,108 +33,82 @@ export interface TurnPorts {
  *
  * A finished phase stays in the journal, and in cuts, until the next one replaces it. So the remaining phases are
  * resumed even if the process ends between two of them.
+ *
+ * `mode` is the operating mode that admitted the cascade. A cascade that is `resumed` continues at the phase `from`,
+ * after the attempts `ended`; `last` is the number of its latest phase's first attempt.
  */
-export class PriorityPhases {
-  readonly #ports: TurnPorts;
-  readonly #run: Run;
-  readonly #fullAttempt: Attempt;
-  /** Number of the mode that was last checked; `#refusal` is why that mode allows no phase to begin. */
-  #mode: number;
-  #refusal: MeshError | undefined;
-  /** The latest phase, by the number of its first attempt. */
-  #last: number | undefined;
+export async function runPhases(
+  { thread, gathers, selector, later, admit, isPaused, journal }: TurnPorts,
+  run: Run,
+  whole: Attempt,
+  mode: number,
+  resumed?: { readonly from: number; readonly last: number; readonly ended: readonly Ended[] },
+): Promise<PhasesRun> {
+  const { plan, settings } = whole;
+  const { signal } = settings;
+  const { expiresMs = Number.POSITIVE_INFINITY } = whole.turn ?? {};
+  const { routes, registry } = thread.view;
+  let checkedMode = mode;
+  /** Why that mode allows no phase to begin. */
+  let modeRefusal: MeshError | undefined;
+  let last = resumed?.last;
 
-  /** `mode` is the mode that admitted the cascade. `last` is the latest phase of a cascade that is being resumed. */
-  constructor(ports: TurnPorts, run: Run, whole: Attempt, mode: number, last?: number) {
-    this.#ports = ports;
-    this.#run = run;
-    this.#fullAttempt = whole;
-    this.#mode = mode;
-    this.#last = last;
-  }
-
-  /** Runs the phases, each through `take`. If the mesh stops meanwhile, the rest resumes at its next start. */
-  async all<T>(go: (take: Run) => Promise<T>): Promise<T> {
-    let isCutOff = false;
-    try {
-      return await go((attempt) => this.#take(attempt));
-    } catch (error) {
-      isCutOff = error instanceof MeshStoppedError;
-      throw error;
-    } finally {
-      if (!isCutOff) this.#leave();
+  async function runPhase(attempt: Attempt): Promise<Ended> {
+    while (isPaused() || routes.mode !== checkedMode) {
+      signal?.throwIfAborted();
+      await (isPaused() ? pauseOn(later, LOOK_MS) : readmit());
     }
-  }
-
-  async #take(attempt: Attempt): Promise<Ended> {
-    const { thread, isPaused, later } = this.#ports;
-    const { routes } = thread.view;
-    while (isPaused() || routes.mode !== this.#mode) {
-      attempt.settings.signal?.throwIfAborted();
-      if (isPaused()) await pauseOn(later, LOOK_MS);
-      else await this.#ask();
-    }
-    const { expiresMs = Number.POSITIVE_INFINITY } = attempt.turn ?? {};
-    const targets = this.#routed(attempt);
-    const refusal = this.#refusal ?? this.#unsendableError(targets, expiresMs);
-    const begun = (): void => this.#leave();
-    const turn = { expiresMs, begun, ...(refusal !== undefined && { refusal }) };
-    const ended = await this.#run({ ...attempt, ...targets, turn });
-    this.#last = ended.gather.plan.root ?? ended.gather.operation;
+    // A breaker may have opened or closed since the cascade began.
+    const all = new Int32Array(attempt.agents.length + attempt.shut.length);
+    all.set(attempt.agents);
+    all.set(attempt.shut, attempt.agents.length);
+    const { agents, shut } = selector.route(all, settings.select, plan.requiresCapabilities);
+    const refusal = modeRefusal ?? unsendableError({ agents, shut });
+    const turn = { expiresMs, begun: forgetLast, ...(refusal !== undefined && { refusal }) };
+    const ended = await run({ ...attempt, agents, shut, turn });
+    last = ended.gather.plan.root ?? ended.gather.operation;
     return ended;
   }
 
   /** Requests admission again after a mode change. The new mode may delay the phase or require approval. */
-  async #ask(): Promise<void> {
-    const { thread, admit } = this.#ports;
-    const { agents, plan, settings } = this.#fullAttempt;
-    const { routes } = thread.view;
-    const { signal } = settings;
-    const request = { agents: () => agents.length, priority: plan.priority, signal };
+  async function readmit(): Promise<void> {
+    const request = { agents: () => whole.agents.length, priority: plan.priority, signal };
     try {
-      this.#refusal = undefined;
+      modeRefusal = undefined;
       await admit({ ...request, operation: "cascade", scatters: false }, async () => {
-        this.#mode = routes.mode;
+        checkedMode = routes.mode;
       });
     } catch (error) {
       signal?.throwIfAborted();
       if (!(error instanceof MeshError) || error instanceof MeshStoppedError) throw error;
-      this.#mode = routes.mode;
-      this.#refusal = error;
+      checkedMode = routes.mode;
+      modeRefusal = error;
     }
   }
 
-  /** Splits the agents by the current routes: a breaker may have opened or closed since the cascade began. */
-  #routed({ agents, shut, plan, settings }: Attempt): Pick<Attempt, "agents" | "shut"> {
-    const { selector, thread } = this.#ports;
-    if (thread.view.routes.isClear) return { agents, shut };
-    const all = new Int32Array(agents.length + shut.length);
-    all.set(agents);
-    all.set(shut, agents.length);
-    const bits = selector.bitsFor(settings.select, plan.requiresCapabilities);
-    return {
-      agents: pickAgents(all, (agent) => selector.isRoutable(agent, bits)),
-      shut: pickAgents(all, (agent) => !selector.isRoutable(agent, bits)),
-    };
-  }
-
   /** The error if sending is pointless: no agent is routable, or the cascade has expired. */
-  #unsendableError(
-    { agents, shut }: Pick<Attempt, "agents" | "shut">,
-    expiresMs: number,
-  ): MeshError | undefined {
+  function unsendableError({ agents, shut }: Routed): MeshError | undefined {
     if (agents.length === 0)
       return new MeshError("MESH_NOBODY", `traffic is blocked to all ${shut.length} agents`);
-    if (this.#ports.thread.ports.clock.nowMs() < expiresMs) return undefined;
+    if (thread.ports.clock.nowMs() < expiresMs) return undefined;
     return new MeshError("MESH_NOBODY_IN_TIME", "ttlMs: it expired before their turn");
   }
 
   /** Removes the latest phase from the journal and from cuts, once it is replaced or the cascade is over. */
-  #leave(): void {
-    if (this.#last === undefined) return;
-    const { gathers, journal } = this.#ports;
-    if (changes(this.#fullAttempt.plan)) journal?.forget(this.#last);
-    gathers.leave(this.#last);
-    this.#last = undefined;
+  function forgetLast(): void {
+    if (last === undefined) return;
+    if (changes(plan)) journal?.forget(last);
+    gathers.leave(last);
+    last = undefined;
+  }
+
+  try {
+    return await cascadeByClass(whole, registry, runPhase, resumed?.from, resumed?.ended);
+  } catch (error) {
+    // If the mesh has stopped, the rest resumes at its next start.
+    if (error instanceof MeshStoppedError) last = undefined;
+    throw error;
+  } finally {
+    forgetLast();
   }
 }

@@ -50,8 +50,8 @@ export function readCarried(
   shiftMs: number,
 ): { readonly attempt: Attempt; readonly plan: GatherPlan } {
   const { root, readyBy, priority, flags, threshold, leftOut } = carried;
-  codec.adopt(carried.payload, carried.payload.length);
-  const [payload, facts] = codec.decodeOwn(carried.payload.length) as [unknown, OperationFacts];
+  const { kind, windowMs, thresholds, next } = carried;
+  const [payload, facts] = codec.decodeBytes(carried.payload) as [unknown, OperationFacts];
   const [requiresLow, requiresHigh] = capabilityBits(facts.requiresCapabilities);
   const later = (ms: number): number => (ms === 0 ? 0 : ms + shiftMs);
   const plan: GatherPlan = {
@@ -73,21 +73,12 @@ export function readCarried(
   const agents: number[] = [];
   for (const share of shares.values())
     for (const bit of share.bits()) agents.push(share.sector * share.agents + bit);
-  return { attempt: attemptOfCarried(carried, plan, Int32Array.from(agents)), plan };
-}
-
-/** The attempt for such a plan: the settings that judge its result, and what `resume` retries. */
-function attemptOfCarried(
-  { kind, windowMs, thresholds, next }: CutGather,
-  plan: GatherPlan,
-  agents: Int32Array,
-): Attempt {
-  const { facts, root, createdMs, deadlineMs, flags, readyBy, priority } = plan;
-  const timeoutMs = Math.max(0, deadlineMs - createdMs);
+  const timeoutMs = Math.max(0, plan.deadlineMs - plan.createdMs);
   const answers = (flags & OperationFlag.ANSWERS) !== 0;
-  return {
+  // It has the settings that judge the result, and what `resume` retries.
+  const attempt: Attempt = {
     plan: {
-      payload: plan.payload,
+      payload,
       verb: facts.verb,
       at: plan.arrivalMs === 0 ? { kind: "now" } : { kind: "time", atMs: plan.arrivalMs },
       readyBy,
@@ -102,11 +93,12 @@ function attemptOfCarried(
       trinaryExpectation: facts.trinaryExpectation,
     },
     settings: { ...planGather({ windowMs, answers }, 1, timeoutMs), thresholds },
-    agents,
+    agents: Int32Array.from(agents),
     shut: new Int32Array(0),
     kind,
-    isWave: plan.threshold > 0,
+    isWave: threshold > 0,
     ...(next !== undefined && { next }),
     ...(root !== undefined && { root: { operation: root, messageId: facts.messageId } }),
   };
+  return { attempt, plan };
 }

@@ -182,7 +182,7 @@ export class ScatterGather {
     listener: GatherListener,
   ): Gather {
     const { wheel, view } = this.#thread;
-    const held = this.#hold([plan.payload, plan.facts], operation);
+    const held = this.#hold(plan, operation);
     const gate = view.gates.take(operation, plan.threshold);
     if (gate < 0) {
       this.#thread.giveBack(held.slot);
@@ -256,14 +256,11 @@ export class ScatterGather {
   }
 
   /** Encodes the payload into main's custody, once for all, with its hash. */
-  #hold(
-    message: readonly [payload: unknown, facts: unknown],
-    operation: number,
-  ): { slot: number; digest: Int32Array } {
+  #hold({ payload, facts }: GatherPlan, operation: number): { slot: number; digest: Int32Array } {
     const { codec, view, plan } = this.#thread;
     const { custody } = view;
-    codec.check(message[0], "payload");
-    const length = codec.encode(message);
+    codec.check(payload, "payload");
+    const length = codec.encode([payload, facts]);
     if (length > plan.maxPayloadBytes) throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
     const slot = custody.allocate(FRAME_BYTES + length, true);
     if (slot === FULL)
@@ -366,22 +363,21 @@ export class ScatterGather {
   onReport(ring: FrameMemory, word: number): void {
     const entry = this.#gathers.get(Frame.operation(ring.doubles, word));
     if (entry === undefined) return;
-    const { view } = this.#thread;
-    const { topology } = view;
+    const { topology } = this.#thread.view;
     const sector = Frame.source(ring.words, word) - coordinatorOf(topology, 0);
-    const { gather, listener } = entry;
-    listener.onFrame?.(sector, ring, word);
-    if (!gather.report(sector, ring, word, this.#thread.refreshClock())) return;
-    listener.onReport?.(gather);
-    if (gather.complete) this.#reportedAll(gather);
+    entry.listener.onFrame?.(sector, ring, word);
+    if (entry.gather.report(sector, ring, word, this.#thread.refreshClock())) this.#reported(entry);
   }
 
   /** Handles the progress of a remote part that was already running when this node took over the operation. */
   onRemoteProgress(operation: number, sector: number, maps: Int32Array, final: boolean): void {
     const entry = this.#gathers.get(operation);
     if (entry === undefined) return;
-    const { gather, listener } = entry;
-    gather.mergeProgress(sector, maps, final);
+    entry.gather.mergeProgress(sector, maps, final);
+    this.#reported(entry);
+  }
+
+  #reported({ gather, listener }: { gather: Gather; listener: GatherListener }): void {
     listener.onReport?.(gather);
     if (gather.complete) this.#reportedAll(gather);
   }

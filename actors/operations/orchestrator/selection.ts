@@ -23,6 +23,12 @@ import { countSkips, unroutable } from "./skips.ts";
 /** Indices [from, to) of agents. */
 export type AgentRange = IndexRange;
 
+/** Agents that traffic may go to, and those that the routes exclude (`shut`), for example behind open breakers. */
+export interface Routed {
+  readonly agents: Int32Array;
+  readonly shut: Int32Array;
+}
+
 /** Exactly these agents, which the runtime has chosen itself. It prints as `label`. */
 export class RowSelection {
   /** Distinct and ascending. */
@@ -85,11 +91,13 @@ export class Selector {
   named(selection: string | undefined, isLocal = true): Iterable<number> {
     const rows = this.#namedRows(selection, isLocal);
     if (rows !== undefined) return rows;
-    const named = selectAgents(this.#view, this.#capabilities, selection);
+    const { registry, topology } = this.#view;
+    const occupied = [...selectAgents(this.#view, this.#capabilities, selection)].filter(
+      (agent) => registry.state[agent] !== VACANT_SLOT && !isNamedRow(topology, agent),
+    );
     const devices =
       selection === undefined ? undefined : this.#kinds()?.rowsOfClass(selection, isLocal);
-    if (!devices?.length) return this.#occupied(named);
-    return Int32Array.from([...this.#occupied(named), ...devices]).sort();
+    return devices?.length ? Int32Array.from([...occupied, ...devices]).sort() : occupied;
   }
 
   /** Await it before an operation: see {@link NamedSelections.refresh}. */
@@ -108,26 +116,9 @@ export class Selector {
     this.#allAgents = undefined;
   }
 
-  *#occupied(agents: Iterable<number>): Iterable<number> {
-    const { state } = this.#view.registry;
-    for (const agent of agents)
-      if (state[agent] !== VACANT_SLOT && !isNamedRow(this.#view.topology, agent)) yield agent;
-  }
-
-  /**
-   * Splits the agents of a selection that have all of these capabilities into those that traffic may go to and the
-   * rest (`shut`). MeshError MESH_NOBODY when traffic may go to none.
-   */
-  split(
-    selection: Selection,
-    names: readonly string[],
-  ): { readonly agents: Int32Array; readonly shut: Int32Array } {
-    const able = this.withCapabilities(selection, names);
-    const bits = this.bitsFor(selection, names);
-    const isRoutable = (agent: number): boolean => this.isRoutable(agent, bits);
-    const agents = this.#view.routes.isClear ? able : pickAgents(able, isRoutable);
-    const shut =
-      agents.length === able.length ? NOBODY : pickAgents(able, (agent) => !isRoutable(agent));
+  /** Splits the agents of a selection that have all of these capabilities. MeshError MESH_NOBODY if none is routable. */
+  split(selection: Selection, names: readonly string[]): Routed {
+    const { agents, shut } = this.route(this.withCapabilities(selection, names), selection, names);
     if (agents.length > 0) return { agents, shut };
     const what = names.length === 0 ? "" : ` that can ${names.join(", ")}`;
     throw new MeshError(
@@ -136,9 +127,13 @@ export class Selector {
     );
   }
 
-  /** The `agents` of {@link split}. */
-  routable(selection: Selection, names: readonly string[]): Int32Array {
-    return this.split(selection, names).agents;
+  /** Splits agents by the current routes for this selection and these capabilities. */
+  route(all: Int32Array, selection: Selection, names: readonly string[]): Routed {
+    if (this.#view.routes.isClear) return { agents: all, shut: NOBODY };
+    const bits = this.bitsFor(selection, names);
+    const agents = pickAgents(all, (agent) => this.isRoutable(agent, bits));
+    if (agents.length === all.length) return { agents, shut: NOBODY };
+    return { agents, shut: pickAgents(all, (agent) => !this.isRoutable(agent, bits)) };
   }
 
   #describeUnroutable(shut: Int32Array): string {

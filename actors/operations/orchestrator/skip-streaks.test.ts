@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { createRegistry, registryBytes } from "../../../coordination/registry/registry.ts";
 import { createTopology } from "../../../coordination/topology/topology.ts";
 import { SectorShare } from "./gather.ts";
-import { SkipStreaks } from "./skip-streaks.ts";
+import { skipStreakLog } from "./skip-streaks.ts";
 
 function streaksOf(agents: number) {
   const topology = createTopology({ sectors: 1, clustersPerSector: agents / 30 });
@@ -10,12 +10,12 @@ function streaksOf(agents: number) {
   const lines = [];
   const log = { warn: (fields, text) => lines.push({ ...fields, text }) };
   const thread = { view: { topology, registry }, ports: { log }, nowMs: 1 };
-  const streaks = new SkipStreaks(thread);
+  const record = skipStreakLog(thread);
   const share = new SectorShare(0, agents);
   share.addAll(agents);
   const gather = { shares: new Map([[0, share]]), plan: { flags: 0, facts: { messageId: "op" } } };
   const run = (...skipped: number[]): number => {
-    streaks.record(
+    record(
       gather,
       skipped.map((agent) => ({ agent, reason: "offline" })),
     );

@@ -14,27 +14,22 @@ const MAX_NAMED = 10;
 const PAUSE_MS = 10_000;
 
 /** Logs agents that are skipped repeatedly, once for each streak. A successful operation would otherwise hide them. */
-export class SkipStreaks {
-  readonly #thread: ThreadContext;
+export function skipStreakLog(
+  thread: ThreadContext,
+): (gather: Gather, skips: readonly Skip[]) => void {
   /** By row: its skips in a row, or Infinity once they are logged. */
-  readonly #streaks = new Map<number, number>();
-  #quietUntilMs = 0;
-
-  constructor(thread: ThreadContext) {
-    this.#thread = thread;
-  }
+  const streaks = new Map<number, number>();
+  let quietUntilMs = 0;
 
   /** Records a finished operation, which reached all of its agents but `skips`. */
-  record({ shares, plan }: Gather, skips: readonly Skip[]): void {
-    const streaks = this.#streaks;
+  return function record({ shares, plan }: Gather, skips: readonly Skip[]): void {
     if (streaks.size + skips.length === 0) return;
-    const { view, ports, nowMs } = this.#thread;
+    const { view, ports, nowMs } = thread;
     const { agentsPerSector } = view.topology;
     const skipped = new Set(skips.map(({ agent }) => agent));
     for (const agent of streaks.keys()) {
-      const bit = agent % agentsPerSector;
-      const word = shares.get(Math.floor(agent / agentsPerSector))?.map[bit >>> 5] ?? 0;
-      if ((word & (1 << (bit & 31))) !== 0 && !skipped.has(agent)) streaks.delete(agent);
+      const share = shares.get(Math.floor(agent / agentsPerSector));
+      if (share?.addresses(agent % agentsPerSector) && !skipped.has(agent)) streaks.delete(agent);
     }
     const due = skips.filter(({ agent, reason }) => {
       // People are expected to miss a T that was chosen for machines.
@@ -43,8 +38,8 @@ export class SkipStreaks {
       streaks.set(agent, streak);
       return streak >= STREAK && Number.isFinite(streak);
     });
-    if (due.length === 0 || nowMs < this.#quietUntilMs) return;
-    this.#quietUntilMs = nowMs + PAUSE_MS;
+    if (due.length === 0 || nowMs < quietUntilMs) return;
+    quietUntilMs = nowMs + PAUSE_MS;
     for (const { agent } of due) streaks.set(agent, Number.POSITIVE_INFINITY);
     const skippedBy = countSkips(due);
     const agents = due.slice(0, MAX_NAMED).map(({ agent, reason, wouldNeedMs, availableMs }) => ({
@@ -61,5 +56,5 @@ export class SkipStreaks {
       { operationId: plan.facts.messageId, count: due.length, skippedBy, agents },
       `${who} skipped in ${STREAK} operations in a row: ${describeSkips(skippedBy)}`,
     );
-  }
+  };
 }

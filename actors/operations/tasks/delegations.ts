@@ -70,6 +70,9 @@ export interface DelegationPorts {
   readonly scoreAnswers: ScoreAnswers;
 }
 
+/** The answer of a sampled agent, or why there is none. */
+type Outcome<V> = Answer<V> | { readonly error: string };
+
 /** Agents that may get a task, earliest predicted finish first. Each is taken once. */
 interface Candidates {
   /** Required capabilities, by bit. */
@@ -78,6 +81,15 @@ interface Candidates {
   take(suits?: (agent: number) => boolean): number;
   /** The error that explains why no agent is left. */
   error(): NoCapableAgentError;
+}
+
+/** What the attempts of one try share: the first, and its hedge. */
+interface Try {
+  readonly task: unknown;
+  readonly options: TaskOptions;
+  readonly timeoutMs: number;
+  /** Aborted when the try is decided. */
+  readonly race: AbortSignal;
 }
 
 /** Implements asks from outside the mesh, samples, delegation to the fastest agent, and pipelines. */
@@ -136,17 +148,14 @@ export class Delegations {
     if (!Number.isSafeInteger(sample) || sample < 1)
       throw new InvalidOptionError("sample", sample, "a whole number from 1 up");
     const needs = capability === undefined ? [] : [capability];
-    const asked = this.#draw(this.#ports.selector.routable(select, needs), sample);
+    const asked = this.#draw(this.#ports.selector.split(select, needs).agents, sample);
     const { clock } = this.#ports.thread.ports;
     const startedMs = clock.nowMs();
     // A derived signal, which may have a listener for each ask without a leak warning.
     const signal = options.signal && AbortSignal.any([options.signal]);
     if (signal !== undefined) setMaxListeners(asked.length + 1, signal);
-    const each: AskOptions = { ...options, ...(signal !== undefined && { signal }) };
-    const groups = new Map<
-      string,
-      { outcome: Answer<V> | { error: string }; agents: string[]; count: number }
-    >();
+    const each: AskOptions = { ...options, ...defined({ signal }) };
+    const groups = new Map<string, { outcome: Outcome<V>; agents: string[]; count: number }>();
     let responses = 0;
     const answers: (readonly [agent: number, answer: string | undefined])[] = [];
     await Promise.all(
@@ -214,6 +223,7 @@ export class Delegations {
     candidates: Candidates,
     entry: Entry,
   ): Promise<DelegationResult<V>> {
+    const { thread, scoreAnswers } = this.#ports;
     const startedMs = this.#now();
     const { timeoutMs = DELEGATE_MS } = options;
     const tried: string[] = [];
@@ -221,6 +231,14 @@ export class Delegations {
     let failure: unknown;
     let mismatched: Won<never> | undefined;
     let moved = -1;
+    const resultOf = (won: Won<V> | undefined): DelegationResult<V> => {
+      const elapsedMs = thread.ports.clock.nowMs() - startedMs;
+      const state = won?.answer.state;
+      const counts = { addressed: 1, ready: Number(state === 1), conflict: Number(state === -1) };
+      scoreAnswers("delegate", counts, elapsedMs);
+      if (won === undefined) throw failure;
+      return { agent: this.#address(won.agent), answer: won.answer, elapsedMs, tried, hedged };
+    };
     for (let attempt = 0; attempt < MAX_TRIED; attempt++) {
       const leftMs = Math.max(0, startedMs + timeoutMs - this.#now());
       const agent = moved >= 0 ? moved : candidates.take();
@@ -231,31 +249,33 @@ export class Delegations {
       }
       tried.push(this.#address(agent));
       const race = new AbortController();
-      const at = this.#at(agent, task, () => {
+      const move = (): number => {
         moved = candidates.take();
         if (moved >= 0) race.abort(new Error("given to another agent"));
         return moved;
-      });
+      };
+      const expectedMs = this.#finishMs(agent, task, HEDGE_AT);
+      const at: Attempt = { agent, startedMs: thread.nowMs, expectedMs, ask: 0, move };
       entry.at = at;
-      const first = this.#attempt<V>(agent, task, options, leftMs, race.signal, at);
-      const rival =
-        options.idempotent === true && attempt + 1 < MAX_TRIED && at.expectedMs < leftMs
-          ? this.#hedge<V>(at, first, candidates, task, options, leftMs, race.signal)
-          : undefined;
+      const terms: Try = { task, options, timeoutMs: leftMs, race: race.signal };
+      const first = this.#attempt<V>(agent, terms, at);
+      const onHedge = (rival: number): void => {
+        hedged = true;
+        attempt++;
+        tried.push(this.#address(rival));
+      };
+      const mayHedge =
+        options.idempotent === true && attempt + 1 < MAX_TRIED && expectedMs < leftMs;
       try {
-        const won = await (rival === undefined ? first : firstOf(first, rival.answer)).finally(
-          () => {
-            if (rival?.agent.current === undefined) return;
-            hedged = true;
-            attempt++;
-            tried.push(this.#address(rival.agent.current));
-          },
-        );
+        const won = await (mayHedge
+          ? firstOf(first, this.#hedge(at, first, candidates, terms, onHedge))
+          : first);
         race.abort(new Error("another agent answered first"));
-        this.#finished(entry, won);
-        const elapsedMs = this.#ports.thread.ports.clock.nowMs() - startedMs;
-        this.#score(won.answer, elapsedMs);
-        return { agent: this.#address(won.agent), answer: won.answer, elapsedMs, tried, hedged };
+        if (won.answer.state === 1) {
+          const tookMs = thread.ports.clock.nowMs() - at.startedMs;
+          this.taskTable.finished(entry.needs, thread.view.registry.class[won.agent], tookMs);
+        }
+        return resultOf(won);
       } catch (error) {
         race.abort(error);
         options.signal?.throwIfAborted();
@@ -268,33 +288,8 @@ export class Delegations {
       }
       entry.at = undefined;
     }
-    const elapsedMs = this.#ports.thread.ports.clock.nowMs() - startedMs;
-    this.#score(mismatched?.answer, elapsedMs);
-    if (mismatched === undefined) throw failure;
-    // Every candidate lacks the capability, so the mismatch is the answer.
-    const { agent, answer } = mismatched;
-    return { agent: this.#address(agent), answer, elapsedMs, tried, hedged };
-  }
-
-  /** Records a delegation in the KPIs; `answer` is undefined if all attempts failed. */
-  #score(answer: Answer | undefined, elapsedMs: number): void {
-    const ready = answer?.state === 1 ? 1 : 0;
-    const conflict = answer?.state === -1 ? 1 : 0;
-    this.#ports.scoreAnswers("delegate", { addressed: 1, ready, conflict }, elapsedMs);
-  }
-
-  #at(agent: number, task: unknown, move: () => number): Attempt {
-    const { forecasts, thread } = this.#ports;
-    const { nowMs } = thread;
-    const weight = forecasts.weightFor(agent, task);
-    const expectedMs = forecasts.leadMs(agent, HEDGE_AT, weight, nowMs, this.openTasksOf(agent));
-    return { agent, startedMs: nowMs, expectedMs, ask: 0, move };
-  }
-
-  #finished({ needs, at }: Entry, { agent, answer }: Won<unknown>): void {
-    const { ports, view } = this.#ports.thread;
-    if (at === undefined || answer.state !== 1) return;
-    this.taskTable.finished(needs, view.registry.class[agent], ports.clock.nowMs() - at.startedMs);
+    // If every candidate lacks the capability, the mismatch is the answer.
+    return resultOf(mismatched);
   }
 
   /** Passes a message through the stages; each stage gets the previous one's answer. */
@@ -317,11 +312,8 @@ export class Delegations {
         answer = { state: 0, waitedMs };
         break;
       }
-      const done: DelegationResult = await this.delegate(answer.value, {
-        to,
-        timeoutMs: timeoutMs - waitedMs,
-        ...(signal !== undefined && { signal }),
-      });
+      const stage = { to, timeoutMs: timeoutMs - waitedMs, ...defined({ signal }) };
+      const done: DelegationResult = await this.delegate(answer.value, stage);
       answer = done.answer;
       passed.push({ agent: done.agent, state: answer.state, elapsedMs: done.elapsedMs });
     }
@@ -368,21 +360,16 @@ export class Delegations {
     };
   }
 
-  #finishMs(agent: number, task: unknown): number {
+  /** The `q` quantile of the time until the agent would finish the task, ms. */
+  #finishMs(agent: number, task: unknown, q = 0.5): number {
     const { forecasts, thread } = this.#ports;
     const weight = forecasts.weightFor(agent, task);
-    return forecasts.leadMs(agent, 0.5, weight, thread.nowMs, this.openTasksOf(agent));
+    return forecasts.leadMs(agent, q, weight, thread.nowMs, this.openTasksOf(agent));
   }
 
   /** Asks one agent; rejects with LacksCapability when it answers that it cannot do it. */
-  async #attempt<V>(
-    agent: number,
-    task: unknown,
-    options: TaskOptions,
-    timeoutMs: number,
-    race: AbortSignal,
-    at?: Attempt,
-  ): Promise<Won<V>> {
+  async #attempt<V>(agent: number, terms: Try, at?: Attempt): Promise<Won<V>> {
+    const { task, options, timeoutMs, race } = terms;
     // A derived signal, so that many delegations can share one without a max-listeners warning.
     const signal = options.signal && AbortSignal.any([options.signal]);
     const { priority, ttlMs, requiresCapabilities } = options;
@@ -417,26 +404,25 @@ export class Delegations {
   }
 
   /**
-   * Starts a hedged attempt once the first is later than expected and another agent has fewer tasks; `agent` is set
-   * from then on. No hedge starts after the first has failed or expired, so that the next try is not delayed.
+   * Starts a hedged attempt once the first is later than expected and another agent has fewer tasks, and tells
+   * `onStart`. No hedge starts after the first has failed or expired, so that the next try is not delayed.
    */
   #hedge<V>(
     first: Attempt,
     answerOfFirst: Promise<Won<V>>,
     candidates: Candidates,
-    task: unknown,
-    options: TaskOptions,
-    leftMs: number,
-    race: AbortSignal,
-  ): { readonly agent: { current: number | undefined }; readonly answer: Promise<Won<V>> } {
+    terms: Try,
+    onStart: (rival: number) => void,
+  ): Promise<Won<V>> {
     const { later, isRunning } = this.#ports;
-    const agent: { current: number | undefined } = { current: undefined };
-    const answer = new Promise<Won<V>>((settle, reject) => {
+    return new Promise((settle, reject) => {
+      let hasStarted = false;
       let cancel = (): void => {};
       const start = (rival: number): void => {
-        agent.current = rival;
-        const restMs = Math.max(0, first.startedMs + leftMs - this.#now());
-        this.#attempt<V>(rival, task, options, restMs, race).then(settle, reject);
+        hasStarted = true;
+        onStart(rival);
+        const timeoutMs = Math.max(0, first.startedMs + terms.timeoutMs - this.#now());
+        this.#attempt<V>(rival, { ...terms, timeoutMs }).then(settle, reject);
       };
       const lookAfter = (waitMs: number): void => {
         cancel = later(waitMs, () => {
@@ -451,14 +437,13 @@ export class Delegations {
         });
       };
       lookAfter(first.expectedMs);
-      race.addEventListener("abort", () => cancel(), { once: true });
+      terms.race.addEventListener("abort", () => cancel(), { once: true });
       heard(answerOfFirst).catch((error) => {
-        if (agent.current !== undefined) return;
+        if (hasStarted) return;
         cancel();
         reject(error);
       });
     });
-    return { agent, answer };
   }
 
   #address(agent: number): string {
@@ -471,6 +456,6 @@ function isMismatch(answer: Answer): answer is Answer<never> {
 }
 
 /** A grouping key that is equal for equivalent answers; undefined for an answer that cannot be compared. */
-function keyOf(outcome: Answer | { readonly error: string }): string | undefined {
+function keyOf(outcome: Outcome<unknown>): string | undefined {
   return "waitedMs" in outcome ? "no answer" : writeMeaning(outcome);
 }

@@ -10,7 +10,7 @@ import type {
   ToldTasks,
 } from "../../../api/mesh/task-api.ts";
 import { ACTIVE } from "../../../coordination/registry/agent-state.ts";
-import { type CapabilityTable, hasCapability } from "../../../coordination/registry/capability.ts";
+import { hasCapability } from "../../../coordination/registry/capability.ts";
 import { reportedState } from "../../../coordination/registry/presence.ts";
 import { addressOf, indexOfAddress } from "../../../coordination/topology/address.ts";
 import {
@@ -20,8 +20,7 @@ import {
 import { withinMs } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { ControlSender } from "../../messaging/control-sender.ts";
-import type { ThreadContext } from "../../thread/context.ts";
-import type { TaskForecaster } from "./task-forecaster.ts";
+import { type ForecastPorts, forecastTasks } from "./task-forecaster.ts";
 import type { TaskTable } from "./task-table.ts";
 
 /** A task is overdue after this multiple of its predicted p95 time. */
@@ -30,111 +29,31 @@ const OVERDUE = 2;
 const WITHDRAW_MS = 2_000;
 const TASK_MS = 60_000;
 
-/** Dependencies of {@link MeshTasks}. */
-export interface TaskPorts {
-  readonly thread: ThreadContext;
+/** Dependencies of {@link meshTasks}. */
+export interface TaskPorts extends ForecastPorts {
   readonly taskTable: TaskTable;
-  readonly outlook: TaskForecaster;
-  readonly capabilities: CapabilityTable;
   readonly requests: ControlSender;
   readonly later: Scheduler;
   readonly peers: Peers;
 }
 
-/** Implements `mesh.tasks`: lists open delegations, finds misassigned ones, and reassigns them. */
-export class MeshTasks implements Tasks {
-  readonly #ports: TaskPorts;
-
-  constructor(ports: TaskPorts) {
-    this.#ports = ports;
-  }
-
-  forecast(select?: string): ReturnType<Tasks["forecast"]> {
-    return this.#ports.outlook.of(select, this.#nowMs());
-  }
-
-  /** Includes other nodes' tasks. */
-  list(): readonly OpenTask[] {
-    const others = this.#ports.peers.tasks().flatMap(({ open }) => open);
-    return [...this.own().open, ...others].sort((a, b) => b.sinceMs - a.sinceMs);
-  }
-
+/** `mesh.tasks`, and what other nodes ask of this one. */
+export interface MeshTasks extends Tasks {
   /** The tasks delegated through this node. */
-  own(): ToldTasks {
-    const { capabilities, thread, taskTable } = this.#ports;
-    const nowMs = this.#nowMs();
-    const open = this.#ports.taskTable.placed.map(({ entry, at }) => ({
-      agent: this.#address(at.agent),
-      agentClass: impedanceClassName(thread.view.registry.class[at.agent]),
-      requires: entry.needs.map((bit) => capabilities.names[bit]),
-      sinceMs: nowMs - at.startedMs,
-      overdue: nowMs - at.startedMs > OVERDUE * at.expectedMs,
-    }));
-    return { open, finished: taskTable.done };
-  }
-
-  misassigned(): readonly Misassignment[] {
-    const late = this.list().filter(({ overdue }) => overdue);
-    const names = new Set(late.flatMap(({ requires }) => requires));
-    return [...names].flatMap((name) => {
-      const concerned = late.filter(({ requires }) => requires.includes(name));
-      const { records, free } = this.#records(name, concerned);
-      return records.flatMap((record, index) => {
-        const agents = concerned.filter(({ agentClass }) => agentClass === record.agentClass);
-        const suited = suitedAmong(records, index, free);
-        // A class that finishes some tasks is slow, not unable. Without a better class, nothing is misassigned.
-        if (agents.length === 0 || record.finished > 0 || suited === undefined) return [];
-        return {
-          capability: name,
-          agentClass: record.agentClass,
-          description: IMPEDANCE_CLASSES[index].description,
-          agents: [...new Set(agents.map(({ agent }) => agent))],
-          suited: suited.agentClass,
-          records: records.filter((each) => each.agents + each.finished + each.overdue > 0),
-        };
-      });
-    });
-  }
-
-  async reassign(
-    agents: readonly string[],
-    { timeoutMs = TASK_MS }: { readonly timeoutMs?: number } = {},
-  ): Promise<ReassignResult> {
-    checkWholeNumber("timeoutMs", timeoutMs, 1, 86_400_000);
-    const beganMs = this.#nowMs();
-    const from = agents.map((address) => this.#indexOf(address));
-    const taken = this.#ports.taskTable.placed
-      .filter(({ at }) => from.includes(at.agent))
-      .map(({ entry, at }) => ({ entry, at, to: at.move() }));
-    const moved = taken.filter(({ to }) => to >= 0);
-    const asksAt = (agent: number): number[] =>
-      moved.flatMap(({ at }) => (at.agent === agent ? at.ask : []));
-    const released = await Promise.all(from.map((agent) => this.#withdraw(agent, asksAt(agent))));
-    const tasks = await Promise.all(
-      taken.map(async ({ entry, at, to }): Promise<Reassignment> => {
-        const old = this.#address(at.agent);
-        if (to < 0) return { from: old, elapsedMs: 0 };
-        const leftMs = Math.max(0, timeoutMs - (this.#nowMs() - beganMs));
-        const result = await withinMs(entry.ended, leftMs, this.#ports.later);
-        const elapsedMs = this.#nowMs() - beganMs;
-        if (result === undefined) return { from: old, to: this.#address(to), elapsedMs };
-        return { from: old, to: result.agent, state: result.answer.state, elapsedMs };
-      }),
-    );
-    return { tasks, released: agents.filter((_, i) => released[i]) };
-  }
-
-  /** Withdraws these tasks from an agent on any node; true if that ended a turn. */
-  async #withdraw(agent: number, asks: readonly number[]): Promise<boolean> {
-    if (asks.length === 0) return false;
-    const remote = this.#ports.peers.withdrawTasks(this.#address(agent), asks);
-    return remote ?? this.withdraw(this.#address(agent), asks);
-  }
-
+  own(): ToldTasks;
   /** Withdraws tasks, by ask number, from an agent on this node; true if that ended a turn. */
-  async withdraw(address: string, asks: readonly number[]): Promise<boolean> {
-    const reply = await this.#ports.requests
-      .ask(this.#indexOf(address), { verb: "withdraw", asks }, WITHDRAW_MS)
+  withdraw(address: string, asks: readonly number[]): Promise<boolean>;
+}
+
+/** Implements `mesh.tasks`: lists open delegations, finds misassigned ones, and reassigns them. */
+export function meshTasks(ports: TaskPorts): MeshTasks {
+  const { thread, taskTable, capabilities, requests, later, peers } = ports;
+  const { registry, topology, routes } = thread.view;
+  const { clock } = thread.ports;
+
+  async function withdraw(address: string, asks: readonly number[]): Promise<boolean> {
+    const reply = await requests
+      .ask(indexOf(address), { verb: "withdraw", asks }, WITHDRAW_MS)
       .catch(() => undefined);
     return (reply as { readonly released?: boolean } | undefined)?.released === true;
   }
@@ -143,14 +62,12 @@ export class MeshTasks implements Tasks {
    * For each class, by index: its record for a capability, and whether any of its agents is routable for it. `late` are
    * the overdue tasks that require the capability.
    */
-  #records(
+  function recordsOf(
     capability: string,
     late: readonly OpenTask[],
   ): { readonly records: readonly ClassRecord[]; readonly free: readonly boolean[] } {
-    const { thread, taskTable, capabilities } = this.#ports;
-    const { registry, topology, routes } = thread.view;
     const bit = capabilities.bitOf(capability);
-    const done = [taskTable.done, ...this.#ports.peers.tasks().map(({ finished }) => finished)]
+    const done = [taskTable.done, ...peers.tasks().map(({ finished }) => finished)]
       .flat()
       .filter((one) => one.bit === bit);
     const able = IMPEDANCE_CLASSES.map(() => 0);
@@ -176,20 +93,89 @@ export class MeshTasks implements Tasks {
     return { records, free };
   }
 
-  #indexOf(address: string): number {
-    const { topology } = this.#ports.thread.view;
+  function indexOf(address: string): number {
     const index = indexOfAddress(topology, address);
     if (index >= 0 && (index < topology.agents || index >= topology.spawnBase)) return index;
     throw new UnknownActorError(address, "the address of an agent");
   }
 
-  #address(agent: number): string {
-    return addressOf(this.#ports.thread.view.topology, agent);
-  }
+  return {
+    forecast: (select) => forecastTasks(ports, select),
+    withdraw,
 
-  #nowMs(): number {
-    return this.#ports.thread.ports.clock.nowMs();
-  }
+    /** Includes other nodes' tasks. */
+    list(): readonly OpenTask[] {
+      const others = peers.tasks().flatMap(({ open }) => open);
+      return [...this.own().open, ...others].sort((a, b) => b.sinceMs - a.sinceMs);
+    },
+
+    own(): ToldTasks {
+      const nowMs = clock.nowMs();
+      const open = taskTable.placed.map(({ entry, at }) => ({
+        agent: addressOf(topology, at.agent),
+        agentClass: impedanceClassName(registry.class[at.agent]),
+        requires: entry.needs.map((bit) => capabilities.names[bit]),
+        sinceMs: nowMs - at.startedMs,
+        overdue: nowMs - at.startedMs > OVERDUE * at.expectedMs,
+      }));
+      return { open, finished: taskTable.done };
+    },
+
+    misassigned(): readonly Misassignment[] {
+      const late = this.list().filter(({ overdue }) => overdue);
+      const names = new Set(late.flatMap(({ requires }) => requires));
+      return [...names].flatMap((name) => {
+        const concerned = late.filter(({ requires }) => requires.includes(name));
+        const { records, free } = recordsOf(name, concerned);
+        return records.flatMap((record, index) => {
+          const agents = concerned.filter(({ agentClass }) => agentClass === record.agentClass);
+          const suited = suitedAmong(records, index, free);
+          // A class that finishes some tasks is slow, not unable. Without a better class, nothing is misassigned.
+          if (agents.length === 0 || record.finished > 0 || suited === undefined) return [];
+          return {
+            capability: name,
+            agentClass: record.agentClass,
+            description: IMPEDANCE_CLASSES[index].description,
+            agents: [...new Set(agents.map(({ agent }) => agent))],
+            suited: suited.agentClass,
+            records: records.filter((each) => each.agents + each.finished + each.overdue > 0),
+          };
+        });
+      });
+    },
+
+    async reassign(
+      agents: readonly string[],
+      { timeoutMs = TASK_MS }: { readonly timeoutMs?: number } = {},
+    ): Promise<ReassignResult> {
+      checkWholeNumber("timeoutMs", timeoutMs, 1, 86_400_000);
+      const beganMs = clock.nowMs();
+      const from = agents.map(indexOf);
+      const taken = taskTable.placed
+        .filter(({ at }) => from.includes(at.agent))
+        .map(({ entry, at }) => ({ entry, at, to: at.move() }));
+      const moved = taken.filter(({ to }) => to >= 0);
+      const released = await Promise.all(
+        from.map((agent) => {
+          const asks = moved.flatMap(({ at }) => (at.agent === agent ? at.ask : []));
+          const address = addressOf(topology, agent);
+          return asks.length > 0 && (peers.withdrawTasks(address, asks) ?? withdraw(address, asks));
+        }),
+      );
+      const tasks = await Promise.all(
+        taken.map(async ({ entry, at, to }): Promise<Reassignment> => {
+          const old = addressOf(topology, at.agent);
+          if (to < 0) return { from: old, elapsedMs: 0 };
+          const leftMs = Math.max(0, timeoutMs - (clock.nowMs() - beganMs));
+          const result = await withinMs(entry.ended, leftMs, later);
+          const elapsedMs = clock.nowMs() - beganMs;
+          if (result === undefined) return { from: old, to: addressOf(topology, to), elapsedMs };
+          return { from: old, to: result.agent, state: result.answer.state, elapsedMs };
+        }),
+      );
+      return { tasks, released: agents.filter((_, i) => released[i]) };
+    },
+  };
 }
 
 /**

@@ -3,16 +3,11 @@ import { ACTIVE } from "../../../coordination/registry/agent-state.ts";
 import { type CapabilityTable, hasCapability } from "../../../coordination/registry/capability.ts";
 import { reportedState } from "../../../coordination/registry/presence.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
-import type { ThreadView } from "../../thread/memory.ts";
-import type { Forecasts } from "../orchestrator/forecasts.ts";
-import type { Selector } from "../orchestrator/selection.ts";
 import { outstandingWork } from "../sector/lead-times.ts";
+import type { DelegationPorts } from "./delegations.ts";
 
-/** Dependencies of {@link TaskForecaster}. */
-export interface OutlookPorts {
-  readonly view: ThreadView;
-  readonly selector: Selector;
-  readonly forecasts: Forecasts;
+/** Dependencies of {@link forecastTasks}. */
+export interface ForecastPorts extends Pick<DelegationPorts, "thread" | "selector" | "forecasts"> {
   readonly capabilities: CapabilityTable;
   /** Tasks in transit to an agent, which its registry row does not show yet. */
   readonly openTasksOf: (agent: number) => number;
@@ -43,43 +38,34 @@ class Group {
 }
 
 /** Forecasts tasks that are delegated now, for all capabilities in one pass over the registry. */
-export class TaskForecaster {
-  readonly #ports: OutlookPorts;
-
-  constructor(ports: OutlookPorts) {
-    this.#ports = ports;
-  }
-
-  of(select: string | undefined, nowMs: number): ReturnType<Tasks["forecast"]> {
-    const { view, selector, forecasts, capabilities, openTasksOf } = this.#ports;
-    const { registry, routes } = view;
-    const all = new Group();
-    const groups = capabilities.names.map(() => new Group());
-    for (const agent of selector.withCapabilities(select, [])) {
-      const queued = Math.max(outstandingWork(registry, agent), openTasksOf(agent));
-      const queuedMs = queued * registry.processingMs[agent];
-      const isFree = reportedState(registry, agent) === ACTIVE && routes.isRoutable(agent);
-      const doneMs = isFree ? forecasts.leadMs(agent, 0.5, 1, nowMs, openTasksOf(agent)) : Infinity;
-      all.add(queued, queuedMs);
-      if (isFree) all.offer(agent, doneMs);
-      for (let bit = 0; bit < groups.length; bit++) {
-        if (!hasCapability(registry, agent, bit)) continue;
-        groups[bit].add(queued, queuedMs);
-        if (isFree && routes.isRoutable(agent, bit)) groups[bit].offer(agent, doneMs);
-      }
+export function forecastTasks(
+  { thread, selector, forecasts, capabilities, openTasksOf }: ForecastPorts,
+  select: string | undefined,
+): ReturnType<Tasks["forecast"]> {
+  const nowMs = thread.ports.clock.nowMs();
+  const { registry, routes, topology } = thread.view;
+  const all = new Group();
+  const groups = capabilities.names.map(() => new Group());
+  for (const agent of selector.withCapabilities(select, [])) {
+    const queued = Math.max(outstandingWork(registry, agent), openTasksOf(agent));
+    const queuedMs = queued * registry.processingMs[agent];
+    const isFree = reportedState(registry, agent) === ACTIVE && routes.isRoutable(agent);
+    const doneMs = isFree ? forecasts.leadMs(agent, 0.5, 1, nowMs, openTasksOf(agent)) : Infinity;
+    all.add(queued, queuedMs);
+    if (isFree) all.offer(agent, doneMs);
+    for (let bit = 0; bit < groups.length; bit++) {
+      if (!hasCapability(registry, agent, bit)) continue;
+      groups[bit].add(queued, queuedMs);
+      if (isFree && routes.isRoutable(agent, bit)) groups[bit].offer(agent, doneMs);
     }
-    const named = groups.flatMap((group, bit) =>
-      group.agents === 0 ? [] : [[capabilities.names[bit], this.#forecast(group, nowMs)] as const],
-    );
-    return { all: this.#forecast(all, nowMs), byCapability: Object.fromEntries(named) };
   }
-
-  #forecast(group: Group, nowMs: number): TaskForecast {
-    const { view, forecasts, openTasksOf } = this.#ports;
-    const { agents, available, queued, queuedMs, first, firstMs } = group;
-    if (first < 0) return { agents, available, queued, queuedMs };
+  const forecastOf = ({ first, firstMs, ...load }: Group): TaskForecast => {
+    if (first < 0) return load;
     const p95Ms = forecasts.leadMs(first, 0.95, 1, nowMs, openTasksOf(first));
-    const agent = addressOf(view.topology, first);
-    return { agents, available, queued, queuedMs, first: { agent, p50Ms: firstMs, p95Ms } };
-  }
+    return { ...load, first: { agent: addressOf(topology, first), p50Ms: firstMs, p95Ms } };
+  };
+  const named = groups.flatMap((group, bit) =>
+    group.agents === 0 ? [] : [[capabilities.names[bit], forecastOf(group)] as const],
+  );
+  return { all: forecastOf(all), byCapability: Object.fromEntries(named) };
 }
