@@ -175,27 +175,24 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.#localDevices = devices;
     this.#aborts = aborts;
     const versions = new ModuleVersions(settings.modules, settings.dataDir, log);
-    this.#pool = new ShardPool(
+    this.#pool = new ShardPool({
       threads,
-      this.#plan,
-      {
-        rows: this.topology.agents,
-        namedRows: this.topology.named,
-        freeNamedRows: () => countFreeNamedRows(main.dispatcher.view),
-      },
-      systemClock,
+      plan: this.#plan,
+      size: this.topology,
+      freeNamedRows: () => countFreeNamedRows(main.dispatcher.view),
+      clock: systemClock,
       logOptions,
       log,
-      workerSupervisor,
-      this.#adapterServices.opened,
+      listener: workerSupervisor,
+      services: this.#adapterServices.opened,
       versions,
-      trust?.openSession,
-      async (thread, request) => {
+      openSession: trust?.openSession,
+      async call(thread, request) {
         if (trust === undefined)
           throw new MeshError("MESH_TOKEN", "tokens need a trust level other than off");
         return trust.delegateToken(thread, request as PassOnRequest);
       },
-    );
+    });
     this.#reloads = new Reloads(
       {
         plan: this.#plan,

@@ -13,15 +13,24 @@ function startPool(rows: number, namedRows: number) {
   const tasks = [];
   const run = (task) => new Promise(() => tasks.push(task));
   const threads = Object.assign(new EventEmitter(), { run });
-  const size = { rows, namedRows, free: namedRows, freeNamedRows: () => size.free };
+  const size = { agents: rows, named: namedRows, free: namedRows };
   const versions = { sources: [], states: new Map(), pinChanged: async () => {} };
   const clock = { nowMs: () => Date.now() };
-  new ShardPool(threads, plan, size, clock, {}, {}, {}, Promise.resolve([]), versions).start();
+  const pool = new ShardPool({
+    threads,
+    plan,
+    size,
+    clock,
+    versions,
+    freeNamedRows: () => size.free,
+  });
+  pool.start();
   onTestFinished(() => {
     tasks[0].lifeline.close();
     vi.useRealTimers();
   });
   return {
+    pool,
     size,
     gate: tasks[0].warmUpGate,
     spares: () => tasks.filter((task) => task.spare),
@@ -69,4 +78,15 @@ test("fixed agents warm up at once, and their spare waits until the workers run"
 
 test("a mesh that can never be large has no warm-up", () => {
   expect(startPool(999, 0).gate).toBeUndefined();
+});
+
+test("a stop ends the warm-up, and no later count starts it again", async () => {
+  const { pool, size, gate, boot } = startPool(30_000, 30_000);
+  boot();
+  size.free = 0;
+  await vi.advanceTimersByTimeAsync(500);
+  expect(isOpen(gate)).toBe(true);
+  pool.beginStop();
+  await vi.advanceTimersByTimeAsync(500);
+  expect(isOpen(gate)).toBe(false);
 });

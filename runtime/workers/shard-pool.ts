@@ -36,21 +36,29 @@ const SPARE_AGAIN_MS = 500;
 /** Interval at which the agents are counted while they are too few for a warm-up, ms. */
 const COUNT_MS = 250;
 
-/** The size of a mesh, which decides about the JIT warm-up. */
-export interface MeshSize {
-  /** Its rows, used or not. */
-  readonly rows: number;
-  /** The rows that are reserved for named agents. */
-  readonly namedRows: number;
-  /** Counts those that no agent is using. */
+/** The dependencies of {@link ShardPool}. */
+export interface PoolParts {
+  readonly threads: ThreadPool;
+  readonly plan: MeshPlan;
+  /** The size of the mesh decides about the JIT warm-up: its rows, used or not, and those reserved for named agents. */
+  readonly size: { readonly agents: number; readonly named: number };
   freeNamedRows(): number;
+  readonly clock: Clock;
+  readonly logOptions: Omit<LogOptions, "thread">;
+  readonly log: Log;
+  readonly listener: PoolListener;
+  /** The main-thread services, by module. */
+  readonly services: Promise<readonly AdapterService[]>;
+  /** The module versions that a new worker starts with. */
+  readonly versions: ModuleVersions;
+  /** Opens the session of a thread's new incarnation. */
+  readonly openSession: ((thread: number, epoch: number) => Session) | undefined;
+  /** Handles the requests that a thread's agents make to the mesh itself. */
+  call(thread: number, request: unknown): Promise<unknown>;
 }
 
 /** Called with the thread of a lost worker and the reason. */
 export type LossListener = (thread: number, reason: string) => void;
-
-/** Opens the session of a thread's new incarnation. */
-export type SessionOpener = (thread: number, epoch: number) => Session;
 
 interface Shard {
   readonly thread: number;
@@ -74,32 +82,17 @@ const MAX_BOOT_FAILURES = 5;
 /** The first and the longest back-off delay, ms. The delay doubles each time. */
 const BACK_OFF = { firstMs: 2_000, mostMs: 10_000 };
 
-/** Handles the requests that a thread's agents make to the mesh itself. */
-export type OwnService = (thread: number, request: unknown) => Promise<unknown>;
-
 /**
  * Hosts the shards on a piscina pool, with one endless task per thread. A task that rejects (crash) or is aborted
  * (hang, kill) runs again on another worker, with the same memory and the next epoch, once the old thread has exited.
  * One spare thread has its modules preloaded and waits to take over.
  */
 export class ShardPool {
-  readonly #plan: MeshPlan;
-  readonly #pool: ThreadPool;
-  readonly #clock: Clock;
-  readonly #log: Log;
-  readonly #logOptions: Omit<LogOptions, "thread">;
-  readonly #listener: PoolListener;
-  /** The main-thread services, by module. */
-  readonly #services: Promise<readonly AdapterService[]>;
-  /** The module versions that a new worker starts with. */
-  readonly #versions: ModuleVersions;
-  readonly #size: MeshSize;
+  readonly #parts: PoolParts;
   /** Undefined if the mesh can never have enough agents for a warm-up. */
   readonly #warmUpGate: WarmUpGate | undefined;
   readonly #shards: Shard[] = [];
   readonly #lossListeners = new Set<LossListener>();
-  readonly #openSession: SessionOpener | undefined;
-  readonly #call: OwnService | undefined;
   #spare: NodeJS.Timeout | undefined;
   #hasSpare = false;
   #counting: NodeJS.Timeout | undefined;
@@ -107,42 +100,21 @@ export class ShardPool {
   #loading: Promise<unknown> = Promise.resolve();
   #stopping = false;
 
-  constructor(
-    pool: ThreadPool,
-    plan: MeshPlan,
-    size: MeshSize,
-    clock: Clock,
-    logOptions: Omit<LogOptions, "thread">,
-    log: Log,
-    listener: PoolListener,
-    services: Promise<readonly AdapterService[]>,
-    versions: ModuleVersions,
-    openSession?: SessionOpener,
-    call?: OwnService,
-  ) {
-    this.#call = call;
-    this.#openSession = openSession;
-    this.#clock = clock;
-    this.#plan = plan;
-    this.#log = log;
-    this.#logOptions = logOptions;
-    this.#listener = listener;
-    this.#services = services;
-    this.#versions = versions;
-    this.#size = size;
-    this.#warmUpGate = needsWarmUp(size.rows, plan.threads - 1) ? createGate() : undefined;
-    this.#pool = pool;
-    this.#pool.on("error", (error: Error) => log.error({ error: error.message }, "worker pool"));
+  constructor(parts: PoolParts) {
+    const { threads, plan, size, log } = parts;
+    this.#parts = parts;
+    this.#warmUpGate = needsWarmUp(size.agents, plan.threads - 1) ? createGate() : undefined;
+    threads.on("error", (error: Error) => log.error({ error: error.message }, "worker pool"));
   }
 
   /** Starts every shard; {@link booted} counts the agents that are ready. */
   start(): void {
     this.#keepSpare(SMALL_SPARE_AFTER_MS);
     if (this.#warmUpGate !== undefined) this.#warmUpWhenLarge(this.#warmUpGate);
-    for (let thread = 1; thread < this.#plan.threads; thread++) {
+    for (let thread = 1; thread < this.#parts.plan.threads; thread++) {
       const shard: Shard = {
         thread,
-        control: controlOf(this.#plan.memory.control, thread),
+        control: controlOf(this.#parts.plan.memory.control, thread),
         abort: new AbortController(),
         restarts: 0,
         ended: false,
@@ -159,18 +131,18 @@ export class ShardPool {
 
   /** Opens the gate, and brings the spare thread forward, as soon as the mesh has enough agents. */
   #warmUpWhenLarge(gate: WarmUpGate): void {
-    const { rows, namedRows } = this.#size;
-    const spareAtMs = this.#clock.nowMs() + SPARE_AFTER_MS;
+    const { size, plan, clock, freeNamedRows } = this.#parts;
+    const spareAtMs = clock.nowMs() + SPARE_AFTER_MS;
     const check = (free: number): void => {
-      if (!needsWarmUp(rows - free, this.#plan.threads - 1)) return;
+      if (!needsWarmUp(size.agents - free, plan.threads - 1)) return;
       clearInterval(this.#counting);
       setGate(gate, true);
-      if (!this.#hasSpare) this.#keepSpare(Math.max(0, spareAtMs - this.#clock.nowMs()));
+      if (!this.#hasSpare) this.#keepSpare(Math.max(0, spareAtMs - clock.nowMs()));
     };
-    check(namedRows);
+    check(size.named);
     if (isOpen(gate)) return;
     // A worker marks its rows as free while it starts.
-    const count = (): unknown => this.running && check(this.#size.freeNamedRows());
+    const count = (): unknown => this.running && check(freeNamedRows());
     this.#counting = setInterval(count, COUNT_MS).unref();
   }
 
@@ -178,12 +150,13 @@ export class ShardPool {
   #keepSpare(afterMs: number): void {
     clearTimeout(this.#spare);
     const make = async (): Promise<void> => {
-      await this.#versions.pinChanged();
+      const { versions, plan, threads } = this.#parts;
+      await versions.pinChanged();
       const gate = this.#warmUpGate;
-      const sources = [...this.#versions.sources];
-      const task: SpareTask = { spare: true, sources, warmUp: gate && { gate, plan: this.#plan } };
+      const sources = [...versions.sources];
+      const task: SpareTask = { spare: true, sources, warmUp: gate && { gate, plan } };
       // If the pool stops or the spare dies meanwhile, there is no spare until the next worker is lost.
-      if (!this.#stopping) await this.#pool.run(task).catch(() => {});
+      if (!this.#stopping) await threads.run(task).catch(() => {});
     };
     this.#spare = setTimeout(() => {
       if (this.#stopping) return;
@@ -286,42 +259,43 @@ export class ShardPool {
     clearTimeout(timer);
     // Node 20 may abort the whole process if a thread is terminated while it loads modules.
     await this.#loading;
-    await (this.#shards.length === 0 ? endUnusedThreads(this.#pool) : this.#pool.destroy());
-    this.#versions.copies.close();
+    const { threads, versions } = this.#parts;
+    await (this.#shards.length === 0 ? endUnusedThreads(threads) : threads.destroy());
+    versions.copies.close();
   }
 
   /** Runs a shard and its successors until it stops cleanly, or its modules fail to load when the mesh starts. */
   async #host(shard: Shard): Promise<void> {
+    const { clock, versions, listener, log } = this.#parts;
     for (;;) {
-      const lostMs = shard.restarts === 0 ? 0 : this.#clock.nowMs();
+      const lostMs = shard.restarts === 0 ? 0 : clock.nowMs();
       const end = await this.#runOnce(shard, lostMs);
       if (end === undefined || this.#stopping) break;
       Atomics.store(shard.control, CONTROL_STATE, ThreadState.LOST);
-      await this.#versions.pinChanged();
+      await versions.pinChanged();
       // A MeshError here was reported by the shard: its modules cannot be loaded.
       if (end instanceof MeshError) {
-        this.#listener.onStartFailed(shard.thread, end);
+        listener.onStartFailed(shard.thread, end);
         break;
       }
       // The agent that happened to be running is not to blame for a deliberate kill.
       if (shard.blameless) Atomics.store(shard.control, CONTROL_CURRENT, 0);
-      if (shard.failures >= MAX_BOOT_FAILURES) {
+      const backsOff = shard.failures >= MAX_BOOT_FAILURES;
+      if (backsOff) {
         await this.#backOff(shard, end);
-        await this.#versions.pinChanged();
+        await versions.pinChanged();
         if (this.#stopping) break;
-        shard.restarts++;
-        shard.abort = new AbortController();
-        continue;
       }
-      this.#log.error(
+      shard.restarts++;
+      shard.abort = new AbortController();
+      if (backsOff) continue;
+      log.error(
         { worker: shard.thread, reason: end.message },
         "worker lost; a successor takes over",
       );
-      shard.restarts++;
-      shard.abort = new AbortController();
-      this.#listener.onLost(shard.thread, end.message);
+      listener.onLost(shard.thread, end.message);
       if (shard.blameless) continue;
-      for (const listener of this.#lossListeners) listener(shard.thread, end.message);
+      for (const onLost of this.#lossListeners) onLost(shard.thread, end.message);
     }
     shard.ended = true;
     Atomics.store(shard.control, CONTROL_STATE, ThreadState.STOPPED);
@@ -340,7 +314,7 @@ export class ShardPool {
       };
       const timer = setTimeout(retry, this.#stopping ? 0 : retryMs);
       shard.retryNow = retry;
-      this.#listener.onStartFailed(shard.thread, error, retryMs);
+      this.#parts.listener.onStartFailed(shard.thread, error, retryMs);
     });
   }
 
@@ -348,14 +322,10 @@ export class ShardPool {
   async #runOnce(shard: Shard, lostMs: number): Promise<Error | undefined> {
     const { port1, port2 } = new MessageChannel();
     const exited = new Promise<void>((resolve) => port1.once("close", () => resolve()));
-    const call = this.#call;
-    serveAdapterServices(
-      port1,
-      this.#services,
-      call && { call: (asked) => call(shard.thread, asked) },
-    );
+    const { threads, plan, versions, services, logOptions, openSession, call } = this.#parts;
+    serveAdapterServices(port1, services, { call: (asked) => call(shard.thread, asked) });
     port1.on("message", (said: { readonly kind: string; readonly text: string }) => {
-      if (said.kind === "converted") warnOfConversion(this.#plan, said.text);
+      if (said.kind === "converted") warnOfConversion(plan, said.text);
     });
     shard.port = port1;
     // Pass the value to the successor and clear the word, so that any later value is the successor's own.
@@ -365,17 +335,17 @@ export class ShardPool {
     // The predecessor may have been frozen, but this incarnation has not been told to freeze.
     Atomics.store(shard.control, CONTROL_FROZEN, 0);
     Atomics.store(shard.control, CONTROL_QUIET, 0);
-    const session = this.#openSession?.(shard.thread, epoch);
+    const session = openSession?.(shard.thread, epoch);
     const task: ShardTask = {
       ...(session && { session }),
-      plan: this.#plan,
+      plan,
       thread: shard.thread,
       epoch,
-      sources: [...this.#versions.sources],
-      states: this.#versions.states.get(shard.thread) ?? [],
+      sources: [...versions.sources],
+      states: versions.states.get(shard.thread) ?? [],
       first: shard.restarts === 0,
       death: { blameless: shard.blameless, current },
-      log: this.#logOptions,
+      log: logOptions,
       warmUpGate: this.#warmUpGate,
       lifeline: port2,
     };
@@ -383,7 +353,7 @@ export class ShardPool {
     const watch = lostMs === 0 ? undefined : this.#watchReturn(shard, lostMs);
     try {
       const how = { transferList: [port2], signal: shard.abort.signal };
-      const { unloadable } = (await this.#pool.run(task, how)) as ShardEnd;
+      const { unloadable } = (await threads.run(task, how)) as ShardEnd;
       if (unloadable === undefined) return undefined;
       const { code, sentence: message, cause } = unloadable;
       return new MeshError(code, message, cause && { cause: reviveError(cause) });
@@ -392,7 +362,7 @@ export class ShardPool {
       else {
         shard.failures = 0;
         // The worker resumed from these states, so the ones it left are newer.
-        const { states } = this.#versions;
+        const { states } = versions;
         if (states.get(shard.thread) === task.states) states.delete(shard.thread);
       }
       const { signal } = shard.abort;
@@ -411,7 +381,7 @@ export class ShardPool {
     const timer = setInterval(() => {
       if (Atomics.load(shard.control, CONTROL_STATE) !== ThreadState.RUNNING) return;
       clearInterval(timer);
-      this.#listener.onBack(shard.thread, this.#clock.nowMs() - lostMs);
+      this.#parts.listener.onBack(shard.thread, this.#parts.clock.nowMs() - lostMs);
       this.#keepSpare(SPARE_AGAIN_MS);
     }, 5);
     return timer;
