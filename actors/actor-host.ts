@@ -6,17 +6,14 @@ import type { Answer } from "../api/actor/result.ts";
 import { tagOf } from "../coordination/registry/child-ref.ts";
 import type { ActorLifecycle } from "./actor-lifecycle.ts";
 import type { AgentCell, CellHost } from "./cell.ts";
-import type { CellTable } from "./cell-table.ts";
 import type { DeathWatch } from "./death-watch.ts";
 import { SlotEnvelope } from "./envelope.ts";
 import type { Hooks } from "./hooks.ts";
 import type { AskSender } from "./messaging/ask-sender.ts";
-import type { CapabilityGuard } from "./messaging/capability-guard.ts";
-import { bytesOfToken, isEnclosing } from "./messaging/capability-guard.ts";
+import { bytesOfToken, type CapabilityGuard, isEnclosing } from "./messaging/capability-guard.ts";
 import type { ReplyRouter } from "./messaging/reply-router.ts";
 import { resolve, resolveRef } from "./resolve.ts";
 import type { Outbox } from "./sending/outbox.ts";
-import type { Stashes } from "./stashes.ts";
 import type { ThreadContext } from "./thread/context.ts";
 
 const NO_KEYS = "tokens are passed on by the keys of the mesh, which this thread cannot ask for";
@@ -25,12 +22,10 @@ const NO_KEYS = "tokens are passed on by the keys of the mesh, which this thread
 export interface ActorHostParts {
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "journal" | "operations">;
-  readonly cells: CellTable;
   readonly outbox: Outbox;
   readonly replyRouter: ReplyRouter;
   readonly capabilityGuard: CapabilityGuard;
   readonly askSender: AskSender;
-  readonly stashes: Stashes;
   readonly deathWatch: DeathWatch;
   readonly lifecycle: ActorLifecycle;
 }
@@ -111,14 +106,6 @@ export class ActorHost implements CellHost {
     this.#parts.deathWatch.unwatch(cell.context.self, resolveRef(this.thread, actor));
   }
 
-  stash(cell: AgentCell): void {
-    this.#parts.stashes.add(cell);
-  }
-
-  unstashAll(cell: AgentCell): void {
-    this.#parts.stashes.empty(cell);
-  }
-
   passOn(
     cell: AgentCell,
     token: Uint8Array | string,
@@ -126,12 +113,8 @@ export class ActorHost implements CellHost {
   ): Promise<Uint8Array> {
     const { call } = this.thread.ports;
     if (call === undefined) throw new MeshError("MESH_NO_DESK", NO_KEYS);
-    const request = {
-      kind: "pass-on",
-      holder: cell.self,
-      token: bytesOfToken(token),
-      tokenRequest,
-    };
+    const holder = cell.self;
+    const request = { kind: "pass-on", holder, token: bytesOfToken(token), tokenRequest };
     return call(request) as Promise<Uint8Array>;
   }
 }

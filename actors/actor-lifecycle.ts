@@ -24,8 +24,7 @@ import {
 } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
 import type { MessageEntry } from "../mailbox/overflow-store.ts";
-import { noteActs } from "./act-flag.ts";
-import type { BehaviorSwap, BehaviorSwapParts } from "./behavior-swap.ts";
+import { type BehaviorSwap, type BehaviorSwapParts, noteActs } from "./behavior-swap.ts";
 import { AgentCell } from "./cell.ts";
 import type { CellTable, Range } from "./cell-table.ts";
 import { ChildSlots } from "./child-slots.ts";
@@ -36,7 +35,7 @@ import type { Inbox } from "./messaging/inbox.ts";
 import type { ResourceSnapshots } from "./resource-snapshots.ts";
 import { DeadLetterCode } from "./sending/dead-letter-code.ts";
 import type { Outbox } from "./sending/outbox.ts";
-import type { Stashes } from "./stashes.ts";
+import { unstashAll } from "./stashes.ts";
 import type { ThreadContext } from "./thread/context.ts";
 
 /** Why an incarnation ends. */
@@ -66,7 +65,6 @@ export interface ActorLifecycleParts extends BehaviorSwapParts {
   readonly hooks: ActorLifecycleHooks;
   readonly outbox: Outbox;
   readonly inbox: Inbox;
-  readonly stashes: Stashes;
   readonly deathWatch: DeathWatch;
   readonly contextIntegrity: ContextIntegrity;
   readonly behaviorSwap: BehaviorSwap;
@@ -88,12 +86,11 @@ export class ActorLifecycle implements LifecycleHooks {
   #stopping = false;
 
   constructor(parts: ActorLifecycleParts) {
-    const { thread, outbox } = parts;
     this.#parts = parts;
-    this.#thread = thread;
+    this.#thread = parts.thread;
     this.#hooks = parts.hooks;
     this.#cells = parts.cells;
-    this.#childSlots = new ChildSlots(thread, outbox);
+    this.#childSlots = new ChildSlots(parts.thread, parts.outbox);
   }
 
   get stoppedCode(): number {
@@ -131,10 +128,10 @@ export class ActorLifecycle implements LifecycleHooks {
     const pending: (Promise<void> | undefined)[] = [];
     for (const resource of resourceSnapshots.children) {
       const { child, parent, name } = resource;
-      if (!bereft.has(parent)) bereft.set(parent, !this.#cells.hasChildren(parent));
+      if (!bereft.has(parent)) bereft.set(parent, !this.#cells.children.has(parent));
       const behavior = resourceSnapshots.behaviorOf(resource);
       if (behavior !== undefined && bereft.get(parent) && this.#cells.isAlive(parent)) {
-        this.#cells.addChild(parent, child);
+        this.#cells.children.add(parent, child);
         pending.push(this.#start(child, behavior, parent));
         continue;
       }
@@ -284,11 +281,11 @@ export class ActorLifecycle implements LifecycleHooks {
    */
   reloadState(cell: AgentCell): void {
     const lastTimer = cell.extras?.timers?.last ?? 0;
-    const children = this.#cells.childrenOf(cell.self);
+    const children = this.#cells.children.youngestFirst(cell.self);
     const finish = (state: unknown): void => {
       cell.state = state;
       cell.extras?.timers?.replace(lastTimer);
-      const [youngest] = this.#cells.childrenOf(cell.self);
+      const [youngest] = this.#cells.children.youngestFirst(cell.self);
       if (youngest === undefined || children.includes(youngest)) return;
       for (const child of children)
         if (this.#cells.cellOf(child)?.parent === cell.self) this.stopIndex(child, "stopped");
@@ -479,7 +476,7 @@ export class ActorLifecycle implements LifecycleHooks {
   end(cell: AgentCell, reason: Ending): void {
     if (!cell.alive) return;
     const controller = this.#interrupt(cell, reason);
-    if (this.#cells.hasChildren(cell.self)) this.#stopDescendants(cell);
+    if (this.#cells.children.has(cell.self)) this.#stopDescendants(cell);
     this.#dispose(cell, reason, controller);
   }
 
@@ -503,13 +500,13 @@ export class ActorLifecycle implements LifecycleHooks {
   #stopDescendants(root: AgentCell): void {
     const steps: (AgentCell | (() => void))[] = [];
     const addChildren = ({ self }: AgentCell): void => {
-      for (const child of this.#cells.childrenOf(self).toReversed())
+      for (const child of this.#cells.children.youngestFirst(self).toReversed())
         steps.push(this.#cells.cellOf(child) as AgentCell);
     };
     addChildren(root);
     for (let step = steps.pop(); step !== undefined; step = steps.pop()) {
       if (typeof step === "function") step();
-      else if (!step.alive || !this.#cells.hasChildren(step.self)) this.stop(step, "stopped");
+      else if (!step.alive || !this.#cells.children.has(step.self)) this.stop(step, "stopped");
       else {
         const cell = step;
         this.#beginStop(cell);
@@ -536,10 +533,8 @@ export class ActorLifecycle implements LifecycleHooks {
       controller?.abort(error);
       extras?.timers?.rejectSleeps(error);
     }
-    if (extras !== undefined) {
-      extras.timers?.cancelAll();
-      this.#parts.stashes.empty(cell);
-    }
+    extras?.timers?.cancelAll();
+    unstashAll(cell);
     if (cell.behavior.cleanup === undefined) return;
     const why = this.#endings.get(cell) ?? {
       reason: this.#stopping ? "shutdown" : CLEANUP_REASONS[reason],
@@ -569,7 +564,8 @@ export class ActorLifecycle implements LifecycleHooks {
     if (cell.parent >= 0 && this.#cells.cellOf(cell.self) !== cell) return;
     this.#close(cell, STOPPED, this.stoppedCode, reason);
     if (cell.parent < 0) return;
-    this.#cells.removeChild(cell.parent, cell.self);
+    this.#cells.children.remove(cell.parent, cell.self);
+    this.#cells.set(cell.self, undefined);
     if (cell.extras?.remote !== undefined) this.#thread.remotes.reset(cell.self);
     this.#childSlots.release(cell.self);
   }
@@ -577,10 +573,9 @@ export class ActorLifecycle implements LifecycleHooks {
   /** Quarantines an agent until an operator releases it; its messages become dead letters. */
   quarantine(agent: number, reason: EndReason): void {
     const cell = this.#cells.cellOf(agent);
-    if (cell !== undefined) {
-      this.end(cell, "quarantined");
-      this.#close(cell, QUARANTINED, DeadLetterCode.QUARANTINED, reason);
-    }
+    if (cell === undefined) return;
+    this.end(cell, "quarantined");
+    this.#close(cell, QUARANTINED, DeadLetterCode.QUARANTINED, reason);
   }
 
   stopIndex(agent: number, reason: EndReason): void {
@@ -629,7 +624,7 @@ export class ActorLifecycle implements LifecycleHooks {
   spawn(parent: AgentCell, behavior: Behavior): number {
     const { view } = this.#thread;
     const index = this.#childSlots.take();
-    this.#cells.addChild(parent.self, index);
+    this.#cells.children.add(parent.self, index);
     parent.recordEffects()?.children.add(index);
     seedProfile(view.registry, index, view.registry.class[parent.self]);
     this.#start(index, behavior, parent.self, parent.turn);

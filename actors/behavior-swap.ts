@@ -1,8 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Behavior } from "../api/actor/behavior.ts";
-import type { CapabilityTable } from "../coordination/registry/capability.ts";
-import { setCapabilities } from "../coordination/registry/capability.ts";
-import { noteActs } from "./act-flag.ts";
+import { type CapabilityTable, setCapabilities } from "../coordination/registry/capability.ts";
+import { FLAG_ACTS, type Registry } from "../coordination/registry/registry.ts";
 import type { AgentCell } from "./cell.ts";
 import type { CellTable } from "./cell-table.ts";
 import type { Checkpoints } from "./checkpoints.ts";
@@ -239,17 +238,17 @@ export class BehaviorSwap {
   }
 
   #set(cell: AgentCell, behavior: Behavior, state: unknown): void {
-    const { view } = this.#parts.thread;
+    const { registry } = this.#parts.thread.view;
     cell.behavior = behavior;
     cell.state = state;
-    setCapabilities(
-      view.registry,
-      cell.self,
-      this.#parts.capabilities,
-      behavior.capabilities ?? [],
-    );
-    noteActs(view.registry, cell.self, behavior);
+    setCapabilities(registry, cell.self, this.#parts.capabilities, behavior.capabilities ?? []);
+    noteActs(registry, cell.self, behavior);
   }
+}
+
+/** Records in the registry whether an agent has an `act`, for backups that report for its thread or node. */
+export function noteActs({ flags }: Registry, agent: number, { act }: Behavior): void {
+  flags[agent] = act === undefined ? flags[agent] & ~FLAG_ACTS : flags[agent] | FLAG_ACTS;
 }
 
 /** Converts the state of `cell` for another version. */

@@ -13,12 +13,13 @@ const PAGE_ROWS = 1 << PAGE_BITS;
 
 /** The cells of a thread's agents, and which of them spawned which. */
 export class CellTable {
+  /** Replaced by {@link open}. */
+  children: ChildIndex = new ChildIndex(0, 0);
   readonly #cells: (AgentCell | undefined)[] = [];
   /** Pages of the spawn range, created on first use. */
   readonly #spawned: ((AgentCell | undefined)[] | undefined)[] = [];
   #range: Range = NONE;
   #spawnFrom = 0;
-  #children = new ChildIndex(0, 0);
 
   /** Sets the rows of this thread's topology agents, and the spawn range. */
   open(range: Range, spawned: Range): void {
@@ -26,7 +27,7 @@ export class CellTable {
     // Named agents take scattered rows, and V8 turns an array with large gaps into a hash table.
     while (this.#cells.length < range.to - range.from) this.#cells.push(undefined);
     this.#spawnFrom = spawned.from;
-    this.#children = new ChildIndex(spawned.from, spawned.to);
+    this.children = new ChildIndex(spawned.from, spawned.to);
   }
 
   /** The topology agents that run on this thread. */
@@ -75,24 +76,5 @@ export class CellTable {
         if (cell !== undefined) yield cell;
       }
     }
-  }
-
-  /** The children that an agent has spawned, the youngest first. */
-  childrenOf(agent: number): readonly number[] {
-    return this.#children.youngestFirst(agent);
-  }
-
-  hasChildren(agent: number): boolean {
-    return this.#children.has(agent);
-  }
-
-  addChild(parent: number, child: number): void {
-    this.#children.add(parent, child);
-  }
-
-  /** Removes a stopped child and its cell. */
-  removeChild(parent: number, child: number): void {
-    this.#children.remove(parent, child);
-    this.set(child, undefined);
   }
 }

@@ -27,6 +27,7 @@ import { CellTimers } from "./cell-timers.ts";
 import { ChildContext } from "./child-context.ts";
 import { deadlineOf } from "./current-message.ts";
 import type { TurnSends } from "./sending/turn-sends.ts";
+import { stashRunning, unstashAll } from "./stashes.ts";
 import type { ThreadContext } from "./thread/context.ts";
 
 /** Fields that few agents need; allocated on first use. A class, so that compiled turns see only one shape. */
@@ -98,8 +99,6 @@ export interface CellHost {
   stop(cell: AgentCell, child: number | undefined): void;
   watch(cell: AgentCell, actor: number): void;
   unwatch(cell: AgentCell, actor: number): void;
-  stash(cell: AgentCell): void;
-  unstashAll(cell: AgentCell): void;
   passOn(
     cell: AgentCell,
     token: Uint8Array | string,
@@ -309,11 +308,11 @@ export class AgentCell implements ActorContext {
   }
 
   stash(): void {
-    this.host.stash(this);
+    stashRunning(this);
   }
 
   unstashAll(): void {
-    this.host.unstashAll(this);
+    unstashAll(this);
   }
 
   become(behavior: Pick<Behavior<never, never, unknown>, "receive">): void {

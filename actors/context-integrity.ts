@@ -2,8 +2,6 @@ import type { AgentCell } from "./cell.ts";
 import type { Hooks } from "./hooks.ts";
 import type { ThreadContext } from "./thread/context.ts";
 
-type ContextIntegrityHooks = Pick<Hooks, "lifecycle" | "supervisor">;
-
 /**
  * Detects CONTEXT_CORRUPTION in this thread's agents. A context is hashed when its agent is first ready, and checked at
  * each heartbeat and each start. On a mismatch the agent is restarted. If the hash still differs, the context's source
@@ -11,11 +9,11 @@ type ContextIntegrityHooks = Pick<Hooks, "lifecycle" | "supervisor">;
  */
 export class ContextIntegrity {
   readonly #thread: ThreadContext;
-  readonly #hooks: ContextIntegrityHooks;
+  readonly #hooks: Pick<Hooks, "lifecycle" | "supervisor">;
   /** Agents that were restarted for a mismatch and have not passed the check since. */
   readonly #reloading = new Set<number>();
 
-  constructor(thread: ThreadContext, hooks: ContextIntegrityHooks) {
+  constructor(thread: ThreadContext, hooks: Pick<Hooks, "lifecycle" | "supervisor">) {
     this.#thread = thread;
     this.#hooks = hooks;
   }
@@ -48,8 +46,7 @@ export class ContextIntegrity {
     const { supervisor, lifecycle } = this.#hooks;
     const what = `the hash of its context is ${hexOf(hash)}, expected ${hexOf(known)}`;
     if (this.#reloading.delete(agent)) {
-      const text = `${what}, even after a reload`;
-      supervisor.quarantine(agent, text, "CONTEXT_CORRUPTION");
+      supervisor.quarantine(agent, `${what}, even after a reload`, "CONTEXT_CORRUPTION");
       return;
     }
     this.#reloading.add(agent);

@@ -31,8 +31,6 @@ export interface BehaviorCatalog {
   readonly behaviors: ReadonlyMap<string, Behavior>;
 }
 
-const NO_BREEDS: BehaviorCatalog = { origins: new Map(), behaviors: new Map() };
-
 /** The key of {@link BehaviorCatalog.behaviors}. */
 export function behaviorKey({ module, name }: Origin): string {
   return `${module} ${name}`;
@@ -49,7 +47,7 @@ export class ResourceSnapshots {
   readonly #deduplicator: SendDeduplicator;
   readonly #deathWatch: DeathWatch;
   /** The behaviors from which spawned children can be recreated in another process. */
-  catalog: BehaviorCatalog = NO_BREEDS;
+  catalog: BehaviorCatalog = { origins: new Map(), behaviors: new Map() };
   /** Custody slots that were saved or adopted. */
   #slots: number[] = [];
   readonly #timers = new Map<number, TimerResource[]>();
@@ -70,7 +68,7 @@ export class ResourceSnapshots {
 
   /** Copies everything to custody, parents before their children. What cannot be saved is counted for main. */
   keep(): void {
-    const { view } = this.#thread;
+    const { view, codec, nowMs } = this.#thread;
     this.releaseCopies();
     let unkept = 0;
     const unborn = new Set<number>();
@@ -78,8 +76,13 @@ export class ResourceSnapshots {
     // Children are appended during the loop, so each comes after its parent.
     for (let i = 0; i < cells.length; i++) {
       const cell = cells[i];
-      unkept += this.#keepTimers(cell);
-      for (const child of this.#cells.childrenOf(cell.self).toReversed()) {
+      for (const { message, periodMs, dueMs } of cell.extras?.timers?.waiting() ?? []) {
+        const length = codec.encodeForwarded(message);
+        const bytes = codec.bytes.slice(0, length);
+        const leftMs = dueMs - nowMs;
+        if (!this.#keep({ kind: "timer", agent: cell.self, leftMs, periodMs, bytes })) unkept++;
+      }
+      for (const child of this.#cells.children.youngestFirst(cell.self).toReversed()) {
         const born = this.#cells.cellOf(child);
         // The open turn will be repeated, and will spawn its children again.
         if (born === undefined || born.bornIn === cell.turn) unborn.add(child);
@@ -92,20 +95,6 @@ export class ResourceSnapshots {
         this.#keep({ kind: "watch", watcher, watched });
     view.control[CONTROL_UNKEPT] = unkept;
     this.#thread.touch();
-  }
-
-  /** Saves an agent's timers; returns how many could not be saved. */
-  #keepTimers(cell: AgentCell): number {
-    const waiting = cell.extras?.timers?.waiting() ?? [];
-    const { codec, nowMs } = this.#thread;
-    let unkept = 0;
-    for (const { message, periodMs, dueMs } of waiting) {
-      const length = codec.encodeForwarded(message);
-      const bytes = codec.bytes.slice(0, length);
-      const leftMs = dueMs - nowMs;
-      if (!this.#keep({ kind: "timer", agent: cell.self, leftMs, periodMs, bytes })) unkept++;
-    }
-    return unkept;
   }
 
   #keepChild({ self, parent, origin }: AgentCell): boolean {
@@ -172,8 +161,7 @@ export class ResourceSnapshots {
     more.timers ??= new CellTimers(cell);
     for (const { leftMs, periodMs, bytes } of timers) {
       try {
-        codec.adopt(bytes, bytes.length);
-        more.timers.resume(leftMs, periodMs, codec.decodeOwn(bytes.length));
+        more.timers.resume(leftMs, periodMs, codec.decodeBytes(bytes));
       } catch (error) {
         ports.log.warn({ actor: cell.address, error: String(error) }, "a timer cannot be read");
       }

@@ -5,50 +5,39 @@ import { FrameKind } from "../mailbox/frame.ts";
 import * as Frame from "../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import type { AgentCell } from "./cell.ts";
-import type { ThreadContext } from "./thread/context.ts";
 
-/** The stashes of a thread's agents. */
-export class Stashes {
-  readonly #thread: ThreadContext;
-
-  constructor(thread: ThreadContext) {
-    this.#thread = thread;
+/** Puts the message of the current turn aside. */
+export function stashRunning(cell: AgentCell): void {
+  const { plan, view } = cell.host.thread;
+  const { more } = cell;
+  if (cell.slot === 0)
+    throw new MeshError("MESH_NO_MESSAGE", `${cell.address} has no current message to stash`);
+  if (view.custody.kindOf(cell.slot) === FrameKind.OPERATION)
+    throw new MeshError("MESH_STASH", "a message for many agents cannot be stashed");
+  more.stash ??= [];
+  if (more.stash.length >= plan.bounds.maxMessages) {
+    throw new MeshError(
+      "MESH_STASH_FULL",
+      `${cell.address} has stashed ${more.stash.length} messages, its mailbox limit`,
+    );
   }
+  if (more.stash[more.stash.length - 1] !== cell.slot) more.stash.push(cell.slot);
+}
 
-  /** Puts the message of the current turn aside. */
-  add(cell: AgentCell): void {
-    const { plan, view } = this.#thread;
-    const { more } = cell;
-    if (cell.slot === 0)
-      throw new MeshError("MESH_NO_MESSAGE", `${cell.address} has no current message to stash`);
-    const kind = view.custody.kindOf(cell.slot);
-    if (kind === FrameKind.OPERATION)
-      throw new MeshError("MESH_STASH", "a message for many agents cannot be stashed");
-    more.stash ??= [];
-    if (more.stash.length >= plan.bounds.maxMessages) {
-      throw new MeshError(
-        "MESH_STASH_FULL",
-        `${cell.address} has stashed ${more.stash.length} messages, its mailbox limit`,
-      );
-    }
-    if (more.stash[more.stash.length - 1] !== cell.slot) more.stash.push(cell.slot);
+/** Puts stashed messages back in front of the mailbox, oldest first. */
+export function unstashAll(cell: AgentCell): void {
+  const stash = cell.extras?.stash;
+  if (stash === undefined) return;
+  const { mailboxes, view, runQueue } = cell.host.thread;
+  // The message of the running turn, if it was stashed in this very turn, stays aside.
+  const running = stash[stash.length - 1] === cell.slot ? stash.pop() : undefined;
+  for (let slot = stash.pop(); slot !== undefined; slot = stash.pop()) {
+    const { words } = view.custody;
+    const at = slot + SLOT_FRAME;
+    mailboxes.pushFront(cell.self, Frame.priority(words, at), slot, Frame.length(words, at));
   }
-
-  /** Puts stashed messages back in front of the mailbox, oldest first. */
-  empty(cell: AgentCell): void {
-    const stash = cell.extras?.stash;
-    if (stash === undefined) return;
-    const { mailboxes, view, runQueue } = this.#thread;
-    // The message of the running turn, if it was stashed in this very turn, stays aside.
-    const running = stash[stash.length - 1] === cell.slot ? stash.pop() : undefined;
-    for (let slot = stash.pop(); slot !== undefined; slot = stash.pop()) {
-      const { words } = view.custody;
-      const at = slot + SLOT_FRAME;
-      mailboxes.pushFront(cell.self, Frame.priority(words, at), slot, Frame.length(words, at));
-    }
-    if (running !== undefined) stash.push(running);
-    if (mailboxes.depth[cell.self] > 0) runQueue.push(cell.self);
-  }
+  if (running !== undefined) stash.push(running);
+  if (mailboxes.depth[cell.self] > 0) runQueue.push(cell.self);
 }
 
 /** Removes the running turn's message from the stash: if the turn fails after stashing it, it is still consumed. */

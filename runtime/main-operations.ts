@@ -1,13 +1,13 @@
 import { type MessageTraces, messageTraces } from "../actors/inspection/message-traces.ts";
 import type { ControlSender } from "../actors/messaging/control-sender.ts";
 import { liveMesh } from "../actors/operations/history/live.ts";
-import { OperationHistory } from "../actors/operations/history/operation-history.ts";
+import { operationHistory } from "../actors/operations/history/operation-history.ts";
 import { operationSpans } from "../actors/operations/history/operation-spans.ts";
 import { PastOperations } from "../actors/operations/history/past-operations.ts";
-import { DatedOperations } from "../actors/operations/orchestrator/dated-operations.ts";
+import { followWallClock } from "../actors/operations/orchestrator/dated-operations.ts";
+import { missedQuorumOf } from "../actors/operations/orchestrator/ended.ts";
 import { Forecasts } from "../actors/operations/orchestrator/forecasts.ts";
 import { KpiRecorder } from "../actors/operations/orchestrator/kpi-recorder.ts";
-import { missedQuorumOf } from "../actors/operations/orchestrator/missed-quorum.ts";
 import { OperationJournal } from "../actors/operations/orchestrator/operation-journal.ts";
 import {
   Orchestrator,
@@ -48,7 +48,8 @@ export class MainOperations {
   readonly tasks: MeshTasks;
   readonly unfinished: UnfinishedOperations;
   readonly resends: Resends;
-  readonly dated: DatedOperations;
+  /** Call it about once a second. */
+  readonly followWallClock: () => void;
   readonly scores: KpiRecorder;
   readonly live: Live;
   readonly past: PastOperations;
@@ -67,15 +68,14 @@ export class MainOperations {
     this.scores = new KpiRecorder(clock.nowMs());
     listeners.on("workerBack", ({ afterMs }) => this.scores.recovered(clock.nowMs(), afterMs));
     this.live = liveMesh(view, gathers, this.scores, clock);
-    const history = new OperationHistory(view, gathers, clock);
+    const operation = operationHistory(view, gathers, clock);
     // Watches after `live`, because it reads each operation's result from there.
     this.past = new PastOperations(this.live, parts.conflicts, outside.store !== undefined);
     gathers.watch(this.past);
     gathers.watch(operationSpans(spans, view.topology));
-    this.dated = new DatedOperations(thread, gathers);
-    gathers.watch(this.dated);
+    this.followWallClock = followWallClock(thread, gathers);
     this.traces = messageTraces(view, {
-      operation: async (id, options) => history.trace(id, options),
+      operation,
       history: (limit) => this.past.list(limit),
     });
 

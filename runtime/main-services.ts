@@ -128,7 +128,7 @@ export class MainServices {
     this.incidents = new Incidents(log, (incident) => this.listeners.emit("incident", incident));
     this.deadLetterStore = new DeadLetterStore(deadLetterHost(this));
     if (!isShared) this.deadLetterStore.restore(from?.deadLetters ?? [], false);
-    this.statusReader = new StatusReader(plan, view, workers, clock, this.#peers);
+    this.statusReader = new StatusReader(thread, workers, this.#peers);
     this.workerSupervisor = new WorkerSupervisor({
       thread,
       outbox,
@@ -359,7 +359,7 @@ export class MainServices {
 
   /** Periodic housekeeping; called about once a second. */
   tick(): void {
-    this.operations.dated.tick();
+    this.operations.followWallClock();
     this.deadLetterStore.tick();
     this.conflicts.tick();
     this.#monitor.tick();

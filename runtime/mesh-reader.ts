@@ -33,7 +33,7 @@ export function meshReader(main: MainServices, capabilities: CapabilityTable): M
   return {
     agents(filter: AgentFilter = {}): readonly AgentImpedance[] {
       const rows = rowsOf(filter.within ?? filter.capability ?? filter.class);
-      return main.statusReader.agents(filter, capabilities, rows, registry);
+      return main.statusReader.agents(filter, capabilities, rows);
     },
 
     /** Summaries of a sector's non-empty clusters. Throws UnknownActorError when `sector` is not in the mesh. */

@@ -16,8 +16,8 @@ import {
 } from "../thread/addresses.ts";
 import { isOutside } from "../thread/message-id.ts";
 import { HEADER_VERB } from "../thread/names.ts";
-import { type ReplayCounts, type ReplayFilter, replayAll } from "./replay-all.ts";
-import { type StoredLetter, StoredLetters } from "./stored-letters.ts";
+import { type ReplayFilter, replayAll } from "./replay-all.ts";
+import { StoredLetters } from "./stored-letters.ts";
 
 /** Non-durable letters kept for listing and replay; older ones are only counted. */
 const KEPT = 10_000;
@@ -99,11 +99,8 @@ export class DeadLetterStore implements DeadLetters {
     if (facts.target >= topology.spawnBase && stamp > 0)
       this.#childRefs.set(letter, refWithTag(topology, facts.target, stamp - 1));
     if (isStored) {
-      const record = {
-        ...facts,
-        origin: Frame.createdMs(doubles, word),
-        payload: readPayload(words, word),
-      };
+      const origin = Frame.createdMs(doubles, word);
+      const record = { ...facts, origin, payload: readPayload(words, word) };
       this.#stored.add({ letter, record, isOrphan: false });
     } else this.#letters.push(letter);
     // Trimmed in large steps, so that a flood does not move the whole list for each letter.
@@ -193,9 +190,7 @@ export class DeadLetterStore implements DeadLetters {
     this.#windowSinceMs = nowMs;
   }
 
-  list(
-    options: { reason?: DeadLetterReason; target?: string; limit?: number } = {},
-  ): readonly DeadLetter[] {
+  list(options: Parameters<DeadLetters["list"]>[0] = {}): readonly DeadLetter[] {
     const { reason, target, limit = 100 } = options;
     return this.#all()
       .filter(
@@ -231,7 +226,9 @@ export class DeadLetterStore implements DeadLetters {
     const stored = this.#stored.get(id);
     const letter = stored?.letter ?? this.#letters.find((each) => each.id === id);
     if (letter === undefined || this.#replaying.has(id)) return false;
-    if (stored !== undefined && !this.#canResend(stored)) return false;
+    // An undecodable message would be resent as `undefined`, which would lose its bytes.
+    const isUndecodable = letter.message === undefined && stored?.record.payload !== undefined;
+    if (isUndecodable || stored?.isOrphan) return false;
     this.#replaying.add(id);
     try {
       // Decoded again: a listener may have changed the message that is listed.
@@ -250,12 +247,7 @@ export class DeadLetterStore implements DeadLetters {
     return true;
   }
 
-  replayAll(filter: ReplayFilter = {}): Promise<ReplayCounts> {
+  replayAll(filter: ReplayFilter = {}): ReturnType<DeadLetters["replayAll"]> {
     return replayAll(this, filter);
-  }
-
-  /** An undecodable message would be resent as `undefined`, which would lose its bytes. */
-  #canResend({ letter, record, isOrphan }: StoredLetter): boolean {
-    return !isOrphan && (letter.message !== undefined || record.payload === undefined);
   }
 }

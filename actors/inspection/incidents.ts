@@ -49,15 +49,11 @@ export class Incidents {
 
   /** The incidents of an address and of everything below it, newest first. */
   of(address: string, limit = 20): readonly Incident[] {
-    const found: Incident[] = [];
     // A slash in a key is only text.
     const isName = address.includes(":");
-    for (let i = this.#incidents.length - 1; i >= 0 && found.length < limit; i--) {
-      const { subject } = this.#incidents[i];
-      if (subject === address || (!isName && subject.startsWith(`${address}/`)))
-        found.push(this.#incidents[i]);
-    }
-    return found;
+    const isMeant = ({ subject }: Incident): boolean =>
+      subject === address || (!isName && subject.startsWith(`${address}/`));
+    return this.#incidents.filter(isMeant).reverse().slice(0, limit);
   }
 
   /** Rate-limited, so that a thousand simultaneous crashes do not cause a thousand blocking writes. */

@@ -7,16 +7,7 @@ const BATCH = 256;
 const FIELDS: readonly string[] = ["reason", "target", "node", "limit"];
 
 /** The filter of `list`, whose `limit` here keeps the oldest letters. */
-export type ReplayFilter = NonNullable<Parameters<DeadLetters["list"]>[0]> & {
-  /** Only the letters of this node. */
-  readonly node?: string;
-};
-
-/** How many letters were accepted, and how many stay in the list. */
-export interface ReplayCounts {
-  readonly replayed: number;
-  readonly remaining: number;
-}
+export type ReplayFilter = NonNullable<Parameters<DeadLetters["replayAll"]>[0]>;
 
 /**
  * Replays the letters that match now, oldest first, so one that dies again is not resent twice. Rejects as `replay`
@@ -25,7 +16,7 @@ export interface ReplayCounts {
 export async function replayAll(
   letters: Pick<DeadLetters, "list" | "replay">,
   given: ReplayFilter,
-): Promise<ReplayCounts> {
+): ReturnType<DeadLetters["replayAll"]> {
   checkFilter(given);
   const { limit, node, ...filter } = given;
   const matching = letters

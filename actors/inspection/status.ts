@@ -33,6 +33,7 @@ import {
   ThreadState,
 } from "../../mailbox/layout.ts";
 import { addressIn } from "../thread/addresses.ts";
+import type { ThreadContext } from "../thread/context.ts";
 import type { MeshPlan, ThreadView } from "../thread/memory.ts";
 import { countAgents, countFailingSectors } from "./agent-counts.ts";
 
@@ -54,25 +55,15 @@ export class StatusReader {
   readonly #lasting: LastingScores;
   readonly #peers: Peers;
   readonly #counts = new Float64Array(COUNT_COUNT);
-  readonly #sums = new Float64Array(COUNT_COUNT);
-  /** Agents by thread, as last counted. */
-  readonly #members: Int32Array;
 
-  constructor(
-    plan: MeshPlan,
-    view: ThreadView,
-    workers: WorkerRestarts,
-    clock: Clock,
-    peers: Peers,
-  ) {
+  constructor({ plan, view, ports }: ThreadContext, workers: WorkerRestarts, peers: Peers) {
     this.#peers = peers;
     this.#plan = plan;
     this.#view = view;
     this.#workers = workers;
-    this.#clock = clock;
-    this.#startedMs = clock.nowMs();
+    this.#clock = ports.clock;
+    this.#startedMs = ports.clock.nowMs();
     this.#lasting = new LastingScores(view.topology.agents);
-    this.#members = new Int32Array(plan.threads);
   }
 
   /** Samples the impedance scores; called about once a second while the mesh runs. */
@@ -85,14 +76,12 @@ export class StatusReader {
     const { topology } = this.#view;
     const accounted =
       sums[Count.HANDLED] + sums[Count.EXPIRED] + sums[Count.DEAD_LETTERED] + sums[Count.IN_FLIGHT];
-    const agents = this.#countAgents();
+    const { agents, byThread } = this.#countAgents();
     const isRecounted = topology.named > 0 && stats.sectorsDegraded > 0;
     const failing = isRecounted
       ? Math.min(stats.sectorsDegraded, countFailingSectors(this.#view))
       : 0;
-    const workers = Array.from({ length: this.#plan.threads - 1 }, (_, i) =>
-      this.#worker(i + 1, this.#members[i + 1]),
-    );
+    const workers = byThread.slice(1).map((members, i) => this.#worker(i + 1, members));
     return {
       agents,
       sectors: {
@@ -134,41 +123,36 @@ export class StatusReader {
 
   /** Messages redelivered on `thread` since the start. */
   redelivered(thread: number): number {
-    readCounts(this.#view.threadDoubles[thread], this.#counts);
-    return this.#counts[Count.REDELIVERED];
+    return this.#sum([this.#view.threadDoubles[thread]])[Count.REDELIVERED];
   }
 
-  #sum(): Float64Array {
-    this.#sums.fill(0);
-    for (let thread = 0; thread < this.#plan.threads; thread++) {
-      readCounts(this.#view.threadDoubles[thread], this.#counts);
-      for (let i = 0; i < COUNT_COUNT; i++) this.#sums[i] += this.#counts[i];
+  /** The sums of the counters in these threads' control blocks. */
+  #sum(threads: readonly Float64Array[] = this.#view.threadDoubles): Float64Array {
+    const sums = new Float64Array(COUNT_COUNT);
+    for (const control of threads) {
+      readCounts(control, this.#counts);
+      for (let i = 0; i < COUNT_COUNT; i++) sums[i] += this.#counts[i];
     }
-    return this.#sums;
+    return sums;
   }
 
   /** One pass over all rows, which main makes every second. */
-  #countAgents(): MeshStatus["agents"] {
+  #countAgents(): { readonly agents: MeshStatus["agents"]; readonly byThread: number[] } {
     const { topology, placement } = this.#view;
-    const members = this.#members.fill(0);
+    const byThread = new Array<number>(this.#plan.threads).fill(0);
     const sum = { total: 0, active: 0, degraded: 0, offline: 0, quarantined: 0 };
     for (let from = 0; from < topology.agents; from += topology.agentsPerSector) {
       const counts = countAgents(this.#view, from, from + topology.agentsPerSector);
-      sum.total += counts.total;
-      sum.active += counts.active;
-      sum.degraded += counts.degraded;
-      sum.offline += counts.offline;
-      sum.quarantined += counts.quarantined;
+      for (const key of Object.keys(sum) as (keyof typeof sum)[]) sum[key] += counts[key];
       // A sector is never split across threads.
-      members[placement[from]] += counts.total;
+      byThread[placement[from]] += counts.total;
     }
-    return sum;
+    return { agents: sum, byThread };
   }
 
   /** A shard as the watchdog sees it. */
   worker(thread: number): WorkerStatus {
-    this.#countAgents();
-    return this.#worker(thread, this.#members[thread]);
+    return this.#worker(thread, this.#countAgents().byThread[thread]);
   }
 
   #worker(thread: number, agents: number): WorkerStatus {
@@ -245,8 +229,8 @@ export class StatusReader {
     filter: AgentFilter,
     capabilities: CapabilityTable,
     candidates: Iterable<number>,
-    registry: Registry,
   ): readonly AgentImpedance[] {
+    const { registry } = this.#view;
     const found = [...candidates].filter((index) => matches(filter, registry, capabilities, index));
     if (filter.slow === true) {
       // Read once: workers write these columns while the sort runs.

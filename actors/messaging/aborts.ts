@@ -43,15 +43,15 @@ export class Aborts {
 
   /** The caller's side: `asker` no longer waits for the ask that it sent to `target`. */
   send(asker: number, target: number, sequence: number, createdMs: number): void {
-    const { view } = this.#parts.thread;
-    const { freezeGate } = this.#parts.hooks;
-    freezeGate.whenRunning(() => {
-      if (this.#parts.outbox.unsent.expireAsk(sequence)) return;
+    const { thread, hooks, outbox } = this.#parts;
+    const { view } = thread;
+    hooks.freezeGate.whenRunning(() => {
+      if (outbox.unsent.expireAsk(sequence)) return;
       const request: AbortRequest = { verb: "abort", sequence, createdMs };
       if (view.thread !== 0 && view.placement[target] === view.thread)
         this.receive(asker, target, request);
-      else this.#parts.outbox.posts.control(target, 0, request, asker);
-      this.#parts.thread.nudge();
+      else outbox.posts.control(target, 0, request, asker);
+      thread.nudge();
     });
   }
 
@@ -63,7 +63,8 @@ export class Aborts {
     };
     for (const agent of this.#parts.hooks.named?.rowsBehind(target) ?? [target])
       if (this.#abortAt(agent, isIt)) return;
-    this.#expect(keyOf(asker, sequence, createdMs));
+    if (this.#expected.size < MAX_EXPECTED) this.#expected.add(keyOf(asker, sequence, createdMs));
+    if (!this.isExpecting) this.#forgetLater();
   }
 
   /** False if the agent does not have the ask. */
@@ -91,23 +92,16 @@ export class Aborts {
     return this.#expected.delete(key) || this.#older.delete(key);
   }
 
-  #expect(key: string): void {
-    if (this.#expected.size < MAX_EXPECTED) this.#expected.add(key);
-    if (!this.isExpecting) this.#forgetLater();
-  }
-
   #forgetLater(): void {
-    const { wheel, nowMs } = this.#parts.thread;
+    const { view, wheel, nowMs } = this.#parts.thread;
     const onTimer = (): void => {
       // The ask may be in the overflow, which is not searched.
-      if (!this.#parts.thread.view.overflow.isEmpty) {
-        this.#forgetLater();
-        return;
+      if (view.overflow.isEmpty) {
+        this.#older = this.#expected;
+        this.#expected = new Set();
+        this.isExpecting = this.#older.size > 0;
       }
-      this.#older = this.#expected;
-      this.#expected = new Set();
-      this.isExpecting = false;
-      if (this.#older.size > 0) this.#forgetLater();
+      if (this.isExpecting) this.#forgetLater();
     };
     this.isExpecting = true;
     wheel.schedule(nowMs + EXPECTED_MS, { onTimer }, 0);

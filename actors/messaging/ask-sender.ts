@@ -12,8 +12,7 @@ import { type AddressView, addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { Aborts } from "./aborts.ts";
 import { confirmCycle, type Wait } from "./ask-cycles.ts";
-import type { CapabilityGuard } from "./capability-guard.ts";
-import { isEnclosing } from "./capability-guard.ts";
+import { type CapabilityGuard, isEnclosing } from "./capability-guard.ts";
 import type { PendingAsks } from "./pending-asks.ts";
 
 /** Default of `ask`'s timeout, ms. */

@@ -1,7 +1,11 @@
 import { Fifo } from "../../mailbox/fifo.ts";
-import { Count } from "../../mailbox/layout.ts";
+import { FRAME_BYTES, FrameFlag, framePriority } from "../../mailbox/frame.ts";
+import * as Frame from "../../mailbox/frame-fields.ts";
+import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { bytesOfFirstName, firstNameAt } from "../../mailbox/origin-id.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import { FULL } from "../../mailbox/ring.ts";
+import { bytesOfSends } from "../../mailbox/sent-digests.ts";
 import type { Hooks } from "../hooks.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
 import type { MailboxOverflow } from "../sending/mailbox-overflow.ts";
@@ -9,7 +13,10 @@ import type { SendDeduplicator } from "../sending/send-deduplicator.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import type { TimerTarget } from "../thread/timer-wheel.ts";
 import type { DeadLetterRouter } from "./dead-letter-router.ts";
-import { sendOn } from "./forward.ts";
+
+/** Flags, shifted to their positions in a frame's type word. */
+const TRACED = FrameFlag.TRACED << 16;
+const NAMED = FrameFlag.NAMED << 16;
 
 /** Messages of each sort that are dealt with per millisecond, so that a long backlog does not block the thread. */
 const MESSAGES_A_STEP = 1024;
@@ -89,10 +96,46 @@ export class ClosedMailboxes implements TimerTarget {
     return true;
   }
 
+  /** Forwards a message in custody to the thread that now hosts its target, and releases it here. False if the lane is full. */
   #forwardSlot(slot: number): boolean {
-    const { hooks, deduplicator } = this.#parts;
+    const { hooks } = this.#parts;
     hooks.named?.readdress(slot);
-    return sendOn(this.#thread, hooks, deduplicator, slot);
+    const { view, counters } = this.#thread;
+    const { words, bytes } = view.custody;
+    const at = slot + SLOT_FRAME;
+    const type = Frame.type(words, at);
+    const threadId = view.placement[Frame.target(words, at)];
+    const lane = (framePriority(type) === 3 ? view.lanes.urgentTo : view.lanes.bulkTo)[threadId];
+    const trail = this.#trailOf(slot);
+    const own =
+      trail === undefined ? Frame.length(words, at) : FRAME_BYTES + Frame.payload(words, at);
+    const length = own + (trail?.length ?? 0);
+    const word = lane?.tryClaim(length) ?? FULL;
+    if (lane === undefined || word === FULL) return false;
+    const { draft } = lane;
+    draft.bytes.set(bytes.subarray(at * 4, at * 4 + own), word * 4);
+    if (trail !== undefined) {
+      draft.bytes.set(trail, word * 4 + own);
+      Frame.setLength(draft.words, word, length);
+      Frame.setType(draft.words, word, (type & ~TRACED) | NAMED);
+    }
+    this.#thread.dirty = true;
+    counters.counts[Count.SENT]++;
+    counters.counts[Count.HANDLED]++;
+    // The next holder acknowledges the message and finishes it in the journal.
+    Frame.clearFlags(words, at, FrameFlag.RECEIPT | FrameFlag.DURABLE);
+    hooks.cycle.finish(slot, true);
+    return true;
+  }
+
+  /** The trailer for a message whose turn was open here and had made durable sends: their digests and the origin id. */
+  #trailOf(slot: number): Uint8Array | undefined {
+    const sent = this.#parts.deduplicator.sentDigestsOf(slot);
+    if (sent.length === 0) return undefined;
+    const { view, plan } = this.#thread;
+    const room = plan.maxPayloadBytes - Frame.payload(view.custody.words, slot + SLOT_FRAME);
+    const name = firstNameAt(view.custody, slot + SLOT_FRAME);
+    return Buffer.concat([bytesOfSends(sent, room), bytesOfFirstName(name)]);
   }
 
   #continueSoon(): void {

@@ -13,8 +13,7 @@ import type { ThreadContext } from "../thread/context.ts";
 import { extendedDeadline } from "../thread/debugger-pauses.ts";
 import { failureError } from "./failure-text.ts";
 import type { PayloadReader } from "./payload-reader.ts";
-import type { AskEnd } from "./pending-asks.ts";
-import { PendingAsks } from "./pending-asks.ts";
+import { type AskEnd, PendingAsks } from "./pending-asks.ts";
 import { isSilent, isTooLong } from "./silent-agents.ts";
 
 type ReplyRouterHooks = Pick<Hooks, "freezeGate" | "gateway" | "journal" | "supervisor">;
@@ -72,14 +71,14 @@ export class ReplyRouter implements AskEnd {
   answer(slot: number, result: Result, durably: boolean): void {
     const value = result.state === 1 ? result.value : result.conflict;
     const { journal } = this.#hooks;
-    if (!durably || journal === undefined) this.#answer(slot, result.state, 0, value);
+    if (!durably || journal === undefined) this.relay(slot, result.state, 0, value);
     else this.#answerLater(slot, result.state, 0, value, journal);
   }
 
   /** Answers the ASK in `slot` with its handler's refusal: a FAILED answer whose payload is the reason, not text. */
   answerRefusal(slot: number, reason: RefusalReason, durably: boolean): void {
     const { journal } = this.#hooks;
-    if (!durably || journal === undefined) this.#answer(slot, 0, FrameFlag.FAILED, reason);
+    if (!durably || journal === undefined) this.relay(slot, 0, FrameFlag.FAILED, reason);
     else this.#answerLater(slot, 0, FrameFlag.FAILED, reason, journal);
   }
 
@@ -115,31 +114,24 @@ export class ReplyRouter implements AskEnd {
 
   /** Answers the ASK in `slot` with the reason why it was not handled. */
   refuse(slot: number, flag: number, reason: string): void {
-    this.#answer(slot, 0, flag, reason);
+    this.relay(slot, 0, flag, reason);
   }
 
   /** Reports that the turn for the ASK in `slot` gave up. The asker's timeout may be later than the message's TTL. */
   expire(slot: number): void {
-    this.#answer(slot, 0, 0, undefined);
+    this.relay(slot, 0, 0, undefined);
   }
 
-  #answer(slot: number, trinary: number, flag: number, value: unknown): void {
+  /** Answers the ASK in `slot` at once, also for a remote agent; `flag` says why there is no answer. */
+  relay(slot: number, trinary: number, flag: number, value: unknown): void {
     const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
     const id = Frame.operation(doubles, at);
     const edge = Frame.hash(words, at) - 1;
     const urgency = Frame.priority(words, at) === 3 ? 3 : 0;
-    this.#send(
-      Frame.target(words, at),
-      Frame.source(words, at),
-      id,
-      edge,
-      urgency,
-      trinary,
-      flag,
-      value,
-      this.#spans.beganMs(slot),
-    );
+    const asker = Frame.source(words, at);
+    const agent = Frame.target(words, at);
+    this.#send(agent, asker, id, edge, urgency, trinary, flag, value, this.#spans.beganMs(slot));
   }
 
   #send(
@@ -182,11 +174,6 @@ export class ReplyRouter implements AskEnd {
     const length = codec.encode(value, root);
     if (length > plan.maxPayloadBytes) throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
     return typeof value === "string" ? value : codec.decodeOwn(length);
-  }
-
-  /** Relays a remote agent's answer to the ASK in `slot`; `flag` says why there is no answer. */
-  relay(slot: number, trinary: number, flag: number, value: unknown): void {
-    this.#answer(slot, trinary, flag, value);
   }
 
   /** An ANSWER frame has arrived. */
@@ -232,12 +219,8 @@ export class ReplyRouter implements AskEnd {
     if ((flag & FrameFlag.FAILED) === 0) return new UndeliverableError(address, String(reason));
     if (typeof reason !== "object" || reason === null) return failureError(address, String(reason));
     const refusal = reason as RefusalReason;
-    return new RefusalError(
-      String(refusal.code),
-      String(refusal.message),
-      address,
-      dataOf(refusal),
-    );
+    const { code, message } = refusal;
+    return new RefusalError(String(code), String(message), address, dataOf(refusal));
   }
 
   onAskEnd(asker: number, edge: number): void {

@@ -102,7 +102,7 @@ export class SendDeduplicator {
     const turn = cell.extras?.sends;
     if (turn === undefined) return;
     turn.isOver = true;
-    this.#releaseSlots(turn.slots);
+    for (const slot of turn.slots) this.#thread.giveBack(slot);
     cell.more.sends = undefined;
   }
 
@@ -123,8 +123,7 @@ export class SendDeduplicator {
     const { custody } = this.#thread.view;
     const at = slot + SLOT_FRAME;
     const agent = Frame.target(custody.words, at);
-    const name = nameOf(agent, this.#nameIn(slot));
-    const notes = (this.#left.get(agent) ?? []).filter(({ note }) => nameOf(agent, note) === name);
+    const notes = this.#notesOf(agent, slot);
     if (notes.length === 0) return [];
     const digests = notes
       .sort((a, b) => a.note.place - b.note.place)
@@ -160,9 +159,12 @@ export class SendDeduplicator {
   /** Whether the turn for the message in this slot was open, and had sent something, on its previous thread or node. */
   isOpen(agent: number, slot: number): boolean {
     if (broughtSendsAt(this.#thread.view.custody, slot + SLOT_FRAME).length > 0) return true;
-    if (this.#left.size === 0) return false;
+    return this.#left.size > 0 && this.#notesOf(agent, slot).length > 0;
+  }
+
+  #notesOf(agent: number, slot: number): Left[] {
     const name = nameOf(agent, this.#nameIn(slot));
-    return this.#left.get(agent)?.some(({ note }) => nameOf(agent, note) === name) === true;
+    return (this.#left.get(agent) ?? []).filter(({ note }) => nameOf(agent, note) === name);
   }
 
   /** Drops the records of a message that has ended, whether or not its turn was repeated. */
@@ -184,14 +186,11 @@ export class SendDeduplicator {
     const { self: agent } = cell;
     const isOf = ({ note }: Left): boolean =>
       note.sequence === name.sequence && note.createdMs === name.createdMs;
-    const notes = (this.#left.get(agent) ?? []).filter(isOf);
+    const notes = this.#take(agent, isOf);
     const brought = broughtSendsAt(this.#thread.view.custody, cell.slot + SLOT_FRAME);
     const left = new Map<number, number>();
     for (const digest of [...brought, ...notes.map(({ note }) => note.digest)])
       left.set(digest, (left.get(digest) ?? 0) + 1);
-    const others = (this.#left.get(agent) ?? []).filter((found) => !isOf(found));
-    if (others.length > 0) this.#left.set(agent, others);
-    else this.#left.delete(agent);
     return {
       agent,
       ...name,
@@ -254,16 +253,17 @@ export class SendDeduplicator {
   }
 
   #drop(isOver: (left: Left) => boolean): void {
-    for (const [agent, notes] of this.#left) {
-      this.#releaseSlots(notes.filter(isOver).map(({ slot }) => slot));
-      const kept = notes.filter((left) => !isOver(left));
-      if (kept.length > 0) this.#left.set(agent, kept);
-      else this.#left.delete(agent);
-    }
+    for (const agent of this.#left.keys())
+      for (const { slot } of this.#take(agent, isOver)) this.#thread.giveBack(slot);
   }
 
-  #releaseSlots(slots: readonly number[]): void {
-    for (const slot of slots) this.#thread.giveBack(slot);
+  /** Removes and returns some of an agent's adopted records. */
+  #take(agent: number, isMeant: (left: Left) => boolean): Left[] {
+    const notes = this.#left.get(agent) ?? [];
+    const kept = notes.filter((left) => !isMeant(left));
+    if (kept.length > 0) this.#left.set(agent, kept);
+    else this.#left.delete(agent);
+    return notes.filter(isMeant);
   }
 }
 

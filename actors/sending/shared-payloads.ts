@@ -130,31 +130,20 @@ export class SharedPayloads {
     // Copy first, so that the decoded bytes are the checked ones even if shared memory changes in between.
     const copy = new Uint8Array((length + 7) & ~7);
     copy.set(payload);
-    const error = mismatch(words, word, copy.subarray(0, length));
-    if (error !== undefined)
+    const at = word + OPERATION_DIGEST;
+    const digest = digestOf(copy.subarray(0, length));
+    if (digest.some((part, i) => part !== words[at + i])) {
+      const error = new HashMismatchError(hexOf(words.slice(at, at + DIGEST_WORDS)), hexOf(digest));
       return { slot, hash, message: undefined, encoded: undefined, facts: undefined, error };
+    }
     const [message, facts] = codec.decode(new Int32Array(copy.buffer), copy, 0, length) as [
       unknown,
       OperationFacts,
     ];
     internTags(message);
     const encoded = deepFreeze(message) ? undefined : copy.subarray(0, length);
-    return { slot, hash, message, encoded, facts, error };
+    return { slot, hash, message, encoded, facts, error: undefined };
   }
-}
-
-function mismatch(
-  words: Int32Array,
-  word: number,
-  payload: Uint8Array,
-): HashMismatchError | undefined {
-  const digest = digestOf(payload);
-  for (let i = 0; i < DIGEST_WORDS; i++) {
-    if (digest[i] === words[word + OPERATION_DIGEST + i]) continue;
-    const expected = words.slice(word + OPERATION_DIGEST, word + OPERATION_DIGEST + DIGEST_WORDS);
-    return new HashMismatchError(hexOf(expected), hexOf(digest));
-  }
-  return undefined;
 }
 
 /** SHA-256, as eight words. */

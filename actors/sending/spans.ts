@@ -2,7 +2,7 @@ import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { isNamedRow } from "../../coordination/topology/topology.ts";
-import { FrameFlag, FrameKind, frameKind } from "../../mailbox/frame.ts";
+import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { Header } from "../../mailbox/header.ts";
 import { SLOT_FRAME } from "../../mailbox/layout.ts";
@@ -100,8 +100,7 @@ export class Spans {
   /** Runs a turn whose message was sent in a span. */
   turn(cell: AgentCell, slot: number, handle: () => unknown): unknown {
     const { telemetry } = this;
-    const type = this.#typeOf(slot);
-    const kind = frameKind(type);
+    const kind = this.#thread.view.custody.kindOf(slot);
     if (telemetry === undefined) {
       if (kind === FrameKind.ASK) this.#began.set(slot, this.#thread.nowMs);
       return handle();
@@ -147,11 +146,7 @@ export class Spans {
     cell: AgentCell,
     handle: () => unknown,
   ): unknown {
-    const { topology, thread } = this.#thread.view;
-    const agent = isNamedRow(topology, cell.self)
-      ? this.attributesOf(cell.self)
-      : { "mesh.agent": cell.address };
-    const attributes = { ...agent, "mesh.worker": thread };
+    const attributes = { ...this.attributesOf(cell.self), "mesh.worker": this.#thread.view.thread };
     const span = telemetry.begin({ name: "mesh receive", role, attributes }, parent);
     const end = (): void => {
       if (this.#turns.get(cell) === span) this.#turns.delete(cell);
@@ -201,10 +196,7 @@ export class Spans {
     if (startMs === 0) return;
     const { placement } = this.#thread.view;
     const agent = Frame.source(words, word);
-    const attributes = {
-      ...this.attributesOf(agent),
-      "mesh.worker": placement[agent],
-    };
+    const attributes = { ...this.attributesOf(agent), "mesh.worker": placement[agent] };
     const start = { name: "mesh receive", role: "server", attributes, startMs } as const;
     telemetry.end(telemetry.begin(start, parent), Frame.createdMs(doubles, word));
   }
@@ -212,7 +204,8 @@ export class Spans {
   /** The trace context that the sender's current message carried. */
   #passedOn(cell: AgentCell | undefined): Uint8Array | undefined {
     if (cell === undefined || cell.slot === 0) return undefined;
-    return (this.#typeOf(cell.slot) & TRACED) === 0 ? undefined : this.#bytesAt(cell.slot);
+    const type = this.#thread.view.custody.typeOf(cell.slot);
+    return (type & TRACED) === 0 ? undefined : this.#bytesAt(cell.slot);
   }
 
   #bytesAt(slot: number): Uint8Array | undefined {
@@ -229,10 +222,6 @@ export class Spans {
       // The payload is gone, so the operation is over and there is no trace to join.
       return undefined;
     }
-  }
-
-  #typeOf(slot: number): number {
-    return this.#thread.view.custody.typeOf(slot);
   }
 }
 

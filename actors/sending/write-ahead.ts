@@ -56,14 +56,18 @@ export class WriteAhead {
     const thread = view.placement[header.target];
     if (this.#undelivered[thread] >= MAX_UNDELIVERED_BYTES) return false;
     codec.adopt(bytes, length);
-    const isTaken = this.#journal.acceptOrWithdraw(
-      header,
-      length,
-      replaces,
-      () => this.#written(entry),
-      (error) => this.#rejected(entry, error),
-    );
-    if (!isTaken) return false;
+    const written = (): void => {
+      entry.ahead = "written";
+      if (replaces !== undefined) replaces.isGone = true;
+      if (entry.isLeft === true) entry.receipt?.settle("accepted");
+      this.hasUpdates = true;
+    };
+    const rejected = (error: Error): void => {
+      entry.ahead = "rejected";
+      entry.receipt?.fail(error);
+      this.hasUpdates = true;
+    };
+    if (!this.#journal.acceptOrWithdraw(header, length, replaces, written, rejected)) return false;
     entry.ahead = "writing";
     entry.thread = thread;
     this.#undelivered[thread] += FRAME_BYTES + length;
@@ -88,18 +92,5 @@ export class WriteAhead {
     if (count === 0) this.#unwritten.delete(queue);
     else this.#unwritten.set(queue, count);
     return count;
-  }
-
-  #written(entry: WaitingSend): void {
-    entry.ahead = "written";
-    if (entry.replaces !== undefined) entry.replaces.isGone = true;
-    if (entry.isLeft === true) entry.receipt?.settle("accepted");
-    this.hasUpdates = true;
-  }
-
-  #rejected(entry: WaitingSend, error: Error): void {
-    entry.ahead = "rejected";
-    entry.receipt?.fail(error);
-    this.hasUpdates = true;
   }
 }

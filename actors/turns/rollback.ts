@@ -43,7 +43,7 @@ export class Rollback {
     if (effects !== undefined) {
       cell.behavior = effects.behavior;
       more.timers?.endAfter(effects.lastTimer);
-      for (const child of this.#parts.cells.childrenOf(cell.self))
+      for (const child of this.#parts.cells.children.youngestFirst(cell.self))
         if (effects.children.has(child)) this.#parts.lifecycle.stopIndex(child, "stopped");
     }
     more.stopping = false;

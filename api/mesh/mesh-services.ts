@@ -1,5 +1,4 @@
-import type { AskOptions, TellOptions } from "../actor/context.ts";
-import type { Receipt } from "../actor/receipt.ts";
+import type { AskOptions } from "../actor/context.ts";
 import type { Target } from "../actor/ref.ts";
 import type { Answer } from "../actor/result.ts";
 import type { Mesh, MeshStatus } from "./mesh-api.ts";
@@ -12,8 +11,7 @@ export interface MeshFreezer extends Pick<Mesh, "freeze" | "thaw" | "cut" | "liv
 }
 
 /** Messages to actors from outside the mesh, and administrative actions on actors and workers. */
-export interface ActorAccess extends Pick<Mesh, "inspect" | "why" | "restart" | "kill"> {
-  tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt;
+export interface ActorAccess extends Pick<Mesh, "tell" | "inspect" | "why" | "restart" | "kill"> {
   ask(
     target: Target | AskSelection,
     message: unknown,

@@ -230,7 +230,9 @@ export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word
 
   function inspectAgent(agent: number): InspectReply {
     const cell = cells.cellOf(agent);
-    const children = cells.childrenOf(agent).map((child) => addressOf(view.topology, child));
+    const children = cells.children
+      .youngestFirst(agent)
+      .map((child) => addressOf(view.topology, child));
     const head = thread.mailboxes.peek(agent);
     const clock = thread.remotes.clocks.reading(agent);
     return {

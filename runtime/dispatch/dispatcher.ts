@@ -24,7 +24,6 @@ import { Outbox } from "../../actors/sending/outbox.ts";
 import { SendDeduplicator } from "../../actors/sending/send-deduplicator.ts";
 import { SharedPayloads } from "../../actors/sending/shared-payloads.ts";
 import { Spans } from "../../actors/sending/spans.ts";
-import { Stashes } from "../../actors/stashes.ts";
 import { StopHooks } from "../../actors/stop-hooks.ts";
 import { framesPerCommit } from "../../actors/thread/commit-size.ts";
 import type { ThreadPorts } from "../../actors/thread/context.ts";
@@ -86,7 +85,6 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
   readonly ackBatcher: AckBatcher;
   readonly capabilityGuard: CapabilityGuard;
   readonly askSender: AskSender;
-  readonly stashes: Stashes;
   readonly stopHooks: StopHooks;
   readonly deathWatch: DeathWatch;
   readonly contextIntegrity: ContextIntegrity;
@@ -139,7 +137,6 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
     this.ackBatcher = new AckBatcher(thread, this.outbox);
     this.capabilityGuard = new CapabilityGuard(this);
     this.askSender = new AskSender(this);
-    this.stashes = new Stashes(thread);
     this.stopHooks = new StopHooks(thread);
     this.deathWatch = new DeathWatch(thread, this.outbox);
     this.contextIntegrity = new ContextIntegrity(thread, hooks);

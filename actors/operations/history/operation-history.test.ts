@@ -4,11 +4,16 @@ import { ROW_FLOATS } from "../../../mailbox/operation-frame.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import type { Gather } from "../orchestrator/gather.ts";
 import { SectorShare } from "../orchestrator/gather.ts";
-import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
-import { MAX_ROW_BYTES, OperationHistory } from "./operation-history.ts";
+import type { GatherWatcher, ScatterGather } from "../orchestrator/scatter-gather.ts";
+import { MAX_ROW_BYTES, operationHistory } from "./operation-history.ts";
 
 const topology = createTopology({ sectors: 1, clustersPerSector: 100, agentsPerCluster: 1_000 });
-const gathers = { all: [], watch: () => {}, gateOf: () => ({ openedMs: 0, confirmed: 0 }) };
+const watchers: GatherWatcher[] = [];
+const gathers = {
+  all: [],
+  watch: (watcher: GatherWatcher) => watchers.push(watcher),
+  gateOf: () => ({ openedMs: 0, confirmed: 0 }),
+};
 
 /** An operation over all agents, with a row for each. */
 function gatherOf(operation: number): Gather {
@@ -21,22 +26,23 @@ function gatherOf(operation: number): Gather {
   return { operation, plan, shares: new Map([[0, share]]) } as unknown as Gather;
 }
 
-test("per-agent times are dropped from only the oldest operations when they exceed the byte limit", () => {
+test("per-agent times are dropped from only the oldest operations when they exceed the byte limit", async () => {
   const view = { topology } as ThreadView;
   const clock = { nowMs: () => 3 };
-  const history = new OperationHistory(view, gathers as unknown as ScatterGather, clock);
+  const trace = operationHistory(view, gathers as unknown as ScatterGather, clock);
   const bytes = topology.agents * ROW_FLOATS * 4;
   const fit = Math.floor(MAX_ROW_BYTES / bytes);
   const operations = Array.from({ length: fit + 2 }, (_, operation) => gatherOf(operation));
-  for (const gather of operations) history.ended(gather, "reported");
-  const known = operations.map(
-    ({ operation }) => history.trace(`1-a-${operation}`, { limit: 1 }).agentTimes,
+  for (const gather of operations) watchers[0].ended(gather, "reported");
+  const traces = await Promise.all(
+    operations.map(({ operation }) => trace(`1-a-${operation}`, { limit: 1 })),
   );
+  const known = traces.map(({ agentTimes }) => agentTimes);
   assert.deepEqual(
     known,
     known.map((_, i) => i >= 2),
   );
-  const [path] = history.trace("1-a-0", { limit: 1 }).paths;
+  const [path] = traces[0].paths;
   assert.equal(path.sector.arrivedMs, 1);
   // A result that a caller holds keeps its own times.
   const [share] = operations[0].shares.values();

@@ -1,10 +1,10 @@
 import { checkWholeNumber, MeshError } from "../../../api/actor/errors.ts";
 import type { Clock } from "../../../api/actor/ports.ts";
-import type { OperationTrace, OperationTraceOptions } from "../../../api/services/trace-api.ts";
+import type { OperationTrace, Traces } from "../../../api/services/trace-api.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
 import type { ThreadView } from "../../thread/memory.ts";
 import { type Gather, type GatherEnd, strategyOf } from "../orchestrator/gather.ts";
-import type { GatherWatcher, ScatterGather } from "../orchestrator/scatter-gather.ts";
+import type { ScatterGather } from "../orchestrator/scatter-gather.ts";
 import { selectRange } from "../orchestrator/selection.ts";
 import { type ShareRecord, slowestPaths, type TierRecord, tiersOf } from "./operation-tiers.ts";
 
@@ -30,38 +30,76 @@ interface Remembered extends TierRecord, Pick<OperationTrace, "verb" | "strategy
   readonly endedMs: number | undefined;
 }
 
-/** Keeps the traces of running and recently ended operations. */
-export class OperationHistory implements GatherWatcher {
-  readonly #view: ThreadView;
-  readonly #gathers: ScatterGather;
-  readonly #clock: Clock;
+/** Keeps the traces of running and recently ended operations, and returns their reader. */
+export function operationHistory(
+  view: ThreadView,
+  gathers: ScatterGather,
+  clock: Clock,
+): Traces["operation"] {
   /** Oldest first. */
-  readonly #ended: Remembered[] = [];
+  const recent: Remembered[] = [];
 
-  constructor(view: ThreadView, gathers: ScatterGather, clock: Clock) {
-    this.#view = view;
-    this.#gathers = gathers;
-    this.#clock = clock;
-    gathers.watch(this);
-  }
-
-  ended(gather: Gather, end: GatherEnd): void {
-    if (this.#ended.push(this.#remember(gather, end, this.#clock.nowMs())) > MAX_ENDED)
-      this.#ended.shift();
-    let rowBytes = 0;
-    for (const { shares } of this.#ended.toReversed()) {
-      for (const { rows } of shares) rowBytes += rows?.byteLength ?? 0;
-      if (rowBytes > MAX_ROW_BYTES) for (const share of shares) share.rows = undefined;
+  /** The newest attempt with this id, which retries share. Prefers a whole operation to a part. */
+  function find(operationId: string): Remembered {
+    const isMeant = (id: string): boolean => operationId === LAST || id === operationId;
+    for (const isPart of [false, true]) {
+      const out = gathers.all.findLast(
+        ({ plan }) => isMeant(plan.facts.messageId) && (plan.isPart === true) === isPart,
+      );
+      if (out !== undefined) return remember(out, "running", undefined);
+      const ended = recent.findLast((one) => isMeant(one.id) && one.isPart === isPart);
+      if (ended !== undefined) return ended;
     }
+    throw new MeshError(
+      "MESH_NOT_TRACED",
+      `trace: no record of operation ${operationId}: ` +
+        `only running operations and the last ${MAX_ENDED} finished ones are kept`,
+    );
   }
 
-  /** See `Traces.operation`. */
-  trace(operationId: string, options: OperationTraceOptions = {}): OperationTrace {
+  function remember(
+    gather: Gather,
+    state: Remembered["state"],
+    endedMs: number | undefined,
+  ): Remembered {
+    const { operation, plan, shares } = gather;
+    const strategy = strategyOf(plan);
+    const { openedMs } = gathers.gateOf(gather);
+    return {
+      operation,
+      id: plan.facts.messageId,
+      isPart: plan.isPart === true,
+      verb: plan.facts.verb,
+      strategy,
+      state,
+      leftOut: gather.leftOut,
+      createdMs: plan.createdMs,
+      arrivalMs: plan.arrivalMs,
+      gateMs: strategy === "wave" && openedMs > 0 ? openedMs : undefined,
+      endedMs,
+      shares: Array.from(shares.values(), shareRecord),
+      // Later operations overwrite the marks of one that has ended.
+      marks: endedMs === undefined ? view.registry.mark : undefined,
+    };
+  }
+
+  gathers.watch({
+    ended(gather: Gather, end: GatherEnd): void {
+      if (recent.push(remember(gather, end, clock.nowMs())) > MAX_ENDED) recent.shift();
+      let rowBytes = 0;
+      for (const { shares } of recent.toReversed()) {
+        for (const { rows } of shares) rowBytes += rows?.byteLength ?? 0;
+        if (rowBytes > MAX_ROW_BYTES) for (const share of shares) share.rows = undefined;
+      }
+    },
+  });
+
+  return async function trace(operationId, options = {}): Promise<OperationTrace> {
     const { limit = PATHS, within } = options;
     checkWholeNumber("limit", limit, 1, MAX_PATHS);
-    const { topology } = this.#view;
+    const { topology } = view;
     const spans = within === undefined ? undefined : selectRange(topology, within);
-    const found = this.#find(operationId);
+    const found = find(operationId);
     const { id, verb, strategy, state, createdMs, arrivalMs, gateMs, endedMs } = found;
     const tiers = tiersOf(found, topology);
     const hops = tiers.map(({ hop }) => hop);
@@ -83,47 +121,7 @@ export class OperationHistory implements GatherWatcher {
       total,
       paths,
     };
-  }
-
-  /** The newest attempt with this id, which retries share. Prefers a whole operation to a part. */
-  #find(operationId: string): Remembered {
-    const isMeant = (id: string): boolean => operationId === LAST || id === operationId;
-    for (const isPart of [false, true]) {
-      const out = this.#gathers.all.findLast(
-        ({ plan }) => isMeant(plan.facts.messageId) && (plan.isPart === true) === isPart,
-      );
-      if (out !== undefined) return this.#remember(out, "running", undefined);
-      const ended = this.#ended.findLast((one) => isMeant(one.id) && one.isPart === isPart);
-      if (ended !== undefined) return ended;
-    }
-    throw new MeshError(
-      "MESH_NOT_TRACED",
-      `trace: no record of operation ${operationId}: ` +
-        `only running operations and the last ${MAX_ENDED} finished ones are kept`,
-    );
-  }
-
-  #remember(gather: Gather, state: Remembered["state"], endedMs: number | undefined): Remembered {
-    const { operation, plan, shares } = gather;
-    const strategy = strategyOf(plan);
-    const { openedMs } = this.#gathers.gateOf(gather);
-    return {
-      operation,
-      id: plan.facts.messageId,
-      isPart: plan.isPart === true,
-      verb: plan.facts.verb,
-      strategy,
-      state,
-      leftOut: gather.leftOut,
-      createdMs: plan.createdMs,
-      arrivalMs: plan.arrivalMs,
-      gateMs: strategy === "wave" && openedMs > 0 ? openedMs : undefined,
-      endedMs,
-      shares: Array.from(shares.values(), shareRecord),
-      // Later operations overwrite the marks of one that has ended.
-      marks: endedMs === undefined ? this.#view.registry.mark : undefined,
-    };
-  }
+  };
 }
 
 /** Copies only the traced fields, so that the share can be collected and its rows dropped later. */

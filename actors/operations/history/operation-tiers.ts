@@ -92,57 +92,44 @@ const OUTCOMES: Readonly<Record<OperationMark, PathOutcome>> = {
 
 /** The hops of all sectors and clusters that took part, in order. */
 export function tiersOf(record: TierRecord, topology: Topology): SectorTier[] {
-  return record.shares.map((share) => tierOf(record, share, topology));
-}
-
-function tierOf(record: TierRecord, share: ShareRecord, topology: Topology): SectorTier {
-  const folds = new Map<number, Fold>();
-  const sector = new Fold();
-  for (const times of timesOf(record, share, topology)) {
-    sector.add(times);
-    getOrCreate(folds, clusterOf(topology, times.agent), () => new Fold()).add(times);
-  }
-  const clusters = Array.from(folds, ([cluster, fold]) => ({
-    address: clusterAddress(topology, cluster),
-    ...fold.counts(),
-  }));
-  const { takenMs, plannedMs, reportedMs, arrivedMs } = share;
-  const hop: SectorHop = {
-    address: sectorAddress(share.sector),
-    ...sector.counts(),
-    ...(takenMs > 0 && { takenMs }),
-    ...(plannedMs > 0 && { plannedMs }),
-    ...(reportedMs > 0 && { reportedMs }),
-    ...(arrivedMs > 0 && { arrivedMs }),
-  };
-  return { hop, clusters };
+  return record.shares.map((share) => {
+    const all = [...timesOf(record, share, topology)];
+    const byCluster = new Map<number, AgentTimes[]>();
+    for (const times of all)
+      getOrCreate(byCluster, clusterOf(topology, times.agent), () => []).push(times);
+    const clusters = Array.from(byCluster, ([cluster, agents]) =>
+      hopOf(clusterAddress(topology, cluster), agents),
+    );
+    const { takenMs, plannedMs, reportedMs, arrivedMs } = share;
+    const hop: SectorHop = {
+      ...hopOf(sectorAddress(share.sector), all),
+      ...(takenMs > 0 && { takenMs }),
+      ...(plannedMs > 0 && { plannedMs }),
+      ...(reportedMs > 0 && { reportedMs }),
+      ...(arrivedMs > 0 && { arrivedMs }),
+    };
+    return { hop, clusters };
+  });
 }
 
 /** Aggregates agents: their counts, the first send and the last answer. */
-class Fold {
-  #agents = 0;
-  #ready = 0;
-  #sentMs = Number.POSITIVE_INFINITY;
-  #foldedMs = 0;
-  #actedMs = 0;
-
-  add({ mark, sentMs, readyMs, actedMs }: AgentTimes): void {
-    this.#agents++;
-    if (mark === MARK_READY || mark === MARK_ACTED) this.#ready++;
-    if (sentMs < this.#sentMs) this.#sentMs = sentMs;
-    if (readyMs > this.#foldedMs) this.#foldedMs = readyMs;
-    if (actedMs > this.#actedMs) this.#actedMs = actedMs;
+function hopOf(address: string, agents: readonly AgentTimes[]): ClusterHop {
+  let sentMs = Number.POSITIVE_INFINITY;
+  let foldedMs = 0;
+  let actedMs = 0;
+  for (const times of agents) {
+    if (times.sentMs < sentMs) sentMs = times.sentMs;
+    if (times.readyMs > foldedMs) foldedMs = times.readyMs;
+    if (times.actedMs > actedMs) actedMs = times.actedMs;
   }
-
-  counts(): Omit<ClusterHop, "address"> {
-    return {
-      agents: this.#agents,
-      ready: this.#ready,
-      ...(Number.isFinite(this.#sentMs) && { sentMs: this.#sentMs }),
-      ...(this.#foldedMs > 0 && { foldedMs: this.#foldedMs }),
-      ...(this.#actedMs > 0 && { actedMs: this.#actedMs }),
-    };
-  }
+  return {
+    address,
+    agents: agents.length,
+    ready: agents.filter(({ mark }) => mark === MARK_READY || mark === MARK_ACTED).length,
+    ...(Number.isFinite(sentMs) && { sentMs }),
+    ...(foldedMs > 0 && { foldedMs }),
+    ...(actedMs > 0 && { actedMs }),
+  };
 }
 
 /** The `limit` slowest paths: agents without an answer first, then from the latest answer to the earliest. */

@@ -1,5 +1,7 @@
 import type { MeshError } from "../../../api/actor/errors.ts";
+import type { MeshEvents } from "../../../api/mesh/mesh-api.ts";
 import type { GatherResult, ResumeOptions } from "../../../api/mesh/operation-api.ts";
+import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
 import type { Gather, GatherEnd } from "./gather.ts";
 import type { OutcomeFacts } from "./gather-outcome.ts";
 import type { Skip } from "./skips.ts";
@@ -39,4 +41,21 @@ export function conclude<E extends readonly Ended[]>(
   if (!isNobody) first.score(attempts, othersSkipped);
   for (const { fault } of attempts) if (fault !== undefined) throw fault.error;
   return attempts;
+}
+
+/** The event for an operation of which any attempt missed its quorum; undefined when all reached it. */
+export function missedQuorumOf(
+  kind: OperationKind,
+  attempts: readonly Ended[],
+): MeshEvents["quorumMissed"] | undefined {
+  const outcomes = attempts.map(({ outcome }) => outcome);
+  const [reason] = outcomes.flatMap(({ quorum }) => (quorum.achieved ? [] : [quorum.reason]));
+  if (reason === undefined) return undefined;
+  return {
+    kind,
+    operationIds: outcomes.map(({ operationId }) => operationId),
+    addressed: outcomes.reduce((sum, { addressed }) => sum + addressed, 0),
+    ready: outcomes.reduce((sum, { ready }) => sum + ready, 0),
+    reason,
+  };
 }

@@ -47,12 +47,9 @@ const NORMAL_90 = 0.78;
 const NORMAL_99 = 1.41;
 
 /** The input of a forecast. */
-export interface Question {
+export interface Question extends Pick<OperationPlan, "readyBy" | "weight" | "payload"> {
   readonly agents: Int32Array;
   readonly nowMs: number;
-  readonly readyBy: number;
-  readonly weight: number;
-  readonly payload: unknown;
   /** Whether agents that are READY early wait for T. */
   readonly hold?: boolean;
   readonly quorum: number;

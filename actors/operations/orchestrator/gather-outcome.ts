@@ -57,7 +57,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
   const addressed = sentTo - counts.skipped;
   const { ready, conflict } = counts;
   const refusals = refusalsOf(gathers, facts);
-  const { leftOut, skippedBy } = facts;
+  const { skippedBy, windowMs, topology } = facts;
   const skipped = Object.values(skippedBy).reduce((sum, count) => sum + count, 0);
   // With no agent addressed the quorum must fail; the plan has the skip reasons.
   const quorum = decideQuorum(
@@ -65,7 +65,6 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
     facts.thresholds,
   );
   const timed = plan.arrivalMs > 0;
-  const { windowMs, topology } = facts;
   const errors = (column: number): Float64Array => errorsOf(gathers, column);
   return {
     status: quorum.achieved ? "SUCCESS" : "PARTIAL",
@@ -82,7 +81,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
     refusals,
     skipped,
     skippedBy,
-    coverage: actedIn(gathers) / Math.max(1, addressed + skipped),
+    coverage: counts.acted / Math.max(1, addressed + skipped),
     responseRate: addressed === 0 ? 0 : ready / addressed,
     quorum,
     elapsedMs: facts.elapsedMs,
@@ -111,10 +110,7 @@ export function gatherOutcome(gathers: readonly Gather[], facts: OutcomeFacts): 
         conflicts.map(({ agent, detail }) => ({ address: addressOf(topology, agent), detail })),
       );
     },
-    *plan() {
-      yield* plansOf(gathers, facts);
-      for (const skip of leftOut) yield skipPlan(skip, topology);
-    },
+    plan: () => plansOf(gathers, facts),
     outcomes: () => outcomesOf(gathers, facts),
     resume: (options) => facts.resume(options),
   };
@@ -134,18 +130,12 @@ export function refusalsOf(gathers: readonly Gather[], view: AddressView): Refus
   return reports;
 }
 
-/** An agent that does not hold for T acts in the turn that makes it READY. */
-function actedIn(gathers: readonly Gather[]): number {
-  let acted = 0;
-  for (const { plan, counts } of gathers)
-    acted += (plan.flags & OperationFlag.HOLD) === 0 ? counts.ready : counts.acted;
-  return acted;
-}
-
 function sumOf(gathers: readonly Gather[]): GatherCounts {
   const sum: GatherCounts = { ready: 0, conflict: 0, failed: 0, skipped: 0, acted: 0 };
-  for (const { counts } of gathers) {
-    for (const key of Object.keys(sum) as (keyof GatherCounts)[]) sum[key] += counts[key];
+  for (const { plan, counts } of gathers) {
+    for (const key of ["ready", "conflict", "failed", "skipped"] as const) sum[key] += counts[key];
+    // An agent that does not hold for T acts in the turn that makes it READY.
+    sum.acted += (plan.flags & OperationFlag.HOLD) === 0 ? counts.ready : counts.acted;
   }
   return sum;
 }
@@ -229,6 +219,7 @@ function* plansOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<Age
       };
     }
   }
+  for (const skip of facts.leftOut) yield skipPlan(skip, facts.topology);
 }
 
 function* outcomesOf(gathers: readonly Gather[], facts: OutcomeFacts): Iterable<AgentOutcome> {

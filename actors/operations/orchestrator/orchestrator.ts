@@ -1,5 +1,4 @@
 import { MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
-import type { Random } from "../../../api/actor/ports.ts";
 import type { CutClasses, CutGather } from "../../../api/mesh/cut.ts";
 import type { BroadcastOptions, BroadcastResult } from "../../../api/mesh/mesh-api.ts";
 import type {
@@ -21,13 +20,11 @@ import { contradicting } from "../../../coordination/safeguards/disagreement.ts"
 import { OperationFlag } from "../../../mailbox/operation-frame.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
 import { pauseOn } from "../../../platform/promises.ts";
-import type { Spans } from "../../sending/spans.ts";
 import { cascadeOutcome } from "./cascade-outcome.ts";
 import { conclude, type Ended } from "./ended.ts";
-import { type Forecasts, questionOf } from "./forecasts.ts";
+import { questionOf } from "./forecasts.ts";
 import type { Gather, GatherEnd, GatherPlan, SectorShare } from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts, progressOf, refusalsOf } from "./gather-outcome.ts";
-import type { ScoreAnswers } from "./kpi-recorder.ts";
 import {
   type Attempt,
   type AttemptRequest,
@@ -48,6 +45,7 @@ import {
   planOperation,
   type ScatterOptions,
 } from "./operation-plan.ts";
+import { nowOf } from "./operation-ports.ts";
 import { laterClasses, type TimeLimits, timesAt } from "./operation-times.ts";
 import { afterOthers, askPeople, peopleOf, wholeAfter } from "./priority-cascade.ts";
 import { runPhases, type TurnPorts } from "./priority-phases.ts";
@@ -68,20 +66,12 @@ const PARALLEL_QUORUM = 0.9;
 
 /** Dependencies of {@link Orchestrator}. */
 export interface OrchestratorPorts extends TurnPorts {
-  readonly spans: Spans;
-  readonly forecasts: Forecasts;
-  readonly random: Random;
   /** Bits of these capabilities, low and high word. */
   readonly capabilityBits: (names: readonly string[]) => readonly [low: number, high: number];
-  readonly isRunning: () => boolean;
   /** Called with everything gathered when an operation has ended. */
   readonly ended: (gather: Gather) => void;
-  /** Reports agents that contradict their peers on a question with one right answer. */
-  readonly contradicted: (liars: readonly (readonly [agent: number, answer: string])[]) => void;
   /** Records a finished operation, made of these attempts, in the KPIs. */
   readonly score: (kind: OperationKind, attempts: readonly Ended[], othersSkipped: number) => void;
-  /** Records a finished broadcast in the KPIs. */
-  readonly scoreAnswers: ScoreAnswers;
 }
 
 /** Runs multi-agent operations: chooses T, selects the agents, orders the phases and decides the quorum. */
@@ -103,7 +93,7 @@ export class Orchestrator {
   ): Promise<Forecast> {
     const listed = this.#ports.selector.refresh(options.select);
     if (listed !== undefined) await listed;
-    const nowMs = this.#now();
+    const nowMs = nowOf(this.#ports);
     const offsetMs = this.#wallOffsetMs();
     const plan = planOperation(operation, nowMs, offsetMs);
     const settings = planGather(options, 0.95);
@@ -124,7 +114,7 @@ export class Orchestrator {
   broadcast(message: unknown, options: BroadcastOptions = {}): Promise<BroadcastResult> {
     const { gathers, thread, selector } = this.#ports;
     return new Promise((resolve, reject) => {
-      const nowMs = this.#now();
+      const nowMs = nowOf(this.#ports);
       options.signal?.throwIfAborted();
       const { priority, ttlMs, select, timeoutMs, requiresCapabilities = [] } = options;
       const asked = { payload: message, requiresCapabilities, ...defined({ priority, ttlMs }) };
@@ -198,7 +188,7 @@ export class Orchestrator {
 
   async #cascadeByPriority(asked: Attempt, peopleMs: number | undefined): Promise<CascadeResult> {
     const { registry, routes } = this.#ports.thread.view;
-    const whole = { ...asked, turn: { expiresMs: this.#now() + asked.plan.ttlMs } };
+    const whole = { ...asked, turn: { expiresMs: nowOf(this.#ports) + asked.plan.ttlMs } };
     const people = askPeople(whole, peopleMs, registry, this.#attempted);
     const { ended, phases } = await runPhases(this.#ports, this.#attempted, whole, routes.mode);
     const unphased = peopleOf(whole, registry);
@@ -223,12 +213,6 @@ export class Orchestrator {
     conclude((await runPhases(this.#ports, this.#attempted, whole, FULL, resumed)).ended);
   }
 
-  #now(): number {
-    const { thread, isRunning } = this.#ports;
-    if (!isRunning()) throw new MeshStoppedError();
-    return thread.refreshClock();
-  }
-
   #wallOffsetMs(): number {
     return wallOffsetMs(this.#ports.thread.ports.clock);
   }
@@ -239,7 +223,7 @@ export class Orchestrator {
     kind: OperationKind,
     isWave: boolean,
   ): Attempt {
-    const plan = planOperation(operation, this.#now(), this.#wallOffsetMs());
+    const plan = planOperation(operation, nowOf(this.#ports), this.#wallOffsetMs());
     settings.signal?.throwIfAborted();
     const { agents, shut } = this.#ports.selector.split(settings.select, plan.requiresCapabilities);
     return { plan, settings, agents, shut, kind, isWave };
@@ -247,7 +231,7 @@ export class Orchestrator {
 
   /** Resumes a journaled operation of the previous process in its remaining time. No caller waits for the result. */
   async resumePending(journaled: UnfinishedOperation): Promise<void> {
-    const attempt = attemptOf(journaled, this.#now(), this.#wallOffsetMs());
+    const attempt = attemptOf(journaled, nowOf(this.#ports), this.#wallOffsetMs());
     // The process may have ended between two phases.
     const ended = attempt.agents.length > 0 ? [await this.#run(attempt)] : [];
     await this.#runRemainingPhases(attempt, attempt.next, journaled.operation, ended);
@@ -262,7 +246,7 @@ export class Orchestrator {
     shares: ReadonlyMap<number, SectorShare>,
     shiftMs: number,
   ): Promise<GatherResult> {
-    this.#now();
+    nowOf(this.#ports);
     const { thread, capabilityBits, journal } = this.#ports;
     const { attempt, plan } = readCarried(carried, shares, thread.codec, capabilityBits, shiftMs);
     const { operation, kind } = carried;
@@ -284,7 +268,7 @@ export class Orchestrator {
     signal?.throwIfAborted();
     const operation = gathers.nextOperation();
     const shares = gathers.sharesOf(attempt.agents, attempt.ready);
-    const nowMs = this.#now();
+    const nowMs = nowOf(this.#ports);
     // The reasons are read once: routes may change while the attempt waits for the journal.
     const leftOut = unroutable(thread.view, attempt.shut);
     const plan = this.#planGather(attempt, operation, nowMs, shares.size, leftOut);
@@ -298,7 +282,7 @@ export class Orchestrator {
     const root = plan.root ?? operation;
     while (!journal.open(journaledOf(attempt, root, plan))) {
       await pauseOn(later, RETRY_MS);
-      this.#now();
+      nowOf(this.#ports);
       signal?.throwIfAborted();
     }
     begun?.();
@@ -511,7 +495,7 @@ export class Orchestrator {
   ): Promise<Ended> {
     const { spans, selector, admit } = this.#ports;
     const rest = (): Attempt =>
-      attemptAfter(attempt, gather, options, selector, this.#now(), this.#wallOffsetMs());
+      attemptAfter(attempt, gather, options, selector, nowOf(this.#ports), this.#wallOffsetMs());
     const again = (): Promise<Ended> => this.#run(isLater ? afterOthers(rest()) : rest());
     const request: AttemptRequest = {
       operation: "resume",

@@ -1,24 +1,20 @@
 import { MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
 import { pauseOn } from "../../../platform/promises.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
-import type { ThreadContext } from "../../thread/context.ts";
 import type { Ended } from "./ended.ts";
 import type { Attempt, AttemptRequest } from "./operation-attempt.ts";
 import type { OperationJournal } from "./operation-journal.ts";
 import { changes } from "./operation-plan.ts";
+import type { OperationPorts } from "./operation-ports.ts";
 import { cascadeByClass, type PhasesRun, type Run } from "./priority-cascade.ts";
 import type { ScatterGather } from "./scatter-gather.ts";
-import type { Routed, Selector } from "./selection.ts";
+import type { Routed } from "./selection.ts";
 
 /** How often a waiting phase checks whether the mesh has thawed, ms. */
 const LOOK_MS = 5;
 
 /** Dependencies of {@link runPhases}. */
-export interface TurnPorts {
-  readonly thread: ThreadContext;
+export interface TurnPorts extends OperationPorts {
   readonly gathers: ScatterGather;
-  readonly selector: Selector;
-  readonly later: Scheduler;
   /** Begins the work when the operating mode allows it. */
   readonly admit: <T>(request: AttemptRequest, work: () => Promise<T>) => Promise<T>;
   /** True while the whole mesh is paused, by a live cut or a freeze, and will resume. */

@@ -49,8 +49,9 @@ export class Resends {
     const known = damaged.sent.get(agent);
     if (known !== undefined) return known;
     const { nowMs } = this.#thread.ports.clock;
-    if (damaged.gather.plan.deadlineMs <= nowMs()) return Promise.resolve({ kind: "over" });
-    const hash = this.#hashOf(damaged.gather.plan);
+    const { payload, facts, deadlineMs } = damaged.gather.plan;
+    if (deadlineMs <= nowMs()) return Promise.resolve({ kind: "over" });
+    const hash = hexOf(digestOf(this.#thread.codec.encodeBytes([payload, facts])));
     if (hash !== promised.toLowerCase()) return Promise.resolve({ kind: "changed", hash });
     return this.#send(damaged, agent, nowMs());
   }
@@ -61,12 +62,6 @@ export class Resends {
     const damaged: Damaged = { gather, sent: new Map() };
     setNewest(this.#damaged, gather.operation, damaged, MAX_REMEMBERED);
     return damaged;
-  }
-
-  #hashOf({ payload, facts }: GatherPlan): string {
-    const { codec } = this.#thread;
-    const length = codec.encode([payload, facts]);
-    return hexOf(digestOf(codec.bytes.subarray(0, length)));
   }
 
   #send({ gather, sent }: Damaged, agent: number, nowMs: number): Promise<Resend> {

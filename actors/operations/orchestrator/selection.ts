@@ -223,9 +223,9 @@ export function selectAgents(
   // A device gives its row the class of its kind.
   const classOf = (agent: number): number =>
     (isNamedRow(topology, agent) ? registry.class : topology.classOf)[agent];
-  if (classIndex >= 0) return filtered(topology.agents, (agent) => classOf(agent) === classIndex);
+  if (classIndex >= 0) return range(0, topology.agents, (agent) => classOf(agent) === classIndex);
   const bit = capabilities.bitOf(selection);
-  if (bit >= 0) return filtered(topology.agents, (agent) => hasCapability(registry, agent, bit));
+  if (bit >= 0) return range(0, topology.agents, (agent) => hasCapability(registry, agent, bit));
   throw new InvalidOptionError(
     "selection",
     selection,
@@ -254,30 +254,20 @@ export function selectRange(topology: Topology, address: string): readonly Agent
 
 function rangeOf(topology: Topology, index: number): readonly AgentRange[] {
   const { agentsPerCluster, agentsPerSector } = topology;
+  const nth = (n: number, size: number): AgentRange => ({ from: n * size, to: (n + 1) * size });
   switch (kindOf(topology, index)) {
     case "agent":
     case "spawned":
-      return [{ from: index, to: index + 1 }];
-    case "lead": {
-      const from = clusterOf(topology, index) * agentsPerCluster;
-      return [{ from, to: from + agentsPerCluster }];
-    }
-    case "coordinator": {
-      const from = sectorOf(topology, index) * agentsPerSector;
-      return [{ from, to: from + agentsPerSector }];
-    }
+      return [nth(index, 1)];
+    case "lead":
+      return [nth(clusterOf(topology, index), agentsPerCluster)];
+    case "coordinator":
+      return [nth(sectorOf(topology, index), agentsPerSector)];
     case "orchestrator":
-      return Array.from({ length: topology.sectors }, (_, sector) => ({
-        from: sector * agentsPerSector,
-        to: (sector + 1) * agentsPerSector,
-      }));
+      return Array.from({ length: topology.sectors }, (_, sector) => nth(sector, agentsPerSector));
   }
 }
 
-function* range(from: number, to: number): Iterable<number> {
-  for (let index = from; index < to; index++) yield index;
-}
-
-function* filtered(agents: number, keep: (agent: number) => boolean): Iterable<number> {
-  for (let agent = 0; agent < agents; agent++) if (keep(agent)) yield agent;
+function* range(from: number, to: number, keep?: (agent: number) => boolean): Iterable<number> {
+  for (let agent = from; agent < to; agent++) if (keep?.(agent) !== false) yield agent;
 }

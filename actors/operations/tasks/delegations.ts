@@ -1,7 +1,6 @@
 import { setMaxListeners } from "node:events";
 import type { AskOptions } from "../../../api/actor/context.ts";
-import { InvalidOptionError, MeshStoppedError } from "../../../api/actor/errors.ts";
-import type { Random } from "../../../api/actor/ports.ts";
+import { InvalidOptionError } from "../../../api/actor/errors.ts";
 import type { ActorRef, Target } from "../../../api/actor/ref.ts";
 import { isRefusal } from "../../../api/actor/refusal.ts";
 import type { Answer } from "../../../api/actor/result.ts";
@@ -23,18 +22,14 @@ import {
 } from "../../../coordination/routing/routing.ts";
 import { contradicting } from "../../../coordination/safeguards/disagreement.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { AskSender } from "../../messaging/ask-sender.ts";
 import type { PendingAsks } from "../../messaging/pending-asks.ts";
 import { resolve } from "../../resolve.ts";
 import { checkSendOptions } from "../../sending/send-options.ts";
-import type { Spans } from "../../sending/spans.ts";
-import type { ThreadContext } from "../../thread/context.ts";
-import type { Forecasts } from "../orchestrator/forecasts.ts";
-import type { ScoreAnswers } from "../orchestrator/kpi-recorder.ts";
-import type { Selection, Selector } from "../orchestrator/selection.ts";
+import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
+import type { Selection } from "../orchestrator/selection.ts";
 import { Retrials } from "./retrials.ts";
-import { firstOf, heard, LacksCapability, type Won } from "./task-race.ts";
+import { firstOf, heard, Inconclusive, type Won } from "./task-race.ts";
 import { type Attempt, type Entry, TaskTable } from "./task-table.ts";
 
 /** Default sample size. */
@@ -54,20 +49,9 @@ export interface TaskOptions extends Omit<DelegateOptions, "to"> {
 }
 
 /** Dependencies of {@link Delegations}. */
-export interface DelegationPorts {
-  readonly thread: ThreadContext;
-  readonly spans: Spans;
+export interface DelegationPorts extends OperationPorts {
   readonly asks: PendingAsks;
   readonly askSender: AskSender;
-  readonly forecasts: Forecasts;
-  readonly random: Random;
-  readonly later: Scheduler;
-  readonly isRunning: () => boolean;
-  readonly selector: Selector;
-  /** Reports agents that contradict their peers on a question with one right answer. */
-  readonly contradicted: (liars: readonly (readonly [agent: number, answer: string])[]) => void;
-  /** Records a finished delegation or sample in the KPIs. */
-  readonly scoreAnswers: ScoreAnswers;
 }
 
 /** The answer of a sampled agent, or why there is none. */
@@ -116,7 +100,7 @@ export class Delegations {
   ask<A>(target: Target<unknown, A>, message: unknown, options?: AskOptions): Promise<Answer<A>> {
     const { thread, spans, askSender } = this.#ports;
     try {
-      this.#now();
+      nowOf(this.#ports);
       const index = resolve(thread, target as ActorRef | string);
       const { orchestrator } = thread.view.topology;
       const tag = tagOf(thread.view.topology, target);
@@ -207,14 +191,9 @@ export class Delegations {
   async delegate<V>(task: unknown, options: TaskOptions = {}): Promise<DelegationResult<V>> {
     checkSendOptions(options);
     const candidates = this.#candidates(task, options);
-    const entry = this.taskTable.open(candidates.needs);
-    let result: DelegationResult<V> | undefined;
-    try {
-      result = await this.#delegate<V>(task, options, candidates, entry);
-      return result;
-    } finally {
-      entry.settle(result);
-    }
+    return this.taskTable.track(candidates.needs, (entry) =>
+      this.#delegate<V>(task, options, candidates, entry),
+    );
   }
 
   async #delegate<V>(
@@ -224,12 +203,12 @@ export class Delegations {
     entry: Entry,
   ): Promise<DelegationResult<V>> {
     const { thread, scoreAnswers } = this.#ports;
-    const startedMs = this.#now();
+    const startedMs = nowOf(this.#ports);
     const { timeoutMs = DELEGATE_MS } = options;
     const tried: string[] = [];
     let hedged = false;
     let failure: unknown;
-    let mismatched: Won<never> | undefined;
+    let mismatched: Won<V> | undefined;
     let moved = -1;
     const resultOf = (won: Won<V> | undefined): DelegationResult<V> => {
       const elapsedMs = thread.ports.clock.nowMs() - startedMs;
@@ -240,7 +219,7 @@ export class Delegations {
       return { agent: this.#address(won.agent), answer: won.answer, elapsedMs, tried, hedged };
     };
     for (let attempt = 0; attempt < MAX_TRIED; attempt++) {
-      const leftMs = Math.max(0, startedMs + timeoutMs - this.#now());
+      const leftMs = Math.max(0, startedMs + timeoutMs - nowOf(this.#ports));
       const agent = moved >= 0 ? moved : candidates.take();
       moved = -1;
       if (agent < 0) {
@@ -281,7 +260,7 @@ export class Delegations {
         options.signal?.throwIfAborted();
         // A refusal is an answer, like CONFLICT: the task is not offered to other agents.
         if (isRefusal(error)) throw error;
-        if (error instanceof LacksCapability) mismatched = error.won;
+        if (error instanceof Inconclusive) mismatched = error.won;
         // A reassignment is not the agent's failure, so it does not count as a try.
         else if (moved >= 0) attempt--;
         else failure = error;
@@ -301,13 +280,13 @@ export class Delegations {
     if (!Array.isArray(stages) || stages.length === 0)
       throw new InvalidOptionError("stages", stages, "at least one address, class or capability");
     checkSendOptions(options as { readonly timeoutMs?: number });
-    const startedMs = this.#now();
+    const startedMs = nowOf(this.#ports);
     const { timeoutMs = 5000, signal } = options;
     const passed: PipelineResult["stages"][number][] = [];
     let answer: Answer = { state: 1, value: message };
     for (const to of stages) {
       if (answer.state !== 1) break;
-      const waitedMs = this.#now() - startedMs;
+      const waitedMs = nowOf(this.#ports) - startedMs;
       if (waitedMs >= timeoutMs) {
         answer = { state: 0, waitedMs };
         break;
@@ -319,12 +298,6 @@ export class Delegations {
     }
     const elapsedMs = this.#ports.thread.ports.clock.nowMs() - startedMs;
     return { answer: answer as Answer<V>, stages: passed, elapsedMs };
-  }
-
-  #now(): number {
-    const { thread, isRunning } = this.#ports;
-    if (!isRunning()) throw new MeshStoppedError();
-    return thread.refreshClock();
   }
 
   #candidates(
@@ -367,7 +340,7 @@ export class Delegations {
     return forecasts.leadMs(agent, q, weight, thread.nowMs, this.openTasksOf(agent));
   }
 
-  /** Asks one agent; rejects with LacksCapability when it answers that it cannot do it. */
+  /** Asks one agent; rejects with Inconclusive when it answers that it cannot do it. */
   async #attempt<V>(agent: number, terms: Try, at?: Attempt): Promise<Won<V>> {
     const { task, options, timeoutMs, race } = terms;
     // A derived signal, so that many delegations can share one without a max-listeners warning.
@@ -391,10 +364,11 @@ export class Delegations {
     let tookMs = Number.POSITIVE_INFINITY;
     this.#openTaskCounts[agent]++;
     try {
-      this.#now();
+      nowOf(this.#ports);
       const sent = askSender.open(orchestrator, agent, task, asked, undefined, undefined, onOpen);
       const answer = (await sent) as Answer<V>;
-      if (isMismatch(answer)) throw new LacksCapability({ agent, answer });
+      if (answer.state === -1 && answer.conflict.type === "CAPABILITY_MISMATCH")
+        throw new Inconclusive({ agent, answer });
       if (answer.state === 1) tookMs = thread.ports.clock.nowMs() - startedMs;
       return { agent, answer };
     } finally {
@@ -421,14 +395,14 @@ export class Delegations {
       const start = (rival: number): void => {
         hasStarted = true;
         onStart(rival);
-        const timeoutMs = Math.max(0, first.startedMs + terms.timeoutMs - this.#now());
+        const timeoutMs = Math.max(0, first.startedMs + terms.timeoutMs - nowOf(this.#ports));
         this.#attempt<V>(rival, { ...terms, timeoutMs }).then(settle, reject);
       };
       const lookAfter = (waitMs: number): void => {
         cancel = later(waitMs, () => {
           // A stopping mesh lets the first attempt finish, and starts nothing new.
           if (!isRunning()) return;
-          this.#now();
+          nowOf(this.#ports);
           const rival = candidates.take(
             (other) => this.openTasksOf(other) < this.openTasksOf(first.agent),
           );
@@ -449,10 +423,6 @@ export class Delegations {
   #address(agent: number): string {
     return addressOf(this.#ports.thread.view.topology, agent);
   }
-}
-
-function isMismatch(answer: Answer): answer is Answer<never> {
-  return answer.state === -1 && answer.conflict.type === "CAPABILITY_MISMATCH";
 }
 
 /** A grouping key that is equal for equivalent answers; undefined for an answer that cannot be compared. */

@@ -18,7 +18,6 @@ import {
   impedanceClassName,
 } from "../../../coordination/topology/impedance-class.ts";
 import { withinMs } from "../../../platform/promises.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { ControlSender } from "../../messaging/control-sender.ts";
 import { type ForecastPorts, forecastTasks } from "./task-forecaster.ts";
 import type { TaskTable } from "./task-table.ts";
@@ -33,7 +32,6 @@ const TASK_MS = 60_000;
 export interface TaskPorts extends ForecastPorts {
   readonly taskTable: TaskTable;
   readonly requests: ControlSender;
-  readonly later: Scheduler;
   readonly peers: Peers;
 }
 

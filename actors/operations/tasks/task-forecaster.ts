@@ -3,11 +3,11 @@ import { ACTIVE } from "../../../coordination/registry/agent-state.ts";
 import { type CapabilityTable, hasCapability } from "../../../coordination/registry/capability.ts";
 import { reportedState } from "../../../coordination/registry/presence.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
+import type { OperationPorts } from "../orchestrator/operation-ports.ts";
 import { outstandingWork } from "../sector/lead-times.ts";
-import type { DelegationPorts } from "./delegations.ts";
 
 /** Dependencies of {@link forecastTasks}. */
-export interface ForecastPorts extends Pick<DelegationPorts, "thread" | "selector" | "forecasts"> {
+export interface ForecastPorts extends OperationPorts {
   readonly capabilities: CapabilityTable;
   /** Tasks in transit to an agent, which its registry row does not show yet. */
   readonly openTasksOf: (agent: number) => number;

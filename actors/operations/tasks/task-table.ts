@@ -35,19 +35,22 @@ export class TaskTable {
     return [...this.#running].flatMap((entry) => (entry.at ? { entry, at: entry.at } : []));
   }
 
-  open(needs: readonly number[]): Entry & { settle(result: DelegationResult | undefined): void } {
-    const { promise: ended, resolve: settle } = new Deferred<DelegationResult | undefined>();
-    const entry = {
-      needs,
-      ended,
-      at: undefined,
-      settle: (result: DelegationResult | undefined) => {
-        this.#running.delete(entry);
-        settle(result);
-      },
-    };
+  /** Lists a delegation as open while `run` carries it out. */
+  async track<V>(
+    needs: readonly number[],
+    run: (entry: Entry) => Promise<DelegationResult<V>>,
+  ): Promise<DelegationResult<V>> {
+    const ended = new Deferred<DelegationResult | undefined>();
+    const entry: Entry = { needs, ended: ended.promise, at: undefined };
     this.#running.add(entry);
-    return entry;
+    let result: DelegationResult<V> | undefined;
+    try {
+      result = await run(entry);
+      return result;
+    } finally {
+      this.#running.delete(entry);
+      ended.resolve(result);
+    }
   }
 
   /** An agent of this class has finished a task. */

@@ -1,0 +1,29 @@
+import { MeshStoppedError } from "../../../api/actor/errors.ts";
+import type { Random } from "../../../api/actor/ports.ts";
+import type { Scheduler } from "../../../platform/scheduler.ts";
+import type { Spans } from "../../sending/spans.ts";
+import type { ThreadContext } from "../../thread/context.ts";
+import type { Forecasts } from "./forecasts.ts";
+import type { ScoreAnswers } from "./kpi-recorder.ts";
+import type { Selector } from "./selection.ts";
+
+/** What operations and delegations both need of main. */
+export interface OperationPorts {
+  readonly thread: ThreadContext;
+  readonly spans: Spans;
+  readonly selector: Selector;
+  readonly forecasts: Forecasts;
+  readonly random: Random;
+  readonly later: Scheduler;
+  readonly isRunning: () => boolean;
+  /** Reports agents that contradict their peers on a question with one right answer. */
+  readonly contradicted: (liars: readonly (readonly [agent: number, answer: string])[]) => void;
+  /** Records a finished broadcast, delegation or sample in the KPIs. */
+  readonly scoreAnswers: ScoreAnswers;
+}
+
+/** Reads the mesh clock, ms. Throws MeshStoppedError unless the mesh is running. */
+export function nowOf({ thread, isRunning }: OperationPorts): number {
+  if (!isRunning()) throw new MeshStoppedError();
+  return thread.refreshClock();
+}
