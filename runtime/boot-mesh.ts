@@ -1,7 +1,6 @@
 import type { MeshError } from "../api/actor/errors.ts";
 import type { Mesh, MeshOptions } from "../api/mesh/mesh-api.ts";
 import { whenFree } from "../platform/deploys.ts";
-import type { Assembled } from "./assemble-mesh.ts";
 import { isReadyMade } from "./config/agent-modules.ts";
 import { withNamedRows } from "./config/named-topology.ts";
 import { readOptions, type Settings } from "./config/options.ts";
@@ -62,15 +61,12 @@ async function start(given: MeshOptions, settings: Settings): Promise<Mesh> {
     settings.modules.filter(isReadyMade),
     settings.topology.startingClusters > 0,
   );
-  let assembled: Assembled;
-  try {
-    const { assemble } = await import("./assemble-mesh.ts");
-    assembled = await assemble(settings, options, threads);
-  } catch (error) {
-    await endUnusedThreads(threads);
-    throw error;
-  }
-  const { mesh, behaviors } = assembled;
+  const { mesh, behaviors } = await import("./assemble-mesh.ts")
+    .then(({ assemble }) => assemble(settings, options, threads))
+    .catch(async (error) => {
+      await endUnusedThreads(threads);
+      throw error;
+    });
   try {
     await mesh.start(options.onProgress);
   } catch (error) {

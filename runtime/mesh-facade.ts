@@ -10,8 +10,8 @@ import type {
   AgentFilter,
   BroadcastOptions,
   BroadcastResult,
-  DeadLetters,
   Inspection,
+  Mesh,
   MeshEvents,
 } from "../api/mesh/mesh-api.ts";
 import type { MeshServices } from "../api/mesh/mesh-services.ts";
@@ -29,24 +29,13 @@ import type {
   Operation,
   PipelineOptions,
   PipelineResult,
-  Routes,
 } from "../api/mesh/operation-api.ts";
-import type { Tasks } from "../api/mesh/task-api.ts";
 import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
-import type { Circuits } from "../api/services/circuit-api.ts";
-import type { Conflicts, HumanInbox, Quarantine } from "../api/services/conflict-api.ts";
-import type { FailureReport } from "../api/services/failure-api.ts";
 import type { FreezeOptions, FreezeResult, ThawResult } from "../api/services/freeze-api.ts";
 import type { HealOptions, HealResult } from "../api/services/heal-api.ts";
 import type { Incident } from "../api/services/incident-api.ts";
-import type { Live } from "../api/services/live-api.ts";
-import type { Modes } from "../api/services/mode-api.ts";
 import type { ReloadOptions, ReloadResult } from "../api/services/reload-api.ts";
 import type { RestartOptions, RestartResult } from "../api/services/restart-api.ts";
-import type { Roles } from "../api/services/roles-api.ts";
-import type { Scale } from "../api/services/scale-api.ts";
-import type { Threats } from "../api/services/threat-api.ts";
-import type { Traces } from "../api/services/trace-api.ts";
 import type { Why } from "../api/services/why-api.ts";
 import type { Kpis } from "../coordination/kpis/kpis.ts";
 import type { AgentImpedance } from "../coordination/registry/agent-impedance.ts";
@@ -74,55 +63,55 @@ export abstract class MeshFacade {
     this.#services = services;
   }
 
-  get conflicts(): Conflicts {
+  get conflicts(): Mesh["conflicts"] {
     return this.#services.conflicts;
   }
 
-  get quarantine(): Quarantine {
+  get quarantine(): Mesh["quarantine"] {
     return this.#services.quarantine;
   }
 
-  get inbox(): HumanInbox {
+  get inbox(): Mesh["inbox"] {
     return this.#services.inbox;
   }
 
-  get circuits(): Circuits {
+  get circuits(): Mesh["circuits"] {
     return this.#services.circuits;
   }
 
-  get mode(): Modes {
+  get mode(): Mesh["mode"] {
     return this.#mainServices.guards.modes;
   }
 
-  get failures(): FailureReport {
+  get failures(): Mesh["failures"] {
     return this.#mainServices.guards.failures;
   }
 
-  get threats(): Threats {
+  get threats(): Mesh["threats"] {
     return this.#services.threats;
   }
 
-  get roles(): Roles {
+  get roles(): Mesh["roles"] {
     return this.#services.roles;
   }
 
-  get scale(): Scale {
+  get scale(): Mesh["scale"] {
     return this.#services.scale;
   }
 
-  get tasks(): Tasks {
+  get tasks(): Mesh["tasks"] {
     return this.#services.tasks;
   }
 
-  get deadLetters(): DeadLetters {
+  get deadLetters(): Mesh["deadLetters"] {
     return this.#services.deadLetters;
   }
 
-  get traces(): Traces {
+  get traces(): Mesh["traces"] {
     return this.#services.traces;
   }
 
-  get route(): Routes {
+  get route(): Mesh["route"] {
     return this.#services.route;
   }
 
@@ -222,7 +211,7 @@ export abstract class MeshFacade {
     return this.#mainServices.ingress.broadcast(message, options);
   }
 
-  get live(): Live {
+  get live(): Mesh["live"] {
     return this.#mainServices.operations.live;
   }
 

@@ -54,13 +54,8 @@ async function recordsOf(
   names: readonly string[],
 ): Promise<Map<string, () => Buffer>> {
   const { store, directory } = parts;
-  const snapshots: (Uint8Array | undefined)[] = [];
-  const stored: string[] = [];
-  for (const name of names) {
-    const active = directory.find(name);
-    if (active?.snapshot === undefined) stored.push(name);
-    else snapshots.push(active.snapshot);
-  }
+  const snapshots: (Uint8Array | undefined)[] = names.map((name) => directory.find(name)?.snapshot);
+  const stored = names.filter((_, i) => snapshots[i] === undefined);
   if (stored.length > 0)
     for (const agent of await store.load(stored)) snapshots.push(agent?.record);
   const records = new Map<string, () => Buffer>();

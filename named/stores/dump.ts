@@ -105,12 +105,7 @@ export class DumpWriter {
     this.#add(Type.BODY, { name, revision, record: body });
   }
 
-  /** The dump of a writer that has no file. */
-  finish(): Dump {
-    return this.flush() as Dump;
-  }
-
-  /** All parts so far. */
+  /** All parts so far. Without a file they are a {@link Dump}. */
   flush(): readonly DumpPart[] {
     const bytes = this.#chunk.subarray(0, this.#at);
     if (bytes.length > 0) this.#parts.push(this.#toFile(bytes) ?? this.#toMemory(bytes));

@@ -170,7 +170,7 @@ export class MemoryStore implements AgentStore {
       }
     for (const [name, bodies] of this.#bodies)
       for (const [revision, body] of bodies) writer.addBody({ name, revision, body });
-    return writer.finish();
+    return writer.flush() as Dump;
   }
 
   async close(): Promise<void> {}

@@ -52,20 +52,19 @@ export function matchSwaps(
 ): boolean[] {
   const seen = new Set<string>();
   return swaps.map(({ name, expected }, i) => {
-    const record = found[i]?.record;
     if (seen.has(name)) return false;
     seen.add(name);
-    return record && expected ? Buffer.compare(record, expected) === 0 : record === expected;
+    return isSame(found[i]?.record, expected);
   });
 }
 
 /** Whether an agent is stored, with this record. */
 export function hasSameRecord({ record }: StoredAgent, found: StoredAgent | undefined): boolean {
-  return (
-    record !== undefined &&
-    found?.record !== undefined &&
-    Buffer.compare(record, found.record) === 0
-  );
+  return record !== undefined && isSame(record, found?.record);
+}
+
+function isSame(one: Uint8Array | undefined, other: Uint8Array | undefined): boolean {
+  return one && other ? Buffer.compare(one, other) === 0 : one === other;
 }
 
 /** What a swap stores. */

@@ -6,11 +6,10 @@ import { dirname } from "node:path";
  * ENOENT although the parent exists, as under /proc.
  */
 export async function makeFolder(path: string, mode = 0o777): Promise<void> {
-  const make = async (): Promise<void> => {
-    await mkdir(path, mode).catch((error: NodeJS.ErrnoException) => {
+  const make = (): Promise<void> =>
+    mkdir(path, mode).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== "EEXIST") throw error;
     });
-  };
   try {
     await make();
   } catch (error) {

@@ -133,17 +133,30 @@ export class HttpPool {
     { timeoutMs, maxResponseBytes = this.#bounds.maxResponseBytes }: FetchBounds,
     signal: AbortSignal | undefined,
   ): Promise<OpenResponse> {
-    const deadline = new RequestDeadline(outgoing.url, timeoutMs, signal);
+    // Aborts the request at its deadline, or earlier if its turn ends.
+    const deadline = new AbortController();
+    const abort = (): void => deadline.abort(signal?.reason);
+    const expire = (): void => {
+      const message = `${originOf(outgoing.url)} has not answered within ${timeoutMs} ms`;
+      deadline.abort(new MeshError("MESH_REMOTE_TIMEOUT", message));
+    };
+    const timer = timeoutMs === undefined ? undefined : setTimeout(expire, timeoutMs);
+    const clear = (): void => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", abort);
+    };
+    if (signal?.aborted) abort();
+    else signal?.addEventListener("abort", abort, { once: true });
     try {
       const incoming = await this.#connections.request(outgoing, deadline.signal);
       const { statusCode: status, headers, body } = incoming;
       // Errors reach the reader through the iterator, but there may be no reader yet.
       body.on("error", () => {});
       const chunks = carriesResult(status)
-        ? resultChunks(body, maxResponseBytes, outgoing.url, deadline)
+        ? resultChunks(body, maxResponseBytes, outgoing.url, deadline.signal)
         : errorPageChunks(body, signal);
       const finish = (): void => {
-        deadline.clear();
+        clear();
         // Drain the body to keep the connection reusable, but close it if the server keeps sending.
         if (body.destroyed || body.readableEnded) return;
         const late = AbortSignal.timeout(END_MS);
@@ -151,8 +164,8 @@ export class HttpPool {
       };
       return { status, headers, chunks, finish };
     } catch (error) {
-      deadline.clear();
-      throw deadline.reasonOf(error);
+      clear();
+      throw deadline.signal.aborted ? deadline.signal.reason : error;
     }
   }
 }
@@ -162,7 +175,7 @@ async function* resultChunks(
   body: Incoming["body"],
   most: number,
   url: string,
-  deadline: RequestDeadline,
+  deadline: AbortSignal,
 ): AsyncGenerator<Uint8Array, void> {
   let bytes = 0;
   try {
@@ -176,7 +189,7 @@ async function* resultChunks(
     }
   } catch (error) {
     body.destroy();
-    throw deadline.reasonOf(error);
+    throw deadline.aborted ? deadline.reason : error;
   }
 }
 
@@ -229,39 +242,6 @@ function webResponse({ status, headers, chunks, finish }: OpenResponse): Respons
     },
   });
   return new Response(body, init);
-}
-
-/** Aborts a request at its deadline, or earlier if its turn ends. */
-class RequestDeadline {
-  readonly #controller = new AbortController();
-  readonly #turn: AbortSignal | undefined;
-  readonly #timer: NodeJS.Timeout | undefined;
-  readonly #onTurnEnded = (): void => this.#controller.abort(this.#turn?.reason);
-
-  constructor(url: string, timeoutMs: number | undefined, signal: AbortSignal | undefined) {
-    this.#turn = signal;
-    if (timeoutMs !== undefined)
-      this.#timer = setTimeout(() => {
-        const message = `${originOf(url)} has not answered within ${timeoutMs} ms`;
-        this.#controller.abort(new MeshError("MESH_REMOTE_TIMEOUT", message));
-      }, timeoutMs);
-    if (signal?.aborted) this.#onTurnEnded();
-    else signal?.addEventListener("abort", this.#onTurnEnded, { once: true });
-  }
-
-  get signal(): AbortSignal {
-    return this.#controller.signal;
-  }
-
-  /** The abort reason if the request was aborted, otherwise `error`. */
-  reasonOf(error: unknown): unknown {
-    return this.#controller.signal.aborted ? this.#controller.signal.reason : error;
-  }
-
-  clear(): void {
-    clearTimeout(this.#timer);
-    this.#turn?.removeEventListener("abort", this.#onTurnEnded);
-  }
 }
 
 /** The part of a URL that is safe to log. Logins, paths and queries may contain secrets. */

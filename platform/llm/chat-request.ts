@@ -1,7 +1,7 @@
 /** Builds chat completion requests and bounds their cost. */
 
 import type { LlmChatMessage, LlmMessage } from "../../api/mesh/llm-api.ts";
-import { isRecord } from "../../coordination/primitives/values.ts";
+import { defined, isRecord } from "../../coordination/primitives/values.ts";
 import { withCollections } from "../json-collections.ts";
 import { type Fields, listOf } from "./json-fields.ts";
 import type { Amount } from "./llm-budget.ts";
@@ -74,8 +74,7 @@ export function chatRequest(message: unknown, defaults: ChatDefaults): ChatReque
     expectedTokens,
     ...own
   } = asLlmMessage(message);
-  const given = Object.entries(own).filter(([, value]) => value !== undefined);
-  const all: Fields = { ...defaults.fields, ...Object.fromEntries(given) };
+  const all: Fields = { ...defaults.fields, ...defined(own) };
   const { model = defaults.model, stream = true, stream_options: streaming, ...fields } = all;
   if (typeof model !== "string") throw new TypeError(`model: expected text, got ${typeof model}`);
   const conversation = conversationOf(system, prompt, messages);

@@ -14,18 +14,9 @@
 import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 
-/** The spending limit of each member of a tier. An absent field is unlimited. */
-export interface Limit {
-  readonly nanoUsd?: number | undefined;
-  readonly tokens?: number | undefined;
-}
-
-/** The limits by tier. */
-export interface Limits {
-  readonly mesh?: Limit | undefined;
-  readonly sector?: Limit | undefined;
-  readonly cluster?: Limit | undefined;
-}
+/** By tier, the spending limit of each of its members. An absent field is unlimited. */
+export type Limits = { readonly [Tier in "mesh" | "sector" | "cluster"]?: Limit | undefined };
+type Limit = { readonly [Kind in keyof Amount]?: number | undefined };
 
 /** Money and tokens. */
 export interface Amount {

@@ -75,6 +75,7 @@ export function readOptions(options: MeshOptions): Settings {
   if (typeof options !== "object" || options === null) {
     throw new InvalidOptionError("options", options, "an object with at least `agent` or `kinds`");
   }
+  const { nodes } = options;
   const shape = named("topology", options.topology, () =>
     createTopology(topologyFrom(withNamedRows(options))),
   );
@@ -92,9 +93,11 @@ export function readOptions(options: MeshOptions): Settings {
       `at most one per sector, of which there are ${topology.sectors}`,
     );
   }
-  if (options.nodes !== undefined) checkNodes(options);
+  // Its fields are validated when the node joins. Report the type, not the value: a URL may contain a password.
+  if (nodes !== undefined && (typeof nodes !== "object" || nodes === null))
+    throw new InvalidOptionError("nodes", typeof nodes, '{ join: "nats://host:4222" }');
   const modules = readModules(options, topology, workers + 1);
-  const usualPayloadBytes = defaultPayloadBytes(modules, options.nodes !== undefined);
+  const usualPayloadBytes = defaultPayloadBytes(modules, nodes !== undefined);
   const maxPayloadBytes = whole("maxPayloadBytes", usualPayloadBytes, 1024, MAX_PAYLOAD_BYTES);
   const maxOverflowBytes =
     options.dataDir === undefined ? MAX_MEMORY_OVERFLOW_BYTES : MAX_DISK_OVERFLOW_BYTES;
@@ -152,13 +155,6 @@ export function withRowsFor(
   const { topology } = settings;
   const capacity = Math.max(topology.spawnCapacity, spawnRowsNeeded(cut, topology.spawnBase));
   return { ...settings, topology: withSpawnCapacity(topology, capacity) };
-}
-
-/** Checks only that `nodes` is an object. Its fields are validated when the node joins. */
-function checkNodes({ nodes }: MeshOptions): void {
-  if (typeof nodes !== "object" || nodes === null)
-    // Report the type, not the value: a URL may contain a password.
-    throw new InvalidOptionError("nodes", typeof nodes, '{ join: "nats://host:4222" }');
 }
 
 function readBreakers(breakers: MeshOptions["breakers"] = {}): Partial<BreakerSettings> {

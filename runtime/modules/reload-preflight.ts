@@ -4,6 +4,7 @@ import { type ErrorDetails, reviveError } from "../../api/actor/error-details.ts
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { loadErrorText } from "../../platform/modules/load-error.ts";
 import { codeUrl } from "../../platform/package-files.ts";
+import { untilAborted } from "../../platform/until-aborted.ts";
 import { agentThreadFlags } from "../../platform/worker-flags.ts";
 
 /** An agent module, or a version of one, with its options. */
@@ -60,25 +61,22 @@ export async function tryModules(
   const subject = length === 1 ? trial.modules[0].url : `one of ${length} modules`;
   const failure = (what: string, cause?: unknown): MeshError =>
     new MeshError("MESH_AGENT_MODULE", `agent: ${subject} ${what}`, { cause });
-  let abort = (): void => {};
-  try {
-    return await new Promise((resolve, reject) => {
-      abort = () => reject(signal?.reason);
-      signal?.addEventListener("abort", abort);
-      worker.on("message", (answer: { readonly meshTrial?: TrialAnswer } | undefined) => {
-        // The module may post messages too.
-        const end = answer?.meshTrial;
-        if (end === undefined) return;
-        if ("outlines" in end) resolve(end.outlines);
-        else reject(errorOf(reviveError(end.error), end.message, end.field));
-      });
-      worker.on("error", (error) =>
-        reject(failure(`failed when it was loaded: ${loadErrorText(error)}`, error)),
-      );
-      worker.on("exit", (code) => reject(failure(`exits while loading, with code ${code}`)));
+  const answered = new Promise<readonly ModuleOutline[]>((resolve, reject) => {
+    worker.on("message", (answer: { readonly meshTrial?: TrialAnswer } | undefined) => {
+      // The module may post messages too.
+      const end = answer?.meshTrial;
+      if (end === undefined) return;
+      if ("outlines" in end) resolve(end.outlines);
+      else reject(errorOf(reviveError(end.error), end.message, end.field));
     });
+    worker.on("error", (error) =>
+      reject(failure(`failed when it was loaded: ${loadErrorText(error)}`, error)),
+    );
+    worker.on("exit", (code) => reject(failure(`exits while loading, with code ${code}`)));
+  });
+  try {
+    return await untilAborted(answered, signal ? [signal] : []);
   } finally {
-    signal?.removeEventListener("abort", abort);
     await worker.terminate();
   }
 }

@@ -28,7 +28,7 @@ const CONNECTIONS = 64;
 const MIN_MS = 5;
 
 /** Creates the A2A behavior. Throws InvalidOptionError for a bad option, or MESH_NO_A2A if the SDK is missing. */
-export function createAgent(options: A2aAgentOptions, _host: AgentHost): Behavior {
+export function createAgent(options: A2aAgentOptions, { clock }: AgentHost): Behavior {
   const read = new KindOptions("agent.a2a", options, MEMBERS);
   const template = read.required("url");
   const skill = read.text("skill");
@@ -39,7 +39,8 @@ export function createAgent(options: A2aAgentOptions, _host: AgentHost): Behavio
   });
   const headers = read.headers("headers");
   read.oneLogin("url", "authorization" in headers);
-  const peers = new A2aPeers(pool, headers, read.origins("origins"));
+  const origins = read.origins("origins");
+  const peers = new A2aPeers({ pool, clock, headers, origins, skill, timeoutMs });
   requireA2a();
 
   /** Sends the current message and polls its task. Rejects at the deadline, which the caller sees as TRANSIT. */
@@ -55,11 +56,11 @@ export function createAgent(options: A2aAgentOptions, _host: AgentHost): Behavio
       ...(isBound && { deadlineMs, timeoutMs: Math.max(1, Math.round(deadlineMs - startedMs)) }),
       ...(operation !== undefined && { operation: { id: operation.id, verb: operation.verb } }),
     };
-    const sent = { url, key: messageKey(ctx), message, metadata, timeoutMs, signal: ctx.signal };
+    const sent = { url, key: messageKey(ctx), message, metadata, signal: ctx.signal };
     let taskId: string | undefined;
     let pace = backOff;
     for (let failed = 0, polls = 0, wait = 1; ; wait++) {
-      const heard = await peers.exchange({ ...sent, taskId }, ctx.clock);
+      const heard = await peers.exchange({ ...sent, taskId });
       switch (heard.kind) {
         case "result":
           return heard.result;
@@ -79,7 +80,7 @@ export function createAgent(options: A2aAgentOptions, _host: AgentHost): Behavio
           // Reset the backoff once the task is accepted, so that the first poll comes when it may be done.
           if (taskId === undefined) {
             wait = 1;
-            const soonMs = Math.max(MIN_MS, peers.etaMs(url, skill) ?? backOff.firstMs);
+            const soonMs = Math.max(MIN_MS, peers.etaMs(url) ?? backOff.firstMs);
             pace = { ...backOff, firstMs: Math.min(backOff.firstMs, soonMs) };
           }
           taskId = heard.taskId;
@@ -102,8 +103,6 @@ export function createAgent(options: A2aAgentOptions, _host: AgentHost): Behavio
     init: () => null,
     receive,
     // No probe for URL templates: each heartbeat would fetch thousands of cards.
-    ...(!isTemplate(template) && {
-      probe: (_state, { clock }) => peers.probe({ url: template, timeoutMs }, skill, clock),
-    }),
+    ...(!isTemplate(template) && { probe: () => peers.probe(template) }),
   }) as Behavior;
 }

@@ -22,6 +22,7 @@ import { isRetryableError, isRetryableStatus } from "../../../platform/http/http
 import { untilAborted } from "../../../platform/until-aborted.ts";
 
 type A2aClient = InstanceType<A2aClientSdk["Client"]>;
+type SdkOptions = { fetchImpl: typeof fetch; legacyCompat: { enabled: boolean } };
 type Sent = Awaited<ReturnType<A2aClient["sendMessage"]>>;
 
 /** The current status of a message sent to a remote agent. */
@@ -39,15 +40,21 @@ export type A2aHeard =
   | { readonly kind: "forgotten"; readonly why: string }
   | { readonly kind: "refused"; readonly why: string };
 
-/** The endpoint of a remote agent. */
-export interface A2aPlace {
-  readonly url: string;
+/** What all requests of a module have in common. */
+export interface A2aPeersOptions {
+  readonly pool: HttpPool;
+  readonly clock: Clock;
+  readonly headers: Readonly<Record<string, string>>;
+  /** Where a card may direct messages, `headers` and the login, in addition to the card's own origin. */
+  readonly origins: readonly string[];
+  readonly skill: string | undefined;
   /** Timeout of one request, ms. */
   readonly timeoutMs: number;
 }
 
 /** A message to send, or a task to poll. */
-export interface A2aRequest extends A2aPlace {
+export interface A2aRequest {
+  readonly url: string;
   /** Idempotency key of the message, the same on every attempt. */
   readonly key: string;
   readonly message: unknown;
@@ -92,50 +99,37 @@ const INTERNAL = -32_603;
 
 /** A2A client shared by the agents of one module on one thread. */
 export class A2aPeers {
-  readonly #pool: HttpPool;
-  readonly #headers: Readonly<Record<string, string>>;
-  readonly #origins: readonly string[];
+  readonly #options: A2aPeersOptions;
   readonly #cards = new Map<string, KnownCard>();
 
-  /** `origins` lists where a card may direct messages, `headers` and the login, in addition to the card's own origin. */
-  constructor(
-    pool: HttpPool,
-    headers: Readonly<Record<string, string>>,
-    origins: readonly string[],
-  ) {
-    this.#pool = pool;
-    this.#headers = headers;
-    this.#origins = origins;
+  constructor(options: A2aPeersOptions) {
+    this.#options = options;
   }
 
   /**
    * The completion time of a task sent now, from the card's figure for the agent or for `skill`. Undefined if the card
    * has no such figure or cannot be fetched.
    */
-  async probe(
-    place: A2aPlace,
-    skill: string | undefined,
-    clock: Clock,
-  ): Promise<Probe | undefined> {
-    const known = this.#cardOf(await loadA2aClient(), place, clock, LIVE_MS);
+  async probe(url: string): Promise<Probe | undefined> {
+    const known = this.#cardOf(await loadA2aClient(), url, LIVE_MS);
     const late = AbortSignal.timeout(PROBE_MS);
     const card = await untilAborted(known.card, [late]).catch(() => undefined);
-    const processingMs = card && etaIn(card, skill);
+    const processingMs = card && etaIn(card, this.#options.skill);
     return processingMs === undefined ? undefined : { rttMs: known.rttMs, processingMs };
   }
 
   /** The completion time from the last fetched card, ms; undefined if it had none. */
-  etaMs(url: string, skill: string | undefined): number | undefined {
+  etaMs(url: string): number | undefined {
     const card = this.#cards.get(url)?.fetched;
-    return card && etaIn(card, skill);
+    return card && etaIn(card, this.#options.skill);
   }
 
   /** Makes one request, first fetching the card if needed. Rejects only if `signal` aborts or the SDK is missing. */
-  async exchange(request: A2aRequest, clock: Clock): Promise<A2aHeard> {
+  async exchange(request: A2aRequest): Promise<A2aHeard> {
     const { url, taskId, signal } = request;
     const trouble: Trouble = {};
     try {
-      const client = await this.#clientOf(request, clock, trouble);
+      const client = await this.#clientOf(request, trouble);
       if (taskId !== undefined)
         return heardOf(await client.getTask({ tenant: "", id: taskId, historyLength: 0 }));
       return heardOf(await client.sendMessage(messageOf(request)));
@@ -156,11 +150,10 @@ export class A2aPeers {
     }
   }
 
-  async #clientOf(request: A2aRequest, clock: Clock, trouble: Trouble): Promise<A2aClient> {
+  async #clientOf(request: A2aRequest, trouble: Trouble): Promise<A2aClient> {
     const sdk = await loadA2aClient();
-    const fetchImpl = this.#fetchOf(request, clock, trouble);
-    const options = { fetchImpl, legacyCompat: { enabled: true } };
-    const known = this.#cardOf(sdk, request, clock, CARD_MS);
+    const options = this.#sdkOptions(request.url, request.signal, trouble);
+    const known = this.#cardOf(sdk, request.url, CARD_MS);
     const card = await untilAborted(known.card, [request.signal]).catch((error) => {
       Object.assign(trouble, known.trouble);
       throw error;
@@ -172,19 +165,13 @@ export class A2aPeers {
   }
 
   /** Agents with the same URL share one fetch, which no turn can abort. Failures are not cached. */
-  #cardOf(
-    sdk: A2aClientSdk,
-    { url, timeoutMs }: A2aPlace,
-    clock: Clock,
-    liveMs: number,
-  ): KnownCard {
+  #cardOf(sdk: A2aClientSdk, url: string, liveMs: number): KnownCard {
+    const { clock } = this.#options;
     const atMs = clock.nowMs();
     const old = this.#cards.get(url);
     if (old !== undefined && atMs - old.atMs <= (old.isLive ? liveMs : CARD_MS)) return old;
     const trouble: Trouble = {};
-    const { signal } = new AbortController();
-    const fetchImpl = this.#fetchOf({ url, timeoutMs, signal }, clock, trouble);
-    const options = { fetchImpl, legacyCompat: { enabled: true } };
+    const options = this.#sdkOptions(url, new AbortController().signal, trouble);
     const card = new sdk.DefaultAgentCardResolver(options).resolve(folderOf(url));
     const known: KnownCard = { card, trouble, atMs, fetched: undefined, isLive: false, rttMs: 0 };
     setNewest(this.#cards, url, known, MAX_CARDS);
@@ -201,17 +188,12 @@ export class A2aPeers {
     return known;
   }
 
-  /**
-   * The `fetch` given to the SDK client. Limits time and response size, and records transient failures in `trouble`.
-   */
-  #fetchOf(
-    { url: named, timeoutMs, signal }: Pick<A2aRequest, "url" | "timeoutMs" | "signal">,
-    clock: Clock,
-    trouble: Trouble,
-  ): typeof fetch {
-    const allowed = [originOf(named), ...this.#origins];
-    const own = { ...splitLogin(named).headers, ...this.#headers };
-    return async (input, init = {}) => {
+  /** Options for the SDK, whose `fetch` limits time and response size, and records transient failures in `trouble`. */
+  #sdkOptions(named: string, signal: AbortSignal, trouble: Trouble): SdkOptions {
+    const { pool, clock, origins, timeoutMs } = this.#options;
+    const allowed = [originOf(named), ...origins];
+    const own = { ...splitLogin(named).headers, ...this.#options.headers };
+    const fetchImpl: typeof fetch = async (input, init = {}) => {
       const url = input instanceof Request ? input.url : String(input);
       // The card is untrusted: it must not redirect our secrets elsewhere or make us call internal hosts.
       if (!allowed.includes(originOf(url)))
@@ -221,7 +203,7 @@ export class A2aPeers {
       const body = typeof init.body === "string" ? { body: init.body } : {};
       const asked = { method, url, headers, timeoutMs, signal, ...body } as const;
       try {
-        const reply = await this.#pool.send(asked);
+        const reply = await pool.send(asked);
         if (isRetryableStatus(reply.status)) {
           trouble.why = `status ${reply.status}`;
           trouble.isCrowd = reply.status === TOO_MANY;
@@ -237,6 +219,7 @@ export class A2aPeers {
         throw error;
       }
     };
+    return { fetchImpl, legacyCompat: { enabled: true } };
   }
 }
 

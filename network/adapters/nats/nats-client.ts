@@ -160,7 +160,15 @@ export class NatsClient {
     this.#connection = connection;
     this.#isUp();
     const { presence } = this.#options;
-    if (presence !== undefined) this.#listen(connection, presence);
+    if (presence !== undefined) {
+      const { subject, heard } = presence;
+      for (const pattern of [subject, `${subject}.>`])
+        connection.subscribe(pattern, {
+          callback: (error, message) => {
+            if (error === null) heard(message.subject.slice(subject.length + 1), message.data);
+          },
+        });
+    }
     // The client reconnects automatically until it is closed or the server rejects it.
     connection.closed().then((error) => this.#lost(error ?? "closed"));
     this.#follow(connection).catch((error) => this.#down(errorText(error)));
@@ -203,17 +211,5 @@ export class NatsClient {
       this.#connecting = false;
       this.open();
     }, AGAIN_MS).unref();
-  }
-
-  #listen(
-    connection: NatsConnection,
-    { subject, heard }: NonNullable<NatsLineOptions["presence"]>,
-  ): void {
-    for (const pattern of [subject, `${subject}.>`])
-      connection.subscribe(pattern, {
-        callback: (error, message) => {
-          if (error === null) heard(message.subject.slice(subject.length + 1), message.data);
-        },
-      });
   }
 }

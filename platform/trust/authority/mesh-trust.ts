@@ -70,12 +70,6 @@ export interface MeshTrustOptions {
 /** Gives a thread a new session key to sign with. */
 export type SessionHand = (thread: number, session: Session) => void;
 
-/** A session that is in use. */
-interface Open {
-  readonly epoch: number;
-  readonly sinceMs: number;
-}
-
 /**
  * The main thread's side of trust: opens and renews thread sessions, and tells all threads which agents are revoked.
  * Its keys come from the data directory's key store, if there is one.
@@ -87,7 +81,8 @@ export class MeshTrust {
   readonly #options: MeshTrustOptions;
   readonly #kept: boolean;
   readonly #tap: EvidenceTap;
-  readonly #open = new Map<number, Open>();
+  /** By thread, the session that is in use. */
+  readonly #open = new Map<number, { readonly epoch: number; readonly sinceMs: number }>();
   readonly tokens: TokenIssuer;
   /** Signs this node's messages to other nodes and verifies theirs. */
   readonly nodes: NodeTrust;

@@ -80,9 +80,8 @@ export class TokenIssuer {
     const rows =
       tokenRequest.audience === undefined ? held : this.#audienceOf(tokenRequest.audience);
     const notBeforeMs = Math.max(Math.floor(nowMs), held.notBeforeMs);
-    const ttlMs = ttlOf(tokenRequest);
-    const notAfterMs =
-      ttlMs === undefined ? held.notAfterMs : Math.min(held.notAfterMs, notBeforeMs + ttlMs);
+    const ttlMs = ttlOf(tokenRequest) ?? Number.POSITIVE_INFINITY;
+    const notAfterMs = Math.min(held.notAfterMs, notBeforeMs + ttlMs);
     if (notAfterMs <= notBeforeMs) throw tokenError("expired");
     const { from, to } = rows;
     const limits = { from, to, notBeforeMs, notAfterMs };

@@ -27,11 +27,6 @@ export class HashTree {
   readonly #node = new Uint8Array(1 + FANOUT * HASH_BYTES);
   #count = 0;
 
-  /** Leaves so far. */
-  get count(): number {
-    return this.#count;
-  }
-
   clear(): void {
     this.#count = 0;
   }

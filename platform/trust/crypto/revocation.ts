@@ -46,10 +46,9 @@ export function isRevoked(
   list: RevocationList,
   { from, to, serial }: Pick<CertificateBody, "from" | "to" | "serial">,
 ): boolean {
-  for (const entry of list.entries) {
-    if (from >= entry.from && to <= entry.to && serial < entry.before) return true;
-  }
-  return false;
+  return list.entries.some(
+    (entry) => from >= entry.from && to <= entry.to && serial < entry.before,
+  );
 }
 
 /** For each row, the serial below which its certificates are revoked. For bulk lookups. */

@@ -13,12 +13,11 @@ const TARGET_AT: number = HEADER_AT + SIGNED_HEADER_BYTES;
  */
 export class SignedBatch {
   readonly bytes: Uint8Array = new Uint8Array(TARGET_AT + 4);
-  readonly #view: DataView;
+  readonly #view = new DataView(this.bytes.buffer);
 
   constructor(meshId: Uint8Array) {
     this.bytes.set(DOMAIN);
     this.bytes.set(meshId, DOMAIN.length);
-    this.#view = new DataView(this.bytes.buffer);
   }
 
   /** Returns the signed bytes for this header and lane, valid until the next call. */

@@ -57,14 +57,16 @@ describe("a verification budget", () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 400 }), (steps) => {
         const budget = new VerificationBudget();
+        let failures = 0;
         let nowMs = NOW_MS;
         for (const { passedMs, fails } of steps) {
           nowMs += passedMs;
           if (budget.state(nowMs) !== "open") continue;
+          failures += Number(fails);
           if (fails) budget.failed(nowMs);
           else budget.succeeded();
         }
-        assert.isAtMost(budget.failures, 32 + (nowMs - NOW_MS) / 10 + 1);
+        assert.isAtMost(failures, 32 + (nowMs - NOW_MS) / 10 + 1);
       }),
     );
   });

@@ -27,8 +27,6 @@ export class VerificationBudget {
   #inRow = 0;
   #refusedUntilMs = 0;
   readonly #refusedAfter: number;
-  /** Total failures since creation. */
-  failures = 0;
 
   /** Pass Infinity for a budget that many peers share, so that one failing peer cannot get the others refused. */
   constructor(refusedAfter: number = REFUSED_AFTER) {
@@ -51,7 +49,6 @@ export class VerificationBudget {
   failed(nowMs: number): void {
     const left = this.#left.refill(nowMs, FORGIVEN_PER_SECOND, FREE_FAILURES);
     this.#left.tokens = Math.max(0, left - 1);
-    this.failures++;
     this.#inRow++;
     if (this.#inRow < this.#refusedAfter) return;
     this.#refusedUntilMs = nowMs + REFUSED_MS;

@@ -31,7 +31,7 @@ const PURPOSE = "ca.key.sealed";
 const URI = "spiffe://mesh-30k/";
 
 /** A certificate in the `certs/` directory. */
-export interface TierCertificate {
+export interface TierCertificate extends Lifetime {
   readonly name: string;
   /** `ca` for a certificate authority. */
   readonly tier: Tier | "ca";
@@ -39,8 +39,6 @@ export interface TierCertificate {
   readonly serial: string;
   /** SHA-256 of the certificate, hexadecimal. */
   readonly fingerprint: string;
-  readonly notBeforeMs: number;
-  readonly notAfterMs: number;
   /** `due` means that less than a third of its lifetime is left. */
   readonly state: "valid" | "due" | "expired";
   readonly file: string;
