@@ -1,5 +1,5 @@
 import fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { HANDED_OVER } from "../../mailbox/journal-entry.ts";
 import { JOURNAL_ERRNO, JOURNAL_STATE, JournalState } from "../../mailbox/layout.ts";
 import { type Found, foundIn, JournalHarness } from "../../test/support/journal-desk.ts";
@@ -408,6 +408,28 @@ test("a dead letter outlives the compaction of its segment and a restart, until 
   harness.publish(0);
   churn();
   expect(recoverJournal(harness.files).live.letters.size).toBe(0);
+});
+
+test.each([
+  ["nothing", () => {}],
+  ["states", (harness) => harness.state(1, 9, 1, 8)],
+  ["messages", (harness) => harness.accept(1, 1)],
+  ["letters", (harness) => [harness.accept(1, 1), harness.dead(1, 257, 1)]],
+  ["operations", (harness) => harness.opened(77)],
+  ["sends", (harness) => harness.sent(1, -77, 1)],
+])("a segment is read again only to keep what is live in it: %s", (part, write) => {
+  const harness = new JournalHarness();
+  const read = vi.spyOn(harness.files, "read");
+  write(harness);
+  for (let i = 0; i < 200; i++) {
+    harness.state(1, 4, 1, 400);
+    harness.publish(0);
+    harness.publish(1);
+    harness.pump();
+  }
+  expect(harness.files.list()).not.toContain(FIRST);
+  if (part === "nothing") expect(read).not.toHaveBeenCalled();
+  else expect(recoverJournal(harness.files).live[part].size).toBe(part === "states" ? 2 : 1);
 });
 
 test("a segment whose first batch failed still says which mesh wrote it", () => {

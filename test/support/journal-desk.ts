@@ -9,8 +9,10 @@ import {
   ENTRY_DATA,
   EntryKind,
   OPENED_DATA,
+  SENT_BYTES,
   writeDead,
   writeEntry,
+  writeSent,
 } from "../../mailbox/journal-entry.ts";
 import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
 import { Ring, ringBytes } from "../../mailbox/ring.ts";
@@ -114,6 +116,11 @@ export class JournalHarness {
   dead(thread: number, origin: number, sequence: number): void {
     const ring = this.#rings[thread];
     writeDead(ring, ring.tryClaim(DEAD_BYTES), { origin, sequence, code: 4, atMs: 7 });
+  }
+
+  sent(thread: number, origin: number, sequence: number): void {
+    const ring = this.#rings[thread];
+    writeSent(ring, ring.tryClaim(SENT_BYTES), [origin, sequence], 0, 1);
   }
 
   /** Written by main, for the sector that begins with this agent. */
