@@ -1,36 +1,27 @@
 /** The buttons that change the mesh. Each shows its effect and asks for confirmation first. */
 import { ask } from "./ask-dialog.ts";
-import { byId, commandLine, element, labelled, paragraph } from "./dom.ts";
+import { byId, chooser, commandLine, element, labelled, paragraph } from "./dom.ts";
 import type { Status } from "./model.ts";
-import type { CommandEntry, DashboardSession } from "./session.ts";
+import type { DashboardSession } from "./session.ts";
 import { count, milliseconds, share } from "./words.ts";
 
 const VERBS = ["sync", "observe", "orient", "decide", "act", "record"];
 const STRATEGIES = ["wave", "parallel", "priority-first"];
 
 /** Shows the buttons for this mesh's commands. Returns a function that shows Freeze or Thaw to match a status. */
-export function openActs(
-  commands: readonly CommandEntry[],
-  session: DashboardSession,
-): (status: Status) => void {
+export function openActs(session: DashboardSession): (status: Status) => void {
   let latest: Status | undefined;
-  const has = (name: string): boolean =>
-    commands.some((command) => command.name === name && session.may(name, command.role));
-  const open = (name: string, act: () => void): void => {
-    const button = byId(name);
-    button.hidden = !has(name);
-    button.onclick = act;
-  };
-  open("cascade", () => askCascade(session));
-  open("freeze", () => askFreeze(session, latest));
-  open("thaw", () => askThaw(session, latest));
-  byId("thaw").hidden = true;
-  return (status) => {
-    const { state, frozen = [] } = status;
+  byId("cascade").onclick = () => askCascade(session);
+  byId("freeze").onclick = () => askFreeze(session, latest);
+  byId("thaw").onclick = () => askThaw(session, latest);
+  const show = (status?: Status): void => {
     latest = status;
-    byId("freeze").hidden = !has("freeze") || state === "frozen";
-    byId("thaw").hidden = !has("thaw") || frozen.length === 0;
+    byId("freeze").hidden = !session.mayRun("freeze") || status?.state === "frozen";
+    byId("thaw").hidden = !session.mayRun("thaw") || !status?.frozen?.length;
   };
+  byId("cascade").hidden = !session.mayRun("cascade");
+  show();
+  return show;
 }
 
 function askCascade(session: DashboardSession): void {
@@ -178,8 +169,4 @@ function describeForecast(result: Forecast): string {
     `that could not be READY in time; T would be in ${milliseconds(result.availableMs)}. The quorum is ` +
     `${share(result.quorumProbability)} likely.`
   );
-}
-
-function chooser(words: readonly string[]): HTMLSelectElement {
-  return element("select", {}, ...words.map((word) => element("option", { value: word }, word)));
 }

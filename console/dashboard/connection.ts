@@ -23,79 +23,64 @@ export interface FeedListener {
   link(state: "live" | "lost"): void;
 }
 
-/** Keeps the feed open. */
-export class FeedConnection {
-  readonly #token: string;
-  readonly #listener: FeedListener;
-  #socket: WebSocket | undefined;
-  #column: CellColumnName;
-  #cells = new Uint8Array(0);
-  #sequence = 0;
-  #waitMs = FIRST_WAIT_MS;
+/** Keeps the feed open. Returns a function that switches it to another column. */
+export function openFeed(token: string, listener: FeedListener): (column: CellColumnName) => void {
+  let socket: WebSocket;
+  let column: CellColumnName = "impedance";
+  let cells = new Uint8Array(0);
+  let sequence = 0;
+  let waitMs = FIRST_WAIT_MS;
 
-  constructor(token: string, column: CellColumnName, listener: FeedListener) {
-    this.#token = token;
-    this.#column = column;
-    this.#listener = listener;
-    document.addEventListener("visibilitychange", () => {
-      this.#ask({ paused: document.hidden });
-    });
-    this.#open();
-  }
-
-  /** Switches the feed to another column. */
-  show(column: CellColumnName): void {
-    if (column === this.#column) return;
-    this.#column = column;
-    this.#ask({ column });
-  }
-
-  #open(): void {
+  function connect(): void {
     const url = new URL("/v1/feed", location.href);
     url.protocol = url.protocol.replace("http", "ws");
     // A logged-in user has no token; the browser sends the session cookie.
-    const token = this.#token === "" ? [] : [TOKEN_PROTOCOL_PREFIX + this.#token];
-    const protocols = [FEED_PROTOCOL, ...token];
-    const socket = new WebSocket(url, protocols);
+    const offered = token === "" ? [] : [TOKEN_PROTOCOL_PREFIX + token];
+    socket = new WebSocket(url, [FEED_PROTOCOL, ...offered]);
     socket.binaryType = "arraybuffer";
-    this.#socket = socket;
     socket.onopen = () => {
-      this.#waitMs = FIRST_WAIT_MS;
-      this.#ask({ column: this.#column, paused: document.hidden });
+      waitMs = FIRST_WAIT_MS;
+      ask({ column, paused: document.hidden });
     };
     socket.onmessage = ({ data }) => {
-      if (typeof data === "string") this.#onText(JSON.parse(data) as FeedMessage);
-      else this.#onFrame(new Uint8Array(data as ArrayBuffer));
+      if (typeof data === "string") onText(JSON.parse(data) as FeedMessage);
+      else onFrame(new Uint8Array(data as ArrayBuffer));
     };
     socket.onclose = () => {
-      this.#listener.link("lost");
-      setTimeout(() => this.#open(), this.#waitMs);
-      this.#waitMs = Math.min(LONGEST_WAIT_MS, this.#waitMs * 2);
+      listener.link("lost");
+      setTimeout(connect, waitMs);
+      waitMs = Math.min(LONGEST_WAIT_MS, waitMs * 2);
     };
   }
 
-  #onText(message: FeedMessage): void {
+  function onText(message: FeedMessage): void {
     if (message.hello !== undefined) {
-      this.#cells = new Uint8Array(message.hello.agents);
-      this.#listener.link("live");
+      cells = new Uint8Array(message.hello.agents);
+      listener.link("live");
     }
-    this.#listener.message(message);
+    listener.message(message);
   }
 
-  #onFrame(frame: Uint8Array): void {
-    const column = CELL_COLUMNS[frame[1]];
+  function onFrame(frame: Uint8Array): void {
     // Ignore frames of the previous column that were still in transit.
-    if (frame.length < FRAME_HEAD || column !== this.#column) return;
-    if (!applyFrame(frame, this.#cells, this.#sequence)) {
+    if (frame.length < FRAME_HEAD || CELL_COLUMNS[frame[1]] !== column) return;
+    if (applyFrame(frame, cells, sequence)) {
+      sequence = sequenceOf(frame);
+      listener.cells(column, cells);
+    } else {
       // A frame is missing. Requesting the column again gets a full frame.
-      this.#ask({ column });
-      return;
+      ask({ column });
     }
-    this.#sequence = sequenceOf(frame);
-    this.#listener.cells(column, this.#cells);
   }
 
-  #ask(request: FeedRequest): void {
-    if (this.#socket?.readyState === WebSocket.OPEN) this.#socket.send(JSON.stringify(request));
+  function ask(request: FeedRequest): void {
+    if (socket.readyState === WebSocket.OPEN) socket.send(JSON.stringify(request));
   }
+
+  document.addEventListener("visibilitychange", () => ask({ paused: document.hidden }));
+  connect();
+  return (next) => {
+    if (next !== column) ask({ column: next });
+    column = next;
+  };
 }

@@ -44,14 +44,9 @@ export async function signWith(options: unknown): Promise<Json> {
 /** An error message for users, because the browser's own messages suggest no fix. */
 export function whyNot(error: unknown): string {
   const { name, message } = error as Error;
-  switch (name) {
-    case "NotAllowedError":
-      return "The authenticator did not answer, could not verify you, or was cancelled. Nothing was done.";
-    case "InvalidStateError":
-      return "This authenticator is already enrolled.";
-    default:
-      return message;
-  }
+  if (name === "NotAllowedError")
+    return "The authenticator did not answer, could not verify you, or was cancelled. Nothing was done.";
+  return name === "InvalidStateError" ? "This authenticator is already enrolled." : message;
 }
 
 /** Encodes an answer for an HTTP header. */

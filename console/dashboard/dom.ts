@@ -42,6 +42,11 @@ export function note(style: string, ...content: readonly Content[]): HTMLElement
   return element("p", { class: style }, ...content);
 }
 
+/** A paragraph that screen readers announce as an error. */
+export function errorNote(text?: string): HTMLElement {
+  return element("p", { class: "bad", role: "alert" }, text);
+}
+
 /** A paragraph with the command line that does the same as a button. */
 export function commandLine(line: string): HTMLElement {
   return paragraph(element("code", {}, line));
@@ -56,6 +61,15 @@ export function button(
   const made = element("button", { type: "button", ...attributes }, text);
   made.onclick = onClick;
   return made;
+}
+
+/** A select element with these words as its options. */
+export function chooser(words: readonly string[], attributes: Attributes = {}): HTMLSelectElement {
+  return element(
+    "select",
+    attributes,
+    ...words.map((value) => element("option", { value }, value)),
+  );
 }
 
 /** A form control with its label beside it. */

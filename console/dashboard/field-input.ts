@@ -23,190 +23,165 @@ const ARROWS: Readonly<Record<string, readonly [dx: number, dy: number]>> = {
   ArrowDown: [0, 1],
 };
 
-/** Listens on the canvas and the zoom buttons. */
-export class FieldInput {
-  readonly #canvas = byId<HTMLCanvasElement>("cells");
-  readonly #tip = byId("tip");
-  readonly #liveRegion = byId("spoken");
-  readonly #field: Field;
-  readonly #actions: FieldActions;
-  readonly #pointers = new Map<number, { x: number; y: number }>();
-  #moved = 0;
+/**
+ * Listens on the canvas and the zoom buttons. Call the returned function when cells arrive: it announces the cursor's
+ * agent again if its value was unknown before.
+ */
+export function openFieldInput(field: Field, actions: FieldActions): () => void {
+  const canvas = byId<HTMLCanvasElement>("cells");
+  const tip = byId("tip");
+  const { viewport } = field;
+  const pointers = new Map<number, Point>();
+  let moved = 0;
   /** True if the agent under the cursor was announced before the first frame gave its value. */
-  #isAnnouncementStale = false;
+  let isAnnouncementStale = false;
 
-  constructor(field: Field, actions: FieldActions) {
-    this.#field = field;
-    this.#actions = actions;
-    const canvas = this.#canvas;
-    // Screen readers pass all keys through, so that the arrows move from agent to agent.
-    canvas.setAttribute("role", "application");
-    canvas.addEventListener("pointerdown", (event) => this.#onDown(event));
-    canvas.addEventListener("pointermove", (event) => this.#onMove(event));
-    canvas.addEventListener("pointerup", (event) => this.#onUp(event));
-    canvas.addEventListener("pointercancel", (event) => this.#pointers.delete(event.pointerId));
-    canvas.addEventListener("pointerleave", () => this.#hideTip());
-    canvas.addEventListener("dblclick", (event) => this.#zoomAt(2 * KEY_ZOOM, event));
-    canvas.addEventListener("keydown", (event) => this.#onKey(event));
-    canvas.addEventListener("focus", () => field.ask());
-    canvas.addEventListener("blur", () => {
-      field.ask();
-      this.#hideTip();
-    });
-    canvas.addEventListener(
-      "wheel",
-      (event) => {
-        event.preventDefault();
-        this.#zoomAt(event.deltaY < 0 ? WHEEL_ZOOM : 1 / WHEEL_ZOOM, event);
-      },
-      { passive: false },
-    );
-    byId("zoom-in").addEventListener("click", () => this.#zoomMiddle(KEY_ZOOM));
-    byId("zoom-out").addEventListener("click", () => this.#zoomMiddle(1 / KEY_ZOOM));
-    byId("zoom-fit").addEventListener("click", () => this.#fit());
+  // Screen readers pass all keys through, so that the arrows move from agent to agent.
+  canvas.setAttribute("role", "application");
+  canvas.addEventListener("pointerdown", onDown);
+  canvas.addEventListener("pointermove", onMove);
+  canvas.addEventListener("pointerup", onUp);
+  canvas.addEventListener("pointercancel", (event) => pointers.delete(event.pointerId));
+  canvas.addEventListener("pointerleave", hideTip);
+  canvas.addEventListener("dblclick", (event) => zoomAt(2 * KEY_ZOOM, event));
+  canvas.addEventListener("keydown", onKey);
+  canvas.addEventListener("focus", () => field.ask());
+  canvas.addEventListener("blur", redrawWithoutTip);
+  canvas.addEventListener("wheel", onWheel, { passive: false });
+  byId("zoom-in").addEventListener("click", () => zoomMiddle(KEY_ZOOM));
+  byId("zoom-out").addEventListener("click", () => zoomMiddle(1 / KEY_ZOOM));
+  byId("zoom-fit").addEventListener("click", showAll);
+
+  function onDown({ pointerId, offsetX: x, offsetY: y }: PointerEvent): void {
+    canvas.setPointerCapture(pointerId);
+    pointers.set(pointerId, { x, y });
+    if (pointers.size === 1) moved = 0;
   }
 
-  #onDown(event: PointerEvent): void {
-    this.#canvas.setPointerCapture(event.pointerId);
-    this.#pointers.set(event.pointerId, { x: event.offsetX, y: event.offsetY });
-    if (this.#pointers.size === 1) this.#moved = 0;
-  }
-
-  #onMove(event: PointerEvent): void {
-    const before = this.#pointers.get(event.pointerId);
+  function onMove({ pointerId, offsetX: x, offsetY: y }: PointerEvent): void {
+    const before = pointers.get(pointerId);
     if (before === undefined) {
-      this.#showTip(event);
+      showTip(field.agentAt(x, y), x, y);
       return;
     }
-    const { viewport, ratio } = this.#field;
-    const [other] = [...this.#pointers].filter(([id]) => id !== event.pointerId);
-    const dx = event.offsetX - before.x;
-    const dy = event.offsetY - before.y;
-    this.#moved += Math.hypot(dx, dy);
-    if (other === undefined) {
-      if (this.#moved > TAP) viewport.pan(Math.round(dx * ratio), Math.round(dy * ratio));
-    } else this.#pinch(other[1], before, event);
-    before.x = event.offsetX;
-    before.y = event.offsetY;
-    this.#hideTip();
-    this.#field.ask();
+    const [other] = [...pointers].filter(([id]) => id !== pointerId);
+    const dx = x - before.x;
+    const dy = y - before.y;
+    moved += Math.hypot(dx, dy);
+    if (other !== undefined) pinch(other[1], before, { x, y });
+    else if (moved > TAP) viewport.pan(Math.round(dx * field.ratio), Math.round(dy * field.ratio));
+    pointers.set(pointerId, { x, y });
+    redrawWithoutTip();
   }
 
-  #pinch(anchor: Point, before: Point, event: PointerEvent): void {
-    const { viewport, ratio } = this.#field;
+  function pinch(anchor: Point, before: Point, now: Point): void {
     const was = Math.hypot(before.x - anchor.x, before.y - anchor.y);
-    const is = Math.hypot(event.offsetX - anchor.x, event.offsetY - anchor.y);
-    const middleX = ((event.offsetX + anchor.x) / 2) * ratio;
-    const middleY = ((event.offsetY + anchor.y) / 2) * ratio;
+    const is = Math.hypot(now.x - anchor.x, now.y - anchor.y);
+    const middleX = ((now.x + anchor.x) / 2) * field.ratio;
+    const middleY = ((now.y + anchor.y) / 2) * field.ratio;
     if (was > 0 && Math.abs(is - was) > 1) viewport.zoom(is / was, middleX, middleY);
   }
 
-  #onUp(event: PointerEvent): void {
-    this.#pointers.delete(event.pointerId);
-    if (this.#moved > TAP || this.#pointers.size > 0) return;
-    const agent = this.#field.agentAt(event.offsetX, event.offsetY);
-    if (agent >= 0) this.#open(agent);
+  function onUp(event: PointerEvent): void {
+    pointers.delete(event.pointerId);
+    if (moved <= TAP && pointers.size === 0) open(field.agentAt(event.offsetX, event.offsetY));
   }
 
-  #onKey(event: KeyboardEvent): void {
+  function onWheel(event: WheelEvent): void {
+    event.preventDefault();
+    zoomAt(event.deltaY < 0 ? WHEEL_ZOOM : 1 / WHEEL_ZOOM, event);
+  }
+
+  function onKey(event: KeyboardEvent): void {
     if (event.ctrlKey || event.metaKey || event.altKey) return;
     const arrow = ARROWS[event.key];
-    if (arrow !== undefined) this.#step(arrow[0], arrow[1], event.shiftKey);
-    else if (event.key === "Enter" || event.key === " ") this.#open(this.#field.cursor);
-    else if (event.key === "+" || event.key === "=") this.#zoomCursor(KEY_ZOOM);
-    else if (event.key === "-") this.#zoomCursor(1 / KEY_ZOOM);
-    else if (event.key === "0") this.#fit();
+    if (arrow !== undefined) (event.shiftKey ? pan : moveCursor)(...arrow);
+    else if (event.key === "Enter" || event.key === " ") open(field.cursor);
+    else if (event.key === "+" || event.key === "=") zoomCursor(KEY_ZOOM);
+    else if (event.key === "-") zoomCursor(1 / KEY_ZOOM);
+    else if (event.key === "0") showAll();
     else return;
     event.preventDefault();
   }
 
-  /** Moves the cursor by one agent, or with Shift pans the map. */
-  #step(dx: number, dy: number, pans: boolean): void {
-    const field = this.#field;
-    if (pans) {
-      field.viewport.pan(-dx * PAN * field.ratio, -dy * PAN * field.ratio);
-      field.ask();
-      return;
-    }
+  function pan(dx: number, dy: number): void {
+    viewport.pan(-dx * PAN * field.ratio, -dy * PAN * field.ratio);
+    field.ask();
+  }
+
+  function moveCursor(dx: number, dy: number): void {
     field.cursor = field.cursor < 0 ? 0 : neighbourOf(field.layout, field.cursor, dx, dy);
     field.reveal(field.cursor);
-    this.#announce();
+    announce();
   }
 
-  #announce(): void {
-    const { cursor, viewport, ratio } = this.#field;
-    const { x, y } = this.#field.pointOf(cursor);
-    this.#liveRegion.textContent = this.#message(cursor);
-    this.#placeTip(cursor, (x + viewport.scale) / ratio, (y + viewport.scale) / ratio);
-    this.#isAnnouncementStale = this.#field.byteOf(cursor) === undefined;
+  function announce(): void {
+    const { cursor, ratio } = field;
+    const { x, y } = field.pointOf(cursor);
+    byId("spoken").textContent = describe(cursor);
+    showTip(cursor, (x + viewport.scale) / ratio, (y + viewport.scale) / ratio);
+    isAnnouncementStale = field.byteOf(cursor) === undefined;
   }
 
-  /** Call it when cells arrive: announces the cursor's agent again if its value was unknown before. */
-  shown(): void {
-    if (this.#isAnnouncementStale) this.#announce();
-  }
-
-  #open(agent: number): void {
+  function open(agent: number): void {
     if (agent < 0) return;
-    this.#field.cursor = agent;
-    this.#field.ask();
-    this.#actions.open(agent);
+    field.cursor = agent;
+    field.ask();
+    actions.open(agent);
   }
 
-  #zoomAt(factor: number, event: MouseEvent): void {
-    const { viewport, ratio } = this.#field;
-    viewport.zoom(factor, event.offsetX * ratio, event.offsetY * ratio);
-    this.#field.ask();
+  function zoomAt(factor: number, event: MouseEvent): void {
+    viewport.zoom(factor, event.offsetX * field.ratio, event.offsetY * field.ratio);
+    field.ask();
   }
 
-  #zoomMiddle(factor: number): void {
-    this.#field.viewport.zoom(factor, this.#canvas.width / 2, this.#canvas.height / 2);
-    this.#field.ask();
+  function zoomMiddle(factor: number): void {
+    viewport.zoom(factor, canvas.width / 2, canvas.height / 2);
+    field.ask();
   }
 
-  /** Zooms around the cursor. */
-  #zoomCursor(factor: number): void {
-    const { cursor, viewport } = this.#field;
-    if (cursor < 0) {
-      this.#zoomMiddle(factor);
+  function zoomCursor(factor: number): void {
+    if (field.cursor < 0) {
+      zoomMiddle(factor);
       return;
     }
-    const { x, y } = this.#field.pointOf(cursor);
+    const { x, y } = field.pointOf(field.cursor);
     viewport.zoom(factor, x + viewport.scale / 2, y + viewport.scale / 2);
-    this.#field.reveal(cursor);
-    this.#hideTip();
+    field.reveal(field.cursor);
+    hideTip();
   }
 
-  #fit(): void {
-    this.#field.viewport.fit();
-    this.#field.ask();
-    this.#hideTip();
+  function showAll(): void {
+    viewport.fit();
+    redrawWithoutTip();
   }
 
-  #message(agent: number): string {
-    const byte = this.#field.byteOf(agent);
-    const value = byte === undefined ? "" : ` · ${this.#actions.nameOf(byte)}`;
-    return addressOfAgent(this.#field.layout, agent) + value;
+  function describe(agent: number): string {
+    const byte = field.byteOf(agent);
+    const value = byte === undefined ? "" : ` · ${actions.nameOf(byte)}`;
+    return addressOfAgent(field.layout, agent) + value;
   }
 
-  #showTip(event: PointerEvent): void {
-    const agent = this.#field.agentAt(event.offsetX, event.offsetY);
-    if (agent < 0) this.#hideTip();
-    else this.#placeTip(agent, event.offsetX, event.offsetY);
-  }
-
-  #placeTip(agent: number, x: number, y: number): void {
-    const tip = this.#tip;
-    tip.textContent = this.#message(agent);
-    tip.hidden = false;
-    const { clientWidth, clientHeight } = this.#canvas;
+  /** Shows the tip of an agent near a point, in CSS pixels. Hides it for −1. */
+  function showTip(agent: number, x: number, y: number): void {
+    tip.hidden = agent < 0;
+    if (tip.hidden) return;
+    tip.textContent = describe(agent);
+    const { clientWidth, clientHeight } = canvas;
     const left = Math.min(x + 14, clientWidth - tip.offsetWidth - 4);
     const top = y + 18 + tip.offsetHeight > clientHeight ? y - tip.offsetHeight - 8 : y + 18;
     tip.style.left = `${Math.max(0, left)}px`;
     tip.style.top = `${Math.max(0, top)}px`;
   }
 
-  #hideTip(): void {
-    this.#tip.hidden = true;
+  function hideTip(): void {
+    tip.hidden = true;
   }
+
+  function redrawWithoutTip(): void {
+    field.ask();
+    hideTip();
+  }
+
+  return () => isAnnouncementStale && announce();
 }

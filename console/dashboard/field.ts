@@ -33,7 +33,7 @@ export class Field {
   #dirty = true;
   /** The agent under the keyboard cursor, and the one whose panel is open; −1 for none. */
   cursor = -1;
-  opened = -1;
+  #opened = -1;
 
   constructor(canvas: HTMLCanvasElement, size: MeshSize, palette: Palette, theme: Theme) {
     this.#canvas = canvas;
@@ -64,6 +64,12 @@ export class Field {
     this.#palette = palette;
     this.#theme = theme;
     this.#dirty = true;
+    this.ask();
+  }
+
+  /** Outlines the agent whose panel is open; −1 for none. */
+  markOpened(agent: number): void {
+    this.#opened = agent;
     this.ask();
   }
 
@@ -154,7 +160,7 @@ export class Field {
     context.drawImage(this.#bitmap, x, y, width * scale, height * scale);
     if (scale >= LINES_FROM) this.#drawLines();
     this.#drawNames();
-    if (this.opened >= 0) this.#outline(this.opened, 3);
+    if (this.#opened >= 0) this.#outline(this.#opened, 3);
     if (this.cursor >= 0 && document.activeElement === this.#canvas) this.#outline(this.cursor, 2);
   }
 

@@ -1,7 +1,17 @@
 /** The sign-in page, and the account button that shows the current user. */
 import { ask } from "./ask-dialog.ts";
 import { createCredential, hasAuthenticators, signWith, whyNot } from "./credentials.ts";
-import { button, byId, type Content, element, fill, labelled, note, paragraph } from "./dom.ts";
+import {
+  button,
+  byId,
+  type Content,
+  chooser,
+  element,
+  errorNote,
+  labelled,
+  note,
+  paragraph,
+} from "./dom.ts";
 import type { DashboardSession } from "./session.ts";
 
 const ROLES = ["observe", "operate", "admin"];
@@ -11,17 +21,15 @@ export function showEntrance(session: DashboardSession): void {
   const card = session.invitation === "" ? signInCard(session) : enrolCard(session);
   document.body.dataset.view = "entrance";
   byId("link").textContent = session.invitation === "" ? "not signed in" : "invited";
-  fill(document.querySelector("main") as HTMLElement);
-  document.querySelector("main")?.append(card);
+  document.querySelector("main")?.replaceChildren(card);
   card.querySelector<HTMLElement>("button, a.button, input")?.focus();
 }
 
 function signInCard(session: DashboardSession): HTMLElement {
   const { isEnrolled, hasBreakGlass } = session.login;
-  const status = statusLine();
-  const act = async (): Promise<void> => {
-    await session.ask("", { assertion: await signWith(await session.ask("/options")) });
-  };
+  const status = errorNote();
+  const act = async (): Promise<unknown> =>
+    session.ask("", { assertion: await signWith(await session.ask("/options")) });
   return entranceCard(
     "Sign in",
     paragraph(
@@ -42,7 +50,7 @@ function entranceCard(title: string, ...content: readonly Content[]): HTMLElemen
 
 function enrolCard(session: DashboardSession): HTMLElement {
   const { invitation } = session;
-  const status = statusLine();
+  const status = errorNote();
   const act = async (): Promise<void> => {
     const credential = await createCredential(await session.ask("/enrol-options", { invitation }));
     await session.ask("/enrol", { invitation, credential });
@@ -94,9 +102,8 @@ function breakGlassForm(
     maxlength: "6",
     "aria-label": "code",
   });
-  const act = async (): Promise<void> => {
-    await session.ask("/break-glass", { passphrase: passphrase.value, code: code.value });
-  };
+  const act = (): Promise<unknown> =>
+    session.ask("/break-glass", { passphrase: passphrase.value, code: code.value });
   const go = submit("Break the glass", "danger", act, status);
   const form = element("form", {}, labelled("passphrase", passphrase), labelled("code", code), go);
   form.addEventListener("submit", (event) => {
@@ -112,15 +119,11 @@ function breakGlassForm(
   );
 }
 
-function statusLine(): HTMLElement {
-  return element("p", { class: "bad", role: "alert" });
-}
-
 /** A button that runs an action and then reloads the page, which picks up the new login. */
 function submit(
   words: string,
   tone: string,
-  act: () => Promise<void>,
+  act: () => Promise<unknown>,
   status: HTMLElement,
 ): HTMLButtonElement {
   const made = element("button", { type: "button", class: tone }, words);
@@ -139,16 +142,20 @@ function submit(
   return made;
 }
 
-/** Sets up the account button in the top bar. `hasOperators` is true if the mesh has the `operators` command. */
-export function openAccount(session: DashboardSession, hasOperators: boolean): void {
+function mayInvite(session: DashboardSession): boolean {
+  return session.commandNamed("operators") !== undefined && session.may("operators", "admin");
+}
+
+/** Sets up the account button in the top bar. */
+export function openAccount(session: DashboardSession): void {
   const account = byId<HTMLButtonElement>("account");
   const { session: own, isEnrolled } = session.login;
-  const isFirst = own === null && !isEnrolled && hasOperators && session.may("operators", "admin");
+  const isFirst = own === null && !isEnrolled && mayInvite(session);
   account.hidden = own === null && !isEnrolled && !isFirst;
   if (own !== null) {
     account.textContent = own.who;
     account.title = `${own.who}, ${own.role}`;
-    account.onclick = () => askAccount(session, hasOperators);
+    account.onclick = () => askAccount(session);
   } else if (isFirst) {
     account.textContent = "Operators…";
     account.onclick = () => askInvitation(session);
@@ -158,14 +165,13 @@ export function openAccount(session: DashboardSession, hasOperators: boolean): v
   }
 }
 
-function askAccount(session: DashboardSession, hasOperators: boolean): void {
+function askAccount(session: DashboardSession): void {
   const { session: own, nowMs } = session.login;
   if (own === null) return;
   const invite = (): void => {
     byId<HTMLDialogElement>("dialog").close();
     askInvitation(session);
   };
-  const canInvite = hasOperators && session.may("operators", "admin");
   const minutes = Math.max(0, Math.round((own.untilMs - nowMs) / 60_000));
   ask({
     title: `Signed in as ${own.who}`,
@@ -175,7 +181,7 @@ function askAccount(session: DashboardSession, hasOperators: boolean): void {
         `Role: ${own.way === "break-glass" ? "read-only and freeze" : own.role}, by ${own.way}.`,
       ),
       note("quiet", `This session ends after ${minutes} more min of inactivity.`),
-      canInvite ? button("Invite an operator…", invite, { id: "invite" }) : undefined,
+      mayInvite(session) ? button("Invite an operator…", invite, { id: "invite" }) : undefined,
     ],
     act: async () => {
       await session.logout();
@@ -195,11 +201,7 @@ function askInvitation(session: DashboardSession): void {
     autocapitalize: "none",
     value: isFirst ? "operator" : "",
   });
-  const role = element(
-    "select",
-    { "aria-label": "role" },
-    ...ROLES.map((each) => element("option", {}, each)),
-  );
+  const role = chooser(ROLES, { "aria-label": "role" });
   role.value = isFirst ? "admin" : "operate";
   const body: Content[] = [
     paragraph(

@@ -2,230 +2,192 @@
 
 import { openActs } from "./acts.ts";
 import { firstAgentOf } from "./address-search.ts";
-import { watchBreakers } from "./breakers.ts";
-import { FeedConnection } from "./connection.ts";
+import { watchBreakers } from "./circuits.ts";
+import { openFeed } from "./connection.ts";
 import { byId, element, fill } from "./dom.ts";
 import { Field } from "./field.ts";
-import { FieldInput } from "./field-input.ts";
+import { openFieldInput } from "./field-input.ts";
 import { addressOfAgent } from "./layout.ts";
 import { openAccount, showEntrance } from "./login.ts";
 import type { Operation, Status } from "./model.ts";
 import { type Palette, paletteOf, type View } from "./palette.ts";
-import { AgentPanel } from "./panels/panel-agent.ts";
+import { agentPanel } from "./panels/panel-agent.ts";
 import { showArrivals } from "./panels/panel-arrivals.ts";
 import { openDevices } from "./panels/panel-devices.ts";
 import { EventsPanel } from "./panels/panel-events.ts";
 import { openFind } from "./panels/panel-find.ts";
-import { KindsPanel } from "./panels/panel-kinds.ts";
+import { openKinds } from "./panels/panel-kinds.ts";
 import { showKpis } from "./panels/panel-kpis.ts";
 import { openLists } from "./panels/panel-lists.ts";
-import { LoadPanel } from "./panels/panel-load.ts";
+import { openLoad } from "./panels/panel-load.ts";
 import { showOperation } from "./panels/panel-operation.ts";
 import { openRuns } from "./panels/panel-runs.ts";
 import { showStatus } from "./panels/panel-status.ts";
 import { Travel } from "./panels/travel-chart.ts";
 import { openSearch } from "./search-box.ts";
-import { type CommandEntry, DashboardSession, RequestRefusedError } from "./session.ts";
+import { DashboardSession, RequestRefusedError } from "./session.ts";
 import { openTheme, showTheme, type Theme } from "./theme.ts";
-import { showLegend, ViewSwitch } from "./view-switch.ts";
-import type { CellColumnName, FeedHello, FeedMessage } from "./wire.ts";
+import { openViewSwitch, showLegend } from "./view-switch.ts";
+import type { FeedHello, FeedKinds, FeedMessage } from "./wire.ts";
 
 /** How long the operation view stays after the operation has ended, ms. */
 const LINGER_MS = 6_000;
 const MAX_ENDED_OPERATIONS = 60;
 const UNAUTHORIZED = 401;
 
-/** All parts of the page. */
-class Dashboard {
-  readonly #session: DashboardSession;
-  readonly #commands: readonly CommandEntry[];
-  readonly #connection: FeedConnection;
-  readonly #viewSwitch = new ViewSwitch((view) => this.#selectView(view));
-  readonly #agent: AgentPanel;
-  readonly #events = new EventsPanel((address) => this.#find(address));
-  readonly #load = new LoadPanel();
-  readonly #showActs: (status: Status) => void;
-  #theme: Theme = "light";
-  #palette: Palette = paletteOf("impedance", "light");
-  #view: View = "impedance";
+/** Sets up all parts of the page, and connects them to the feed. */
+function openDashboard(session: DashboardSession): void {
+  let theme: Theme = "light";
+  let view: View = "impedance";
   /** The view shown while no operation is being followed. */
-  #selectedView: View = "impedance";
-  #field: Field | undefined;
-  #input: FieldInput | undefined;
-  #stopBreakers: (() => void) | undefined;
-  #kinds: KindsPanel | undefined;
-  #ended: Operation[] = [];
-  #shownOperation: Operation | undefined;
-  #nowMs = 0;
-  #lingerTimer = 0;
-  readonly #travel = new Travel();
+  let selectedView: View = view;
+  let palette: Palette = paletteOf(view, theme);
+  let field: Field | undefined;
+  let afterCells: (() => void) | undefined;
+  let stopBreakers: (() => void) | undefined;
+  let showKinds: ((kinds: FeedKinds) => void) | undefined;
+  let ended: Operation[] = [];
+  let operation: Operation | undefined;
+  let nowMs = 0;
+  let lingerTimer = 0;
+  const travel = new Travel();
+  const events = new EventsPanel(find);
+  const follow = byId<HTMLInputElement>("follow");
+  const addSamples = openLoad();
+  const showActs = openActs(session);
+  const showAgent = agentPanel(session, () => field?.markOpened(-1));
+  const viewSwitch = openViewSwitch((selected) => {
+    selectedView = selected;
+    clearTimeout(lingerTimer);
+    show(selected);
+  });
+  openTheme((chosen) => {
+    theme = chosen;
+    repaint();
+    showArrivals(ended, theme);
+  });
+  viewSwitch.offer("breaker", false);
+  viewSwitch.mark(view);
+  follow.checked = !matchMedia("(prefers-reduced-motion: reduce)").matches;
+  openLists(session);
+  openDevices(session, find);
+  openAccount(session);
+  drawOperation();
+  addEventListener("resize", () => showArrivals(ended, theme));
+  const showColumn = openFeed(session.token, {
+    message: onMessage,
+    cells(column, cells) {
+      if (column !== view) return;
+      field?.show(cells);
+      afterCells?.();
+    },
+    link(state) {
+      byId("link").dataset.state = state;
+      byId("link").textContent = state;
+      if (state === "lost") void reloadIfSignedOut(session);
+    },
+  });
 
-  constructor(session: DashboardSession, commands: readonly CommandEntry[]) {
-    this.#session = session;
-    this.#commands = commands;
-    this.#agent = new AgentPanel(session, commands, () => this.#onAgentClosed());
-    openTheme((theme) => this.#onTheme(theme));
-    this.#viewSwitch.offer("breaker", false);
-    this.#show("impedance");
-    const follow = byId<HTMLInputElement>("follow");
-    follow.checked = !matchMedia("(prefers-reduced-motion: reduce)").matches;
-    this.#showActs = openActs(commands, session);
-    openLists(commands, session);
-    openDevices(commands, session, (address) => this.#find(address));
-    openAccount(
-      session,
-      commands.some(({ name }) => name === "operators"),
-    );
-    showOperation(undefined, 0, this.#travel);
-    showArrivals([], this.#theme);
-    addEventListener("resize", () => showArrivals(this.#ended, this.#theme));
-    this.#connection = new FeedConnection(session.token, "impedance", {
-      message: (message) => this.#onMessage(message),
-      cells: (column, cells) => this.#onCells(column, cells),
-      link: (state) => {
-        const link = byId("link");
-        link.dataset.state = state;
-        link.textContent = state;
-        if (state === "lost") void this.#reloadIfSignedOut();
-      },
-    });
-  }
-
-  /** Reloads to the sign-in page if the session has ended. */
-  async #reloadIfSignedOut(): Promise<void> {
-    const wasIn = this.#session.login.session !== null;
-    const now = await this.#session.refresh().catch(() => undefined);
-    if (wasIn && now !== undefined && now.session === null) location.reload();
-  }
-
-  #onMessage(message: FeedMessage): void {
-    if (message.nowMs !== undefined) this.#nowMs = message.nowMs;
-    if (message.hello !== undefined) this.#onHello(message.hello);
-    if (message.events !== undefined) this.#events.add(message.events);
-    if (message.samples !== undefined) this.#load.add(message.samples, message.ended !== undefined);
+  function onMessage(message: FeedMessage): void {
+    nowMs = message.nowMs ?? nowMs;
+    if (message.hello !== undefined) onHello(message.hello);
+    if (message.events !== undefined) events.add(message.events);
+    if (message.samples !== undefined) addSamples(message.samples, message.ended !== undefined);
     if (message.status !== undefined) {
       showStatus(message.status as Status);
-      this.#showActs(message.status as Status);
-      this.#showOperation();
+      showActs(message.status as Status);
+      drawOperation();
     }
-    if (message.kinds !== undefined) this.#kinds?.show(message.kinds);
+    if (message.kinds !== undefined) showKinds?.(message.kinds);
     if (message.kpis !== undefined) showKpis(message.kpis as Record<string, unknown>);
-    if (message.ended !== undefined) this.#onEnded(message);
-    if (message.operations !== undefined) this.#onOperations(message.operations as Operation[]);
+    if (message.ended !== undefined) onEnded(message);
+    if (message.operations !== undefined) onOperations(message.operations as Operation[]);
   }
 
-  #onHello(size: FeedHello): void {
-    this.#events.clear();
+  function onHello(size: FeedHello): void {
+    events.clear();
     // Sent once per connection. After a reconnect the mesh still has the same size.
-    if (this.#field !== undefined) return;
-    const canvas = byId<HTMLCanvasElement>("cells");
-    this.#field = new Field(canvas, size, this.#palette, this.#theme);
-    this.#input = new FieldInput(this.#field, {
-      open: (agent) => this.#open(agent),
-      nameOf: (byte) => this.#palette.nameOf(byte),
+    if (field !== undefined) return;
+    field = new Field(byId<HTMLCanvasElement>("cells"), size, palette, theme);
+    afterCells = openFieldInput(field, {
+      open(agent) {
+        field?.markOpened(agent);
+        showAgent(addressOfAgent(size, agent));
+      },
+      nameOf: (byte) => palette.nameOf(byte),
     });
-    this.#viewSwitch.offer(
-      "breaker",
-      this.#commands.some(({ name }) => name === "circuits"),
-    );
-    openSearch(size, (address) => this.#find(address));
+    viewSwitch.offer("breaker", session.commandNamed("circuits") !== undefined);
+    openSearch(size, find);
     if (size.kinds === undefined) return;
-    this.#kinds = new KindsPanel();
-    openRuns(this.#session);
-    openFind(size.kinds, this.#session, (address) => this.#find(address));
+    showKinds = openKinds();
+    openRuns(session);
+    openFind(size.kinds, session, find);
     byId<HTMLInputElement>("search-input").placeholder =
       `Open an agent, such as ${size.kinds[0].name}:key`;
   }
 
-  #showOperation(): void {
-    const missedQuorum = this.#shownOperation && this.#events.missedQuorum(this.#shownOperation.id);
-    showOperation(this.#shownOperation, this.#nowMs, this.#travel, missedQuorum);
+  function drawOperation(): void {
+    showOperation(operation, nowMs, travel, operation && events.missedQuorum(operation.id));
   }
 
-  #onCells(column: CellColumnName, cells: Uint8Array): void {
-    if (column !== this.#view) return;
-    this.#field?.show(cells);
-    this.#input?.shown();
-  }
-
-  #onEnded({ ended = [], status }: FeedMessage): void {
+  function onEnded(message: FeedMessage): void {
     // Together with a status, `ended` is the full history; otherwise it has only new operations.
-    const known = status === undefined ? this.#ended : [];
-    this.#ended = [...known, ...(ended as readonly Operation[])].slice(-MAX_ENDED_OPERATIONS);
-    this.#shownOperation = this.#ended.at(-1) ?? this.#shownOperation;
-    this.#showOperation();
-    showArrivals(this.#ended, this.#theme);
+    const known = message.status === undefined ? ended : [];
+    ended = [...known, ...(message.ended as readonly Operation[])].slice(-MAX_ENDED_OPERATIONS);
+    operation = ended.at(-1) ?? operation;
+    drawOperation();
+    showArrivals(ended, theme);
   }
 
-  #onOperations(out: readonly Operation[]): void {
+  function onOperations(out: readonly Operation[]): void {
     if (out.length === 0) {
-      this.#lingerTimer = window.setTimeout(() => this.#show(this.#selectedView), LINGER_MS);
+      lingerTimer = window.setTimeout(() => show(selectedView), LINGER_MS);
       return;
     }
-    clearTimeout(this.#lingerTimer);
-    [this.#shownOperation] = out;
-    this.#travel.note(out[0], this.#nowMs);
-    this.#showOperation();
-    if (byId<HTMLInputElement>("follow").checked) this.#show("operation");
+    clearTimeout(lingerTimer);
+    [operation] = out;
+    travel.note(operation, nowMs);
+    drawOperation();
+    if (follow.checked) show("operation");
   }
 
-  #selectView(view: View): void {
-    this.#selectedView = view;
-    clearTimeout(this.#lingerTimer);
-    this.#show(view);
-  }
-
-  #show(view: View): void {
-    const isNew = view !== this.#view;
-    this.#view = view;
-    this.#viewSwitch.mark(view);
-    this.#repaint();
-    if (!isNew) return;
-    this.#stopBreakers?.();
-    if (view !== "breaker") this.#connection.show(view);
-    else if (this.#field !== undefined)
-      this.#stopBreakers = watchBreakers(this.#session, this.#field.layout, (cells) => {
-        if (this.#view === "breaker") this.#field?.show(cells);
+  function show(next: View): void {
+    if (next === view) return;
+    view = next;
+    viewSwitch.mark(view);
+    repaint();
+    stopBreakers?.();
+    if (view !== "breaker") showColumn(view);
+    else if (field !== undefined)
+      stopBreakers = watchBreakers(session, field.layout, (cells) => {
+        if (view === "breaker") field?.show(cells);
       });
   }
 
-  #onTheme(theme: Theme): void {
-    this.#theme = theme;
-    this.#repaint();
-    showArrivals(this.#ended, theme);
-  }
-
-  #repaint(): void {
-    this.#palette = paletteOf(this.#view, this.#theme);
-    this.#field?.paint(this.#palette, this.#theme);
-    showLegend(this.#palette);
-  }
-
-  #open(agent: number): void {
-    if (this.#field === undefined) return;
-    this.#field.opened = agent;
-    this.#field.ask();
-    this.#agent.open(addressOfAgent(this.#field.layout, agent));
+  function repaint(): void {
+    palette = paletteOf(view, theme);
+    field?.paint(palette, theme);
+    showLegend(palette);
   }
 
   /** Opens the panel of an address, and shows it on the map if it has a place there. */
-  #find(address: string): void {
-    if (this.#field === undefined) return;
-    const agent = firstAgentOf(address, this.#field.layout);
-    this.#field.opened = address.includes("/agent-") ? agent : -1;
+  function find(address: string): void {
+    if (field === undefined) return;
+    const agent = firstAgentOf(address, field.layout);
+    field.markOpened(address.includes("/agent-") ? agent : -1);
     if (agent >= 0) {
-      this.#field.cursor = agent;
-      this.#field.centre(agent);
+      field.cursor = agent;
+      field.centre(agent);
     }
-    this.#field.ask();
-    this.#agent.open(address);
+    showAgent(address);
   }
+}
 
-  #onAgentClosed(): void {
-    if (this.#field === undefined) return;
-    this.#field.opened = -1;
-    this.#field.ask();
-  }
+/** Reloads to the sign-in page if the session has ended. */
+async function reloadIfSignedOut(session: DashboardSession): Promise<void> {
+  const wasIn = session.login.session !== null;
+  const now = await session.refresh().catch(() => undefined);
+  if (wasIn && now?.session === null) location.reload();
 }
 
 async function start(): Promise<void> {
@@ -239,7 +201,8 @@ async function start(): Promise<void> {
       showEntrance(session);
       return;
     }
-    new Dashboard(session, await session.commands());
+    await session.loadCommands();
+    openDashboard(session);
   } catch (error) {
     const refused = error instanceof RequestRefusedError && error.status === UNAUTHORIZED;
     const sentence = refused

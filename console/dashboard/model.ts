@@ -118,3 +118,25 @@ export interface Quantiles {
   readonly p90: number | null;
   readonly p99: number | null;
 }
+
+/** The current login and the available ways to log in, as `/v1/login` returns them. */
+export interface Login {
+  /** This browser's session; null if it is not logged in. */
+  readonly session: {
+    readonly who: string;
+    readonly role: string;
+    readonly way: string;
+    readonly untilMs: number;
+    readonly idleMs: number;
+    readonly absoluteMs: number;
+  } | null;
+  /** The role of the token without a login, or `none`. */
+  readonly tokenRole: string;
+  readonly isEnrolled: boolean;
+  readonly hasBreakGlass: boolean;
+  /** The WebAuthn relying party id; null if the server has no host name. */
+  readonly name: string | null;
+  /** Where to log in. */
+  readonly origin: string | null;
+  readonly nowMs: number;
+}

@@ -1,6 +1,7 @@
 /** The page's authentication (the token of the printed URL, or a login) and its HTTP calls to the mesh's commands. */
 
 import { headerOf, signWith } from "./credentials.ts";
+import type { Login } from "./model.ts";
 
 const KEY = "mesh-30k-token";
 const ROLES = ["none", "observe", "operate", "admin"];
@@ -16,22 +17,6 @@ export interface CommandEntry {
   readonly arguments: {
     readonly properties?: Readonly<Record<string, { readonly enum?: readonly string[] }>>;
   };
-}
-
-/** The current login and the available ways to log in, as `/v1/login` returns them. */
-export interface Login {
-  readonly session: {
-    readonly who: string;
-    readonly role: string;
-    readonly way: string;
-    readonly untilMs: number;
-  } | null;
-  readonly tokenRole: string;
-  readonly isEnrolled: boolean;
-  readonly hasBreakGlass: boolean;
-  readonly name: string | null;
-  readonly origin: string | null;
-  readonly nowMs: number;
 }
 
 /** The server's error for a request that it refused. */
@@ -71,7 +56,9 @@ export class DashboardSession {
   token: string;
   /** The invitation that the page was opened with; "" without one. */
   readonly invitation: string;
-  #login: Login | undefined;
+  /** Set by {@link refresh}, before `open` hands the session out. */
+  login!: Login;
+  #commands: readonly CommandEntry[] = [];
 
   private constructor(token: string, invitation: string) {
     this.token = token;
@@ -100,12 +87,8 @@ export class DashboardSession {
 
   /** Fetches the login state again. */
   async refresh(): Promise<Login> {
-    this.#login = await this.#fetch<Login>("/v1/login");
-    return this.#login;
-  }
-
-  get login(): Login {
-    return this.#login as Login;
+    this.login = await this.#fetch<Login>("/v1/login");
+    return this.login;
   }
 
   /** The current user's role. */
@@ -120,9 +103,20 @@ export class DashboardSession {
     return this.login.session?.way === "break-glass" && command === "freeze";
   }
 
-  /** The commands of this mesh. */
-  commands(): Promise<readonly CommandEntry[]> {
-    return this.#fetch("/v1/commands");
+  /** Fetches the commands of this mesh. */
+  async loadCommands(): Promise<void> {
+    this.#commands = await this.#fetch("/v1/commands");
+  }
+
+  /** The command of this name; undefined if the mesh has none. */
+  commandNamed(name: string): CommandEntry | undefined {
+    return this.#commands.find((command) => command.name === name);
+  }
+
+  /** Whether the mesh has a command, and the user may use all of its actions. */
+  mayRun(name: string): boolean {
+    const command = this.commandNamed(name);
+    return command !== undefined && this.may(name, command.role);
   }
 
   /**
@@ -148,10 +142,8 @@ export class DashboardSession {
 
   /** Runs a command in the background, which does not count as activity that keeps the session alive. */
   look<Result>(command: string, args: Readonly<Record<string, unknown>> = {}): Promise<Result> {
-    return this.#fetch(`/v1/commands/${command}`, {
-      body: args,
-      headers: { "mesh-background": "1" },
-    });
+    const headers = { "mesh-background": "1" };
+    return this.#fetch(`/v1/commands/${command}`, { body: args, headers });
   }
 
   /** Posts to a path under `/v1/login`. */
@@ -159,8 +151,8 @@ export class DashboardSession {
     return this.#fetch(`/v1/login${what}`, { body });
   }
 
-  async logout(): Promise<void> {
-    await this.#fetch("/v1/login", { method: "DELETE" });
+  logout(): Promise<unknown> {
+    return this.#fetch("/v1/login", { method: "DELETE" });
   }
 
   async #fetch<Result>(path: string, { method, body, headers }: Asking = {}): Promise<Result> {

@@ -1,56 +1,41 @@
 /** The switch that selects what cells are coloured by, and the legend below the map. */
-import { byId, element, fill } from "./dom.ts";
+import { button, byId, element, fill } from "./dom.ts";
 import { type Palette, VIEWS, type View } from "./palette.ts";
+import { capitalized } from "./words.ts";
 
-const NAMES: Readonly<Record<View, string>> = {
-  impedance: "Impedance",
-  state: "State",
-  class: "Class",
-  breaker: "Breaker",
-  operation: "Operation",
-};
-
-/** A radio group with the standard keyboard behavior: one tab stop, and the arrows move. */
-export class ViewSwitch {
-  readonly #buttons = new Map<View, HTMLButtonElement>();
-  readonly #onView: (view: View) => void;
-
-  constructor(onView: (view: View) => void) {
-    this.#onView = onView;
-    const group = byId("columns");
-    for (const view of VIEWS) {
-      const button = element("button", { type: "button", role: "radio" }, NAMES[view]);
-      button.addEventListener("click", () => onView(view));
-      this.#buttons.set(view, button);
-      group.append(button);
-    }
-    group.addEventListener("keydown", (event) => this.#onKey(event));
-  }
-
+/** The switch on the page. */
+export interface ViewSwitch {
   /** Marks the view that is shown. */
-  mark(view: View): void {
-    for (const [name, button] of this.#buttons) {
-      button.setAttribute("aria-checked", String(name === view));
-      button.tabIndex = name === view ? 0 : -1;
-    }
-  }
-
+  mark(view: View): void;
   /** Takes a view out of the switch, or puts it back. */
-  offer(view: View, isOffered: boolean): void {
-    const button = this.#buttons.get(view);
-    if (button !== undefined) button.hidden = !isOffered;
-  }
+  offer(view: View, isOffered: boolean): void;
+}
 
-  #onKey(event: KeyboardEvent): void {
+/** Makes a radio group with the standard keyboard behavior: one tab stop, and the arrows move. */
+export function openViewSwitch(onView: (view: View) => void): ViewSwitch {
+  const radios = VIEWS.map((view) =>
+    button(capitalized(view), () => onView(view), { role: "radio" }),
+  );
+  byId("columns").append(...radios);
+  byId("columns").addEventListener("keydown", (event) => {
     const step = event.key === "ArrowRight" ? 1 : event.key === "ArrowLeft" ? -1 : 0;
     if (step === 0) return;
     event.preventDefault();
-    const offered = VIEWS.filter((view) => this.#buttons.get(view)?.hidden === false);
-    const at = offered.findIndex((view) => this.#buttons.get(view) === document.activeElement);
+    const offered = radios.filter(({ hidden }) => !hidden);
+    const at = offered.indexOf(document.activeElement as HTMLButtonElement);
     const next = offered[(at + step + offered.length) % offered.length];
-    this.#buttons.get(next)?.focus();
-    this.#onView(next);
-  }
+    next.focus();
+    next.click();
+  });
+  return {
+    mark(view) {
+      for (const [at, radio] of radios.entries()) {
+        radio.setAttribute("aria-checked", String(VIEWS[at] === view));
+        radio.tabIndex = VIEWS[at] === view ? 0 : -1;
+      }
+    },
+    offer: (view, isOffered) => radios[VIEWS.indexOf(view)].toggleAttribute("hidden", !isOffered),
+  };
 }
 
 /** Shows the legend of a palette. */

@@ -141,11 +141,12 @@ export function encodeFrame(
   cells: Uint8Array,
   before: Uint8Array | undefined,
 ): Uint8Array<ArrayBuffer> {
-  const delta = before === undefined ? undefined : encodeDelta(column, sequence, cells, before);
-  if (delta !== undefined) return delta;
-  const frame = new Uint8Array(FRAME_HEAD + cells.length);
-  writeHead(frame, FRAME_FULL, column, sequence);
-  frame.set(cells, FRAME_HEAD);
+  const delta = before && encodeDelta(cells, before);
+  const frame = delta ?? new Uint8Array(FRAME_HEAD + cells.length);
+  if (delta === undefined) frame.set(cells, FRAME_HEAD);
+  frame[0] = delta === undefined ? FRAME_FULL : FRAME_DELTA;
+  frame[1] = column;
+  new DataView(frame.buffer).setUint32(4, sequence, true);
   return frame;
 }
 
@@ -174,13 +175,8 @@ export function sequenceOf(frame: Uint8Array): number {
   return (frame[4] | (frame[5] << 8) | (frame[6] << 16) | (frame[7] << 24)) >>> 0;
 }
 
-/** Undefined when a full frame would be shorter. */
-function encodeDelta(
-  column: number,
-  sequence: number,
-  cells: Uint8Array,
-  before: Uint8Array,
-): Uint8Array<ArrayBuffer> | undefined {
+/** A delta frame with an empty head; undefined when a full frame would be shorter. */
+function encodeDelta(cells: Uint8Array, before: Uint8Array): Uint8Array<ArrayBuffer> | undefined {
   const frame = new Uint8Array(FRAME_HEAD + cells.length);
   let at = FRAME_HEAD;
   let pass = 0;
@@ -202,12 +198,5 @@ function encodeDelta(
     at += CHANGE_BYTES;
     pass = 0;
   }
-  writeHead(frame, FRAME_DELTA, column, sequence);
   return frame.slice(0, at);
-}
-
-function writeHead(frame: Uint8Array, kind: number, column: number, sequence: number): void {
-  frame[0] = kind;
-  frame[1] = column;
-  new DataView(frame.buffer).setUint32(4, sequence, true);
 }

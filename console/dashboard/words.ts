@@ -55,6 +55,11 @@ export function clockTime(ms: number): string {
   return new Date(ms).toLocaleTimeString("en-GB");
 }
 
+/** `inbox` as `Inbox`. */
+export function capitalized(word: string): string {
+  return word[0].toUpperCase() + word.slice(1);
+}
+
 /** `coordinationSuccessRate` as `coordination success rate`. */
 export function spaced(name: string): string {
   return name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);

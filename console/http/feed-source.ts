@@ -31,10 +31,11 @@ export interface FeedViewer {
   message(message: FeedMessage): void;
 }
 
+/** The last frame of a column. `spare` is the buffer of the one before, which the next frame reuses. */
 interface Cells {
-  current: Uint8Array;
-  previous: Uint8Array;
-  sequence: number;
+  readonly current: Uint8Array;
+  readonly spare: Uint8Array | undefined;
+  readonly sequence: number;
 }
 
 /** Reads the mesh for its viewers. */
@@ -46,8 +47,7 @@ export class FeedSource {
   readonly events: EventLog;
   readonly #load = new LoadSamples();
   #eventsSent = 0;
-  #frames: NodeJS.Timeout | undefined;
-  #statuses: NodeJS.Timeout | undefined;
+  readonly #timers: NodeJS.Timeout[] = [];
   #hadOpenOperations = false;
   #kinds: KindTable | undefined;
   #isCounting = false;
@@ -61,7 +61,7 @@ export class FeedSource {
 
   /** Whether the mesh is being sampled. */
   get isLive(): boolean {
-    return this.#frames !== undefined;
+    return this.#timers.length > 0;
   }
 
   /** Adds a viewer, or resumes one after a pause, and sends it the current state. */
@@ -81,18 +81,15 @@ export class FeedSource {
     this.#endedSeen = this.#mesh.live.endedCount;
     this.#hadOpenOperations = false;
     const slower = Math.max(1, this.#mesh.topology.agents / CELLS_PER_FRAME);
-    this.#frames = setInterval(() => this.#onFrame(), FRAME_MS * slower).unref();
-    this.#statuses = setInterval(() => this.#onSecond(), STATUS_MS).unref();
+    this.#timers.push(setInterval(() => this.#onFrame(), FRAME_MS * slower).unref());
+    this.#timers.push(setInterval(() => this.#onSecond(), STATUS_MS).unref());
   }
 
   /** Removes a viewer. The timers stop with the last one. */
   delete(viewer: FeedViewer): void {
     this.#viewers.delete(viewer);
     if (this.#viewers.size > 0) return;
-    clearInterval(this.#frames);
-    clearInterval(this.#statuses);
-    this.#frames = undefined;
-    this.#statuses = undefined;
+    for (const timer of this.#timers.splice(0)) clearInterval(timer);
     this.#cells.clear();
   }
 
@@ -148,28 +145,19 @@ export class FeedSource {
       return;
     }
     const { agents } = this.#mesh.topology;
-    const known = this.#cells.get(column);
-    const cells = known ?? {
-      current: new Uint8Array(agents),
-      previous: new Uint8Array(agents),
-      sequence: 0,
-    };
-    this.#cells.set(column, cells);
-    this.#mesh.live.cells(column, cells.current);
-    const sequence = (cells.sequence + 1) >>> 0;
+    const before = this.#cells.get(column);
+    const current = before?.spare ?? new Uint8Array(agents);
+    this.#mesh.live.cells(column, current);
+    const sequence = ((before?.sequence ?? 0) + 1) >>> 0;
     const number = CELL_COLUMNS.indexOf(column);
-    const delta = encodeFrame(number, sequence, cells.current, known && cells.previous);
+    const delta = encodeFrame(number, sequence, current, before?.current);
     let whole: Uint8Array | undefined;
-    for (const viewer of viewers) {
-      viewer.frame(column, delta, () => {
-        whole ??= encodeFrame(number, sequence, cells.current, undefined);
-        return whole;
-      });
-    }
-    cells.sequence = sequence;
-    const { previous } = cells;
-    cells.previous = cells.current;
-    cells.current = previous;
+    const encodeWhole = (): Uint8Array => {
+      whole ??= encodeFrame(number, sequence, current, undefined);
+      return whole;
+    };
+    for (const viewer of viewers) viewer.frame(column, delta, encodeWhole);
+    this.#cells.set(column, { current, spare: before?.current, sequence });
   }
 
   #reportOperations(): void {

@@ -2,8 +2,8 @@ import { EventEmitter } from "node:events";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { FRAME_DELTA, FRAME_FULL } from "../dashboard/wire.ts";
-import { type FeedSocket, Viewer } from "./feed.ts";
-import { FeedSource } from "./feed-source.ts";
+import { type FeedSocket, serveViewer } from "./feed.ts";
+import { FeedSource, type FeedViewer } from "./feed-source.ts";
 
 /** A WebSocket whose peer reads only on demand. */
 class SlowSocket extends EventEmitter {
@@ -29,14 +29,14 @@ class SlowSocket extends EventEmitter {
 
 let socket: SlowSocket;
 let source: FeedSource;
-let viewer: Viewer;
+let viewer: FeedViewer;
 const delta = Uint8Array.of(FRAME_DELTA);
 const whole = (): Uint8Array => Uint8Array.of(FRAME_FULL);
 
 beforeEach(() => {
   socket = new SlowSocket();
   source = new FeedSource(new FakeMesh().mesh, () => 0);
-  viewer = new Viewer(socket as unknown as FeedSocket, source, {});
+  viewer = serveViewer(socket as unknown as FeedSocket, source, {});
 });
 
 afterEach(() => socket.emit("close"));

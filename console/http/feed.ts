@@ -41,12 +41,10 @@ export class DashboardFeed {
     handleProtocols: (offered) => (offered.has(FEED_PROTOCOL) ? FEED_PROTOCOL : false),
   });
   readonly #source: FeedSource;
-  readonly #mesh: Mesh;
-  readonly #nowMs: () => number;
+  readonly #hello: () => FeedMessage;
 
   constructor(mesh: Mesh, nowMs: () => number) {
-    this.#mesh = mesh;
-    this.#nowMs = nowMs;
+    this.#hello = () => helloOf(mesh, nowMs());
     this.#source = new FeedSource(mesh, nowMs);
   }
 
@@ -63,7 +61,7 @@ export class DashboardFeed {
   /** Completes an already authorized upgrade request and adds its viewer. */
   accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     this.#server.handleUpgrade(request, socket, head, (webSocket) => {
-      new Viewer(webSocket, this.#source, this.#hello());
+      serveViewer(webSocket, this.#source, this.#hello());
     });
   }
 
@@ -76,20 +74,17 @@ export class DashboardFeed {
       for (const client of this.#server.clients) client.terminate();
     }, 500).unref();
   }
+}
 
-  #hello(): FeedMessage {
-    const { sectors, clustersPerSector, startingClusters, agentsPerCluster, agents } =
-      this.#mesh.topology;
-    const size = { sectors, clustersPerSector, startingClusters, agentsPerCluster, agents };
-    // Devices are indexed by their tags, whose names are not declared.
-    const kinds = this.#mesh.named?.kinds.map(({ name, index, remote }) => ({
-      name,
-      fields: remote ? [] : index,
-    }));
-    return {
-      hello: { ...size, version: packageVersion(), nowMs: this.#nowMs(), ...(kinds && { kinds }) },
-    };
-  }
+function helloOf({ topology, named }: Mesh, nowMs: number): FeedMessage {
+  const { sectors, clustersPerSector, startingClusters, agentsPerCluster, agents } = topology;
+  const size = { sectors, clustersPerSector, startingClusters, agentsPerCluster, agents };
+  // Devices are indexed by their tags, whose names are not declared.
+  const kinds = named?.kinds.map(({ name, index, remote }) => ({
+    name,
+    fields: remote ? [] : index,
+  }));
+  return { hello: { ...size, version: packageVersion(), nowMs, ...(kinds && { kinds }) } };
 }
 
 /** What a viewer needs of its WebSocket. */
@@ -98,91 +93,65 @@ export type FeedSocket = Pick<
   "bufferedAmount" | "readyState" | "send" | "ping" | "close" | "terminate" | "on"
 >;
 
-/** One connected dashboard page. */
-export class Viewer implements FeedViewer {
-  readonly #socket: FeedSocket;
-  readonly #source: FeedSource;
-  readonly #pings: NodeJS.Timeout;
-  #column: CellColumnName = "impedance";
-  /** True while the page is paused, and before it is first added. */
-  #paused = true;
+/** Serves one connected dashboard page until its socket closes. */
+export function serveViewer(
+  socket: FeedSocket,
+  source: FeedSource,
+  hello: FeedMessage,
+): FeedViewer {
+  let column: CellColumnName = "impedance";
+  let isPaused = false;
   /** Whether the page has the frame on which the next delta is based. */
-  #inStep = false;
-  #answered = true;
-
-  constructor(socket: FeedSocket, source: FeedSource, hello: FeedMessage) {
-    this.#socket = socket;
-    this.#source = source;
-    this.#pings = setInterval(() => this.#ping(), PING_MS).unref();
-    socket.on("message", (data, isBinary) => this.#onMessage(String(data), isBinary));
-    socket.on("pong", () => {
-      this.#answered = true;
-    });
-    // A viewer that disconnects abruptly must not crash the mesh.
-    socket.on("error", () => socket.terminate());
-    socket.on("close", () => {
-      clearInterval(this.#pings);
-      source.delete(this);
-    });
-    this.message(hello);
-    this.#look();
-  }
-
-  get column(): CellColumnName | undefined {
-    return this.#paused ? undefined : this.#column;
-  }
-
-  frame(column: CellColumnName, delta: Uint8Array, whole: () => Uint8Array): void {
-    if (column !== this.#column) return;
-    if (this.#isBehind) {
-      this.#inStep = false;
-      return;
-    }
-    this.#socket.send(this.#inStep ? delta : whole());
-    this.#inStep = true;
-  }
-
-  message(message: FeedMessage): void {
-    // Messages are sent once and cannot be skipped, so a viewer that falls behind must reconnect.
-    if (this.#isBehind) this.#socket.terminate();
-    else this.#socket.send(JSON.stringify(message));
-  }
-
-  get #isBehind(): boolean {
-    return this.#socket.bufferedAmount > MAX_UNREAD_BYTES;
-  }
-
-  #look(): void {
-    if (!this.#paused) return;
-    this.#paused = false;
-    this.#inStep = false;
-    this.#source.add(this);
-  }
-
-  #onMessage(text: string, isBinary: boolean): void {
-    const request = isBinary ? undefined : readRequest(text);
-    if (request === undefined) {
-      this.#socket.close(POLICY, 'expected {"column": "impedance"} or {"paused": true}');
-      return;
-    }
+  let isInStep = false;
+  let hasAnswered = true;
+  const isBehind = (): boolean => socket.bufferedAmount > MAX_UNREAD_BYTES;
+  const viewer: FeedViewer = {
+    get column() {
+      return isPaused ? undefined : column;
+    },
+    frame(shown, delta, whole) {
+      if (shown !== column) return;
+      const isSkipped = isBehind();
+      if (!isSkipped) socket.send(isInStep ? delta : whole());
+      isInStep = !isSkipped;
+    },
+    message(message) {
+      // Messages are sent once and cannot be skipped, so a viewer that falls behind must reconnect.
+      if (isBehind()) socket.terminate();
+      else socket.send(JSON.stringify(message));
+    },
+  };
+  const pings = setInterval(() => {
+    if (!hasAnswered) socket.terminate();
+    else if (socket.readyState === WebSocket.OPEN) socket.ping();
+    hasAnswered = false;
+  }, PING_MS).unref();
+  socket.on("message", (data, isBinary) => {
+    const request = isBinary ? undefined : readRequest(String(data));
+    if (request === undefined)
+      return socket.close(POLICY, 'expected {"column": "impedance"} or {"paused": true}');
     if (request.column !== undefined) {
-      this.#column = request.column;
-      this.#inStep = false;
+      column = request.column;
+      isInStep = false;
     }
-    if (request.paused === true && !this.#paused) {
-      this.#paused = true;
-      this.#source.delete(this);
-    } else if (request.paused === false) this.#look();
-  }
-
-  #ping(): void {
-    if (!this.#answered) {
-      this.#socket.terminate();
-      return;
-    }
-    this.#answered = false;
-    if (this.#socket.readyState === WebSocket.OPEN) this.#socket.ping();
-  }
+    if (request.paused === undefined || request.paused === isPaused) return;
+    isPaused = request.paused;
+    isInStep = false;
+    if (isPaused) source.delete(viewer);
+    else source.add(viewer);
+  });
+  socket.on("pong", () => {
+    hasAnswered = true;
+  });
+  // A viewer that disconnects abruptly must not crash the mesh.
+  socket.on("error", () => socket.terminate());
+  socket.on("close", () => {
+    clearInterval(pings);
+    source.delete(viewer);
+  });
+  viewer.message(hello);
+  source.add(viewer);
+  return viewer;
 }
 
 function readRequest(text: string): FeedRequest | undefined {

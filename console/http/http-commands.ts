@@ -37,16 +37,14 @@ export const MAX_IN_FLIGHT = 64;
  * Ctrl-C does, and what has reached agents stays.
  */
 export class HttpCommands {
+  /** The commands that have a route. */
+  readonly routed: readonly MeshCommand[];
   readonly #commands: readonly Command[];
   readonly #ends = new Set<AbortController>();
 
   constructor(commands: readonly Command[]) {
     this.#commands = commands;
-  }
-
-  /** The commands that have a route. */
-  get routed(): readonly MeshCommand[] {
-    return this.#commands.filter((command): command is MeshCommand => command.needs === "mesh");
+    this.routed = commands.filter((command) => command.needs === "mesh");
   }
 
   /** Handles a request for `command`. Errors are sent as responses, or thrown if the response has already started. */

@@ -21,13 +21,9 @@ export function processUsage(): Pick<LoadReading, "cpuMs" | "rssBytes"> {
 
 /** Keeps the newest {@link KEPT_SAMPLES} samples. */
 export class LoadSamples {
-  readonly #samples: FeedSample[] = [];
-  #last: LoadReading | undefined;
-
   /** Oldest first. */
-  get all(): readonly FeedSample[] {
-    return this.#samples;
-  }
+  readonly all: FeedSample[] = [];
+  #last: LoadReading | undefined;
 
   /** Makes `reading` the start of the next sample; the time before it stays a gap. */
   begin(reading: LoadReading): void {
@@ -57,7 +53,7 @@ export class LoadSamples {
       cpuCores: perSecond("cpuMs") / 1_000,
       rssBytes: reading.rssBytes,
     };
-    if (this.#samples.push(sample) > KEPT_SAMPLES) this.#samples.shift();
+    if (this.all.push(sample) > KEPT_SAMPLES) this.all.shift();
     return sample;
   }
 }

@@ -15,35 +15,14 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { isRecord } from "../../coordination/primitives/values.ts";
 import { type Command, checkArguments } from "../command/command.ts";
 import { meshCommandNamed } from "../command/line.ts";
+import type { Login } from "../dashboard/model.ts";
 import { ABSOLUTE_MS, endMsOf, IDLE_MS, type LoginSession } from "../operator/login-sessions.ts";
 import type { LoggedIn } from "../operator/logins.ts";
-import { RefusedError, type Role } from "../operator/role.ts";
+import { RefusedError } from "../operator/role.ts";
 import { fieldError, HttpError, notServed, sendJson } from "./http-answer.ts";
 import { argumentsInBody } from "./http-arguments.ts";
 import { sessionCookie, tokenInCookie } from "./login-cookie.ts";
 import { addressOf, expectOwnPage, type VisitPlace } from "./principal.ts";
-
-/** The login state that the dashboard receives. */
-export interface LoginDocument {
-  /** This browser's session; null if it is not logged in. */
-  readonly session: {
-    readonly who: string;
-    readonly role: Role;
-    readonly way: string;
-    readonly untilMs: number;
-    readonly idleMs: number;
-    readonly absoluteMs: number;
-  } | null;
-  /** The role of the token without a login. */
-  readonly tokenRole: Role | "none";
-  readonly isEnrolled: boolean;
-  readonly hasBreakGlass: boolean;
-  /** The WebAuthn relying party id; null if the server has no host name. */
-  readonly name: string | null;
-  /** Where to log in. */
-  readonly origin: string | null;
-  readonly nowMs: number;
-}
 
 const ROUTES = "/v1/login";
 
@@ -120,23 +99,18 @@ async function stepUp(
   return place.authorizer.logins.beginStepUp(session, step, place.party);
 }
 
-function documentOf(
-  { authorizer, party }: VisitPlace,
-  session: LoginSession | undefined,
-): LoginDocument {
+function documentOf({ authorizer, party }: VisitPlace, session: LoginSession | undefined): Login {
   const { logins } = authorizer;
+  const own = session && {
+    who: session.who,
+    role: session.role,
+    way: session.way,
+    untilMs: endMsOf(session),
+    idleMs: IDLE_MS,
+    absoluteMs: ABSOLUTE_MS,
+  };
   return {
-    session:
-      session === undefined
-        ? null
-        : {
-            who: session.who,
-            role: session.role,
-            way: session.way,
-            untilMs: endMsOf(session),
-            idleMs: IDLE_MS,
-            absoluteMs: ABSOLUTE_MS,
-          },
+    session: own ?? null,
     tokenRole: authorizer.tokenRole,
     isEnrolled: logins.isEnrolled,
     hasBreakGlass: logins.breakGlass.isSet,

@@ -98,8 +98,7 @@ export function expectOwnPage(request: IncomingMessage, { authorizer }: VisitPla
   const isRead =
     (request.method === "GET" || request.method === "HEAD") &&
     request.headers.upgrade === undefined;
-  if (isRead) return;
-  if (request.headers.origin !== undefined) return;
+  if (isRead || request.headers.origin !== undefined) return;
   const message = "origin: expected the dashboard's origin, got none";
   throw authorizer.refuse(new RefusedError("origin", message), {
     what: "request",

@@ -3,7 +3,7 @@
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
 import { TokenBucket } from "../../coordination/primitives/token-bucket.ts";
 
-/** What {@link RateLimiter} allows. */
+/** What {@link rateLimiter} allows. */
 export interface RateLimiterOptions {
   /** Bucket capacity. */
   readonly burst: number;
@@ -12,23 +12,18 @@ export interface RateLimiterOptions {
   readonly callers: number;
 }
 
-/** Token buckets by caller. Time is passed in, as ms of any monotonic clock. */
-export class RateLimiter {
-  readonly #options: RateLimiterOptions;
-  readonly #buckets = new Map<string, TokenBucket>();
+/** Takes a caller's token at `nowMs` of any monotonic clock. Returns 0 on success, or else the ms until one is available. */
+export type RateLimiter = (caller: string, nowMs: number) => number;
 
-  constructor(options: RateLimiterOptions) {
-    this.#options = options;
-  }
-
-  /** Takes a token. Returns 0 on success, or else the ms until one is available. */
-  take(caller: string, nowMs: number): number {
-    const { burst, perSecond, callers } = this.#options;
-    const bucket = this.#buckets.get(caller) ?? new TokenBucket();
-    setNewest(this.#buckets, caller, bucket, callers);
+/** Keeps a token bucket for each caller. */
+export function rateLimiter({ burst, perSecond, callers }: RateLimiterOptions): RateLimiter {
+  const buckets = new Map<string, TokenBucket>();
+  return (caller, nowMs) => {
+    const bucket = buckets.get(caller) ?? new TokenBucket();
+    setNewest(buckets, caller, bucket, callers);
     const tokens = bucket.refill(nowMs, perSecond, burst);
     if (tokens < 1) return Math.ceil(((1 - tokens) * 1_000) / perSecond);
     bucket.tokens--;
     return 0;
-  }
+  };
 }

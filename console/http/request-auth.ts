@@ -14,7 +14,7 @@ import { isLoopback } from "../process/listen-address.ts";
 import { codeOf } from "../terminal/exit.ts";
 import { fieldError, HttpError } from "./http-answer.ts";
 import { MAX_TARGET_LENGTH } from "./http-arguments.ts";
-import { refusalOf } from "./http-guard.ts";
+import { type GuardRules, refusalOf } from "./http-guard.ts";
 import {
   addressOf,
   isKnown,
@@ -23,7 +23,7 @@ import {
   tokenGiven,
   type VisitPlace,
 } from "./principal.ts";
-import { RateLimiter } from "./rate-limiter.ts";
+import { type RateLimiter, rateLimiter } from "./rate-limiter.ts";
 
 const CALLERS = 1_024;
 /** Per-address rate limits for requests and for wrong tokens. */
@@ -33,14 +33,10 @@ const WRONG_TOKENS = { burst: 20, perSecond: 1, callers: CALLERS };
 const BASE = "http://localhost";
 
 /** What {@link RequestAuth} needs. */
-export interface RequestAuthOptions {
+export interface RequestAuthOptions extends Required<GuardRules> {
   readonly authorizer: Authorizer;
   readonly token: string;
-  /** Host name that browsers use, in addition to this machine's addresses. */
-  readonly name: string | undefined;
-  readonly isTls: boolean;
-  /** The bind address. The port is known only once the server listens. */
-  readonly host: string;
+  /** Known only once the server listens. */
   readonly port: () => number;
   /** Milliseconds, monotonic. */
   readonly nowMs: () => number;
@@ -49,8 +45,8 @@ export interface RequestAuthOptions {
 /** Admits requests, or throws the reason for rejecting them. */
 export class RequestAuth {
   readonly #options: RequestAuthOptions;
-  readonly #requests = new RateLimiter(REQUESTS);
-  readonly #wrongTokenLimiter = new RateLimiter(WRONG_TOKENS);
+  readonly #requests = rateLimiter(REQUESTS);
+  readonly #wrongTokenLimiter = rateLimiter(WRONG_TOKENS);
 
   constructor(options: RequestAuthOptions) {
     this.#options = options;
@@ -58,8 +54,8 @@ export class RequestAuth {
 
   /** Runs the checks that apply to every request, and returns its path and query. */
   admit(request: IncomingMessage): { readonly path: string; readonly query: URLSearchParams } {
-    const { authorizer, host, name, isTls } = this.#options;
-    const refusal = refusalOf(request.headers, { host, name, isTls });
+    const { authorizer } = this.#options;
+    const refusal = refusalOf(request.headers, this.#options);
     if (refusal !== undefined) {
       const error = new RefusedError("origin", refusal.message);
       const more = { from: addressOf(request), field: refusal.field };
@@ -126,7 +122,7 @@ export class RequestAuth {
   }
 
   #spend(limiter: RateLimiter, caller: string, why: string): void {
-    const waitMs = limiter.take(caller, this.#options.nowMs());
+    const waitMs = limiter(caller, this.#options.nowMs());
     if (waitMs === 0) return;
     const seconds = Math.ceil(waitMs / 1_000);
     throw new HttpError(429, "CONSOLE_RATE", `${why}: try again in ${seconds}s`, undefined, {

@@ -2,6 +2,7 @@
 
 import { closeSync, openSync, readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
+import { attempt } from "../../coordination/primitives/values.ts";
 import { exposedMode, privateFileFix } from "../../platform/files/private-file.ts";
 import { ConfigError, errorMessageOf } from "../terminal/exit.ts";
 
@@ -44,18 +45,15 @@ export function readTls(certPath: string, keyPath: string): TlsFiles {
   }
   return {
     ...first,
-    renewed: () => {
-      try {
+    // If one file is not written yet or is unreadable, keep using the old pair.
+    renewed: () =>
+      attempt(() => {
         const state = stateOf(certPath, keyPath);
         if (state === seen) return undefined;
         const next = read();
         seen = state;
         return next;
-      } catch {
-        // One file is not written yet or is unreadable. Keep using the old pair.
-        return undefined;
-      }
-    },
+      }),
   };
 }
 

@@ -4,7 +4,7 @@ import { radiusOf } from "../acts.ts";
 import { isName } from "../address-search.ts";
 import { ask } from "../ask-dialog.ts";
 import { byId, commandLine, element, labelled, paragraph } from "../dom.ts";
-import type { CommandEntry, DashboardSession } from "../session.ts";
+import type { DashboardSession } from "../session.ts";
 import { count } from "../words.ts";
 
 /** An entry of `route list`. */
@@ -22,47 +22,29 @@ function quoted(address: string): string {
   return /^[\w./:-]+$/.test(address) ? address : `'${address.replaceAll("'", `'\\''`)}'`;
 }
 
-/** The buttons of the agent panel. */
-export class AgentActions {
-  readonly #session: DashboardSession;
-  readonly #commands: readonly CommandEntry[];
-  readonly #onChange: () => void;
+/** Shows the buttons for an agent, a cluster or a sector. `onChange` is called after an action has run. */
+export function showActions(
+  session: DashboardSession,
+  address: string,
+  routes: readonly AvoidedRoute[],
+  onChange: () => void,
+): void {
+  const restart = byId("agent-restart");
+  const route = byId("agent-route");
+  // `route allow` removes only the operator's own entry for exactly this address.
+  const isAvoided = routes.some(
+    ({ target, capability, conflictId }) =>
+      target === address && capability === undefined && conflictId === undefined,
+  );
+  // For `restart`, the key * means all agents of the kind.
+  restart.hidden = !session.mayRun("restart") || /^[^:]+:\*$/.test(address);
+  restart.onclick = () => askRestart();
+  route.hidden = !session.mayRun("route") || !address.startsWith("sector-") || isName(address);
+  route.textContent = isAvoided ? "Restore routing…" : "Route around…";
+  route.onclick = () => (isAvoided ? askAllow(address) : askAvoid(address));
+  byId("agent-actions").hidden = address === "orchestrator" || (restart.hidden && route.hidden);
 
-  /** `onChange` is called after an action has run. */
-  constructor(session: DashboardSession, commands: readonly CommandEntry[], onChange: () => void) {
-    this.#session = session;
-    this.#commands = commands;
-    this.#onChange = onChange;
-  }
-
-  /** Hides the buttons, while there is nothing to act on. */
-  hide(): void {
-    byId("agent-actions").hidden = true;
-  }
-
-  /** Shows the buttons for an agent, a cluster or a sector. */
-  show(address: string, routes: readonly AvoidedRoute[]): void {
-    const restart = byId("agent-restart");
-    const route = byId("agent-route");
-    // `route allow` removes only the operator's own entry for exactly this address.
-    const isAvoided = routes.some(
-      ({ target, capability, conflictId }) =>
-        target === address && capability === undefined && conflictId === undefined,
-    );
-    // For `restart`, the key * means all agents of the kind.
-    restart.hidden = !this.#isAllowed("restart") || /^[^:]+:\*$/.test(address);
-    restart.onclick = () => this.#askRestart(address);
-    route.hidden = !this.#isAllowed("route") || !address.startsWith("sector-") || isName(address);
-    route.textContent = isAvoided ? "Restore routing…" : "Route around…";
-    route.onclick = () => (isAvoided ? this.#askAllow(address) : this.#askAvoid(address));
-    byId("agent-actions").hidden = address === "orchestrator" || (restart.hidden && route.hidden);
-  }
-
-  #isAllowed(name: string): boolean {
-    return this.#commands.some((one) => one.name === name && this.#session.may(name, one.role));
-  }
-
-  #askRestart(address: string): void {
+  function askRestart(): void {
     const discard = element("input", { type: "checkbox", id: "restart-discard" });
     const effect = element("p", { role: "status" });
     const typed = element("code", {});
@@ -83,12 +65,12 @@ export class AgentActions {
       body: [
         effect,
         element("label", { class: "check" }, discard, "Reset the stored state"),
-        radiusOf(this.#session, "restart", { address, keepState: true }),
+        radiusOf(session, "restart", { address, keepState: true }),
         paragraph(typed),
       ],
       act: async () => {
         const args = discard.checked ? { address } : { address, keepState: true };
-        const { restarted, resetId } = await this.#run<Restarted>("restart", args);
+        const { restarted, resetId } = await run<Restarted>("restart", args);
         const done = `${address}: ${count(restarted)} ${restarted === 1 ? "agent" : "agents"} restarted`;
         if (resetId === undefined) return done;
         return `${done}. To restore the state, run: restart ${quoted(address)} --restore ${resetId}`;
@@ -97,7 +79,7 @@ export class AgentActions {
     describe();
   }
 
-  #askAvoid(target: string): void {
+  function askAvoid(target: string): void {
     const reason = element("input", { type: "text", placeholder: "optional" });
     ask({
       title: `Route around ${target}?`,
@@ -108,18 +90,18 @@ export class AgentActions {
             "running and still receives messages sent to its address.",
         ),
         labelled("reason", reason),
-        radiusOf(this.#session, "route", { action: "avoid", target }),
+        radiusOf(session, "route", { action: "avoid", target }),
         commandLine(`route avoid ${target}`),
       ],
       act: async () => {
         const why = reason.value.trim();
-        await this.#run("route", { action: "avoid", target, ...(why !== "" && { reason: why }) });
+        await run("route", { action: "avoid", target, ...(why !== "" && { reason: why }) });
         return `Traffic now avoids ${target}`;
       },
     });
   }
 
-  #askAllow(target: string): void {
+  function askAllow(target: string): void {
     ask({
       title: `Restore routing to ${target}?`,
       confirm: "Restore routing",
@@ -129,16 +111,19 @@ export class AgentActions {
       ],
       act: async () => {
         const args = { action: "allow", target };
-        const { heldFor } = await this.#run<{ heldFor?: string }>("route", args);
+        const { heldFor } = await run<{ heldFor?: string }>("route", args);
         if (heldFor === undefined) return `Routing entry for ${target} removed`;
         throw new Error(`${target} stays excluded until conflict ${heldFor} is resolved`);
       },
     });
   }
 
-  async #run<Result>(command: string, args: Readonly<Record<string, unknown>>): Promise<Result> {
-    const result = await this.#session.run<Result>(command, args);
-    this.#onChange();
+  async function run<Result>(
+    command: string,
+    args: Readonly<Record<string, unknown>>,
+  ): Promise<Result> {
+    const result = await session.run<Result>(command, args);
+    onChange();
     return result;
   }
 }

@@ -14,11 +14,7 @@ const RIGHT = 8;
 /** Space that a tick label needs at an end of the axis, pixels. */
 const TICK_ROOM = 14;
 
-const ROWS = [
-  ["released", "released"],
-  ["READY", "ready"],
-  ["acted", "acted"],
-] as const;
+const ROWS = ["released", "ready", "acted"] as const;
 
 /** Draws the histograms, `width` pixels wide. Each row has its own scale, because only its shape matters. */
 export function momentsChart(moments: Moments, width: number): HTMLElement {
@@ -35,11 +31,11 @@ export function momentsChart(moments: Moments, width: number): HTMLElement {
     preserveAspectRatio: "none",
     "aria-label": descriptionOf(moments),
   });
-  for (const [row, [name, key]] of ROWS.entries()) {
+  for (const [row, key] of ROWS.entries()) {
     const floor = TOP + (row + 1) * ROW_HEIGHT;
     svg.append(
       drawing("line", { x1: LEFT, x2: width - RIGHT, y1: floor, y2: floor, class: "axis" }),
-      drawing("text", { x: 0, y: floor - 3 }, name),
+      drawing("text", { x: 0, y: floor - 3 }, key === "ready" ? "READY" : key),
     );
     const bins = moments[key];
     const most = Math.max(1, ...bins);

@@ -1,9 +1,9 @@
 /** The panel of one agent: its `inspect` result, refreshed while the panel is open. */
 
 import { byId, element, fill, note } from "../dom.ts";
-import type { CommandEntry, DashboardSession } from "../session.ts";
+import type { DashboardSession } from "../session.ts";
 import { count, milliseconds, share, signedMilliseconds } from "../words.ts";
-import { AgentActions, type AvoidedRoute } from "./agent-actions.ts";
+import { type AvoidedRoute, showActions } from "./agent-actions.ts";
 import { type AgentDetails, detailsOf } from "./agent-details.ts";
 
 const REFRESH_MS = 1_000;
@@ -58,78 +58,71 @@ interface Inspection {
   readonly state: { readonly value?: string; readonly unavailable?: string };
 }
 
-/** Opens and closes the panel. */
-export class AgentPanel {
-  readonly #session: DashboardSession;
-  readonly #onClose: () => void;
-  readonly #panel = byId("agent-panel");
-  readonly #actions: AgentActions;
-  #address: string | undefined;
+/** Returns a function that shows an agent, a cluster or a sector in place of the previous one, and focuses the panel. */
+export function agentPanel(
+  session: DashboardSession,
+  onClose: () => void,
+): (address: string) => void {
+  const panel = byId("agent-panel");
+  /** Undefined while the panel is closed. */
+  let shown: string | undefined;
   /** Gets the focus back when the panel closes. */
-  #opener: HTMLElement | undefined;
-  #timer = 0;
+  let opener: HTMLElement | null = null;
+  let timer = 0;
   /** Numbers the refreshes, so that a late answer to an older one is dropped. */
-  #latest = 0;
+  let latest = 0;
 
-  constructor(session: DashboardSession, commands: readonly CommandEntry[], onClose: () => void) {
-    this.#session = session;
-    this.#onClose = onClose;
-    this.#actions = new AgentActions(session, commands, () => void this.#refresh());
-    byId("agent-close").addEventListener("click", () => this.close());
-    this.#panel.addEventListener("keydown", ({ key }) => {
-      if (key === "Escape") this.close();
-    });
-    document.addEventListener("visibilitychange", () => void this.#refresh());
+  function close(): void {
+    shown = undefined;
+    latest++;
+    clearTimeout(timer);
+    panel.hidden = true;
+    (opener?.isConnected && opener !== document.body ? opener : byId("cells")).focus();
+    onClose();
   }
 
-  /** Shows an agent, a cluster or a sector in place of the previous one, and focuses the panel. */
-  open(address: string): void {
-    this.#address = address;
-    this.#opener = (document.activeElement as HTMLElement | null) ?? undefined;
-    // Nothing of the previous address may stay under the new title, least of all its buttons.
-    this.#actions.hide();
-    fill(byId("agent"), note("empty", "Loading…"));
-    byId("agent-title").textContent = address;
-    this.#panel.hidden = false;
-    this.#panel.focus({ preventScroll: true });
-    this.#panel.scrollIntoView({ block: "nearest" });
-    void this.#refresh();
+  function showInstead(notice: HTMLElement): void {
+    byId("agent-actions").hidden = true;
+    fill(byId("agent"), notice);
   }
 
-  close(): void {
-    this.#address = undefined;
-    this.#latest++;
-    clearTimeout(this.#timer);
-    this.#panel.hidden = true;
-    const isThere = this.#opener?.isConnected === true && this.#opener !== document.body;
-    (isThere ? this.#opener : byId("cells"))?.focus();
-    this.#onClose();
-  }
-
-  async #refresh(): Promise<void> {
-    clearTimeout(this.#timer);
-    const address = this.#address;
+  async function refresh(): Promise<void> {
+    clearTimeout(timer);
+    const address = shown;
     if (address === undefined || document.hidden) return;
-    const mine = ++this.#latest;
+    const mine = ++latest;
     try {
       const [found, { routes }] = await Promise.all([
-        this.#session.look<Inspection>("inspect", { address }),
-        this.#session.look<{ routes: readonly AvoidedRoute[] }>("route"),
+        session.look<Inspection>("inspect", { address }),
+        session.look<{ routes: readonly AvoidedRoute[] }>("route"),
       ]);
-      if (mine !== this.#latest) return;
+      if (mine !== latest) return;
       // A cell of the map stands for the named agent that is in it now; the panel stays with that agent.
-      const shown = found.named === undefined ? address : found.address;
-      this.#address = shown;
+      shown = found.named === undefined ? address : found.address;
       byId("agent-title").textContent = shown;
       fill(byId("agent"), ...routingNotes(shown, found, routes), ...contentOf(found));
-      this.#actions.show(shown, routes);
+      showActions(session, shown, routes, refresh);
     } catch (error) {
-      if (mine !== this.#latest) return;
-      this.#actions.hide();
-      fill(byId("agent"), note("bad", (error as Error).message));
+      if (mine !== latest) return;
+      showInstead(note("bad", (error as Error).message));
     }
-    this.#timer = window.setTimeout(() => void this.#refresh(), REFRESH_MS);
+    timer = window.setTimeout(refresh, REFRESH_MS);
   }
+
+  byId("agent-close").addEventListener("click", close);
+  panel.addEventListener("keydown", ({ key }) => key === "Escape" && close());
+  document.addEventListener("visibilitychange", refresh);
+  return (address) => {
+    shown = address;
+    opener = document.activeElement as HTMLElement | null;
+    // Nothing of the previous address may stay under the new title, least of all its buttons.
+    showInstead(note("empty", "Loading…"));
+    byId("agent-title").textContent = address;
+    panel.hidden = false;
+    panel.focus({ preventScroll: true });
+    panel.scrollIntoView({ block: "nearest" });
+    void refresh();
+  };
 }
 
 /** One line for each routing entry that covers the address: its own, its cluster's, its sector's or its class's. */

@@ -1,6 +1,6 @@
 /** The panel of joined devices. It stays hidden on a mesh without remote kinds. */
 import { byId, element, fill, note } from "../dom.ts";
-import { type CommandEntry, type DashboardSession, poll } from "../session.ts";
+import { type DashboardSession, poll } from "../session.ts";
 import { table } from "../tables.ts";
 import { count, milliseconds, signedMilliseconds } from "../words.ts";
 
@@ -24,12 +24,8 @@ interface DeviceList {
 }
 
 /** Lists the devices while the page is visible. `open` shows the agent panel of one. */
-export function openDevices(
-  commands: readonly CommandEntry[],
-  session: DashboardSession,
-  open: (address: string) => void,
-): void {
-  if (!commands.some(({ name }) => name === "devices")) return;
+export function openDevices(session: DashboardSession, open: (address: string) => void): void {
+  if (session.commandNamed("devices") === undefined) return;
   const target = byId("devices");
   const section = target.closest("section") as HTMLElement;
   target.onclick = (event) => {

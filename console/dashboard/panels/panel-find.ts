@@ -1,5 +1,5 @@
 /** The form that finds named agents by their index fields. */
-import { button, byId, type Content, element, fill, note } from "../dom.ts";
+import { button, byId, type Content, element, errorNote, fill, note } from "../dom.ts";
 import type { DashboardSession } from "../session.ts";
 import { table } from "../tables.ts";
 import type { FeedHello } from "../wire.ts";
@@ -48,10 +48,7 @@ export function openFind(
     };
   };
   select.replaceChildren(...kinds.map(({ name }) => element("option", {}, name)));
-  select.selectedIndex = Math.max(
-    0,
-    kinds.findIndex(({ fields }) => fields !== undefined),
-  );
+  select.value = (kinds.find(({ fields }) => fields !== undefined) ?? kinds[0]).name;
   select.onchange = reset;
   reset();
   byId("find").onsubmit = async (event) => {
@@ -60,7 +57,7 @@ export function openFind(
     fill(target, note("empty", "Searching…"));
     const content = await query().then(
       (found) => results(found, open),
-      (error: Error) => [element("p", { class: "bad", role: "alert" }, error.message)],
+      (error: Error) => [errorNote(error.message)],
     );
     if (mine === latest) fill(target, ...content);
   };

@@ -7,42 +7,31 @@ import { count, milliseconds, rate } from "../words.ts";
 const SLOWEST = 5;
 /** Rates are averaged over this time, ms. */
 const WINDOW_MS = 5_500;
+const HEADINGS = [
+  "kind",
+  "active",
+  "stored",
+  "calls",
+  "errors",
+  "total errors",
+  "backlog",
+  "subscribers",
+];
 
-/** Opens in place of the map. */
-export class KindsPanel {
-  #recent: FeedKinds[] = [];
-
-  constructor() {
-    byId("pages").hidden = false;
-    byId("show-kinds").onclick = () => showPage(true);
-    byId("show-map").onclick = () => showPage(false);
-    showPage(true);
-  }
-
-  show(sample: FeedKinds): void {
-    this.#recent = [...this.#recent.filter(({ atMs }) => sample.atMs - atMs < WINDOW_MS), sample];
-    const [oldest] = this.#recent;
-    const seconds = (sample.atMs - oldest.atMs) / 1_000;
-    const rows = sample.kinds.map((kind) =>
-      kindRow(
-        kind,
-        oldest.kinds.find(({ name }) => name === kind.name),
-        seconds,
-      ),
-    );
-    const headings = [
-      "kind",
-      "active",
-      "stored",
-      "calls",
-      "errors",
-      "total errors",
-      "backlog",
-      "subscribers",
-    ];
-    fill(byId("kinds"), table(headings, rows, 1));
+/** Opens the panel in place of the map. Returns a function that shows a sample. */
+export function openKinds(): (sample: FeedKinds) => void {
+  let recent: FeedKinds[] = [];
+  byId("pages").hidden = false;
+  byId("show-kinds").onclick = () => showPage(true);
+  byId("show-map").onclick = () => showPage(false);
+  showPage(true);
+  return (sample) => {
+    recent = [...recent.filter(({ atMs }) => sample.atMs - atMs < WINDOW_MS), sample];
+    const seconds = (sample.atMs - recent[0].atMs) / 1_000;
+    const rows = sample.kinds.map((kind) => kindRow(kind, recent[0], seconds));
+    fill(byId("kinds"), table(HEADINGS, rows, 1));
     fill(byId("slowest"), slowest(sample.kinds));
-  }
+  };
 }
 
 function showPage(isKinds: boolean): void {
@@ -53,8 +42,9 @@ function showPage(isKinds: boolean): void {
   document.querySelector(".skip")?.setAttribute("href", isKinds ? "#kinds-page" : "#cells");
 }
 
-function kindRow(kind: FeedKind, before: FeedKind | undefined, seconds: number): Content[] {
+function kindRow(kind: FeedKind, oldest: FeedKinds, seconds: number): Content[] {
   const { name, active, offline, stored, backlog, subscribers } = kind;
+  const before = oldest.kinds.find((known) => known.name === name);
   const isRemote = offline !== undefined;
   // A worker that restarts counts from zero.
   const rateOf = (field: "calls" | "errors"): string =>

@@ -3,7 +3,7 @@
 import { ask } from "../ask-dialog.ts";
 import { button, byId, commandLine, element, fill, labelled, note } from "../dom.ts";
 import { type CommandEntry, type DashboardSession, poll } from "../session.ts";
-import { count } from "../words.ts";
+import { capitalized, count } from "../words.ts";
 
 const REFRESH_MS = 3_000;
 const LISTED = 20;
@@ -47,9 +47,9 @@ const PANELS = [
 ];
 
 /** Shows the panels whose commands this mesh has, and refreshes them while the page is visible. */
-export function openLists(commands: readonly CommandEntry[], session: DashboardSession): void {
+export function openLists(session: DashboardSession): void {
   for (const { name, empty, entriesOf } of PANELS) {
-    const command = commands.find((known) => known.name === name);
+    const command = session.commandNamed(name);
     if (command === undefined) continue;
     const target = byId(name);
     target.closest("section")?.removeAttribute("hidden");
@@ -71,10 +71,6 @@ export function openLists(commands: readonly CommandEntry[], session: DashboardS
     };
     poll(REFRESH_MS, refresh);
   }
-}
-
-function capitalized(word: string): string {
-  return word[0].toUpperCase() + word.slice(1);
 }
 
 function row(entry: Entry, onAction: (action: string, id: string) => void): HTMLElement {

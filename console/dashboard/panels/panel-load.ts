@@ -63,96 +63,92 @@ const KEY_STEPS: Readonly<Record<string, number>> = {
   End: KEPT_SAMPLES,
 };
 
-/** Draws the samples of the feed. The pointer or the arrow keys pick a moment to read. */
-export class LoadPanel {
-  readonly #target = byId("load");
-  readonly #figures = CHARTS.map(figureOf);
-  #samples: readonly FeedSample[] = [];
-  #picked: FeedSample | undefined;
-  #minutes = 1;
-
-  constructor() {
-    this.#target.append(...this.#figures.map(({ figure }) => figure));
-    for (const { figure } of this.#figures) {
-      figure.addEventListener("pointermove", (event) => this.#onPointer(figure, event));
-      figure.addEventListener("pointerdown", (event) => this.#onPointer(figure, event));
-    }
-    this.#target.addEventListener("pointerleave", () => this.#pick(undefined));
-    this.#target.addEventListener("blur", () => this.#pick(undefined));
-    this.#target.addEventListener("keydown", (event) => this.#onKey(event));
-    this.#draw();
+/**
+ * Draws the samples of the feed. The pointer or the arrow keys pick a moment to read. The returned function appends
+ * samples, given oldest first, or replaces all if `isAll`.
+ */
+export function openLoad(): (added: readonly FeedSample[], isAll: boolean) => void {
+  const target = byId("load");
+  const figures = CHARTS.map(figureOf);
+  let samples: readonly FeedSample[] = [];
+  let picked: FeedSample | undefined;
+  let minutes = 1;
+  for (const { figure } of figures) {
+    figure.onpointermove = figure.onpointerdown = (event) => onPointer(figure, event);
+    target.append(figure);
   }
+  target.onpointerleave = target.onblur = () => pick(undefined);
+  target.addEventListener("keydown", onKey);
+  draw();
 
-  /** Appends these samples, given oldest first, or replaces all samples if `isAll`. */
-  add(samples: readonly FeedSample[], isAll: boolean): void {
-    const all = isAll ? samples : [...this.#samples, ...samples];
+  function add(added: readonly FeedSample[], isAll: boolean): void {
+    const all = isAll ? added : [...samples, ...added];
     const endMs = all.at(-1)?.atMs ?? 0;
-    this.#samples = all.filter(({ atMs }) => endMs - atMs <= MAX_MINUTES * MINUTE_MS);
-    const coveredMs = endMs - (this.#samples[0]?.atMs ?? 0);
-    this.#minutes = Math.max(1, Math.ceil(coveredMs / MINUTE_MS));
-    if (this.#picked !== undefined && !this.#samples.includes(this.#picked))
-      this.#picked = undefined;
-    this.#draw();
+    samples = all.filter(({ atMs }) => endMs - atMs <= MAX_MINUTES * MINUTE_MS);
+    const coveredMs = endMs - (samples[0]?.atMs ?? 0);
+    minutes = Math.max(1, Math.ceil(coveredMs / MINUTE_MS));
+    pick(samples.find((sample) => sample === picked));
   }
 
-  #onPointer(figure: HTMLElement, { clientX }: PointerEvent): void {
+  function onPointer(figure: HTMLElement, { clientX }: PointerEvent): void {
     const { left, width } = figure.getBoundingClientRect();
     const x = ((clientX - left) / width) * WIDTH;
-    const distance = ({ atMs }: FeedSample): number => Math.abs(this.#xOf(atMs) - x);
-    this.#pick(this.#samples.toSorted((a, b) => distance(a) - distance(b))[0]);
+    const distance = ({ atMs }: FeedSample): number => Math.abs(xOf(atMs) - x);
+    pick(samples.toSorted((a, b) => distance(a) - distance(b))[0]);
   }
 
-  #onKey(event: KeyboardEvent): void {
+  function onKey(event: KeyboardEvent): void {
     const step = KEY_STEPS[event.key];
-    if (step === undefined || this.#samples.length === 0) return;
+    if (step === undefined || samples.length === 0) return;
     event.preventDefault();
-    const last = this.#samples.length - 1;
-    const from = this.#picked === undefined ? last : this.#samples.indexOf(this.#picked);
-    const sample = this.#samples[Math.min(last, Math.max(0, from + step))];
-    this.#pick(sample);
+    const last = samples.length - 1;
+    const from = picked === undefined ? last : samples.indexOf(picked);
+    const sample = samples[Math.min(last, Math.max(0, from + step))];
+    pick(sample);
     const values = CHARTS.map(({ title, value, format }) => `${title} ${format(value(sample))}`);
     byId("spoken").textContent = `${clockTime(sample.atMs)}: ${values.join(", ")}`;
   }
 
-  #pick(sample: FeedSample | undefined): void {
-    this.#picked = sample;
-    this.#draw();
+  function pick(sample: FeedSample | undefined): void {
+    picked = sample;
+    draw();
   }
 
-  #xOf(atMs: number): number {
-    const agoMs = (this.#samples.at(-1)?.atMs ?? 0) - atMs;
-    return WIDTH * (1 - agoMs / (this.#minutes * MINUTE_MS));
+  function xOf(atMs: number): number {
+    const agoMs = (samples.at(-1)?.atMs ?? 0) - atMs;
+    return WIDTH * (1 - agoMs / (minutes * MINUTE_MS));
   }
 
-  #draw(): void {
-    const picked = this.#picked;
-    const shown = picked ?? this.#samples.at(-1);
+  function draw(): void {
+    const shown = picked ?? samples.at(-1);
     byId("load-time").textContent =
-      picked === undefined ? `last ${this.#minutes} min` : `at ${clockTime(picked.atMs)}`;
-    const runs = runsOf(this.#samples);
+      picked === undefined ? `last ${minutes} min` : `at ${clockTime(picked.atMs)}`;
+    const runs = runsOf(samples);
     for (const [index, { value, format, floor }] of CHARTS.entries()) {
-      const { now, peak, svg } = this.#figures[index];
-      const highest = Math.max(0, ...this.#samples.map(value));
+      const { now, peak, svg } = figures[index];
+      const highest = Math.max(0, ...samples.map(value));
       const top = Math.max(floor, highest * HEADROOM);
       now.textContent = shown === undefined ? "–" : format(value(shown));
       peak.textContent = shown === undefined ? "" : `peak ${format(highest)}`;
-      svg.replaceChildren(...runs.flatMap((run) => this.#curve(run, (one) => value(one) / top)));
+      svg.replaceChildren(...runs.flatMap((run) => curve(run, (one) => value(one) / top)));
       if (picked === undefined) continue;
-      const x = this.#xOf(picked.atMs);
+      const x = xOf(picked.atMs);
       svg.append(drawing("line", { class: "cursor", x1: x, x2: x, y1: 0, y2: HEIGHT }));
     }
   }
 
   /** Area and line of consecutive samples; `height` gives 0 to 1. */
-  #curve(run: readonly FeedSample[], height: (sample: FeedSample) => number): SVGElement[] {
+  function curve(run: readonly FeedSample[], height: (sample: FeedSample) => number): SVGElement[] {
     const point = (atMs: number, share: number): string =>
-      `${Math.max(0, this.#xOf(atMs)).toFixed(1)},${(HEIGHT * (1 - share)).toFixed(1)}`;
+      `${Math.max(0, xOf(atMs)).toFixed(1)},${(HEIGHT * (1 - share)).toFixed(1)}`;
     const startMs = run[0].atMs - run[0].spanMs;
     const points = run.map((sample) => point(sample.atMs, height(sample)));
     const line = [point(startMs, height(run[0])), ...points].join(" ");
     const area = `${point(startMs, 0)} ${line} ${point(run[run.length - 1].atMs, 0)}`;
     return [drawing("polygon", { points: area }), drawing("polyline", { points: line })];
   }
+
+  return add;
 }
 
 interface Figure {

@@ -1,6 +1,6 @@
 /** The list of runs, and the history of one as a timeline. */
 import { ask } from "../ask-dialog.ts";
-import { button, byId, type Content, element, fill, note, paragraph } from "../dom.ts";
+import { button, byId, type Content, element, errorNote, fill, note, paragraph } from "../dom.ts";
 import type { DashboardSession } from "../session.ts";
 import { table } from "../tables.ts";
 import { clockTime, milliseconds } from "../words.ts";
@@ -47,9 +47,7 @@ export function openRuns(session: DashboardSession): void {
   let latest = 0;
   const load = async (id: string, content: () => Promise<Content[]>): Promise<void> => {
     const mine = ++latest;
-    const shown = await content().catch((error: Error) => [
-      element("p", { class: "bad", role: "alert" }, error.message),
-    ]);
+    const shown = await content().catch((error: Error) => [errorNote(error.message)]);
     if (mine === latest) byId(id).replaceChildren(element("div", {}, ...shown));
   };
   const show = ({ agent, id }: Run): Promise<void> =>

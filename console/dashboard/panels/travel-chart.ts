@@ -14,12 +14,7 @@ const MAX_SAMPLES = 600;
 
 const LINES = ["released", "ready", "acted"] as const;
 
-interface Sample {
-  readonly atMs: number;
-  readonly released: number;
-  readonly ready: number;
-  readonly acted: number;
-}
+type Sample = Readonly<Record<"atMs" | (typeof LINES)[number], number>>;
 
 /** Samples the progress of the latest operation. */
 export class Travel {
