@@ -5,7 +5,7 @@ import { type FrontEndCommand, frontEndCommand } from "./command/command.ts";
 import { dataFolder, type FrontEnd, say } from "./command/front-end.ts";
 import type { MeshConnection } from "./command/mesh-connection.ts";
 import { ControlClient } from "./control/control-client.ts";
-import { loadMcpSdk, type McpSdk } from "./mcp/mcp-sdk.ts";
+import { loadMcpSdk, type McpSdk, serveStreams } from "./mcp/mcp-sdk.ts";
 import { McpSession } from "./mcp/mcp-session.ts";
 import { ConsoleError } from "./terminal/exit.ts";
 
@@ -37,7 +37,7 @@ export const mcpCommand: FrontEndCommand = frontEndCommand({
 async function serveLine(frontEnd: FrontEnd, line: MeshConnection, sdk: McpSdk): Promise<void> {
   const { commands, stdin, stdout } = frontEnd;
   const session = new McpSession({ line, commands, nowMs: () => systemClock.nowMs() });
-  const server = await sdk.serveStreams(session, stdin, stdout, (trouble) => {
+  const server = await serveStreams(sdk, session, stdin, stdout, (trouble) => {
     say(frontEnd, `mcp: ${trouble.split("\n")[0]}`);
   });
   say(frontEnd, `mcp: serving the mesh of process ${line.pid}`);

@@ -18,17 +18,10 @@ const MODES = ["text/plain", "application/json"];
 /** Protocol versions, both served at the same URL. */
 const VERSIONS = ["1.0", "0.3"];
 
-/** The part of the mesh that a card describes. */
-export interface CardPlace {
-  /** An address, a class or a capability; empty for the whole mesh. */
-  readonly where: string;
-  /** The JSON-RPC endpoint. */
-  readonly url: string;
-}
-
-/** Builds the card. Without a forecast it is the public card. */
+/** Builds the card of the target `where`, whose JSON-RPC endpoint is `url`. Without a forecast it is the public card. */
 export function cardOf(
-  { where, url }: CardPlace,
+  where: string,
+  url: string,
   forecast: ReturnType<Tasks["forecast"]> | undefined,
 ): AgentCard {
   const params = forecast && impedanceOf(forecast);

@@ -20,7 +20,7 @@ import type { Caller } from "../operator/role.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { jsonText } from "../terminal/text-width.ts";
 import { cardOf } from "./a2a-card.ts";
-import { A2aRequests } from "./a2a-requests.ts";
+import { type A2aAsked, a2aRequests } from "./a2a-requests.ts";
 import { A2aTasks } from "./a2a-tasks.ts";
 
 const CARD = "/.well-known/agent-card.json";
@@ -95,8 +95,7 @@ export class A2aHttp {
     this.#sdk ??= loadA2aServer();
     const sdk = await this.#sdk;
     const look = caller === undefined ? undefined : this.#forecastOf(mesh, where);
-    const url = `${origin}${a2aPathOf(where)}`;
-    const card = cardOf({ where, url }, look);
+    const card = cardOf(where, origin + a2aPathOf(where), look);
     // An anonymous client can only read the card.
     if (isCard || caller === undefined) {
       const isCurrent = versionOf(request) === CURRENT;
@@ -107,11 +106,9 @@ export class A2aHttp {
     const gone = new AbortController();
     if (response.closed) gone.abort();
     response.once("close", () => gone.abort());
-    const { authorizer } = this.#options;
-    const watch = { authorizer, caller };
-    const tasks = this.#tasks;
-    const asked = { sdk, mesh, tasks, where, watch, card, signal: gone.signal };
-    await speak(sdk, new A2aRequests(asked), request, response);
+    const watch = { authorizer: this.#options.authorizer, caller };
+    const asked = { sdk, mesh, tasks: this.#tasks, where, watch, card, signal: gone.signal };
+    await speak(asked, request, response);
   }
 
   /** Cancels all running tasks. */
@@ -137,11 +134,11 @@ export class A2aHttp {
 
 /** Answers a JSON-RPC request in the protocol version that it uses. */
 async function speak(
-  sdk: A2aServerSdk,
-  requests: A2aRequests,
+  asked: Omit<A2aAsked, "onRefusal">,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
+  const { sdk } = asked;
   const body = await bodyIn(request);
   const { method, id = null } = Object(body) as { method?: unknown; id?: unknown };
   // Without a version header, infer it from the method: 0.3 method names contain a slash.
@@ -163,19 +160,18 @@ async function speak(
   }
   if (!isLegacy && version !== CURRENT) {
     const message = `a2a-version: expected ${CURRENT} or ${LEGACY}, got ${version}`;
-    sendJson(response, 200, fail(new VersionNotSupportedError(message)));
-    return;
+    return sendJson(response, 200, fail(new VersionNotSupportedError(message)));
   }
   const extensions = headerOf(request, "a2a-extensions") ?? headerOf(request, "x-a2a-extensions");
   const requestedExtensions = sdk.core.Extensions.parseServiceParameter(extensions);
   const context = new ServerCallContext({ requestedVersion: version, requestedExtensions });
-  const handler = isLegacy
-    ? new LegacyJsonRpcTransportHandler(requests)
-    : new JsonRpcTransportHandler(requests);
-  const answer = await handler.handle(body, context);
+  const refusals: Error[] = [];
+  const requests = a2aRequests({ ...asked, onRefusal: (error) => refusals.push(error) });
+  const Handler = isLegacy ? LegacyJsonRpcTransportHandler : JsonRpcTransportHandler;
+  const answer = await new Handler(requests).handle(body, context);
   const events = Symbol.asyncIterator in answer ? answer[Symbol.asyncIterator]() : undefined;
   const first = events === undefined ? answer : await events.next().catch(fail);
-  if (requests.refusal !== undefined) throw requests.refusal;
+  if (refusals.length > 0) throw refusals[0];
   const activated = context.activatedExtensions?.join(", ");
   const headers = activated === undefined ? {} : { "a2a-extensions": activated };
   if (events === undefined || !("done" in Object(first)))
@@ -202,8 +198,8 @@ async function bodyIn(request: IncomingMessage): Promise<string | Record<string,
 
 /** The card in version 0.3 format, plus the interface list that newer clients need. */
 async function legacyForm(sdk: A2aServerSdk, card: AgentCard): Promise<unknown> {
-  const requests = { getAuthenticatedExtendedAgentCard: async () => card } as unknown;
-  const handler = new sdk.legacy.LegacyJsonRpcTransportHandler(requests as A2aRequests);
+  const requests = { getAuthenticatedExtendedAgentCard: async () => card };
+  const handler = new sdk.legacy.LegacyJsonRpcTransportHandler(requests as never);
   const asked = { jsonrpc: "2.0", id: 1, method: "agent/getAuthenticatedExtendedCard" };
   const answer = await handler.handle(asked, new sdk.server.ServerCallContext());
   const { result } = answer as { readonly result?: object };

@@ -6,14 +6,9 @@ import type {
   A2ARequestHandler,
   A2aServerSdk,
   AgentCard,
-  GetTaskRequest,
-  ListTasksRequest,
-  ListTasksResponse,
   Message,
   SendMessageRequest,
   ServerCallContext,
-  StreamResponse,
-  Task,
 } from "../../platform/a2a/a2a-sdk.ts";
 import type { CommandWatch } from "../command/command.ts";
 import { HttpError } from "../http/http-answer.ts";
@@ -37,146 +32,118 @@ export interface A2aAsked {
   /** Aborts when the client disconnects. */
   readonly signal: AbortSignal;
   readonly card: AgentCard;
+  /** Gets an error to report at the HTTP level instead of in JSON-RPC: access denied, or no capacity. */
+  onRefusal(error: HttpError | RefusedError): void;
 }
 
 /** The protocol's operations, for one request. */
-export class A2aRequests implements A2ARequestHandler {
-  /** An error to report at the HTTP level instead of in JSON-RPC: access denied, or no capacity. */
-  refusal: HttpError | RefusedError | undefined;
-  readonly #asked: A2aAsked;
-  readonly #errors: A2aServerSdk["errors"];
-
-  constructor(asked: A2aAsked) {
-    this.#asked = asked;
-    this.#errors = asked.sdk.errors;
-  }
-
-  async getAgentCard(): Promise<AgentCard> {
-    return this.#asked.card;
-  }
-
-  async getAuthenticatedExtendedAgentCard(): Promise<AgentCard> {
-    return this.#asked.card;
-  }
-
-  async sendMessage(request: SendMessageRequest, context: ServerCallContext): Promise<Task> {
-    const { configuration } = request;
-    const isWaiting = configuration?.returnImmediately !== true;
-    if (isWaiting) this.#listen();
-    const task = await this.#taskOf(request, context);
-    if (isWaiting) await task.settled(this.#asked.signal);
-    return task.shown(configuration?.historyLength);
-  }
-
-  async *sendMessageStream(
-    request: SendMessageRequest,
-    context: ServerCallContext,
-  ): AsyncGenerator<StreamResponse, void, undefined> {
-    this.#listen();
-    const task = await this.#taskOf(request, context);
-    yield* task.follow(this.#asked.signal);
-  }
-
-  async *resubscribe({ id }: Pick<Task, "id">): AsyncGenerator<StreamResponse, void, undefined> {
-    const task = this.#known(id);
-    if (task.isOver)
-      throw new this.#errors.UnsupportedOperationError(
-        `task ${id} has ended: get the task instead of subscribing`,
-      );
-    this.#listen();
-    yield* task.follow(this.#asked.signal);
-  }
-
-  async getTask({ id, historyLength }: GetTaskRequest): Promise<Task> {
-    return this.#known(id).shown(historyLength);
-  }
-
-  async listTasks(request: ListTasksRequest): Promise<ListTasksResponse> {
-    const { pageSize = PAGE, pageToken, historyLength, includeArtifacts } = request;
-    if (!(pageSize >= 1 && pageSize <= MAX_PAGE))
-      throw this.#malformed(`pageSize: expected 1 to ${MAX_PAGE}, got ${pageSize}`);
-    if (!/^\d*$/.test(pageToken))
-      throw this.#malformed("pageToken: expected the nextPageToken of an earlier page");
-    const { tasks, next, total } = this.#asked.tasks.list(this.#asked.where, request, pageSize);
-    const shown = tasks.map((task) => task.shown(historyLength, includeArtifacts === true));
-    return { tasks: shown, nextPageToken: next, pageSize, totalSize: total };
-  }
-
-  async cancelTask({ id }: { readonly id: string }): Promise<Task> {
-    const { tasks, watch } = this.#asked;
-    const task = this.#known(id);
-    if (task.isOver) throw new this.#errors.TaskNotCancelableError(`task ${id} has already ended`);
-    this.#passing(() => tasks.cancel(task, watch));
-    return task.shown(undefined);
-  }
-
-  createTaskPushNotificationConfig: () => Promise<never> = this.#refusePush;
-  getTaskPushNotificationConfig: () => Promise<never> = this.#refusePush;
-  listTaskPushNotificationConfigs: () => Promise<never> = this.#refusePush;
-  deleteTaskPushNotificationConfig: () => Promise<never> = this.#refusePush;
+export function a2aRequests(asked: A2aAsked): A2ARequestHandler {
+  const { mesh, tasks, where, watch, signal, card, onRefusal } = asked;
+  const { errors } = asked.sdk;
+  const malformed = (sentence: string): Error => new errors.RequestMalformedError(sentence);
+  const listen = (): void => passing(() => tasks.listen(signal));
 
   /** The task for a message: a new one, the one that it already started, or the one that it continues. */
-  async #taskOf(
+  async function taskOf(
     { message, metadata, configuration }: SendMessageRequest,
     context: ServerCallContext,
   ): Promise<A2aTask> {
-    const { mesh, tasks, where, watch } = this.#asked;
-    if (!message?.messageId) throw this.#malformed("message.messageId: expected text, got none");
+    if (!message?.messageId) throw malformed("message.messageId: expected text, got none");
     if (message.parts.length === 0)
-      throw this.#malformed("message.parts: expected at least one part, got none");
-    if (configuration?.taskPushNotificationConfig !== undefined) return this.#refusePush();
+      throw malformed("message.parts: expected at least one part, got none");
+    if (configuration?.taskPushNotificationConfig !== undefined) return refusePush();
     if (context.requestedExtensions?.includes(IMPEDANCE_URI) === true)
       context.addActivatedExtension(IMPEDANCE_URI);
-    if (message.taskId) return this.#resumePending(message);
+    if (message.taskId) return resumePending(message);
     const whole = { ...message, metadata: { ...metadata, ...message.metadata } };
-    return this.#passing(() => tasks.open(mesh, where, whole, watch));
+    return passing(() => tasks.open(mesh, where, whole, watch));
   }
 
-  async #resumePending(message: Message): Promise<A2aTask> {
-    const { mesh, tasks, watch } = this.#asked;
-    const task = this.#known(message.taskId);
+  async function resumePending(message: Message): Promise<A2aTask> {
+    const task = known(message.taskId);
     if (message.contextId !== "" && message.contextId !== task.contextId)
-      throw this.#malformed(`message.contextId: expected the context id of task ${task.id}`);
-    const isHeard = await tasks.comment(mesh, task, message, watch).catch((error) => {
-      throw this.#toProtocolError(error);
-    });
-    if (!isHeard)
-      throw new this.#errors.UnsupportedOperationError(`task ${task.id} is not waiting for input`);
-    return task;
+      throw malformed(`message.contextId: expected the context id of task ${task.id}`);
+    if (await tasks.comment(mesh, task, message, watch).catch(throwAsProtocolError)) return task;
+    throw new errors.UnsupportedOperationError(`task ${task.id} is not waiting for input`);
   }
 
-  #listen(): void {
-    const { tasks, signal } = this.#asked;
-    this.#passing(() => tasks.listen(signal));
-  }
-
-  #known(id: string): A2aTask {
-    const task = this.#asked.tasks.find(this.#asked.where, id);
+  function known(id: string): A2aTask {
+    const task = tasks.find(where, id);
     if (task !== undefined) return task;
     const shown = JSON.stringify(id.slice(0, 100));
-    throw new this.#errors.TaskNotFoundError(`task ${shown} does not exist or has expired`);
+    throw new errors.TaskNotFoundError(`task ${shown} does not exist or has expired`);
   }
 
   /** Runs `act` and converts its errors to their A2A or HTTP form. */
-  #passing<T>(act: () => T): T {
+  function passing<T>(act: () => T): T {
     try {
       return act();
     } catch (error) {
-      throw this.#toProtocolError(error);
+      throwAsProtocolError(error);
     }
   }
 
-  #toProtocolError(error: unknown): unknown {
-    if (error instanceof HttpError || error instanceof RefusedError) this.refusal = error;
-    return error instanceof UsageError ? this.#malformed(errorMessageOf(error)) : error;
+  function throwAsProtocolError(error: unknown): never {
+    if (error instanceof HttpError || error instanceof RefusedError) onRefusal(error);
+    throw error instanceof UsageError ? malformed(errorMessageOf(error)) : error;
   }
 
-  #malformed(sentence: string): Error {
-    return new this.#errors.RequestMalformedError(sentence);
-  }
-
-  async #refusePush(): Promise<never> {
+  async function refusePush(): Promise<never> {
     const sentence = "push notifications are not supported: stream or poll the task";
-    throw new this.#errors.PushNotificationNotSupportedError(sentence);
+    throw new errors.PushNotificationNotSupportedError(sentence);
   }
+
+  return {
+    getAgentCard: async () => card,
+    getAuthenticatedExtendedAgentCard: async () => card,
+    getTask: async ({ id, historyLength }) => known(id).shown(historyLength),
+
+    async sendMessage(request, context) {
+      const { configuration } = request;
+      const isWaiting = configuration?.returnImmediately !== true;
+      if (isWaiting) listen();
+      const task = await taskOf(request, context);
+      if (isWaiting) await task.settled(signal);
+      return task.shown(configuration?.historyLength);
+    },
+
+    async *sendMessageStream(request, context) {
+      listen();
+      const task = await taskOf(request, context);
+      yield* task.follow(signal);
+    },
+
+    async *resubscribe({ id }) {
+      const task = known(id);
+      if (task.isOver)
+        throw new errors.UnsupportedOperationError(
+          `task ${id} has ended: get the task instead of subscribing`,
+        );
+      listen();
+      yield* task.follow(signal);
+    },
+
+    async listTasks(request) {
+      const { pageSize = PAGE, pageToken, historyLength, includeArtifacts } = request;
+      if (!(pageSize >= 1 && pageSize <= MAX_PAGE))
+        throw malformed(`pageSize: expected 1 to ${MAX_PAGE}, got ${pageSize}`);
+      if (!/^\d*$/.test(pageToken))
+        throw malformed("pageToken: expected the nextPageToken of an earlier page");
+      const page = tasks.list(where, request, pageSize);
+      const shown = page.tasks.map((task) => task.shown(historyLength, includeArtifacts === true));
+      return { tasks: shown, nextPageToken: page.next, pageSize, totalSize: page.total };
+    },
+
+    async cancelTask({ id }) {
+      const task = known(id);
+      if (task.isOver) throw new errors.TaskNotCancelableError(`task ${id} has already ended`);
+      passing(() => tasks.cancel(task, watch));
+      return task.shown(undefined);
+    },
+
+    createTaskPushNotificationConfig: refusePush,
+    getTaskPushNotificationConfig: refusePush,
+    listTaskPushNotificationConfigs: refusePush,
+    deleteTaskPushNotificationConfig: refusePush,
+  };
 }

@@ -1,5 +1,6 @@
 /** A task as A2A clients see it. Its updates go to all subscribers, in order, until it ends. */
 import { randomUUID } from "node:crypto";
+import { EventEmitter, once } from "node:events";
 import { IMPEDANCE_URI, type TaskOutcome } from "../../platform/a2a/a2a-impedance.ts";
 import { partsOf } from "../../platform/a2a/a2a-parts.ts";
 import {
@@ -42,7 +43,7 @@ export class A2aTask {
   #status: NonNullable<Task["status"]>;
   #metadata: Task["metadata"];
   readonly #events: StreamResponse[] = [];
-  readonly #followers = new Set<() => void>();
+  readonly #changes = new EventEmitter().setMaxListeners(0);
 
   /** `nowMs` is wall-clock time, ms since 1970. */
   constructor(where: string, message: Message, nowMs: () => number) {
@@ -123,16 +124,8 @@ export class A2aTask {
   }
 
   /** Resolves at the next change, or when `signal` aborts. */
-  #next(signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        this.#followers.delete(wake);
-        signal.removeEventListener("abort", wake);
-        resolve();
-      };
-      this.#followers.add(wake);
-      signal.addEventListener("abort", wake);
-    });
+  #next(signal: AbortSignal): Promise<unknown> {
+    return once(this.#changes, "change", { signal }).catch(() => {});
   }
 
   #statusOf(state: TaskState, said: readonly Part[]): NonNullable<Task["status"]> {
@@ -152,6 +145,6 @@ export class A2aTask {
 
   #tell(payload: StreamResponse["payload"]): void {
     this.#events.push({ ...(payload && { payload }) });
-    for (const wake of [...this.#followers]) wake();
+    this.#changes.emit("change");
   }
 }

@@ -174,12 +174,8 @@ export class A2aTasks {
       const result = (await run) as DelegationResult;
       this.#note(task, () => end(task, result));
     } catch (error) {
-      const isRefused = REFUSED.has(codeOf(error));
-      const state = signal.aborted
-        ? TASK_STATE.canceled
-        : isRefused
-          ? TASK_STATE.rejected
-          : TASK_STATE.failed;
+      const failure = REFUSED.has(codeOf(error)) ? TASK_STATE.rejected : TASK_STATE.failed;
+      const state = signal.aborted ? TASK_STATE.canceled : failure;
       this.#note(task, () => task.become(state, partsOf(errorMessageOf(error))));
     }
   }
@@ -227,34 +223,26 @@ export class A2aTasks {
 /** Ends a task according to the agent's answer. */
 function end(task: A2aTask, { agent, answer, elapsedMs }: DelegationResult): void {
   const outcome = { state: answer.state, agent, elapsedMs: Math.round(elapsedMs) };
-  switch (answer.state) {
-    case 1:
-      task.end(TASK_STATE.completed, outcome, answer.value);
-      return;
-    case 0: {
-      const seconds = (elapsedMs / 1_000).toFixed(1);
-      task.end(TASK_STATE.failed, outcome, undefined, partsOf(`no result in ${seconds} s`));
-      return;
-    }
-    case -1: {
-      const { conflict } = answer;
-      const isUnable = conflict.type === "CAPABILITY_MISMATCH";
-      const state = isUnable ? TASK_STATE.rejected : TASK_STATE.failed;
-      const said = [...partsOf(conflict.type), ...partsOf(conflict)];
-      task.end(state, { ...outcome, conflict }, undefined, said);
-    }
+  if (answer.state === 1) task.end(TASK_STATE.completed, outcome, answer.value);
+  else if (answer.state === 0) {
+    const seconds = (elapsedMs / 1_000).toFixed(1);
+    task.end(TASK_STATE.failed, outcome, undefined, partsOf(`no result in ${seconds} s`));
+  } else {
+    const { conflict } = answer;
+    const state = conflict.type === "CAPABILITY_MISMATCH" ? TASK_STATE.rejected : TASK_STATE.failed;
+    const said = [...partsOf(conflict.type), ...partsOf(conflict)];
+    task.end(state, { ...outcome, conflict }, undefined, said);
   }
 }
 
 /** The `delegate` arguments for a message. */
 function argumentsOf(where: string, { parts, metadata }: Message): Record<string, unknown> {
   const { skill, timeoutMs = DAY_MS } = metadata ?? {};
-  const requires = skill === undefined ? undefined : [skill].flat();
   return {
     task: valueIn(parts),
     timeout: typeof timeoutMs === "number" ? Math.min(timeoutMs, DAY_MS) : timeoutMs,
     ...(where !== "" && { to: where }),
-    ...(requires !== undefined && { requires }),
+    ...(skill !== undefined && { requires: [skill].flat() }),
   };
 }
 

@@ -106,17 +106,7 @@ export class ControlClient implements MeshConnection {
     this.#socket.unref();
   }
 
-  async #greeting(data: string): Promise<void> {
-    this.#listen();
-    await withDeadline(untilAborted(this.#greeted.promise, [this.gone]), HELLO_MS, () => {
-      this.#socket.destroy();
-      const pid = attempt(() => readFileSync(pidPath(data), "utf8").trim(), "unknown");
-      const message = `the mesh in ${data} (process ${pid}) holds its control socket but does not answer`;
-      return new ConsoleError("CONSOLE_SILENT", message);
-    });
-  }
-
-  #listen(): void {
+  #greeting(data: string): Promise<void> {
     const tooLong = `the mesh sent a line longer than ${MAX_RESPONSE_BYTES} bytes`;
     const lines = new LineReader(
       MAX_RESPONSE_BYTES,
@@ -128,6 +118,12 @@ export class ControlClient implements MeshConnection {
     this.#socket.on("close", () =>
       this.#lose(new NoMeshError("the mesh has closed the connection: it has stopped or died")),
     );
+    return withDeadline(untilAborted(this.#greeted.promise, [this.gone]), HELLO_MS, () => {
+      this.#socket.destroy();
+      const pid = attempt(() => readFileSync(pidPath(data), "utf8").trim(), "unknown");
+      const message = `the mesh in ${data} (process ${pid}) holds its control socket but does not answer`;
+      return new ConsoleError("CONSOLE_SILENT", message);
+    });
   }
 
   #onResponse(response: Response): void {
@@ -160,11 +156,8 @@ export class ControlClient implements MeshConnection {
   }
 
   #send(request: Request): void {
-    if (this.#gone.signal.aborted) {
-      if ("id" in request) this.#pending.take(request.id)?.reject(this.#gone.signal.reason);
-      return;
-    }
-    this.#socket.write(`${JSON.stringify(request)}\n`);
+    if (!this.gone.aborted) this.#socket.write(`${JSON.stringify(request)}\n`);
+    else if ("id" in request) this.#pending.take(request.id)?.reject(this.gone.reason);
   }
 }
 

@@ -6,17 +6,19 @@
 import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { whenFree } from "../../platform/deploys.ts";
+import { lockFolder } from "../../platform/files/directory-lock.ts";
 import type { Command } from "../command/command.ts";
 import type { Size } from "../command/mesh-connection.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
 import { makeFolders, pidPath, socketPath } from "../process/socket-path.ts";
 import { ConsoleError, errorMessageOf, NoMeshError } from "../terminal/exit.ts";
 import { ControlClient } from "./control-client.ts";
-import { ControlConnection } from "./control-connection.ts";
-import { withLock } from "./lock.ts";
+import { serveConnection } from "./control-connection.ts";
 
 /** Maximum concurrent clients. Further ones get an error and are closed. */
 const MAX_CLIENTS = 64;
+const LOCK_WAIT_MS = 10_000;
 
 /** What {@link openControl} needs. */
 export interface ControlOptions {
@@ -40,20 +42,30 @@ export interface Control {
 
 /**
  * Opens the control socket of a data directory. Replaces a stale socket. If a mesh is already running, rejects with
- * CONSOLE_RUNNING and its process id.
+ * CONSOLE_RUNNING and its process id, and with CONSOLE_LOCKED if another is still starting after ten seconds.
  */
 export async function openControl(options: ControlOptions): Promise<Control> {
   const { data, env } = options;
   const path = socketPath(data, env);
   makeFolders(data, path);
+  const closers = new Set<() => void>();
+  const server = createServer((socket) => accept(socket, closers, options));
   // Without the lock, two concurrent starts could both find the socket stale and remove each other's new one.
-  const connections = new Set<ControlConnection>();
-  const server = createServer((socket) => accept(socket, connections, options));
-  await withLock(`${path}.lock`, async () => {
+  const lockPath = `${path}.lock`;
+  const lock = await whenFree(() => lockFolder(lockPath), "MESH_DATA_IN_USE", LOCK_WAIT_MS).catch(
+    (error) => {
+      if (error.code !== "MESH_DATA_IN_USE") throw error;
+      const text = `${lockPath}: another process is starting a mesh there; wait for it, or stop it`;
+      throw new ConsoleError("CONSOLE_LOCKED", text);
+    },
+  );
+  try {
     await refuseLiving(data, env);
     rmSync(path, { force: true });
     await listen(server, path);
-  });
+  } finally {
+    lock.release();
+  }
   try {
     writeFileSync(pidPath(data), `${process.pid}\n`, { mode: 0o600 });
   } catch (error) {
@@ -66,21 +78,18 @@ export async function openControl(options: ControlOptions): Promise<Control> {
     path,
     close: async () => {
       rmSync(pidPath(data), { force: true });
-      for (const connection of connections) connection.close();
+      for (const close of closers) close();
       await new Promise<void>((resolve) => server.close(() => resolve()));
     },
   };
 }
 
 async function refuseLiving(data: string, env: NodeJS.ProcessEnv): Promise<void> {
-  let living: ControlClient;
-  try {
-    living = await ControlClient.connect(data, env);
-  } catch (error) {
+  const living = await ControlClient.connect(data, env).catch((error) => {
     // Nothing is listening: either there is no socket, or its process has died.
-    if (error instanceof NoMeshError) return;
-    throw error;
-  }
+    if (!(error instanceof NoMeshError)) throw error;
+  });
+  if (living === undefined) return;
   living.close();
   throw new ConsoleError(
     "CONSOLE_RUNNING",
@@ -109,18 +118,14 @@ function listen(server: Server, path: string): Promise<void> {
   });
 }
 
-function accept(
-  socket: Socket,
-  connections: Set<ControlConnection>,
-  options: ControlOptions,
-): void {
-  if (connections.size >= MAX_CLIENTS) {
+function accept(socket: Socket, closers: Set<() => void>, options: ControlOptions): void {
+  if (closers.size >= MAX_CLIENTS) {
     const message = `${MAX_CLIENTS} consoles are connected, which is the limit: close one and retry`;
     socket.on("error", () => {});
     socket.end(`${JSON.stringify({ id: null, error: { code: "CONSOLE_BUSY", message } })}\n`);
     return;
   }
-  const connection = new ControlConnection(socket, options);
-  connections.add(connection);
-  socket.on("close", () => connections.delete(connection));
+  const close = serveConnection(socket, options);
+  closers.add(close);
+  socket.on("close", () => closers.delete(close));
 }

@@ -96,20 +96,11 @@ export function readRequest(line: string): Request | string {
 function requestOf(document: unknown): Request | undefined {
   if (!isRecord(document)) return undefined;
   if ("as" in document) return asOf(document);
-  const {
-    id,
-    command,
-    arguments: args = {},
-    everyMs,
-    progress,
-    order,
-    cancel,
-    ...surplus
-  } = document;
+  const { cancel, ...fields } = document;
+  if (cancel !== undefined)
+    return isCount(cancel) && Object.keys(fields).length === 0 ? { cancel } : undefined;
+  const { id, command, arguments: args = {}, everyMs, progress, order, ...surplus } = fields;
   if (Object.keys(surplus).length > 0) return undefined;
-  if (cancel !== undefined) {
-    return isCount(cancel) && Object.keys(document).length === 1 ? { cancel } : undefined;
-  }
   if (!isCount(id) || typeof command !== "string" || !isRecord(args)) return undefined;
   const call = { id, command: command.slice(0, 100), arguments: args };
   if (everyMs === undefined) {

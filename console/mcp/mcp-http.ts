@@ -14,7 +14,7 @@ import { busy, HttpError, SAFE_HEADERS } from "../http/http-answer.ts";
 import type { HttpCommands } from "../http/http-commands.ts";
 import { addressOf } from "../http/principal.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
-import { loadMcpSdk, type McpHttpEnd, type McpSdk } from "./mcp-sdk.ts";
+import { loadMcpSdk, type McpHttpEnd, type McpSdk, serveHttp } from "./mcp-sdk.ts";
 import { McpSession } from "./mcp-session.ts";
 
 /** Maximum concurrent sessions. A new one evicts the session that has been idle longest. */
@@ -107,12 +107,9 @@ export class McpHttp {
       const caller = authorizer.tokenCaller("mcp", open.from);
       return runner.run(mesh, command, args, signal, onProgress, { authorizer, caller });
     };
-    const session = new McpSession({
-      line: { ...localLine(mesh, commands), call },
-      commands,
-      nowMs,
-    });
-    const end = await sdk.serveHttp(session, () => this.#keep(open));
+    const line = { ...localLine(mesh, commands), call };
+    const session = new McpSession({ line, commands, nowMs });
+    const end = await serveHttp(sdk, session, () => this.#keep(open));
     const open: Open = { end, inFlight: 0, lastMs: nowMs(), from: addressOf(request) };
     return open;
   }
@@ -130,11 +127,8 @@ export class McpHttp {
   /** The session to evict for a new one; undefined if there is capacity. Throws HttpError if all are busy. */
   #expectCapacity(): Open | undefined {
     if (this.#open.size < MAX_MCP_SESSIONS) return undefined;
-    let idlest: Open | undefined;
-    for (const open of this.#open) {
-      if (open.inFlight > 0) continue;
-      if (idlest === undefined || open.lastMs < idlest.lastMs) idlest = open;
-    }
+    const idle = [...this.#open].filter(({ inFlight }) => inFlight === 0);
+    const [idlest] = idle.sort((one, other) => one.lastMs - other.lastMs);
     if (idlest !== undefined) return idlest;
     throw busy(`${MAX_MCP_SESSIONS} MCP clients are active`, 5);
   }

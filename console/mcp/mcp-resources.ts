@@ -35,25 +35,22 @@ export interface McpTemplate extends Omit<McpResource, "uri"> {
 }
 
 interface Kind {
-  readonly name: "sector" | "cluster" | "agent";
+  readonly name: string;
   readonly address: RegExp;
-  /** Levels of its address. */
-  readonly depth: number;
   readonly help: string;
 }
 
+/** The kinds of address, from one level to three. */
 const KINDS: readonly Kind[] = [
-  { name: "sector", address: /^sector-\d+$/, depth: 1, help: "A sector, such as sector-7" },
+  { name: "sector", address: /^sector-\d+$/, help: "A sector, such as sector-7" },
   {
     name: "cluster",
     address: /^sector-\d+\/cluster-\d+$/,
-    depth: 2,
     help: "A cluster, such as sector-7/cluster-4",
   },
   {
     name: "agent",
     address: /^(sector-\d+\/cluster-\d+\/agent-\d+|spawned-\d+|[^/:]+:.*)$/s,
-    depth: 3,
     help: "An agent, such as sector-7/cluster-4/agent-12 or lamp:porch (percent-encoded): state, current message, queue, restarts",
   },
 ];
@@ -110,7 +107,7 @@ function resourceAt(place: number, size: Size): McpResource {
   return resourceOf("cluster", `sector-${ofSector}/cluster-${inSector}`);
 }
 
-function resourceOf(kind: Kind["name"], address: string): McpResource {
+function resourceOf(kind: "sector" | "cluster", address: string): McpResource {
   const uri = `mesh://${kind}/${address}`;
   return { uri, name: address, description: `Details of ${address}`, mimeType: MIME_TYPE };
 }
@@ -130,10 +127,10 @@ export function readingOf(
 
 /** Completes the address of a template, one level at a time. */
 export function completions(uriTemplate: string, fragment: string, size: Size): string[] {
-  const kind = KINDS.find(({ name }) => uriTemplate === `mesh://${name}/{+address}`);
+  const depth = TEMPLATES.findIndex((template) => template.uriTemplate === uriTemplate) + 1;
   const level = fragment.split("/").length;
-  if (kind === undefined || level > kind.depth) return [];
-  const deeper = level < kind.depth ? "/" : "";
+  if (level > depth) return [];
+  const deeper = level < depth ? "/" : "";
   return addresses(fragment, size)
     .filter((address) => address.startsWith(fragment) && address !== "orchestrator")
     .map((address) => `${address}${deeper}`);

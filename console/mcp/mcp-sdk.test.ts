@@ -11,7 +11,7 @@ import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { COMMANDS } from "../cli/commands.ts";
 import { localLine } from "../command/line.ts";
-import { loadMcpSdk } from "./mcp-sdk.ts";
+import { loadMcpSdk, serve } from "./mcp-sdk.ts";
 import { MAX_CALLS, McpSession } from "./mcp-session.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
@@ -37,7 +37,7 @@ async function connect(answer?: (request: ElicitRequest) => ElicitResult): Promi
   const session = new McpSession({ line, commands: COMMANDS, nowMs: () => nowMs });
   const [here, there] = InMemoryTransport.createLinkedPair();
   const sdk = await loadMcpSdk();
-  await sdk.serve(session, there, (trouble) => assert.fail(trouble));
+  await serve(sdk, session, there, (trouble) => assert.fail(trouble));
   const capabilities = answer === undefined ? {} : { elicitation: {} };
   const client = new Client({ name: "test", version: "1" }, { capabilities });
   if (answer !== undefined) client.setRequestHandler(ElicitRequestSchema, answer);

@@ -27,7 +27,8 @@ const INSTRUCTIONS =
   "sector-7/cluster-4/agent-12, and why and inspect describe one. Commands that change the mesh are previewed " +
   "first and run only after confirmation.";
 
-type Sdk = typeof import("@modelcontextprotocol/sdk/types.js") &
+/** The loaded SDK. */
+export type McpSdk = typeof import("@modelcontextprotocol/sdk/types.js") &
   Pick<typeof import("@modelcontextprotocol/sdk/server/index.js"), "Server"> &
   Pick<typeof import("@modelcontextprotocol/sdk/server/stdio.js"), "StdioServerTransport">;
 type Extra = RequestHandlerExtra<ServerRequest, ServerNotification>;
@@ -48,9 +49,9 @@ export interface McpHttpEnd extends McpServer {
 }
 
 /** Loads the SDK. If it is missing, throws a ConsoleError that names the install command. */
-export async function loadMcpSdk(load: () => Promise<Sdk> = importSdk): Promise<McpSdk> {
+export async function loadMcpSdk(load: () => Promise<McpSdk> = importSdk): Promise<McpSdk> {
   try {
-    return new McpSdk(await load());
+    return await load();
   } catch (error) {
     if (codeOf(error) !== "ERR_MODULE_NOT_FOUND") throw error;
     throw new ConsoleError(
@@ -60,123 +61,114 @@ export async function loadMcpSdk(load: () => Promise<Sdk> = importSdk): Promise<
   }
 }
 
-/** Wraps the loaded SDK. */
-export class McpSdk {
-  readonly #sdk: Sdk;
+/** Serves a client over stdio. `onError` receives protocol errors. */
+export function serveStreams(
+  sdk: McpSdk,
+  session: McpSession,
+  stdin: Input,
+  stdout: Output,
+  onError: (sentence: string) => void,
+): Promise<McpServer> {
+  const options = { maxBufferSize: MAX_REQUEST_BYTES };
+  const transport = new sdk.StdioServerTransport(stdin, stdout, options);
+  return serve(sdk, session, transport, onError);
+}
 
-  constructor(sdk: Sdk) {
-    this.#sdk = sdk;
-  }
+/** Serves a client over HTTP. `onBegun` is called when the first request initializes the session. */
+export async function serveHttp(
+  sdk: McpSdk,
+  session: McpSession,
+  onBegun: () => void,
+): Promise<McpHttpEnd> {
+  // Imported lazily, so that stdio clients do not load the HTTP transport.
+  const { StreamableHTTPServerTransport } = await import(
+    "@modelcontextprotocol/sdk/server/streamableHttp.js"
+  );
+  const transport = new StreamableHTTPServerTransport({
+    sessionIdGenerator: randomUUID,
+    onsessioninitialized: onBegun,
+    maxRequestBodySize: MAX_BODY_BYTES,
+  });
+  // Ignore transport errors: the response already reports them, or the client has disconnected.
+  const server = await serve(sdk, session, transport as Transport, () => {});
+  return {
+    ...server,
+    get id() {
+      return transport.sessionId;
+    },
+    answer: (request, response) => transport.handleRequest(request, response),
+  };
+}
 
-  /** Serves a client over stdio. `onError` receives protocol errors. */
-  serveStreams(
-    session: McpSession,
-    stdin: Input,
-    stdout: Output,
-    onError: (sentence: string) => void,
-  ): Promise<McpServer> {
-    const { StdioServerTransport } = this.#sdk;
-    const options = { maxBufferSize: MAX_REQUEST_BYTES };
-    const transport = new StdioServerTransport(stdin, stdout, options);
-    return this.serve(session, transport, onError);
-  }
+/** Serves a client over any transport. */
+export async function serve(
+  sdk: McpSdk,
+  session: McpSession,
+  transport: Transport,
+  onError: (sentence: string) => void,
+): Promise<McpServer> {
+  const server = new sdk.Server(
+    { name: "mesh-30k", version: packageVersion() },
+    { capabilities: { tools: {}, resources: {}, completions: {} }, instructions: INSTRUCTIONS },
+  );
+  addTools(sdk, server, session);
+  addResources(sdk, server, session);
+  server.onerror = (error) => onError(errorMessageOf(error));
+  const closed = new Promise<void>((resolve) => {
+    server.onclose = resolve;
+  });
+  await server.connect(transport);
+  return { closed, close: () => server.close() };
+}
 
-  /** Serves a client over HTTP. `onBegun` is called when the first request initializes the session. */
-  async serveHttp(session: McpSession, onBegun: () => void): Promise<McpHttpEnd> {
-    // Imported lazily, so that stdio clients do not load the HTTP transport.
-    const { StreamableHTTPServerTransport } = await import(
-      "@modelcontextprotocol/sdk/server/streamableHttp.js"
-    );
-    const transport = new StreamableHTTPServerTransport({
-      sessionIdGenerator: randomUUID,
-      onsessioninitialized: onBegun,
-      maxRequestBodySize: MAX_BODY_BYTES,
-    });
-    // Ignore transport errors: the response already reports them, or the client has disconnected.
-    const server = await this.serve(session, transport as Transport, () => {});
-    return {
-      ...server,
-      get id() {
-        return transport.sessionId;
-      },
-      answer: (request, response) => transport.handleRequest(request, response),
-    };
-  }
+function addTools(sdk: McpSdk, server: Server, session: McpSession): void {
+  const { ListToolsRequestSchema, CallToolRequestSchema, McpError, ErrorCode } = sdk;
+  server.setRequestHandler(ListToolsRequestSchema, () => ({
+    tools: toolsOf(session.commands, canAsk(server)),
+  }));
+  server.setRequestHandler(CallToolRequestSchema, async ({ params }, extra) => {
+    const { name, arguments: args = {} } = params;
+    const why = session.whyNoTool(name);
+    if (why !== undefined) throw new McpError(ErrorCode.InvalidParams, why);
+    const { text, data, isError } = await session.call(name, args, callerOf(server, extra));
+    return { content: [{ type: "text", text }], structuredContent: data, isError };
+  });
+}
 
-  /** Serves a client over any transport. */
-  async serve(
-    session: McpSession,
-    transport: Transport,
-    onError: (sentence: string) => void,
-  ): Promise<McpServer> {
-    const server = new this.#sdk.Server(
-      { name: "mesh-30k", version: packageVersion() },
-      { capabilities: { tools: {}, resources: {}, completions: {} }, instructions: INSTRUCTIONS },
-    );
-    this.#addTools(server, session);
-    this.#addResources(server, session);
-    server.onerror = (error) => onError(errorMessageOf(error));
-    const closed = new Promise<void>((resolve) => {
-      server.onclose = resolve;
-    });
-    await server.connect(transport);
-    return { closed, close: () => server.close() };
-  }
+function addResources(sdk: McpSdk, server: Server, session: McpSession): void {
+  server.setRequestHandler(sdk.ListResourcesRequestSchema, ({ params }) =>
+    orProtocolError(sdk, async () => listResources(session.line.size, params?.cursor)),
+  );
+  server.setRequestHandler(sdk.ListResourceTemplatesRequestSchema, () => ({
+    resourceTemplates: [...TEMPLATES],
+  }));
+  server.setRequestHandler(sdk.ReadResourceRequestSchema, ({ params }, { signal }) =>
+    orProtocolError(sdk, async () => {
+      const text = await session.read(params.uri, signal);
+      return { contents: [{ uri: params.uri, mimeType: "application/json", text }] };
+    }),
+  );
+  server.setRequestHandler(sdk.CompleteRequestSchema, ({ params }) => {
+    const { ref, argument } = params;
+    const all =
+      ref.type === "ref/resource" && argument.name === "address"
+        ? completions(ref.uri, argument.value, session.line.size)
+        : [];
+    const values = all.slice(0, PAGE);
+    return { completion: { values, total: all.length, hasMore: values.length < all.length } };
+  });
+}
 
-  #addTools(server: Server, session: McpSession): void {
-    const { ListToolsRequestSchema, CallToolRequestSchema, McpError, ErrorCode } = this.#sdk;
-    server.setRequestHandler(ListToolsRequestSchema, () => ({
-      tools: toolsOf(session.commands, canAsk(server)),
-    }));
-    server.setRequestHandler(CallToolRequestSchema, async ({ params }, extra) => {
-      const { name, arguments: args = {} } = params;
-      const why = session.whyNoTool(name);
-      if (why !== undefined) throw new McpError(ErrorCode.InvalidParams, why);
-      const { text, data, isError } = await session.call(name, args, callerOf(server, extra));
-      return { content: [{ type: "text", text }], structuredContent: data, isError };
-    });
-  }
-
-  #addResources(server: Server, session: McpSession): void {
-    const sdk = this.#sdk;
-    server.setRequestHandler(sdk.ListResourcesRequestSchema, ({ params }) =>
-      this.#orProtocolError(async () => listResources(session.line.size, params?.cursor)),
-    );
-    server.setRequestHandler(sdk.ListResourceTemplatesRequestSchema, () => ({
-      resourceTemplates: [...TEMPLATES],
-    }));
-    server.setRequestHandler(sdk.ReadResourceRequestSchema, ({ params }, { signal }) =>
-      this.#orProtocolError(async () => {
-        const { uri, text } = await session.read(params.uri, signal);
-        return { contents: [{ uri, mimeType: "application/json", text }] };
-      }),
-    );
-    server.setRequestHandler(sdk.CompleteRequestSchema, ({ params }) => {
-      const { ref, argument } = params;
-      const all =
-        ref.type === "ref/resource" && argument.name === "address"
-          ? completions(ref.uri, argument.value, session.line.size)
-          : [];
-      const values = all.slice(0, PAGE);
-      return { completion: { values, total: all.length, hasMore: values.length < all.length } };
-    });
-  }
-
-  /** Converts errors to protocol errors, because only tool results can carry an error. */
-  async #orProtocolError<T>(task: () => Promise<T>): Promise<T> {
-    const { McpError, ErrorCode } = this.#sdk;
-    try {
-      return await task();
-    } catch (error) {
-      const code = codeOf(error);
-      const number =
-        code === "CONSOLE_NO_RESOURCE"
-          ? RESOURCE_NOT_FOUND
-          : code === "CONSOLE_CURSOR"
-            ? ErrorCode.InvalidParams
-            : ErrorCode.InternalError;
-      throw new McpError(number, errorMessageOf(error), { code });
-    }
+/** Converts errors to protocol errors, because only tool results can carry an error. */
+async function orProtocolError<T>(sdk: McpSdk, task: () => Promise<T>): Promise<T> {
+  const { McpError, ErrorCode } = sdk;
+  try {
+    return await task();
+  } catch (error) {
+    const code = codeOf(error);
+    const general = code === "CONSOLE_CURSOR" ? ErrorCode.InvalidParams : ErrorCode.InternalError;
+    const number = code === "CONSOLE_NO_RESOURCE" ? RESOURCE_NOT_FOUND : general;
+    throw new McpError(number, errorMessageOf(error), { code });
   }
 }
 
@@ -218,7 +210,7 @@ async function ask(server: Server, message: string, extra: Extra): Promise<boole
   return action === "accept" && content?.yes === true;
 }
 
-async function importSdk(): Promise<Sdk> {
+async function importSdk(): Promise<McpSdk> {
   const [server, stdio, types] = await Promise.all([
     import("@modelcontextprotocol/sdk/server/index.js"),
     import("@modelcontextprotocol/sdk/server/stdio.js"),

@@ -18,7 +18,7 @@ import { createStyle } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { CONFIRM_WITHIN_MS, Confirmations } from "./mcp-confirmations.ts";
 import { boundedData, boundedText } from "./mcp-output.ts";
-import { type McpResource, readingOf } from "./mcp-resources.ts";
+import { readingOf } from "./mcp-resources.ts";
 import { CONFIRM } from "./mcp-tools.ts";
 
 /** Maximum concurrent tool calls and resource reads per client. */
@@ -92,16 +92,13 @@ export class McpSession {
   }
 
   /** Reads a resource as JSON. Rejects with CONSOLE_NO_RESOURCE if it does not exist. */
-  async read(
-    uri: string,
-    signal: AbortSignal,
-  ): Promise<Pick<McpResource, "uri"> & { text: string }> {
+  async read(uri: string, signal: AbortSignal): Promise<string> {
     const reading = readingOf(uri);
     if (reading === undefined) throw noResource(uri);
     const read = (): Promise<unknown> => this.line.call(reading.command, reading.args, signal);
     try {
       const data = await this.#bounded(read);
-      return { uri, text: JSON.stringify(boundedData(data).record) };
+      return JSON.stringify(boundedData(data).record);
     } catch (error) {
       throw codeOf(error) === "MESH_UNKNOWN_ACTOR" ? noResource(uri, errorMessageOf(error)) : error;
     }
@@ -137,10 +134,14 @@ export class McpSession {
       const plan = await dryRun();
       const step = stepOf(command, args, plan);
       if (ask !== undefined) {
-        if (!(await ask(questionOf(command, args, plan)))) throw declined(command);
+        if (!(await ask(questionOf(command, args, plan))))
+          throw new ConsoleError("CONSOLE_DECLINED", `${name}: not run, the user declined`);
         // The change may have become a different one while the user was deciding.
         const now = stepOf(command, args, await dryRun());
-        if (JSON.stringify(now) !== JSON.stringify(step)) throw changedMeanwhile(command);
+        if (JSON.stringify(now) !== JSON.stringify(step)) {
+          const message = `${name}: not run, its effect has changed since the preview; call again`;
+          throw new ConsoleError("CONSOLE_CONFIRM", message);
+        }
       } else if (token === undefined) return this.#offer(command, args, plan, step);
       else this.#confirmations.redeem(String(token), step);
     }
@@ -198,15 +199,6 @@ function questionOf(command: MeshCommand, args: Record<string, unknown>, plan: u
       ? `${written.slice(0, MAX_WRITTEN)}… and ${formatNumber(rest)} more characters`
       : written;
   return `${shown}\n\n${boundedText(command.render(plan, PLAIN))}\n\nRun this command?`;
-}
-
-function declined({ name }: MeshCommand): ConsoleError {
-  return new ConsoleError("CONSOLE_DECLINED", `${name}: not run, the user declined`);
-}
-
-function changedMeanwhile({ name }: MeshCommand): ConsoleError {
-  const message = `${name}: not run, its effect has changed since the preview; call again`;
-  return new ConsoleError("CONSOLE_CONFIRM", message);
 }
 
 function noResource(uri: string, why?: string): ConsoleError {
