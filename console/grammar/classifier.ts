@@ -33,18 +33,16 @@ export interface Guess {
   readonly share: number;
 }
 
-/** Training hyperparameters. */
+/** The hyperparameters that differ between models. */
 export interface TrainingOptions {
-  readonly rounds: number;
-  /** Learning rate. */
-  readonly pace: number;
-  /** Minimum occurrences for a feature to be used. */
-  readonly least: number;
+  readonly rounds?: number;
   /** L2 weight decay. */
-  readonly decay: number;
+  readonly decay?: number;
 }
 
-const TRAINING: TrainingOptions = { rounds: 12, pace: 0.5, least: 2, decay: 1e-4 };
+const LEARNING_RATE = 0.5;
+/** Minimum occurrences for a feature to be used. */
+const MIN_OCCURRENCES = 2;
 
 /** A trained model that ranks labels for a set of features. */
 export class Classifier {
@@ -66,9 +64,9 @@ export class Classifier {
   }
 
   /** Trains a model. Reads `examples` once, so a generator keeps their millions of strings short-lived. */
-  static learn(examples: Iterable<Example>, training: Partial<TrainingOptions> = {}): Classifier {
-    const { rounds, pace, least, decay } = { ...TRAINING, ...training };
-    const { features, rows } = encode(examples, least);
+  static learn(examples: Iterable<Example>, training: TrainingOptions = {}): Classifier {
+    const { rounds = 12, decay = 1e-4 } = training;
+    const { features, rows } = encode(examples);
     const labels = [...new Set(rows.map(({ label }) => label))].sort();
     const model = new Classifier(labels, features, new Float32Array(features.size * labels.length));
     const weights = model.#weights;
@@ -92,7 +90,7 @@ export class Classifier {
             const cell = at[nth] * labels.length + to;
             const slope = error + decay * weights[cell];
             squares[cell] += slope * slope;
-            weights[cell] -= (pace * slope) / Math.sqrt(squares[cell]);
+            weights[cell] -= (LEARNING_RATE * slope) / Math.sqrt(squares[cell]);
           }
         }
       }
@@ -147,20 +145,12 @@ export class Classifier {
   guesses(features: readonly string[], among?: readonly string[]): readonly Guess[] {
     const numbers = this.#labelIndexes(among);
     const shares = new Float64Array(numbers.length);
-    this.#softmax(this.#numbers(features), numbers, shares);
+    const known = features.map((name) => this.#features.get(name)).filter((at) => at !== undefined);
+    this.#softmax([...new Set(known)], numbers, shares);
     return Array.from(numbers, (label, at) => ({
       label: this.labels[label],
       share: shares[at],
     })).sort((one, other) => other.share - one.share);
-  }
-
-  #numbers(features: readonly string[]): readonly number[] {
-    const numbers = new Set<number>();
-    for (const feature of features) {
-      const number = this.#features.get(feature);
-      if (number !== undefined) numbers.add(number);
-    }
-    return [...numbers];
   }
 
   #labelIndexes(labels: readonly string[] | undefined): readonly number[] {
@@ -209,11 +199,11 @@ interface EncodedExample {
   readonly among: readonly string[] | undefined;
 }
 
-/** Numbers the features that occur at least `least` times, with one lookup for each occurrence. */
-function encode(
-  examples: Iterable<Example>,
-  least: number,
-): { readonly features: ReadonlyMap<string, number>; readonly rows: readonly EncodedExample[] } {
+/** Numbers the features that occur often enough, with one lookup for each occurrence. */
+function encode(examples: Iterable<Example>): {
+  readonly features: ReadonlyMap<string, number>;
+  readonly rows: readonly EncodedExample[];
+} {
   const ids = new Map<string, number>();
   const counts: number[] = [];
   const idOf = (feature: string): number => {
@@ -229,7 +219,7 @@ function encode(
   const features = new Map<string, number>();
   const numbers = new Int32Array(ids.size).fill(-1);
   for (const [feature, id] of ids) {
-    if (counts[id] < least) continue;
+    if (counts[id] < MIN_OCCURRENCES) continue;
     numbers[id] = features.size;
     features.set(feature, features.size);
   }

@@ -3,7 +3,6 @@
  * classes.
  */
 
-import { defined } from "../../coordination/primitives/values.ts";
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
 import { rankOf, replaced } from "./amounts.ts";
 import { type Token, textOf } from "./tokens.ts";
@@ -208,24 +207,15 @@ function marked(token: Named, at: number, all: readonly Named[]): Token {
   const word = noun === "agent" ? "A" : "S";
   // This part only locates another one.
   if (isContext) return { word: "there", from, to };
-  let whole = place;
+  const whole = { ...place };
   for (const other of others) {
     if (isWhole(whole)) break;
-    const upper = Object.fromEntries(
-      DEPTH.slice(0, depthOf(place)).map((level) => [level, other[level]]),
-    ) as Place;
-    const agrees = DEPTH.every(
-      (level) =>
-        whole[level] === undefined || upper[level] === undefined || whole[level] === upper[level],
-    );
-    if (agrees) whole = { ...upper, ...whole };
-    whole = defined(whole);
+    const upper = DEPTH.slice(0, depthOf(place)).filter((level) => other[level] !== undefined);
+    if (upper.every((level) => whole[level] === undefined || whole[level] === other[level]))
+      for (const level of upper) whole[level] = other[level] as number;
   }
-  const value = isWhole(whole)
-    ? DEPTH.slice(0, depthOf(whole) + 1)
-        .map((level) => `${level}-${whole[level]}`)
-        .join("/")
-    : undefined;
+  const levels = DEPTH.slice(0, depthOf(place) + 1).map((level) => `${level}-${whole[level]}`);
+  const value = isWhole(whole) ? levels.join("/") : undefined;
   return { word, value, noun, from, to };
 }
 

@@ -8,12 +8,18 @@ import { Classifier, examplesFrom, type Guess, type WrittenClassifier } from "./
 import { familiesOf } from "./families.ts";
 import { gistOf, moodOf } from "./features.ts";
 import { type Meant, type Mood, meaningOf, parametersOf } from "./lines.ts";
-import { Repertoire } from "./repertoire.ts";
-import { type Filled, Slots, type WrittenSlots } from "./slots.ts";
+import { addTo, type Repertoire } from "./repertoire.ts";
+import {
+  type Filled,
+  learnSlots,
+  type SlotFiller,
+  slotFiller,
+  type WrittenSlots,
+} from "./slots.ts";
 import { Spelling } from "./spelling.ts";
 import { NAME, plainTokensOf, RARE, type Token, tidied, tokensOf } from "./tokens.ts";
 import { type TrainingExample, trainingExampleOf } from "./training-examples.ts";
-import { type Likelihood, Wording } from "./wording.ts";
+import { isCut, type Likelihood, learnWording } from "./wording.ts";
 
 /** A sentence and its equivalent command lines. An empty line means that it requests nothing. */
 export type Phrase = readonly [sentence: string, ...lines: string[]];
@@ -24,9 +30,9 @@ export interface WrittenReader {
   readonly common: string;
   readonly moods: WrittenClassifier;
   readonly meanings: WrittenClassifier;
-  readonly said: Readonly<Record<string, readonly string[]>>;
+  readonly said: Repertoire;
   readonly slots: WrittenSlots;
-  readonly wording: Readonly<Record<string, readonly string[]>>;
+  readonly wording: Repertoire;
 }
 
 /** Minimum occurrences for a word to count as correctly spelled, and as a candidate for corrections. */
@@ -40,16 +46,16 @@ export class Reader {
   readonly #meanings: Classifier;
   /** By meaning: the moods in which it occurs in the training data. */
   readonly #moodsByMeaning: Repertoire;
-  readonly #slots: Slots;
-  readonly #wording: Wording;
+  readonly #fill: SlotFiller;
+  readonly #wording: Repertoire;
 
   constructor(written: WrittenReader) {
     this.#spelling = new Spelling(written.words.split(" "), written.common.split(" "));
     this.#moods = Classifier.read(written.moods);
     this.#meanings = Classifier.read(written.meanings);
-    this.#moodsByMeaning = new Repertoire(written.said);
-    this.#slots = new Slots(written.slots);
-    this.#wording = new Wording(written.wording, likelihoodBy(this.#moods, this.#meanings));
+    this.#moodsByMeaning = written.said;
+    this.#fill = slotFiller(written.slots);
+    this.#wording = written.wording;
   }
 
   /** Loads the model trained by the build. A checkout that runs from source finds it in dist/. */
@@ -86,8 +92,8 @@ export class Reader {
       return trainingExampleOf(tidy, tokens, lines.map(parse), commands);
     });
     const meant = trainingExamples.filter(({ mood }) => mood !== "nothing");
-    const kinds = new Repertoire();
-    for (const { meaning, mood } of meant) kinds.add(meaning, mood);
+    const kinds: Repertoire = {};
+    for (const { meaning, mood } of meant) addTo(kinds, meaning, mood);
     onStage("moods (2/4)");
     const moods = Classifier.learn(
       examplesFrom(trainingExamples, ({ tokens, mood }) => [
@@ -105,9 +111,9 @@ export class Reader {
       common: said(COMMON).join(" "),
       moods: moods.written(),
       meanings: meanings.written(),
-      said: kinds.written(),
-      slots: Slots.learn(meant),
-      wording: Wording.learn(meant, likelihoodBy(moods, meanings)),
+      said: kinds,
+      slots: learnSlots(meant),
+      wording: learnWording(meant, likelihoodBy(moods, meanings)),
     };
   }
 
@@ -135,13 +141,13 @@ export class Reader {
 
   /** Whether a meaning was seen in a mood. Help applies to every meaning, and watch to every read. */
   isSaid(meaning: string, mood: string): mood is Mood {
-    const said = this.#moodsByMeaning.of(meaning);
+    const said = this.#moodsByMeaning[meaning] ?? [];
     return mood === "help" || said.includes(mood) || (mood === "watch" && said.includes("look"));
   }
 
   /** Whether running the command would ignore part of what the sentence said. */
   isCut(meaning: string, { said }: Filled): boolean {
-    return this.#wording.isCut(said, meaning);
+    return isCut(said, meaning, this.#wording, likelihoodBy(this.#moods, this.#meanings));
   }
 
   /** Extracts the arguments of a meaning from the sentence. */
@@ -153,7 +159,7 @@ export class Reader {
     commands: readonly Command[],
   ): Filled {
     if (mood === "help") return { args: {}, isPartial: false, said: { tokens, used: new Set() } };
-    return this.#slots.fill(sentence, tokens, meaning, parametersOf(meaning, mood, commands));
+    return this.#fill(sentence, tokens, meaning, parametersOf(meaning, mood, commands));
   }
 }
 

@@ -1,23 +1,10 @@
 /** A multimap of what occurred together in training: the parameters of a meaning, or the values of a parameter. */
 
 /** Distinct names by key, in insertion order. */
-export class Repertoire {
-  readonly #names: Map<string, readonly string[]>;
+export type Repertoire = Record<string, readonly string[] | undefined>;
 
-  constructor(written: Readonly<Record<string, readonly string[]>> = {}) {
-    this.#names = new Map(Object.entries(written));
-  }
-
-  add(key: string, name: string): void {
-    const names = this.of(key);
-    if (!names.includes(name)) this.#names.set(key, [...names, name]);
-  }
-
-  of(key: string): readonly string[] {
-    return this.#names.get(key) ?? [];
-  }
-
-  written(): Readonly<Record<string, readonly string[]>> {
-    return Object.fromEntries(this.#names);
-  }
+/** Adds a name under a key, unless it is there. */
+export function addTo(repertoire: Repertoire, key: string, name: string): void {
+  const names = repertoire[key] ?? [];
+  if (!names.includes(name)) repertoire[key] = [...names, name];
 }

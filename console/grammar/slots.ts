@@ -5,9 +5,9 @@
 import type { Parameters } from "../command/command.ts";
 import { Classifier, type Example, examplesFrom, type WrittenClassifier } from "./classifier.ts";
 import { chosenBy, contextOf, endOf, isNamed, kindOf, signsOf, startOf } from "./features.ts";
-import { Repertoire } from "./repertoire.ts";
+import { addTo, type Repertoire } from "./repertoire.ts";
 import { type Token, textOf } from "./tokens.ts";
-import { LISTS, OPERATORS, type TrainingExample, takenBy } from "./training-examples.ts";
+import { LISTS, OPERATORS, type Text, type TrainingExample, takenBy } from "./training-examples.ts";
 
 const NONE = "-";
 /** Meanings that require a free-text argument. */
@@ -21,9 +21,12 @@ export interface WrittenSlots {
   readonly choices: WrittenClassifier;
   readonly starts: WrittenClassifier;
   readonly ends: WrittenClassifier;
-  readonly takers: Readonly<Record<string, readonly string[]>>;
-  readonly values: Readonly<Record<string, readonly string[]>>;
-  readonly texts: Readonly<Record<string, readonly string[]>>;
+  /** By meaning and token kind: the parameters that accept such a token. */
+  readonly takers: Repertoire;
+  /** By meaning: the values that wording can imply, such as `state="open"`. */
+  readonly values: Repertoire;
+  /** By meaning: the free-text parameters. */
+  readonly texts: Repertoire;
 }
 
 /** Extracted arguments, not yet validated. */
@@ -41,64 +44,50 @@ export interface Said {
   readonly used: ReadonlySet<Token>;
 }
 
-/** Trains and runs the classifiers that extract arguments. */
-export class Slots {
-  readonly #roles: Classifier;
-  readonly #choices: Classifier;
-  readonly #starts: Classifier;
-  readonly #ends: Classifier;
-  /** By meaning and token kind: the parameters that accept such a token. */
-  readonly #acceptingParameters: Repertoire;
-  /** By meaning: the values that wording can imply, such as `state="open"`. */
-  readonly #values: Repertoire;
-  /** By meaning: the free-text parameters. */
-  readonly #texts: Repertoire;
-
-  constructor(written: WrittenSlots) {
-    this.#roles = Classifier.read(written.roles);
-    this.#choices = Classifier.read(written.choices);
-    this.#starts = Classifier.read(written.starts);
-    this.#ends = Classifier.read(written.ends);
-    this.#acceptingParameters = new Repertoire(written.takers);
-    this.#values = new Repertoire(written.values);
-    this.#texts = new Repertoire(written.texts);
+/** Trains the classifiers that extract arguments. */
+export function learnSlots(trainingExamples: readonly TrainingExample[]): WrittenSlots {
+  const takers: Repertoire = {};
+  const texts: Repertoire = {};
+  for (const { tokens, meaning, roles, texts: own } of trainingExamples) {
+    for (const [at, name] of roles) addTo(takers, `${meaning} ${kindOf(tokens[at])}`, name);
+    for (const { name } of own) addTo(texts, meaning, name);
   }
+  const values = valuesIn(trainingExamples);
+  return {
+    roles: rolesIn(trainingExamples, takers).written(),
+    choices: choicesIn(trainingExamples, values).written(),
+    starts: startsIn(trainingExamples, texts).written(),
+    ends: endsIn(trainingExamples).written(),
+    takers,
+    values,
+    texts,
+  };
+}
 
-  static learn(trainingExamples: readonly TrainingExample[]): WrittenSlots {
-    const takers = new Repertoire();
-    const texts = new Repertoire();
-    for (const { tokens, meaning, roles, texts: own } of trainingExamples) {
-      for (const [at, name] of roles) takers.add(`${meaning} ${kindOf(tokens[at])}`, name);
-      for (const { name } of own) texts.add(meaning, name);
-    }
-    const values = valuesIn(trainingExamples);
-    return {
-      roles: rolesIn(trainingExamples, takers).written(),
-      choices: choicesIn(trainingExamples, values).written(),
-      starts: startsIn(trainingExamples, texts).written(),
-      ends: endsIn(trainingExamples).written(),
-      takers: takers.written(),
-      values: values.written(),
-      texts: texts.written(),
-    };
-  }
+/** Extracts the arguments of a meaning from a sentence. */
+export type SlotFiller = (
+  sentence: string,
+  tokens: readonly Token[],
+  meaning: string,
+  parameters: Parameters,
+) => Filled;
 
-  /** Extracts the arguments of a meaning from a sentence. */
-  fill(
-    sentence: string,
-    tokens: readonly Token[],
-    meaning: string,
-    parameters: Parameters,
-  ): Filled {
-    const texts = this.#texts.of(meaning);
-    const whole = this.#named(sentence, tokens, meaning, parameters);
+/** Loads the trained classifiers. */
+export function slotFiller(written: WrittenSlots): SlotFiller {
+  const roles = Classifier.read(written.roles);
+  const choices = Classifier.read(written.choices);
+  const starts = Classifier.read(written.starts);
+  const ends = Classifier.read(written.ends);
+
+  const fill: SlotFiller = (sentence, tokens, meaning, parameters) => {
+    const texts = written.texts[meaning] ?? [];
+    const whole = namedIn(sentence, tokens, meaning, parameters);
     const text = texts.some((name) => name in whole.args)
       ? undefined
-      : this.#text(tokens, meaning, texts);
+      : textIn(tokens, meaning, texts);
     // Tokens inside the free text are not arguments: "tell agent 3 that the truck is two hours late".
-    const named =
-      text === undefined ? whole : this.#named(sentence, tokens, meaning, parameters, text);
-    const args = { ...this.#chosen(tokens, meaning, named.args), ...named.args };
+    const named = text === undefined ? whole : namedIn(sentence, tokens, meaning, parameters, text);
+    const args = { ...chosenIn(tokens, meaning, named.args), ...named.args };
     if (text !== undefined && !(text.name in args))
       args[text.name] = saidIn(sentence, tokens, text);
     return {
@@ -106,9 +95,9 @@ export class Slots {
       isPartial: named.isPartial || (text !== undefined && isCutWrong(tokens, text)),
       said: named.said,
     };
-  }
+  };
 
-  #named(
+  function namedIn(
     sentence: string,
     all: readonly Token[],
     meaning: string,
@@ -124,9 +113,9 @@ export class Slots {
     const tokens = all.filter((_, at) => !isOwn(at));
     for (const [at, token] of all.entries()) {
       if (isOwn(at)) continue;
-      const among = this.#acceptingParameters.of(`${meaning} ${kindOf(token)}`);
+      const among = written.takers[`${meaning} ${kindOf(token)}`] ?? [];
       if (among.length === 0) continue;
-      const [{ label, share }] = this.#roles.guesses(contextOf(all, at, meaning), [NONE, ...among]);
+      const [{ label, share }] = roles.guesses(contextOf(all, at, meaning), [NONE, ...among]);
       const name = chooserOf(parameters, token) ?? label;
       const parameter = parameters[name];
       const value = parameter && takenBy(name, parameter, token, sentence);
@@ -149,18 +138,18 @@ export class Slots {
     return {
       args,
       said: { tokens, used: new Set([...used.values()].flat()) },
-      isPartial: isPartial || isOneOfSeveral(tokens, args) || this.#isWider(tokens, meaning, args),
+      isPartial: isPartial || isOneOfSeveral(tokens, args) || isWider(tokens, meaning, args),
     };
   }
 
   /** Whether the command would apply to all agents although a place was named: "66 can carry on". */
-  #isWider(
+  function isWider(
     tokens: readonly Token[],
     meaning: string,
     args: Readonly<Record<string, unknown>>,
   ): boolean {
-    const taker = this.#acceptingParameters.of(`${meaning} S`)[0];
-    if (!/^(?:scope|target|select|within)$/.test(taker ?? "") || taker in args) return false;
+    const taker = written.takers[`${meaning} S`]?.[0] ?? "";
+    if (!/^(?:scope|target|select|within)$/.test(taker) || taker in args) return false;
     const given = Object.values(args).join(",").split(",");
     if (tokens.some(({ word, value }) => /^[ASW]$/.test(word) && given.includes(String(value))))
       return false;
@@ -171,32 +160,36 @@ export class Slots {
     );
   }
 
-  #chosen(
+  function chosenIn(
     tokens: readonly Token[],
     meaning: string,
     named: Readonly<Record<string, unknown>>,
   ): Readonly<Record<string, unknown>> {
     const signs = signsOf(tokens);
     const args: Record<string, unknown> = {};
-    const names = new Set(this.#values.of(meaning).map(nameIn));
-    for (const name of names) {
+    const implied = written.values[meaning] ?? [];
+    for (const name of new Set(implied.map(nameIn))) {
       if (name in named) continue;
-      const values = this.#values.of(meaning).filter((value) => nameIn(value) === name);
+      const values = implied.filter((value) => nameIn(value) === name);
       const told = values.find((value) => isNamed(value.slice(name.length + 1), signs));
       const [{ label }] =
         told === undefined
-          ? this.#choices.guesses(chosenBy(signs, meaning, name), [NONE, ...values])
+          ? choices.guesses(chosenBy(signs, meaning, name), [NONE, ...values])
           : [{ label: told }];
       if (label !== NONE) args[name] = JSON.parse(label.slice(name.length + 1));
     }
     return args;
   }
 
-  #text(tokens: readonly Token[], meaning: string, names: readonly string[]): Text | undefined {
+  function textIn(
+    tokens: readonly Token[],
+    meaning: string,
+    names: readonly string[],
+  ): Text | undefined {
     let best = { name: "", first: -1, share: SPEAKING.test(meaning) ? 0 : 0.5 };
     for (const [first, token] of tokens.entries()) {
       if (/^\W/.test(token.word)) continue;
-      const guesses = this.#starts.guesses(startOf(tokens, first, meaning), [NONE, ...names]);
+      const guesses = starts.guesses(startOf(tokens, first, meaning), [NONE, ...names]);
       const guess = guesses.find(({ label }) => label !== NONE);
       if (guess !== undefined && guess.share > best.share)
         best = { name: guess.label, first, share: guess.share };
@@ -205,7 +198,7 @@ export class Slots {
     let last = tokens.length - 1;
     let most = 0;
     for (let at = best.first; at < tokens.length; at++) {
-      const guesses = this.#ends.guesses(endOf(tokens, at, meaning), [NONE, best.name]);
+      const guesses = ends.guesses(endOf(tokens, at, meaning), [NONE, best.name]);
       const share = guesses.find(({ label }) => label !== NONE)?.share ?? 0;
       if (share <= most) continue;
       most = share;
@@ -213,13 +206,8 @@ export class Slots {
     }
     return { name: best.name, first: best.first, last };
   }
-}
 
-/** A free-text argument: its name, and its first and last token. */
-interface Text {
-  readonly name: string;
-  readonly first: number;
-  readonly last: number;
+  return fill;
 }
 
 /** A recipient phrase, such as "to all agents". */
@@ -290,17 +278,17 @@ function valuesIn(trainingExamples: readonly TrainingExample[]): Repertoire {
     [...choices].map(([name, value]) => ({ meaning, value: `${name}=${value}` })),
   );
   for (const { value } of each) told.set(value, (told.get(value) ?? 0) + 1);
-  const values = new Repertoire();
+  const values: Repertoire = {};
   for (const { meaning, value } of each)
     if ((told.get(value) ?? 0) >= MIN_OCCURRENCES && !/(?:sector|worker)-|\/|\[\d/.test(value))
-      values.add(meaning, value);
+      addTo(values, meaning, value);
   return values;
 }
 
 function rolesIn(trainingExamples: readonly TrainingExample[], takers: Repertoire): Classifier {
   const examples = examplesFrom(trainingExamples, ({ tokens, meaning, roles }) =>
     tokens.flatMap((token, at): readonly Example[] => {
-      const among = takers.of(`${meaning} ${kindOf(token)}`);
+      const among = takers[`${meaning} ${kindOf(token)}`] ?? [];
       if (among.length === 0) return [];
       const label = roles.get(at) ?? NONE;
       return [{ features: contextOf(tokens, at, meaning), label, among: [NONE, ...among] }];
@@ -312,7 +300,7 @@ function rolesIn(trainingExamples: readonly TrainingExample[], takers: Repertoir
 function choicesIn(trainingExamples: readonly TrainingExample[], values: Repertoire): Classifier {
   const examples = examplesFrom(trainingExamples, ({ tokens, meaning, choices }) => {
     const signs = signsOf(tokens);
-    const all = values.of(meaning);
+    const all = values[meaning] ?? [];
     return [...new Set(all.map(nameIn))].flatMap((name): readonly Example[] => {
       const among = [NONE, ...all.filter((value) => nameIn(value) === name)];
       const label = choices.has(name) ? `${name}=${choices.get(name)}` : NONE;
@@ -326,7 +314,7 @@ function choicesIn(trainingExamples: readonly TrainingExample[], values: Reperto
 
 function startsIn(trainingExamples: readonly TrainingExample[], names: Repertoire): Classifier {
   const examples = examplesFrom(trainingExamples, ({ tokens, meaning, texts, roles }) => {
-    const own = names.of(meaning);
+    const own = names[meaning] ?? [];
     // Skip examples whose text was already found as a quotation.
     if (own.length === 0 || [...roles.values()].some((name) => own.includes(name))) return [];
     return tokens.map((_, at) => ({

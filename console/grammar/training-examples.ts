@@ -7,23 +7,23 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Command, Parameter } from "../command/command.ts";
-import { type Meant, type Mood, parametersOf, type Values } from "./lines.ts";
+import { type Meant, parametersOf, type Values } from "./lines.ts";
 import type { Token } from "./tokens.ts";
 
+/** A free-text argument: its name, and its first and last token. */
+export interface Text {
+  readonly name: string;
+  readonly first: number;
+  readonly last: number;
+}
+
 /** A training sentence aligned with its command. */
-export interface TrainingExample {
+export interface TrainingExample extends Omit<Meant, "args"> {
   readonly sentence: string;
   readonly tokens: readonly Token[];
-  readonly mood: Mood;
-  readonly meaning: string;
   /** By token: the parameter that takes it. */
   readonly roles: ReadonlyMap<number, string>;
-  /** Free-text arguments, each from its first to its last token. */
-  readonly texts: readonly {
-    readonly name: string;
-    readonly first: number;
-    readonly last: number;
-  }[];
+  readonly texts: readonly Text[];
   /** Arguments implied by the wording: the parameter and its value as JSON. */
   readonly choices: ReadonlyMap<string, string>;
   /** Penalty for arguments that nothing in the sentence explains. */
@@ -107,31 +107,23 @@ function explained(
   const parameters = parametersOf(meaning, mood, commands);
   const roles = new Map<number, string>();
   const choices = new Map<string, string>();
-  const texts: TrainingExample["texts"][number][] = [];
+  const texts: Text[] = [];
   let unexplained = 0;
   for (const [name, value] of Object.entries(args as Values)) {
     const wanted = canonical(name, value);
     const parameter = parameters[name];
-    const found =
-      parameter === undefined
-        ? []
-        : (Array.isArray(wanted) && LISTS.test(name)
-            ? wanted
-            : name === "stages"
-              ? String(wanted).split(",")
-              : [wanted]
-          ).map((one) =>
-            tokens.findIndex((token, at) => {
-              if (roles.has(at)) return false;
-              const taken = takenBy(name, parameter, token, sentence);
-              if (taken === undefined || (one === "all" && !/^[A-Z]$/.test(token.word)))
-                return false;
-              if (String(taken).toLowerCase() === String(one).toLowerCase()) return true;
-              if (token.word === "F" && parameter.fromText?.(String(taken)) === one) return true;
-              const read = parameter.schema.safeParse(taken);
-              return read.success && isDeepStrictEqual(read.data, one);
-            }),
-          );
+    const items = Array.isArray(wanted) && LISTS.test(name) ? wanted : undefined;
+    const found = (items ?? (name === "stages" ? String(wanted).split(",") : [wanted])).map((one) =>
+      tokens.findIndex((token, at) => {
+        if (parameter === undefined || roles.has(at)) return false;
+        const taken = takenBy(name, parameter, token, sentence);
+        if (taken === undefined || (one === "all" && !/^[A-Z]$/.test(token.word))) return false;
+        if (String(taken).toLowerCase() === String(one).toLowerCase()) return true;
+        if (token.word === "F" && parameter.fromText?.(String(taken)) === one) return true;
+        const read = parameter.schema.safeParse(taken);
+        return read.success && isDeepStrictEqual(read.data, one);
+      }),
+    );
     if (found.length > 0 && found.every((at) => at >= 0)) {
       for (const at of found) roles.set(at, name);
       continue;
@@ -157,7 +149,7 @@ function spanOf(
   text: string,
   sentence: string,
   tokens: readonly Token[],
-): { readonly first: number; readonly last: number } | undefined {
+): Omit<Text, "name"> | undefined {
   const from = sentence.toLowerCase().lastIndexOf(text.toLowerCase().replace(/[?!.]$/, ""));
   if (from < 0) return undefined;
   const to = from + text.length;

@@ -56,23 +56,19 @@ const MAX_INTENTS = 8;
 const MAX_OFFERED = 3;
 
 /** Interprets a sentence as one of these commands. Runs nothing. */
-export function understand(
-  sentence: string,
-  table: readonly Command[],
-  reads: Reader = reader(),
-): Understanding {
+export function understand(sentence: string, table: readonly Command[]): Understanding {
   // `say` is never the meaning of a sentence.
   const commands = table.filter(({ name }) => name !== "say");
   const typed = calledCommand(sentence, commands) ?? typedCommand(sentence, commands);
   if (typed !== undefined) return typed;
   const said = tidied(sentence);
   if (said.length > LONGEST || TYPED.test(said)) return LOST;
-  const tokens = reads.tokensOf(said);
+  const tokens = reader().tokensOf(said);
   // A bare command name, even misspelled, is treated as that typed command.
   const alone = tokens.length === 1 && /^\p{L}+$/u.test(said) ? tokens[0].word : "";
   if (commands.some(({ name }) => name === alone)) return typedCommand(alone, commands) ?? LOST;
-  if (tokens.length === 0 || !reads.isFamiliar(tokens)) return LOST;
-  const intents = intentsIn(said, tokens, commands, reads);
+  if (tokens.length === 0 || !reader().isFamiliar(tokens)) return LOST;
+  const intents = intentsIn(said, tokens, commands);
   return clearest(intents) ?? { ...LOST, nearest: nearest(suggestible(said, intents), commands) };
 }
 
@@ -145,13 +141,12 @@ function intentsIn(
   sentence: string,
   tokens: readonly Token[],
   commands: readonly Command[],
-  reads: Reader,
 ): readonly Intent[] {
-  const moods = reads.moods(tokens);
-  const meanings = reads.meanings(tokens).slice(0, MAX_MEANINGS);
+  const moods = reader().moods(tokens);
+  const meanings = reader().meanings(tokens).slice(0, MAX_MEANINGS);
   const pairs = meanings.flatMap(({ label: meaning, share }) =>
     moods.flatMap(({ label: mood, share: own }) =>
-      reads.isSaid(meaning, mood) ? [{ meaning, mood, share: share * own }] : [],
+      reader().isSaid(meaning, mood) ? [{ meaning, mood, share: share * own }] : [],
     ),
   );
   // Normalize over all candidates and the chance that nothing is requested.
@@ -162,13 +157,13 @@ function intentsIn(
     .sort((one, other) => other.share - one.share)
     .slice(0, MAX_INTENTS)
     .flatMap(({ meaning, mood, share }) => {
-      const filled = reads.fill(sentence, tokens, meaning, mood, commands);
+      const filled = reader().fill(sentence, tokens, meaning, mood, commands);
       const call = callOf({ mood, meaning, args: filled.args }, commands);
       const found = call && checked(call, commands);
       // Drop a candidate whose mood disagrees with whether its command changes anything.
       const isReadOnly = found?.command === COMPARING ? mood === "look" : found?.changes === false;
       if (found === undefined || isReadOnly === (mood === "order")) return [];
-      const isCut = mood === "order" && reads.isCut(meaning, filled);
+      const isCut = mood === "order" && reader().isCut(meaning, filled);
       const hidesScope = SCOPED.test(found.command ?? "") && hintsAtScope(sentence, filled.said);
       const widens = isMeshWide(found) && (hidesScope || isCut || filled.isPartial);
       const isDoubtful =
@@ -177,7 +172,7 @@ function intentsIn(
         filled.isPartial ||
         isCancelled(sentence, found) ||
         (mood === "order" &&
-          (!(ordered >= ORDERED && isApart(meaning, meanings, reads)) ||
+          (!(ordered >= ORDERED && isApart(meaning, meanings)) ||
             isNoneOf(tokens, filled.said, found.command)));
       const isAboutChange = mood !== "look" && mood !== "watch";
       const kept = keepingState(found, sentence, commands);
@@ -186,12 +181,13 @@ function intentsIn(
 }
 
 /** Whether a change is clearly likelier than the read-only actions of the same command. */
-function isApart(order: string, meanings: readonly Guess[], reads: Reader): boolean {
+function isApart(order: string, meanings: readonly Guess[]): boolean {
   const [name] = order.split(" ");
   let apart = 0;
   for (const { label, share } of meanings)
     if (label === order) apart += share;
-    else if (label.split(" ")[0] === name && !reads.isSaid(label, "order")) apart -= APART * share;
+    else if (label.split(" ")[0] === name && !reader().isSaid(label, "order"))
+      apart -= APART * share;
   return apart >= 0;
 }
 
@@ -231,7 +227,7 @@ export function understandEach(
     const others = tokens.filter(
       (token) => token === place || !(places.includes(token) || isJoint(token)),
     );
-    return clearest(intentsIn(said, others, commands, reader()));
+    return clearest(intentsIn(said, others, commands));
   });
   const isOne = each.every((one) => one?.changes === true && one.command === each[0]?.command);
   return isOne ? (each as readonly Understanding[]) : [];

@@ -6,7 +6,7 @@
 
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { familiesOf, stemOf } from "./families.ts";
-import { Repertoire } from "./repertoire.ts";
+import { addTo, type Repertoire } from "./repertoire.ts";
 import type { Said } from "./slots.ts";
 import type { Token } from "./tokens.ts";
 import type { TrainingExample } from "./training-examples.ts";
@@ -40,74 +40,68 @@ const AMOUNT = /^[NDPR]$/;
 /** The probability that the tokens alone have a meaning. */
 export type Likelihood = (tokens: readonly Token[], meaning: string) => number;
 
-/** The usual wording of each change request, learned from the training data. */
-export class Wording {
-  /** By meaning: the accepted word features. */
-  readonly #signs: Repertoire;
-  readonly #likelihood: Likelihood;
-
-  constructor(written: Readonly<Record<string, readonly string[]>>, likelihood: Likelihood) {
-    this.#signs = new Repertoire(written);
-    this.#likelihood = likelihood;
+/** Learns the usual wording of each change request. By meaning: the accepted word features. */
+export function learnWording(
+  trainingExamples: readonly TrainingExample[],
+  likelihood: Likelihood,
+): Repertoire {
+  const times = new Map<string, Map<string, number>>();
+  for (const { tokens, mood, meaning, roles, texts } of trainingExamples) {
+    if (mood !== "order") continue;
+    const isText = (at: number): boolean =>
+      texts.some(({ first, last }) => at >= first && at <= last);
+    const said = {
+      tokens: tokens.filter((_, at) => !isText(at)),
+      used: new Set([...roles.keys()].map((at) => tokens[at])),
+    };
+    const own = getOrCreate(times, meaning, () => new Map<string, number>());
+    const order = orderIn(said, meaning, likelihood);
+    const signs = order.flatMap((token) =>
+      said.used.has(token) ? besideAmount(said, token) : signsOf(token),
+    );
+    for (const sign of new Set(signs)) own.set(sign, (own.get(sign) ?? 0) + 1);
   }
+  const widely = new Map<string, number>();
+  for (const own of times.values())
+    for (const sign of own.keys()) widely.set(sign, (widely.get(sign) ?? 0) + 1);
+  const said: Repertoire = {};
+  const isAny = (sign: string): boolean =>
+    /^(?:\w|[<>]D)/.test(sign) && !TURNING.test(sign) && (widely.get(sign) ?? 0) >= WIDELY;
+  for (const sign of widely.keys()) if (isAny(sign)) addTo(said, ANY, sign);
+  for (const [meaning, own] of times)
+    for (const [sign, count] of own)
+      if (count >= leastOf(sign) && !isAny(sign)) addTo(said, meaning, sign);
+  return said;
+}
 
-  static learn(
-    trainingExamples: readonly TrainingExample[],
-    likelihood: Likelihood,
-  ): Readonly<Record<string, readonly string[]>> {
-    const times = new Map<string, Map<string, number>>();
-    for (const { tokens, mood, meaning, roles, texts } of trainingExamples) {
-      if (mood !== "order") continue;
-      const isText = (at: number): boolean =>
-        texts.some(({ first, last }) => at >= first && at <= last);
-      const said = {
-        tokens: tokens.filter((_, at) => !isText(at)),
-        used: new Set([...roles.keys()].map((at) => tokens[at])),
-      };
-      const own = getOrCreate(times, meaning, () => new Map<string, number>());
-      const order = orderIn(said, meaning, likelihood);
-      const signs = order.flatMap((token) =>
-        said.used.has(token) ? besideAmount(said, token) : signsOf(token),
-      );
-      for (const sign of new Set(signs)) own.set(sign, (own.get(sign) ?? 0) + 1);
-    }
-    const widely = new Map<string, number>();
-    for (const own of times.values())
-      for (const sign of own.keys()) widely.set(sign, (widely.get(sign) ?? 0) + 1);
-    const said = new Repertoire();
-    const isAny = (sign: string): boolean =>
-      /^(?:\w|[<>]D)/.test(sign) && !TURNING.test(sign) && (widely.get(sign) ?? 0) >= WIDELY;
-    for (const sign of widely.keys()) if (isAny(sign)) said.add(ANY, sign);
-    for (const [meaning, own] of times)
-      for (const [sign, count] of own)
-        if (count >= leastOf(sign) && !isAny(sign)) said.add(meaning, sign);
-    return said.written();
-  }
-
-  /** Whether the request contains something that is neither usual wording nor an argument. */
-  isCut(said: Said, meaning: string): boolean {
-    const any = new Set(this.#signs.of(ANY));
-    const own = new Set(this.#signs.of(meaning));
-    const values = new Set([...said.used].map(({ value }) => value));
-    const isKnown = (sign: string): boolean => any.has(sign) || own.has(sign);
-    // An amount may follow a word specific to this command: "act half a second from now".
-    const isUsual = (sign: string): boolean =>
-      isKnown(sign) || (sign.startsWith("<D") && own.has(sign.slice(3)));
-    const order = orderIn(said, meaning, this.#likelihood);
-    // "Freeze everything. Sector 9 must run on."
-    const isAll = order.some(({ word }) => familiesOf(word).includes("everyone"));
-    const last = said.tokens.indexOf(order[order.length - 1]);
-    if (
-      isAll &&
-      said.tokens.slice(last + 1).some((token) => PLACE.test(token.word) && said.used.has(token))
-    )
-      return true;
-    return order.some((token) => {
-      if (said.used.has(token)) return !besideAmount(said, token).every(isUsual);
-      if (MARK.test(token.word)) return !values.has(token.value);
-      return !HOW.test(token.word) && !signsOf(token).some(isKnown);
-    });
-  }
+/** Whether the request contains something that is neither usual wording nor an argument. */
+export function isCut(
+  said: Said,
+  meaning: string,
+  wording: Repertoire,
+  likelihood: Likelihood,
+): boolean {
+  const any = new Set(wording[ANY]);
+  const own = new Set(wording[meaning]);
+  const values = new Set([...said.used].map(({ value }) => value));
+  const isKnown = (sign: string): boolean => any.has(sign) || own.has(sign);
+  // An amount may follow a word specific to this command: "act half a second from now".
+  const isUsual = (sign: string): boolean =>
+    isKnown(sign) || (sign.startsWith("<D") && own.has(sign.slice(3)));
+  const order = orderIn(said, meaning, likelihood);
+  // "Freeze everything. Sector 9 must run on."
+  const isAll = order.some(({ word }) => familiesOf(word).includes("everyone"));
+  const last = said.tokens.indexOf(order[order.length - 1]);
+  if (
+    isAll &&
+    said.tokens.slice(last + 1).some((token) => PLACE.test(token.word) && said.used.has(token))
+  )
+    return true;
+  return order.some((token) => {
+    if (said.used.has(token)) return !besideAmount(said, token).every(isUsual);
+    if (MARK.test(token.word)) return !values.has(token.value);
+    return !HOW.test(token.word) && !signsOf(token).some(isKnown);
+  });
 }
 
 /** A word's features: its stem and its families. */
