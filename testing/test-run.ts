@@ -10,8 +10,8 @@ import { LocalWatches } from "../named/watches/local-watches.ts";
 import { readOptions } from "../runtime/config/options.ts";
 import { readRemoteKinds } from "../runtime/config/remote-kinds.ts";
 import { withJoinTokens } from "../runtime/join-tokens.ts";
-import { drivenMesh } from "./driven-mesh.ts";
-import { Driver } from "./driver.ts";
+import { type DrivenPorts, drivenMesh } from "./driven-mesh.ts";
+import { type Driver, startDriver } from "./driver.ts";
 import { ARMED_MS, FaultInjector } from "./fault-injector.ts";
 import { FAULT_MIXES } from "./fault-mixes.ts";
 import { lazyLog } from "./lazy-log.ts";
@@ -91,7 +91,7 @@ export class TestRun {
       this.#restart().catch((error) => this.machine.oracle.accuse("sound", `restart: ${error}`));
     });
     const [calls, process] = [this.#calls, () => this.#process];
-    this.#driver = new Driver({
+    this.#driver = startDriver({
       time,
       calls,
       realWaitMs,
@@ -103,10 +103,11 @@ export class TestRun {
     const remote = { watch: <T>(source: PromiseLike<T>) => calls.watch(source, true) };
     this.#network = new TestNetwork(this.machine, given.clients, process, { calls: remote, wake });
     this.#watches = new LocalWatches(() => process().named?.port as ClientPort, time.later);
-    this.mesh = drivenMesh(this.#controls(), process, { calls, wake }) as TestMesh;
+    const driven = { calls, wake };
+    this.mesh = drivenMesh(this.#controls(driven), process, driven) as TestMesh;
   }
 
-  #controls(): object {
+  #controls(driven: DrivenPorts): object {
     const { time, settings } = this.machine;
     const { topology, seed } = settings;
     const rows = Array.from({ length: this.#code.agent ? topology.agents : 0 }, (_, row) => row);
@@ -136,18 +137,22 @@ export class TestRun {
       ...(this.#code.kinds && {
         watch: (kind: string, key: string, options?: WatchOptions) => {
           const handle = this.#watches.handle(kind, key, options);
-          return drivenMesh({}, () => handle, {
-            calls: this.#calls,
-            wake: () => this.#driver.wake(),
-          });
+          return drivenMesh({}, () => handle, driven);
         },
       }),
-      endFaults: () => this.#endFaults(),
-      crash: () => this.#crash(),
-      crashWorker: (agent?: string | ActorRef) => this.#crashWorker(agent),
-      redeploy: (next?: Definitions) => this.#redeploy(next),
-      on: (event: keyof MeshEvents, listener: (detail: unknown) => void) =>
-        this.#on(event, listener),
+      endFaults: async () => {
+        this.faults.isEnded = true;
+        await this.#driver.pass(ARMED_MS + 1);
+        await this.settle();
+      },
+      crash: async () => {
+        if (this.#isEnded) throw new MeshStoppedError();
+        await this.#restart();
+        await this.#checkStart();
+      },
+      crashWorker: this.#crashWorker.bind(this),
+      redeploy: this.#redeploy.bind(this),
+      on: this.#on.bind(this),
       stop: (options?: Parameters<Mesh["stop"]>[0]) => this.#end(options?.deadlineMs),
       [Symbol.asyncDispose]: () => this.#end(),
     };
@@ -210,12 +215,6 @@ export class TestRun {
     throw new MeshError("MESH_TIMEOUT", text);
   }
 
-  async #endFaults(): Promise<void> {
-    this.faults.isEnded = true;
-    await this.#driver.pass(ARMED_MS + 1);
-    await this.settle();
-  }
-
   #on(event: keyof MeshEvents, listener: (detail: unknown) => void): () => void {
     const add = (process: VirtualProcess) => process.on(event, listener);
     const subscription = { add, remove: add(this.#process) };
@@ -224,12 +223,6 @@ export class TestRun {
       this.#subscriptions.delete(subscription);
       subscription.remove();
     };
-  }
-
-  async #crash(): Promise<void> {
-    if (this.#isEnded) throw new MeshStoppedError();
-    await this.#restart();
-    await this.#checkStart();
   }
 
   async #restart(): Promise<void> {

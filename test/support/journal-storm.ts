@@ -15,8 +15,8 @@ import { restoreCut } from "../../storage/freeze/cut-restorer.ts";
 import { cutOfJournal, recoverJournal } from "../../storage/journal/journal-recovery.ts";
 import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import { completeSupervision } from "../../supervisors/restart.ts";
-import { JOURNAL_FAULTS, JournalDisk } from "../../testing/simulator/journal-disk.ts";
 import { SeededRandom } from "../../testing/simulator/random.ts";
+import { FaultyDisk, JOURNAL_FAULTS } from "./faulty-disk.ts";
 
 const TOPOLOGY = { sectors: 2, clustersPerSector: 1, agentsPerCluster: 4, spawnCapacity: 0 };
 const AGENTS = 8;
@@ -56,7 +56,7 @@ const TURN_FAULTS = ["throw", "refuse", "outgrow"] as const;
 /** Hooks that inject bugs, for tests of the invariants. */
 export interface JournalSabotage {
   readonly thread?: (dispatcher: Dispatcher) => void;
-  readonly disk?: (disk: JournalDisk) => void;
+  readonly disk?: (disk: FaultyDisk) => void;
 }
 
 export interface JournalStormOptions {
@@ -93,7 +93,7 @@ class JournalStorm {
   readonly #options: JournalStormOptions;
   readonly #chance: SeededRandom;
   readonly #turnRandom: SeededRandom;
-  readonly #disk: JournalDisk;
+  readonly #disk: FaultyDisk;
   readonly #behavior: Behavior;
   #main!: Dispatcher;
   #shard!: Dispatcher;
@@ -121,7 +121,7 @@ class JournalStorm {
     this.#chance = new SeededRandom(options.seed, "journal");
     this.#turnRandom = new SeededRandom(options.seed, "turns");
     const disk = new SeededRandom(options.seed, "disk");
-    this.#disk = new JournalDisk(() => disk.between(0, 1));
+    this.#disk = new FaultyDisk(() => disk.between(0, 1));
     this.#behavior = this.#bookkeeper() as unknown as Behavior;
   }
 

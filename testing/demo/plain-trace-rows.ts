@@ -17,45 +17,28 @@ export function plainRows(file: string, bytes: Uint8Array): TraceRows | undefine
   for (PLAIN_ROW.lastIndex = HEADER.length + 1; PLAIN_ROW.lastIndex < text.length; rows++) {
     if (rows === MAX_ROWS || !PLAIN_ROW.test(text)) return undefined;
   }
-  return new PlainRows(file, text, rows);
+  return scanRows(file, text, rows);
 }
 
-class PlainRows implements TraceRows {
-  readonly capacity: number;
-  readonly #file: string;
-  readonly #text: string;
-  #at = HEADER.length + 1;
-  #line = 1;
+function scanRows(file: string, text: string, capacity: number): TraceRows {
+  let offset = HEADER.length + 1;
+  let line = 1;
 
-  constructor(file: string, text: string, rows: number) {
-    this.#file = file;
-    this.#text = text;
-    this.capacity = rows;
-  }
-
-  forEach(visit: RowVisitor): void {
-    const text = this.#text;
+  function forEach(visit: RowVisitor): void {
     let agent = "";
-    while (this.#at < text.length) {
-      this.#line++;
-      const start = this.#at;
-      const end = text.indexOf(",", start);
-      if (end - start !== agent.length || !text.startsWith(agent, start))
-        agent = text.slice(start, end);
-      this.#at = text.indexOf(",", end + 3) + 1;
-      const letter = text[end + 1];
-      visit(agent, letter, this.#next(), this.#next(), this.#next(), this.#next(), this.#next());
+    while (offset < text.length) {
+      line++;
+      const end = text.indexOf(",", offset);
+      if (end - offset !== agent.length || !text.startsWith(agent, offset))
+        agent = text.slice(offset, end);
+      offset = text.indexOf(",", end + 3) + 1;
+      visit(agent, text[end + 1], next(), next(), next(), next(), next());
     }
   }
 
-  fault(field: string, value: string, expected: string): TraceFileError {
-    return new TraceFileError(this.#file, this.#line, field, value, expected);
-  }
-
   /** Reads a number and the separator after it; NaN for an empty field. */
-  #next(): number {
-    const text = this.#text;
-    const start = this.#at;
+  function next(): number {
+    const start = offset;
     let digits = 0;
     let scale = 0;
     let at = start;
@@ -70,7 +53,9 @@ class PlainRows implements TraceRows {
         scale *= 10;
       }
     }
-    this.#at = at + 1;
+    offset = at + 1;
     return at === start ? Number.NaN : digits / (scale || 1);
   }
+
+  return { capacity, forEach, fault: (...problem) => new TraceFileError(file, line, ...problem) };
 }

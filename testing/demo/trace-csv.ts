@@ -112,44 +112,31 @@ export interface TraceRows {
   fault(field: string, value: string, expected: string): TraceFileError;
 }
 
-/** Reads any accepted dialect. The constructor throws {@link TraceFileError} when it cannot tell which. */
-export class TraceCsv implements TraceRows {
-  readonly capacity: number;
-  /** Index of each column in a row; −1 when the file does not have it. */
-  readonly #columns: Readonly<Record<Column, number>>;
-  readonly #file: string;
-  readonly #text: string;
-  readonly #header: Header;
-  /** Undefined when no number in the file settles it. */
-  readonly #decimalMark: DecimalMark | undefined;
-  #line = 1;
-
-  /** `bytes` are uncompressed; `file` is only used in errors. */
-  constructor(file: string, bytes: Uint8Array) {
-    this.#file = file;
-    this.#text = decode(file, bytes).replaceAll(/\r+\n?/g, (ends) =>
-      ends.endsWith("\n") ? "\n" : "\n".repeat(ends.length),
-    );
-    this.capacity = countNewlines(this.#text) - (this.#text.endsWith("\n") ? 1 : 0);
-    if (this.capacity > MAX_ROWS) {
-      throw new TraceFileError(file, undefined, "rows", `${this.capacity}`, `at most ${MAX_ROWS}`);
-    }
-    this.#header = this.#findHeader();
-    this.#line = this.#header.line;
-    this.#columns = this.#mapColumns();
-    // Without quotes no value of a comma-separated file can hold a comma, which saves a pass.
-    const isPlain = this.#header.separator === "," && !this.#text.includes('"');
-    this.#decimalMark = isPlain ? "." : this.#findDecimalMark();
+/** Reads any accepted dialect. Throws {@link TraceFileError} when it cannot tell which. `file` is only used in errors. */
+export function csvRows(file: string, bytes: Uint8Array): TraceRows {
+  const content = decode(file, bytes).replaceAll(/\r+\n?/g, (ends) =>
+    ends.endsWith("\n") ? "\n" : "\n".repeat(ends.length),
+  );
+  const capacity = countNewlines(content) - (content.endsWith("\n") ? 1 : 0);
+  if (capacity > MAX_ROWS) {
+    throw new TraceFileError(file, undefined, "rows", `${capacity}`, `at most ${MAX_ROWS}`);
   }
+  const { separator, line: headerLine, names } = findHeader(file, content);
+  let currentLine = headerLine;
+  /** Index of each column in a row; −1 when the file does not have it. */
+  const columns = mapColumns();
+  // Without quotes no value of a comma-separated file can hold a comma, which saves a pass.
+  const isPlain = separator === "," && !content.includes('"');
+  /** Undefined when no number in the file settles it. */
+  const decimalMark = isPlain ? "." : findDecimalMark();
 
-  forEach(visit: RowVisitor): void {
-    this.#forEachRecord((fields) => {
-      const measure = (column: Column): number =>
-        this.#measure(column, fields[this.#columns[column]]);
+  function forEach(visit: RowVisitor): void {
+    forEachRecord((fields) => {
+      const measure = (column: Column): number => measureIn(column, fields[columns[column]]);
       visit(
         // A no-break space from a pasted name would start a second stream that looks the same.
-        fields[this.#columns.agent].trim().replaceAll("\u00a0", " "),
-        fields[this.#columns.class],
+        fields[columns.agent].trim().replaceAll("\u00a0", " "),
+        fields[columns.class],
         measure("rtt_ms"),
         measure("proc_ms"),
         measure("weight"),
@@ -159,129 +146,127 @@ export class TraceCsv implements TraceRows {
     });
   }
 
-  #measure(column: Column, field: string | undefined): number {
-    const value = this.#number(column, field);
+  function measureIn(column: Column, field: string | undefined): number {
+    const value = numberIn(column, field);
     if (value === undefined) return Number.NaN;
     // Written so that NaN fails it too.
     if (value >= 0 && value <= MAX_VALUE) return value;
-    throw this.fault(column, JSON.stringify(field), `a number from 0 to ${MAX_VALUE}, or nothing`);
+    throw fault(column, JSON.stringify(field), `a number from 0 to ${MAX_VALUE}, or nothing`);
   }
 
   /** Calls `visit` with the fields of each data row, in order. */
-  #forEachRecord(visit: (fields: readonly string[]) => void): void {
-    const { separator, line, names } = this.#header;
-    const body = this.#text.slice(startOfLine(this.#text, line + 1));
+  function forEachRecord(visit: (fields: readonly string[]) => void): void {
+    const body = content.slice(startOfLine(content, headerLine + 1));
     const hasQuotes = body.includes('"');
-    let next = line + 1;
+    let next = headerLine + 1;
     papa().parse(body, {
       delimiter: separator,
       newline: "\n",
       step: ({ data: fields, errors }) => {
-        this.#line = next++;
+        currentLine = next++;
         if (errors.length > 0) {
           const got = JSON.stringify(fields.at(-1)?.slice(0, 60));
-          throw this.fault("row", got, 'a closing quote at the end of the field ("" inside it)');
+          throw fault("row", got, 'a closing quote at the end of the field ("" inside it)');
         }
         if (hasQuotes) for (const field of fields) next += countNewlines(field);
-        if (this.#isFiller(fields)) return;
-        if (fields.length !== names.length) this.#checkLength(fields);
+        if (isFiller(fields)) return;
+        if (fields.length !== names.length) checkLength(fields);
         visit(fields);
       },
     });
   }
 
   /** The number in a field: undefined when it is empty or absent, NaN when it is not a number. */
-  #number(column: Column, field: string | undefined): number | undefined {
+  function numberIn(column: Column, field: string | undefined): number | undefined {
     if (field === undefined || field === "") return undefined;
-    if (this.#decimalMark === "." && PLAIN_NUMBER.test(field)) return Number(field);
+    if (decimalMark === "." && PLAIN_NUMBER.test(field)) return Number(field);
     const text = field.trim();
     if (text === "" || MISSING.test(text)) return undefined;
-    if (this.#decimalMark !== undefined) return parseNumber(text, this.#decimalMark);
+    if (decimalMark !== undefined) return parseNumber(text, decimalMark);
     // Semicolons suggest a locale in which the point separates thousands.
-    const isDoubtful = text.includes(",") || this.#header.separator === ";";
+    const isDoubtful = text.includes(",") || separator === ";";
     if (!isDoubtful || !AMBIGUOUS_NUMBER.test(text)) return parseNumber(text, ".");
     const readings = `${text.replace(/[.,]/, "")} for thousands or ${text}0 for a fraction`;
-    throw this.fault(column, JSON.stringify(text), `an unambiguous number (write ${readings})`);
+    throw fault(column, JSON.stringify(text), `an unambiguous number (write ${readings})`);
   }
 
-  fault(field: string, value: string, expected: string): TraceFileError {
-    return new TraceFileError(this.#file, this.#line, field, value, expected);
+  function fault(field: string, value: string, expected: string): TraceFileError {
+    return new TraceFileError(file, currentLine, field, value, expected);
   }
 
-  #findHeader(): Header {
-    const lines = this.#text.slice(0, HEADER_CHARACTERS).split("\n", HEADER_LINES);
-    let closest = { known: 0, index: 0 };
-    for (const [index, line] of lines.entries()) {
-      for (const separator of SEPARATORS) {
-        const [fields = []] = papa().parse(line, { delimiter: separator }).data;
-        const names = fields.map(columnName);
-        if (names.includes("agent") && names.includes("class")) {
-          return { separator, line: index + 1, names };
-        }
-        const known = names.filter(isColumn).length;
-        if (known > closest.known) closest = { known, index };
-      }
-    }
-    this.#line = closest.index + 1;
-    const expected = `${HEADER} in any order, with at least agent, class and one time in ms`;
-    throw this.fault("header", JSON.stringify(lines[closest.index]), expected);
-  }
-
-  #mapColumns(): Record<Column, number> {
-    const { names } = this.#header;
+  function mapColumns(): Record<Column, number> {
     const twice = COLUMNS.find((name) => names.indexOf(name) !== names.lastIndexOf(name));
-    if (twice !== undefined) throw this.fault("header", `${twice} twice`, "each column once");
+    if (twice !== undefined) throw fault("header", `${twice} twice`, "each column once");
     // An extra column is ignored only when it cannot be a misspelling of a missing one.
     const missing = MEASURES.filter((name) => !names.includes(name));
     const unknown = names.find((name) => name !== "" && !isColumn(name));
     if (unknown !== undefined && missing.length > 0) {
       const expected = `one of ${missing.join(", ")} (rename the unknown column, or remove it)`;
-      throw this.fault("header", JSON.stringify(unknown), expected);
+      throw fault("header", JSON.stringify(unknown), expected);
     }
     if (!TIMES.some((name) => names.includes(name))) {
-      throw this.fault("header", "none of them", "a column rtt_ms, proc_ms or other_ms");
+      throw fault("header", "none of them", "a column rtt_ms, proc_ms or other_ms");
     }
     const places = COLUMNS.map((name) => [name, names.indexOf(name)]);
     return Object.fromEntries(places) as Record<Column, number>;
   }
 
   /** The mark of the numbers that can only be read one way; they must agree. */
-  #findDecimalMark(): DecimalMark | undefined {
+  function findDecimalMark(): DecimalMark | undefined {
     let first: { mark: DecimalMark; text: string; line: number } | undefined;
-    this.#forEachRecord((fields) => {
+    forEachRecord((fields) => {
       for (const column of MEASURES) {
-        const text = fields[this.#columns[column]]?.trim() ?? "";
+        const text = fields[columns[column]]?.trim() ?? "";
         const isPoint = !Number.isNaN(parseNumber(text, "."));
         if (isPoint === !Number.isNaN(parseNumber(text, ","))) continue;
         const mark = isPoint ? "." : ",";
-        first ??= { mark, text, line: this.#line };
+        first ??= { mark, text, line: currentLine };
         if (mark === first.mark) continue;
         const expected = `the decimal mark "${first.mark}", as in ${first.text} on line ${first.line}`;
-        throw this.fault(column, JSON.stringify(text), expected);
+        throw fault(column, JSON.stringify(text), expected);
       }
     });
     return first?.mark;
   }
 
   /** Blank rows, comments, and the header again where files were concatenated. */
-  #isFiller(fields: readonly string[]): boolean {
-    const { names } = this.#header;
+  function isFiller(fields: readonly string[]): boolean {
     const isComplete = fields.length === names.length;
     // A class letter marks a data row, which is nearly every row.
-    if (isComplete && fields[this.#columns.class].length === 1) return false;
+    if (isComplete && fields[columns.class].length === 1) return false;
     if (fields.every((field) => field.trim() === "")) return true;
     if (isComplete) return fields.every((field, index) => columnName(field) === names[index]);
     return fields[0].startsWith("#");
   }
 
   /** A row may only omit unnamed columns: any other difference could shift values between columns. */
-  #checkLength({ length }: readonly string[]): void {
-    const { names, separator } = this.#header;
+  function checkLength({ length }: readonly string[]): void {
     if (length < names.length && names.slice(length).every((name) => name === "")) return;
     const hint =
       length > names.length ? ` (quote a value that contains ${JSON.stringify(separator)})` : "";
-    throw this.fault("row", `${length} fields${hint}`, `${names.length} fields`);
+    throw fault("row", `${length} fields${hint}`, `${names.length} fields`);
   }
+
+  return { capacity, forEach, fault };
+}
+
+function findHeader(file: string, content: string): Header {
+  const lines = content.slice(0, HEADER_CHARACTERS).split("\n", HEADER_LINES);
+  let closest = { known: 0, index: 0 };
+  for (const [index, line] of lines.entries()) {
+    for (const separator of SEPARATORS) {
+      const [fields = []] = papa().parse(line, { delimiter: separator }).data;
+      const names = fields.map(columnName);
+      if (names.includes("agent") && names.includes("class")) {
+        return { separator, line: index + 1, names };
+      }
+      const known = names.filter(isColumn).length;
+      if (known > closest.known) closest = { known, index };
+    }
+  }
+  const expected = `${HEADER} in any order, with at least agent, class and one time in ms`;
+  const got = JSON.stringify(lines[closest.index]);
+  throw new TraceFileError(file, closest.index + 1, "header", got, expected);
 }
 
 /** UTF-8, UTF-16 with a byte order mark, or else Latin-1, which only affects the names of agents. */

@@ -8,7 +8,7 @@ import {
   type ImpedanceClass,
 } from "../../coordination/topology/impedance-class.ts";
 import { plainRows } from "./plain-trace-rows.ts";
-import { type RowVisitor, TraceCsv, TraceFileError, type TraceRows } from "./trace-csv.ts";
+import { csvRows, type RowVisitor, TraceFileError } from "./trace-csv.ts";
 
 /** Maximum file size, compressed or not, so that traces load in about a second. */
 export const MAX_FILE_BYTES: number = 64 * 1024 * 1024;
@@ -64,11 +64,6 @@ function tooLong(file: string, got: string): TraceFileError {
   return new TraceFileError(file, undefined, "size", got, `at most ${MAX_FILE_BYTES} bytes`);
 }
 
-/** The series of one decompressed file, in file order. `file` is only used in errors. */
-export function parseTrace(file: string, bytes: Uint8Array): readonly Series[] {
-  return new SeriesBuilder(plainRows(file, bytes) ?? new TraceCsv(file, bytes)).build();
-}
-
 /** The empty array for a quantity that was never measured. */
 export const NOTHING: Float32Array = new Float32Array(0);
 
@@ -88,93 +83,83 @@ interface OpenStream {
   measured: number;
 }
 
-class SeriesBuilder {
-  readonly #rows: TraceRows;
-  readonly #rttMs: Float32Array;
-  readonly #processingMs: Float32Array;
-  readonly #weight: Float32Array;
-  readonly #queue: Float32Array;
+/** The series of one decompressed file, in file order. `file` is only used in errors. */
+export function parseTrace(file: string, bytes: Uint8Array): readonly Series[] {
+  const rows = plainRows(file, bytes) ?? csvRows(file, bytes);
+  const roundTrips = new Float32Array(rows.capacity);
+  const processings = new Float32Array(rows.capacity);
+  const weights = new Float32Array(rows.capacity);
+  const queues = new Float32Array(rows.capacity);
   /** By agent: the number of runs of its rows so far. */
-  readonly #runs: Map<string, number> = new Map();
-  readonly #series: Series[] = [];
-  #stream: OpenStream | undefined;
-  #row = 0;
+  const runs = new Map<string, number>();
+  const series: Series[] = [];
+  let open: OpenStream | undefined;
+  let rowCount = 0;
 
-  constructor(rows: TraceRows) {
-    this.#rows = rows;
-    this.#rttMs = new Float32Array(rows.capacity);
-    this.#processingMs = new Float32Array(rows.capacity);
-    this.#weight = new Float32Array(rows.capacity);
-    this.#queue = new Float32Array(rows.capacity);
-  }
-
-  build(): readonly Series[] {
-    this.#rows.forEach(this.#add);
-    if (this.#row === 0)
-      throw this.#rows.fault("rows", "none", "at least one row after the header");
-    this.#close();
-    return this.#series;
-  }
-
-  readonly #add: RowVisitor = (agent, className, rttMs, procMs, weight, queue, otherMs) => {
-    const stream = this.#streamOf(agent, className);
+  const add: RowVisitor = (agent, className, rttMs, procMs, weight, queue, otherMs) => {
+    const stream = streamOf(agent, className);
     const hasRtt = !Number.isNaN(rttMs);
     const hasProcessing = !Number.isNaN(procMs) || !Number.isNaN(otherMs);
     if (!hasRtt && !hasProcessing) {
-      throw this.#rows.fault("row", "none of them", "a value for rtt_ms, proc_ms or other_ms");
+      throw rows.fault("row", "none of them", "a value for rtt_ms, proc_ms or other_ms");
     }
     if (hasRtt) stream.measured |= RTT;
     if (hasProcessing) stream.measured |= PROCESSING;
     if (!Number.isNaN(weight)) stream.measured |= WEIGHT;
     if (!Number.isNaN(queue)) stream.measured |= QUEUE;
-    const row = this.#row++;
-    this.#rttMs[row] = rttMs || 0;
-    this.#processingMs[row] = (procMs || 0) + (otherMs || 0);
-    this.#weight[row] = weight || 0;
-    this.#queue[row] = queue || 0;
+    const row = rowCount++;
+    roundTrips[row] = rttMs || 0;
+    processings[row] = (procMs || 0) + (otherMs || 0);
+    weights[row] = weight || 0;
+    queues[row] = queue || 0;
   };
 
-  #streamOf(agent: string, classText: string): OpenStream {
+  function streamOf(agent: string, classText: string): OpenStream {
     const classIndex = classIndexOf(classText);
     if (classIndex < 0) {
-      throw this.#rows.fault("class", JSON.stringify(classText), "one letter, A to F");
+      throw rows.fault("class", JSON.stringify(classText), "one letter, A to F");
     }
-    if (this.#stream?.agent !== agent) {
-      this.#close();
-      const name = this.#nameOfRun(agent);
-      this.#stream = { agent, name, classIndex, firstRow: this.#row, measured: 0 };
+    if (open?.agent !== agent) {
+      close();
+      const name = nameOfRun(agent);
+      open = { agent, name, classIndex, firstRow: rowCount, measured: 0 };
     }
-    if (classIndex === this.#stream.classIndex) return this.#stream;
-    const expected = `${LETTERS[this.#stream.classIndex]}, as in the row before`;
-    throw this.#rows.fault("class", JSON.stringify(classText), expected);
+    if (classIndex === open.classIndex) return open;
+    const expected = `${LETTERS[open.classIndex]}, as in the row before`;
+    throw rows.fault("class", JSON.stringify(classText), expected);
   }
 
-  #nameOfRun(agent: string): string {
-    if (agent === "") throw this.#rows.fault("agent", '""', "the name of a stream");
-    const run = (this.#runs.get(agent) ?? 0) + 1;
+  function nameOfRun(agent: string): string {
+    if (agent === "") throw rows.fault("agent", '""', "the name of a stream");
+    const run = (runs.get(agent) ?? 0) + 1;
     if (run > MAX_RUNS) {
       const expected = `rows sorted by agent, each in at most ${MAX_RUNS} runs`;
-      throw this.#rows.fault("agent", JSON.stringify(agent), expected);
+      throw rows.fault("agent", JSON.stringify(agent), expected);
     }
-    this.#runs.set(agent, run);
+    runs.set(agent, run);
     // A substring would keep the text of the whole file in memory for as long as the series lives.
     return structuredClone(run === 1 ? agent : `${agent}#${run}`);
   }
 
-  #close(): void {
-    const stream = this.#stream;
+  function close(): void {
+    const stream = open;
     if (stream === undefined) return;
     const part = (column: Float32Array, bit: number): Float32Array =>
-      stream.measured & bit ? column.subarray(stream.firstRow, this.#row) : NOTHING;
-    this.#series.push({
+      stream.measured & bit ? column.subarray(stream.firstRow, rowCount) : NOTHING;
+    series.push({
       name: stream.name,
       impedanceClass: CLASSES[stream.classIndex],
-      rttMs: part(this.#rttMs, RTT),
-      processingMs: part(this.#processingMs, PROCESSING),
-      weight: part(this.#weight, WEIGHT),
-      queue: part(this.#queue, QUEUE),
+      rttMs: part(roundTrips, RTT),
+      processingMs: part(processings, PROCESSING),
+      weight: part(weights, WEIGHT),
+      queue: part(queues, QUEUE),
     });
   }
+
+  rows.forEach(add);
+  if (rowCount === 0) throw rows.fault("rows", "none", "at least one row after the header");
+  close();
+  return series;
 }
 
 const CLASS_INDEX: ReadonlyMap<string, number> = new Map(

@@ -1,6 +1,6 @@
 import type { DeadLetter } from "../../api/mesh/mesh-api.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
-import type { Books, Entry } from "./bookkeeper.ts";
+import { type Books, type Entry, isEntry, streamOf } from "./bookkeeper.ts";
 import type { Oracle } from "./oracle.ts";
 
 interface Account {
@@ -42,9 +42,8 @@ export class Accounts {
 
   /** Records a dead letter. */
   dead(letter: DeadLetter): void {
-    const { message } = letter;
-    if (typeof message !== "object" || message === null || !("stream" in message)) return;
-    const { stream } = message as Entry;
+    if (!isEntry(letter.message)) return;
+    const { stream } = letter.message;
     const account = this.#accounts.get(stream);
     if (account !== undefined) account.dead++;
     else this.#deadBetween.set(stream, (this.#deadBetween.get(stream) ?? 0) + 1);
@@ -68,7 +67,7 @@ export class Accounts {
     }
     for (const [from, { sent }] of books) {
       for (const [to, count] of sent) {
-        const stream = `${from}>${to}`;
+        const stream = streamOf(from, to);
         const handled = books.get(to)?.handled.get(stream)?.count ?? 0;
         miss(stream, count, handled, this.#deadBetween.get(stream) ?? 0);
       }

@@ -48,18 +48,14 @@ function snapshot({ handled, sent, prepared, acted }: Books): Snapshot {
 /** The books that a bookkeeper's decoded snapshot stands for. */
 export function restoreBooks(saved: unknown): Books {
   const [lines, targets, prepared, acted] = saved as Snapshot;
-  const books: Books = {
-    handled: new Map(),
-    sent: new Map(),
-    prepared: [...prepared],
-    acted: [...acted],
-  };
+  const handled: Books["handled"] = new Map();
+  const sent: Books["sent"] = new Map();
   for (let i = 0; i < lines.length; i += 3) {
     const [stream, last, count] = lines.slice(i, i + 3) as [string, number, number];
-    books.handled.set(stream, { last, count });
+    handled.set(stream, { last, count });
   }
-  for (let i = 0; i < targets.length; i += 2) books.sent.set(targets[i], targets[i + 1]);
-  return books;
+  for (let i = 0; i < targets.length; i += 2) sent.set(targets[i], targets[i + 1]);
+  return { handled, sent, prepared: [...prepared], acted: [...acted] };
 }
 
 /** The name of the stream from one bookkeeper to another. */
@@ -154,6 +150,7 @@ function remember(list: string[], id: string): void {
   if (list.length > REMEMBERED) list.shift();
 }
 
-function isEntry(message: unknown): message is Entry {
+/** Whether a message belongs to a stream. */
+export function isEntry(message: unknown): message is Entry {
   return typeof message === "object" && message !== null && "stream" in message;
 }

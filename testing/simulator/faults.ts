@@ -4,78 +4,51 @@ import { Event, type EventTrace } from "./event-trace.ts";
 import type { SeededRandom } from "./random.ts";
 import type { VirtualTime } from "./virtual-time.ts";
 
-/** The random faults of a simulated mesh. Times are in ms; hourly rates are the means of random arrivals. */
-export interface FaultProfile {
-  readonly name: string;
-  /** Per frame between the mesh and a remote system: the probability of loss, duplication and reordering. */
-  readonly loss: number;
-  readonly duplication: number;
-  readonly reordering: number;
-  /** Partitions, which make a share of the remote systems unreachable for a while. */
-  readonly partitionsAnHour: number;
-  readonly partitionShare: number;
-  readonly partitionMs: number;
-  /** Probability that a turn of an agent throws. */
-  readonly crashes: number;
-  /** Workers that die at any point of their cycle, or hang in a turn. */
-  readonly workerDeathsAnHour: number;
-  readonly workerHangsAnHour: number;
-  /** Workers whose successor is slow to start, for example for lack of memory. */
-  readonly workerOutagesAnHour: number;
-  readonly workerOutageMs: number;
-  readonly workerStallsAnHour: number;
-  readonly workerStallMs: number;
-  /** All agents of a cluster fail at once, which restarts them under their lead. */
-  readonly clusterFailuresAnHour: number;
-  /** A sector's coordinator or a cluster's lead fails alone, while its worker and agents keep running. */
-  readonly coordinatorDeathsAnHour: number;
-  readonly leadDeathsAnHour: number;
-  /** Main stalls for a while, and the sectors run without it. */
-  readonly mainStallsAnHour: number;
-  readonly mainStallMs: number;
-  /** The disk under the conflict log is full, reports false errors or is slow, for a while. */
-  readonly diskFaultsAnHour: number;
-  readonly diskFaultMs: number;
-  /** Maximum offset of a remote system's clock, ms, and its maximum drift. */
-  readonly clockOffsetMs: number;
-  readonly clockDriftPpm: number;
-  /** Share of remote agents that answer wrongly and lie about their impedance, and how often they do so. */
-  readonly byzantineShare: number;
-  readonly byzantineRate: number;
-  /** Floods of `floodMessages` messages at once to one agent. */
-  readonly floodsAnHour: number;
-  readonly floodMessages: number;
-}
-
-const NONE: FaultProfile = {
+/** The profile without faults. Times are in ms; hourly rates are the means of random arrivals. */
+const NONE = {
   name: "none",
+  /** Per frame between the mesh and a remote system: the probability of loss, duplication and reordering. */
   loss: 0,
   duplication: 0,
   reordering: 0,
+  /** Partitions, which make a share of the remote systems unreachable for a while. */
   partitionsAnHour: 0,
   partitionShare: 0,
   partitionMs: 0,
+  /** Probability that a turn of an agent throws. */
   crashes: 0,
+  /** Workers that die at any point of their cycle, or hang in a turn. */
   workerDeathsAnHour: 0,
   workerHangsAnHour: 0,
+  /** Workers whose successor is slow to start, for example for lack of memory. */
   workerOutagesAnHour: 0,
   workerOutageMs: 0,
   workerStallsAnHour: 0,
   workerStallMs: 0,
+  /** All agents of a cluster fail at once, which restarts them under their lead. */
   clusterFailuresAnHour: 0,
+  /** A sector's coordinator or a cluster's lead fails alone, while its worker and agents keep running. */
   coordinatorDeathsAnHour: 0,
   leadDeathsAnHour: 0,
+  /** Main stalls for a while, and the sectors run without it. */
   mainStallsAnHour: 0,
   mainStallMs: 0,
+  /** The disk under the conflict log is full, reports false errors or is slow, for a while. */
   diskFaultsAnHour: 0,
   diskFaultMs: 0,
+  /** Maximum offset of a remote system's clock, ms, and its maximum drift. */
   clockOffsetMs: 0,
   clockDriftPpm: 0,
+  /** Share of remote agents that answer wrongly and lie about their impedance, and how often they do so. */
   byzantineShare: 0,
   byzantineRate: 0,
+  /** Floods of `floodMessages` messages at once to one agent. */
   floodsAnHour: 0,
   floodMessages: 0,
 };
+
+/** The random faults of a simulated mesh. */
+export type FaultProfile = Readonly<typeof NONE>;
 
 const NETWORK = {
   loss: 0.02,

@@ -111,86 +111,89 @@ export interface ElsewherePorts {
   /** Runs `act` in the event loop of the agent's thread. */
   readonly inside: (agent: number, act: () => void) => void;
   /** Lets a test tamper with a remote system's receiver and deduplication. */
-  readonly sabotage?:
-    | ((far: { receiver: LinkReceiver<unknown>; done: DoneIds }) => void)
-    | undefined;
+  readonly sabotage: ((far: Pick<FarSide, "receiver" | "done">) => void) | undefined;
 }
 
 /** All simulated remote systems, and the links to them. */
-export class SimulatedSystems {
-  readonly #ports: ElsewherePorts;
-  readonly #far: (FarSide | undefined)[];
-  readonly #near: (NearSide | undefined)[];
-  readonly #epochs: Float64Array;
-  /** By agent: the heartbeats of this incarnation. A typed array, because all are updated every few seconds. */
-  readonly #beats: Uint32Array;
-  /** By deadline: the waiting calls, as alternating link ends and ids. */
-  readonly #deadlines = new Map<number, (NearSide | number)[]>();
-
-  constructor(ports: ElsewherePorts) {
-    this.#ports = ports;
-    this.#far = new Array(ports.agents).fill(undefined);
-    this.#near = new Array(ports.agents).fill(undefined);
-    this.#epochs = new Float64Array(ports.agents);
-    this.#beats = new Uint32Array(ports.agents);
-  }
-
+export interface SimulatedSystems {
   /** Creates the mesh's end for an agent's new incarnation. Replies to the previous one are discarded. */
-  attach(agent: number): NearSide {
-    const near = new NearSide(agent, ++this.#epochs[agent], this.#firstRetryMs(agent));
-    this.#near[agent] = near;
-    this.#beats[agent] = 0;
-    return near;
-  }
-
+  attach(agent: number): NearSide;
   /** Counts a heartbeat; returns how many there were before it. */
-  beat(agent: number): number {
-    return this.#beats[agent]++;
-  }
-
-  #firstRetryMs(agent: number): number {
-    return Math.max(50, FIRST_RETRY * this.#ports.replays.roundTripMs(agent));
-  }
-
+  beat(agent: number): number;
   /** Drops the mesh's end when the agent's thread dies. Its pending call never settles. */
-  detach(agent: number): void {
-    const near = this.#near[agent];
-    if (near === undefined) return;
-    this.#forget(near);
-    this.#near[agent] = undefined;
-  }
-
+  detach(agent: number): void;
   /** The round-trip and processing time of the agent's next message; undefined while it is partitioned. */
-  probe(agent: number): Measured | undefined {
-    const { network, replays } = this.#ports;
-    if (network.isCut(agent)) return undefined;
-    replays.next(agent);
-    return { rttMs: replays.roundTripMs(agent), processingMs: replays.processingMs(agent) };
-  }
-
+  probe(agent: number): Measured | undefined;
   /**
    * Sends request `id` to the remote system. Rejects with MESH_DEADLINE at `deadlineMs`. An agent has one call pending
    * at a time. Without `wantsAnswer` the reply takes no time to return, as with trace agents: in an operation, an agent
    * is READY when its remote side is. The reply can still be lost.
    */
-  call(near: NearSide, id: number, deadlineMs: number, wantsAnswer: boolean): Promise<Measured> {
-    const { time } = this.#ports;
+  call(near: NearSide, id: number, deadlineMs: number, wantsAnswer: boolean): Promise<Measured>;
+}
+
+/** Creates the remote systems of a run. */
+export function simulatedSystems(ports: ElsewherePorts): SimulatedSystems {
+  const { time, network, oracle, replays, agents, inside, sabotage } = ports;
+  const farSides = new Array<FarSide | undefined>(agents).fill(undefined);
+  const nearSides = new Array<NearSide | undefined>(agents).fill(undefined);
+  const epochs = new Float64Array(agents);
+  /** By agent: the heartbeats of this incarnation. A typed array, because all are updated every few seconds. */
+  const beats = new Uint32Array(agents);
+  /** By deadline: the waiting calls, as alternating link ends and ids. */
+  const deadlines = new Map<number, (NearSide | number)[]>();
+
+  function attach(agent: number): NearSide {
+    const near = new NearSide(agent, ++epochs[agent], firstRetryMs(agent));
+    nearSides[agent] = near;
+    beats[agent] = 0;
+    return near;
+  }
+
+  function beat(agent: number): number {
+    return beats[agent]++;
+  }
+
+  function firstRetryMs(agent: number): number {
+    return Math.max(50, FIRST_RETRY * replays.roundTripMs(agent));
+  }
+
+  function detach(agent: number): void {
+    const near = nearSides[agent];
+    if (near === undefined) return;
+    forget(near);
+    nearSides[agent] = undefined;
+  }
+
+  function probe(agent: number): Measured | undefined {
+    if (network.isCut(agent)) return undefined;
+    replays.next(agent);
+    return { rttMs: replays.roundTripMs(agent), processingMs: replays.processingMs(agent) };
+  }
+
+  function call(
+    near: NearSide,
+    id: number,
+    deadlineMs: number,
+    wantsAnswer: boolean,
+  ): Promise<Measured> {
     return new Promise((resolve, reject) => {
       near.waitsFor = id;
       near.sentMs = time.currentMs;
       near.wantsAnswer = wantsAnswer;
       near.settle = resolve;
       near.fail = reject;
-      if (deadlineMs < Number.POSITIVE_INFINITY) this.#deadlineOf(deadlineMs).push(near, id);
+      if (deadlineMs < Number.POSITIVE_INFINITY) deadlineOf(deadlineMs).push(near, id);
       const request = { id, deadlineMs, wantsAnswer };
-      if (this.#callAtOnce(near, request)) return;
+      if (callAtOnce(near, request)) return;
       const frame = near.sender.send(request, time.currentMs);
       if (frame === undefined) {
-        this.#giveUp(near, id, new MeshError("SIMULATED_LINK", "the link's window is full"));
+        giveUp(near, id, new MeshError("SIMULATED_LINK", "the link's window is full"));
         return;
       }
-      this.#carryRequest(near, frame);
-      this.#watchNear(near);
+      carryRequest(near, frame);
+      const isAlive = (): boolean => nearSides[near.agent] === near;
+      retry(near, (again) => carryRequest(near, again), isAlive);
     });
   }
 
@@ -198,10 +201,9 @@ export class SimulatedSystems {
    * The fast path for a fault-free exchange on an idle link: the reply time is known now, so the frames need not be
    * simulated one by one. False when it does not apply.
    */
-  #callAtOnce(near: NearSide, request: Request): boolean {
+  function callAtOnce(near: NearSide, request: Request): boolean {
     const { agent } = near;
-    const { time, network, replays } = this.#ports;
-    const far = this.#farOf(agent);
+    const far = farOf(agent);
     const isQuiet = near.isQuiet && (far.sender === undefined || far.sender.waiting === 0);
     if (!isQuiet || far.done.has(request.id) || !network.isSmooth(agent, FRAMES)) return false;
     replays.next(agent);
@@ -211,168 +213,151 @@ export class SimulatedSystems {
     const { id, wantsAnswer } = request;
     time.at(far.freeMs + (wantsAnswer ? roundTripMs / 2 : 0), () => {
       const reply = { id, processingMs, wantsAnswer };
-      this.#finish(far, id);
-      this.#ports.inside(agent, () => {
-        if (this.#near[agent] === near) this.#answer(near, reply);
+      finish(far, id);
+      inside(agent, () => {
+        if (nearSides[agent] === near) answer(near, reply);
         // The caller is gone, but its successor may have asked again.
-        else this.#reply(far, reply);
+        else sendReply(far, reply);
       });
     });
     return true;
   }
 
   /** Records a completed request, and reports a duplicate. */
-  #finish({ agent, ended }: FarSide, id: number): void {
-    if (ended.has(id))
-      this.#ports.oracle.accuse("once", `agent ${agent} did ${id} twice in a remote system`);
+  function finish({ agent, ended }: FarSide, id: number): void {
+    if (ended.has(id)) oracle.accuse("once", `agent ${agent} did ${id} twice in a remote system`);
     ended.add(id);
   }
 
-  #answer(near: NearSide, { id, processingMs }: Reply): void {
+  function answer(near: NearSide, { id, processingMs }: Reply): void {
     if (near.waitsFor !== id) return;
     const { settle, sentMs, wantsAnswer } = near;
-    this.#forget(near);
-    const wayMs = Math.max(0, this.#ports.time.currentMs - sentMs - processingMs);
+    forget(near);
+    const wayMs = Math.max(0, time.currentMs - sentMs - processingMs);
     settle?.({ processingMs, rttMs: wantsAnswer ? wayMs : 2 * wayMs });
   }
 
   /** The calls with this deadline. All agents of an operation share one, and so share a timer. */
-  #deadlineOf(deadlineMs: number): (NearSide | number)[] {
-    const known = this.#deadlines.get(deadlineMs);
+  function deadlineOf(deadlineMs: number): (NearSide | number)[] {
+    const known = deadlines.get(deadlineMs);
     if (known !== undefined) return known;
     const waiting: (NearSide | number)[] = [];
-    this.#deadlines.set(deadlineMs, waiting);
-    this.#ports.time.at(deadlineMs, () => {
-      this.#deadlines.delete(deadlineMs);
+    deadlines.set(deadlineMs, waiting);
+    time.at(deadlineMs, () => {
+      deadlines.delete(deadlineMs);
       for (let i = 0; i < waiting.length; i += 2) {
         const near = waiting[i] as NearSide;
         const id = waiting[i + 1] as number;
         if (near.waitsFor !== id) continue;
-        this.#ports.inside(near.agent, () => this.#giveUp(near, id, deadlineError()));
+        inside(near.agent, () => giveUp(near, id, deadlineError()));
       }
     });
     return waiting;
   }
 
-  #giveUp(near: NearSide, id: number, error: unknown): void {
+  function giveUp(near: NearSide, id: number, error: unknown): void {
     if (near.waitsFor !== id) return;
     const { fail } = near;
-    this.#forget(near);
+    forget(near);
     fail?.(error);
   }
 
-  #forget(near: NearSide): void {
+  function forget(near: NearSide): void {
     near.waitsFor = 0;
     near.settle = undefined;
     near.fail = undefined;
   }
 
-  #carryRequest(near: NearSide, frame: LinkFrame<Request>): void {
-    const { network, replays } = this.#ports;
+  function carryRequest(near: NearSide, frame: LinkFrame<Request>): void {
     const { agent } = near;
     replays.next(agent);
-    network.carry(agent, replays.roundTripMs(agent) / 2, () =>
-      this.#onRequest(this.#farOf(agent), frame),
-    );
+    network.carry(agent, replays.roundTripMs(agent) / 2, () => onRequest(farOf(agent), frame));
   }
 
-  #onRequest(far: FarSide, frame: LinkFrame<Request>): void {
-    const { network, replays, inside, time } = this.#ports;
+  function onRequest(far: FarSide, frame: LinkFrame<Request>): void {
     const { agent, receiver } = far;
     if (frame.epoch > (far.sender?.epoch ?? 0)) {
-      far.sender = new LinkSender(frame.epoch, { firstRetryMs: this.#firstRetryMs(agent) });
+      far.sender = new LinkSender(frame.epoch, { firstRetryMs: firstRetryMs(agent) });
     }
     const requests = receiver.take(frame);
     const { acknowledgement } = receiver;
     network.carry(agent, replays.roundTripMs(agent) / 2, () => {
       inside(agent, () => {
-        this.#near[agent]?.sender.acknowledge(acknowledgement, time.currentMs);
+        nearSides[agent]?.sender.acknowledge(acknowledgement, time.currentMs);
       });
     });
-    for (const request of requests) this.#handleRequest(far, request);
+    for (const request of requests) handleRequest(far, request);
   }
 
-  #handleRequest(far: FarSide, request: Request): void {
+  function handleRequest(far: FarSide, request: Request): void {
     const { id, wantsAnswer } = request;
-    const { time, replays } = this.#ports;
     if (far.done.has(id)) {
       // A repeat of a request that is still in progress is answered when that completes.
-      if (far.ended.has(id)) this.#reply(far, { id, processingMs: 0, wantsAnswer });
+      if (far.ended.has(id)) sendReply(far, { id, processingMs: 0, wantsAnswer });
       return;
     }
     const processingMs = replays.processingMs(far.agent);
     if (!far.take(request, time.currentMs, processingMs)) return;
     time.at(far.freeMs, () => {
-      this.#finish(far, id);
-      this.#reply(far, { id, processingMs, wantsAnswer });
+      finish(far, id);
+      sendReply(far, { id, processingMs, wantsAnswer });
     });
   }
 
-  #reply(far: FarSide, reply: Reply): void {
-    const { time } = this.#ports;
+  function sendReply(far: FarSide, reply: Reply): void {
     far.sender ??= new LinkSender(0);
     const frame = far.sender.send(reply, time.currentMs);
     // The window is full because the caller has stopped acknowledging. It asks again if it needs the reply.
     if (frame === undefined) return;
-    this.#carryReply(far, frame);
-    this.#watchFar(far, far.sender);
+    carryReply(far, frame);
+    retry(far, (again) => carryReply(far, again));
   }
 
-  #carryReply(far: FarSide, frame: LinkFrame<Reply>): void {
-    const { network, inside, replays } = this.#ports;
+  function carryReply(far: FarSide, frame: LinkFrame<Reply>): void {
     const { agent } = far;
     const backMs = frame.payload.wantsAnswer ? replays.roundTripMs(agent) / 2 : 0;
-    network.carry(agent, backMs, () => inside(agent, () => this.#onReply(far, frame)));
+    network.carry(agent, backMs, () => inside(agent, () => onReply(far, frame)));
   }
 
-  #onReply(far: FarSide, frame: LinkFrame<Reply>): void {
-    const { network, time, replays } = this.#ports;
+  function onReply(far: FarSide, frame: LinkFrame<Reply>): void {
     const { agent } = far;
-    const near = this.#near[agent];
+    const near = nearSides[agent];
     if (near === undefined || near.epoch !== frame.epoch) return;
     const replies = near.receiver.take(frame);
     const { acknowledgement } = near.receiver;
     network.carry(agent, replays.roundTripMs(agent) / 2, () =>
       far.sender?.acknowledge(acknowledgement, time.currentMs),
     );
-    for (const reply of replies) this.#answer(near, reply);
+    for (const reply of replies) answer(near, reply);
   }
 
-  /** Retries unacknowledged frames while any remain. */
-  #watchNear(near: NearSide): void {
-    const { time } = this.#ports;
-    const dueMs = near.sender.nextDueMs;
-    if (dueMs >= near.retryAtMs) return;
-    near.retryAtMs = dueMs;
+  /** Retries an end's unacknowledged frames while any remain. `isAlive` turns false when the end stops sending. */
+  function retry<Payload>(
+    end: { retryAtMs: number; readonly sender: LinkSender<Payload> | undefined },
+    carry: (frame: LinkFrame<Payload>) => void,
+    isAlive?: () => boolean,
+  ): void {
+    const dueMs = end.sender?.nextDueMs ?? Number.POSITIVE_INFINITY;
+    if (dueMs >= end.retryAtMs) return;
+    end.retryAtMs = dueMs;
     time.at(dueMs, () => {
-      near.retryAtMs = Number.POSITIVE_INFINITY;
-      // A dead incarnation sends nothing.
-      if (this.#near[near.agent] !== near) return;
-      for (const frame of near.sender.retry(time.currentMs)) this.#carryRequest(near, frame);
-      if (near.sender.waiting > 0) this.#watchNear(near);
+      end.retryAtMs = Number.POSITIVE_INFINITY;
+      const { sender } = end;
+      if (sender === undefined || isAlive?.() === false) return;
+      for (const frame of sender.retry(time.currentMs)) carry(frame);
+      if (sender.waiting > 0) retry(end, carry, isAlive);
     });
   }
 
-  #watchFar(far: FarSide, { nextDueMs }: LinkSender<Reply>): void {
-    const { time } = this.#ports;
-    if (nextDueMs >= far.retryAtMs) return;
-    far.retryAtMs = nextDueMs;
-    time.at(nextDueMs, () => {
-      far.retryAtMs = Number.POSITIVE_INFINITY;
-      const { sender } = far;
-      if (sender === undefined) return;
-      for (const frame of sender.retry(time.currentMs)) this.#carryReply(far, frame);
-      if (sender.waiting > 0) this.#watchFar(far, sender);
-    });
-  }
-
-  #farOf(agent: number): FarSide {
-    let far = this.#far[agent];
+  function farOf(agent: number): FarSide {
+    let far = farSides[agent];
     if (far === undefined) {
       far = new FarSide(agent);
-      this.#ports.sabotage?.(far);
-      this.#far[agent] = far;
+      sabotage?.(far);
+      farSides[agent] = far;
     }
     return far;
   }
+
+  return { attach, beat, detach, probe, call };
 }

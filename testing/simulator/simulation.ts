@@ -13,7 +13,6 @@ import {
   type Topology,
   type TopologyOptions,
 } from "../../coordination/topology/topology.ts";
-import type { DoneIds, LinkReceiver } from "../../network/nodes/transport/link.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import { microtasksDone, turnOfEventLoop } from "../../platform/scheduler.ts";
 import { barePlan } from "../../runtime/config/bare-plan.ts";
@@ -25,7 +24,7 @@ import type { TraceMix } from "../demo/traces.ts";
 import { Accounts } from "./accounts.ts";
 import { AgentFaults } from "./agent-faults.ts";
 import { bookkeeper } from "./bookkeeper.ts";
-import { Chaos } from "./chaos.ts";
+import { startChaos } from "./chaos.ts";
 import { Disk } from "./disk.ts";
 import { Event, EventTrace } from "./event-trace.ts";
 import {
@@ -41,14 +40,13 @@ import { Network } from "./network.ts";
 import { Oracle, type Violation } from "./oracle.ts";
 import { SeededRandom } from "./random.ts";
 import { elsewhereAgent } from "./remote-agent.ts";
-import { SimulatedSystems } from "./remote-systems.ts";
+import { type ElsewherePorts, simulatedSystems } from "./remote-systems.ts";
 import { Replays } from "./replays.ts";
 import { SimulatedHost } from "./simulated-host.ts";
-import { StoredStates } from "./stored-states.ts";
-import type { Threads } from "./threads.ts";
-import { Transitions } from "./transitions.ts";
+import { storedStatesCheck } from "./stored-states.ts";
+import { followTransitions } from "./transitions.ts";
 import { VirtualTime } from "./virtual-time.ts";
-import { type Load, Workload } from "./workload.ts";
+import { type Load, startWorkload } from "./workload.ts";
 
 /** Module indexes. */
 const ELSEWHERE = 0;
@@ -111,7 +109,7 @@ export interface MeshInUse {
 /** Hooks that inject bugs into a simulated mesh. */
 export interface Sabotage {
   readonly thread?: (dispatcher: Dispatcher) => void;
-  readonly elsewhere?: (far: { receiver: LinkReceiver<unknown>; done: DoneIds }) => void;
+  readonly elsewhere?: ElsewherePorts["sabotage"];
   readonly mainServices?: (mainServices: MainServices) => void;
   readonly disk?: (log: { append: ConflictLog["append"] }, disk: Disk) => void;
 }
@@ -135,48 +133,74 @@ export interface SimulationOutcome {
 
 /** Runs a mesh through virtual time. The same options give the same trace, byte for byte. */
 export async function simulate(options: SimulationOptions): Promise<SimulationOutcome> {
-  return new Simulation(options).run();
-}
+  const { seed, faults: profile, sabotage, live, use } = options;
+  const topology = createTopology(options.topology);
+  const { agents } = topology;
+  const time = new VirtualTime();
+  const trace = new EventTrace(options.onTrace);
+  const oracle = new Oracle(seed, time, trace, agents);
+  const disk = new Disk(time);
+  const accounts = new Accounts();
+  const counts = noFaults();
+  const chance = (name: string): SeededRandom => new SeededRandom(seed, name);
+  const faults = { profile, counts, trace, time };
+  const agentFaults = new AgentFaults({ ...faults, chance: chance("agents") }, seed);
+  const network = new Network({ ...faults, chance: chance("network") }, agents);
+  const moduleOf = live === undefined ? modulesOf(agents) : Uint16Array.from(live.skillsOf);
+  const placement = placeIndices(topology, options.workers);
+  const elsewhere = simulatedSystems({
+    time,
+    network,
+    oracle,
+    replays: new Replays(options.traces, topology, live),
+    agents,
+    inside: (agent, act) => threads.inside(placement[agent], act),
+    sabotage: sabotage?.elsewhere,
+  });
+  const host = createHost();
+  const { threads, mainServices } = host;
+  sabotage?.mainServices?.(mainServices);
+  const watchdog = new Watchdog(mainServices.dispatcher.plan, time, WATCHDOG_MS, (hang) =>
+    mainServices.workerSupervisor.onHang(hang),
+  );
+  const mayCrash = (agent: number): boolean => live !== undefined || moduleOf[agent] !== BOOKKEEPER;
+  const bookkeepers = [...moduleOf.keys()].filter((agent) => !mayCrash(agent));
+  const invariants = new Invariants(mainServices.dispatcher, oracle);
+  const checkStored = storedStatesCheck(mainServices.dispatcher, bookkeepers, oracle);
+  const countsEvery = agents > LARGE_AGENTS ? COUNTS_EVERY_LARGE : 1;
 
-class Simulation {
-  readonly #options: SimulationOptions;
-  readonly #time = new VirtualTime();
-  readonly #trace: EventTrace;
-  readonly #oracle: Oracle;
-  readonly #host: SimulatedHost;
-  readonly #threads: Threads;
-  readonly #mainServices: MainServices;
-  readonly #chaos: Chaos;
-  readonly #workload: Workload;
-  readonly #agentFaults: AgentFaults;
-  readonly #accounts = new Accounts();
-  readonly #invariants: Invariants;
-  readonly #transitions: Transitions;
-  readonly #stored: StoredStates;
-  readonly #watchdog: Watchdog;
-  readonly #disk = new Disk(this.#time);
-  readonly #counts = noFaults();
-  readonly #bookkeepers: readonly number[];
-  readonly #countsEvery: number;
+  await host.boot();
+  mainServices.setState("running");
+  listen();
+  const checkTransitions = followTransitions(mainServices, time, oracle, live?.mode);
+  every(TICK_MS, tick);
+  every(WATCHDOG_EVERY_MS, () => threads.inside(0, () => watchdog.check()));
+  const beginMs = time.currentMs;
+  for (const { atMs, fault } of options.script ?? [])
+    time.at(beginMs + atMs, () => chaos.inject(fault));
+  const targets = { threads, mainServices, network, disk, agentFaults, mayCrash };
+  const chaos = startChaos({ ...faults, ...targets, chance: chance("faults") });
+  const world = { time, trace, threads, mainServices, oracle, accounts, bookkeepers };
+  const load = use === undefined ? options.load : undefined;
+  const workload = startWorkload({ ...world, load, chance: chance("load") });
+  await runLoad(beginMs + options.forMs);
+  const kpis = mainServices.kpis();
+  await rest();
+  const status = mainServices.status();
+  return {
+    seed,
+    violation: oracle.violation,
+    kpis,
+    faults: { ...counts },
+    status,
+    operations: workload.operations,
+    elapsedMs: time.elapsedMs,
+    steps: oracle.step,
+    events: trace.length,
+    digest: trace.digest(),
+  };
 
-  constructor(options: SimulationOptions) {
-    this.#options = options;
-    const { seed, faults: profile, load, sabotage, live } = options;
-    const topology = createTopology(options.topology);
-    const { agents } = topology;
-    const time = this.#time;
-    const trace = new EventTrace(options.onTrace);
-    const oracle = new Oracle(seed, time, trace, agents);
-    this.#trace = trace;
-    this.#oracle = oracle;
-    const chance = (name: string): SeededRandom => new SeededRandom(seed, name);
-    const faults = { profile, counts: this.#counts, trace, time };
-    const agentFaults = new AgentFaults({ ...faults, chance: chance("agents") }, seed);
-    this.#agentFaults = agentFaults;
-    const network = new Network({ ...faults, chance: chance("network") }, agents);
-    const moduleOf = live === undefined ? modulesOf(agents) : Uint16Array.from(live.skillsOf);
-    const placement = placeIndices(topology, options.workers);
-    const elsewhere = this.#elsewhere(network, topology, placement);
+  function createHost(): SimulatedHost {
     const threadOf = (agent: number): number => placement[agent];
     const agentOf = (capabilities: readonly string[]): Behavior<never> =>
       elsewhereAgent({ elsewhere, agentFaults, oracle, threadOf, capabilities }) as Behavior<never>;
@@ -186,7 +210,7 @@ class Simulation {
         : live.skills.map((skills) => agentOf(skills))
     ) as readonly Behavior[];
     const plan = planOf(options, topology, behaviors, moduleOf);
-    this.#host = new SimulatedHost({
+    return new SimulatedHost({
       plan,
       behaviors,
       time,
@@ -201,97 +225,29 @@ class Simulation {
       sabotage: sabotage?.thread,
       capabilities: createCapabilityTable(plan.capabilities),
       openConflictLog: async () => {
-        const log = { ...this.#disk.log };
-        sabotage?.disk?.(log, this.#disk);
+        const log = { ...disk.log };
+        sabotage?.disk?.(log, disk);
         return log;
       },
       // A what-if simulation assumes that the operation is approved.
       ...(live !== undefined && { operators: { approve: async () => true } }),
     });
-    const { threads, mainServices } = this.#host;
-    this.#threads = threads;
-    this.#mainServices = mainServices;
-    sabotage?.mainServices?.(mainServices);
-    this.#watchdog = new Watchdog(plan, time, WATCHDOG_MS, (hang) =>
-      mainServices.workerSupervisor.onHang(hang),
-    );
-    const mayCrash = (agent: number): boolean =>
-      live !== undefined || moduleOf[agent] !== BOOKKEEPER;
-    const bookkeepers = [...moduleOf.keys()].filter((agent) => !mayCrash(agent));
-    this.#bookkeepers = bookkeepers;
-    const targets = { threads, mainServices, network, disk: this.#disk, agentFaults, mayCrash };
-    this.#chaos = new Chaos({ ...faults, ...targets, chance: chance("faults") });
-    const world = { time, trace, threads, mainServices, oracle, accounts: this.#accounts };
-    this.#workload = new Workload({ ...world, load, bookkeepers, chance: chance("load") });
-    this.#invariants = new Invariants(mainServices.dispatcher, oracle);
-    this.#stored = new StoredStates(mainServices.dispatcher, this.#bookkeepers, oracle);
-    this.#transitions = new Transitions(mainServices, time, oracle, options.live?.mode);
-    this.#countsEvery = agents > LARGE_AGENTS ? COUNTS_EVERY_LARGE : 1;
-  }
-
-  #elsewhere(network: Network, topology: Topology, placement: Uint8Array): SimulatedSystems {
-    const { traces, live, sabotage } = this.#options;
-    return new SimulatedSystems({
-      time: this.#time,
-      network,
-      oracle: this.#oracle,
-      replays: new Replays(traces, topology, live),
-      agents: topology.agents,
-      inside: (agent, act) => this.#threads.inside(placement[agent], act),
-      sabotage: sabotage?.elsewhere,
-    });
-  }
-
-  async run(): Promise<SimulationOutcome> {
-    const { forMs, script = [] } = this.#options;
-    await this.#host.boot();
-    this.#mainServices.setState("running");
-    this.#listen();
-    this.#transitions.begin();
-    this.#every(TICK_MS, () => this.#tick());
-    this.#every(WATCHDOG_EVERY_MS, () => this.#threads.inside(0, () => this.#watchdog.check()));
-    const beginMs = this.#time.currentMs;
-    for (const { atMs, fault } of script)
-      this.#time.at(beginMs + atMs, () => this.#chaos.inject(fault));
-    this.#chaos.begin();
-    await this.#runLoad(beginMs + forMs);
-    const kpis = this.#mainServices.kpis();
-    await this.#rest();
-    const status = this.#mainServices.status();
-    return {
-      seed: this.#options.seed,
-      violation: this.#oracle.violation,
-      kpis,
-      faults: { ...this.#counts },
-      status,
-      operations: this.#workload.operations,
-      elapsedMs: this.#time.elapsedMs,
-      steps: this.#oracle.step,
-      events: this.#trace.length,
-      digest: this.#trace.digest(),
-    };
   }
 
   /** Runs the load until `untilMs`, or runs `use` if it is given. */
-  async #runLoad(untilMs: number): Promise<void> {
-    const { use } = this.#options;
-    if (use === undefined) {
-      this.#workload.begin();
-      await this.#passUntil(untilMs, () => false);
-      return;
-    }
-    const time = this.#time;
+  async function runLoad(untilMs: number): Promise<void> {
+    if (use === undefined) return passUntil(untilMs, () => false);
     let endMs = untilMs;
     let end: { readonly error?: unknown } | undefined;
     use({
-      mainServices: this.#mainServices,
+      mainServices: mainServices,
       pause: (ms) => pauseOn(time.later, ms),
       elapsedMs: () => time.elapsedMs,
       runFor: (ms) => {
         endMs = Math.max(endMs, time.currentMs + ms);
       },
-      inject: (fault) => this.#chaos.inject(fault),
-      isInTimingAttack: (agent) => this.#agentFaults.conspires(agent),
+      inject: (fault) => chaos.inject(fault),
+      isInTimingAttack: (agent) => agentFaults.conspires(agent),
     }).then(
       () => {
         end = {};
@@ -301,18 +257,15 @@ class Simulation {
       },
     );
     const shouldContinue = (): boolean => end === undefined && time.currentMs < endMs;
-    while (shouldContinue() && this.#oracle.violation === undefined)
-      await this.#passUntil(endMs, () => end !== undefined);
+    while (shouldContinue() && oracle.violation === undefined)
+      await passUntil(endMs, () => end !== undefined);
     if (end !== undefined && "error" in end) throw end.error;
-    if (end === undefined && this.#oracle.violation === undefined)
-      this.#oracle.accuse("settles", "the mesh is still in use after the simulated time has ended");
+    if (end === undefined && oracle.violation === undefined)
+      oracle.accuse("settles", "the mesh is still in use after the simulated time has ended");
   }
 
   /** Advances time until `untilMs`, until `isDone`, or until an invariant is violated. */
-  async #passUntil(untilMs: number, isDone: () => boolean): Promise<void> {
-    const time = this.#time;
-    const threads = this.#threads;
-    const oracle = this.#oracle;
+  async function passUntil(untilMs: number, isDone: () => boolean): Promise<void> {
     let steps = 0;
     let rests = 0;
     let loopMs = 0;
@@ -328,89 +281,82 @@ class Simulation {
         // As in `duty.ts`: awaiting handlers get a few microtask turns after work, and all of them before a sleep.
         if (step === "worked") for (let i = 0; i < SETTLE_TURNS; i++) await SETTLED;
         else await microtasksDone();
-        if (++steps % this.#countsEvery === 0) this.#invariants.checkCounts();
+        if (++steps % countsEvery === 0) invariants.checkCounts();
         continue;
       }
-      if (++rests % this.#countsEvery === 0) threads.checkMissedWakeups();
+      if (++rests % countsEvery === 0) threads.checkMissedWakeups();
       if (isDone()) return;
       time.jumpTo(Math.min(untilMs, time.nextMs, threads.nextMs));
     }
   }
 
   /** Stops faults and load, and checks that all work in progress finishes. */
-  async #rest(): Promise<void> {
-    this.#chaos.end();
-    this.#workload.end();
+  async function rest(): Promise<void> {
+    chaos.end();
+    workload.isOver = true;
     let quietSinceMs = 0;
-    const restedMs = this.#time.currentMs + REST_MS;
+    const restedMs = time.currentMs + REST_MS;
     const isAtRest = (): boolean => {
-      this.#invariants.checkCounts();
-      const { waiting } = this.#mainServices.conflicts.conflicts.counts();
-      const isDone = this.#workload.open === 0 && this.#invariants.inFlight === 0 && waiting === 0;
+      invariants.checkCounts();
+      const { waiting } = mainServices.conflicts.conflicts.counts();
+      const isDone = workload.open === 0 && invariants.inFlight === 0 && waiting === 0;
       // A dead worker's books can be read only once its successor has them.
-      const isQuiet = isDone && this.#threads.areUp;
+      const isQuiet = isDone && threads.areUp;
       if (!isQuiet) quietSinceMs = 0;
-      else if (quietSinceMs === 0) quietSinceMs = this.#time.currentMs;
-      return isQuiet && this.#time.currentMs - quietSinceMs > TICK_MS;
+      else if (quietSinceMs === 0) quietSinceMs = time.currentMs;
+      return isQuiet && time.currentMs - quietSinceMs > TICK_MS;
     };
-    const dueMs = (): number => this.#workload.latestMs + TICK_MS;
+    const dueMs = (): number => workload.latestMs + TICK_MS;
     let endMs: number;
     do {
       endMs = Math.max(restedMs, dueMs());
-      await this.#passUntil(endMs, isAtRest);
+      await passUntil(endMs, isAtRest);
       // The last operation may have got its deadline only meanwhile, from a forecast.
-    } while (this.#workload.open > 0 && dueMs() > endMs);
-    if (this.#oracle.violation !== undefined) return;
-    if (this.#workload.open > 0)
-      this.#oracle.accuse("settles", `${this.#workload.open} requests never finish`);
-    this.#invariants.checkNothingInFlight();
-    checkConflicts(this.#mainServices.conflicts.conflicts.counts(), this.#disk, this.#oracle);
-    this.#audit();
-  }
-
-  #audit(): void {
-    const books = this.#stored.check();
-    const { total } = this.#mainServices.deadLetterStore.summary();
+    } while (workload.open > 0 && dueMs() > endMs);
+    if (oracle.violation !== undefined) return;
+    if (workload.open > 0) oracle.accuse("settles", `${workload.open} requests never finish`);
+    invariants.checkNothingInFlight();
+    checkConflicts(mainServices.conflicts.conflicts.counts(), disk, oracle);
+    const books = checkStored();
+    const { total } = mainServices.deadLetterStore.summary();
     const all = Object.values(total).reduce((sum, count) => sum + count, 0);
-    this.#accounts.audit(books, all - this.#trace.count("dead-letter"), this.#oracle);
+    accounts.audit(books, all - trace.count("dead-letter"), oracle);
   }
 
-  #listen(): void {
-    const { listeners } = this.#mainServices;
+  function listen(): void {
+    const { listeners } = mainServices;
     listeners.on("deadLetter", (letter) => {
-      this.#trace.note(this.#time.elapsedMs, Event["dead-letter"], letter.id, letter.sequence);
-      this.#accounts.dead(letter);
+      trace.note(time.elapsedMs, Event["dead-letter"], letter.id, letter.sequence);
+      accounts.dead(letter);
     });
     listeners.on("threat", ({ id, kind, state, evidence }) => {
       // A simulated mesh has no operators, and its agents lie only when a fault tells them to.
-      const { byzantineShare } = this.#options.faults;
       const isFalse =
-        (kind === "orchestrator_compromise" && this.#options.use === undefined) ||
-        (kind === "timing_attack" && byzantineShare === 0 && this.#counts["timing-attack"] === 0);
-      if (isFalse && state === "open")
-        this.#oracle.accuse("threats", `${id}: ${kind}: ${evidence}`);
+        (kind === "orchestrator_compromise" && use === undefined) ||
+        (kind === "timing_attack" && profile.byzantineShare === 0 && counts["timing-attack"] === 0);
+      if (isFalse && state === "open") oracle.accuse("threats", `${id}: ${kind}: ${evidence}`);
     });
     listeners.on("incident", ({ delayMs, subject }) => {
-      this.#trace.note(this.#time.elapsedMs, Event.incident, delayMs, 0);
+      trace.note(time.elapsedMs, Event.incident, delayMs, 0);
       // Check now, before a lost state shows up as messages out of order.
-      const agent = indexOfAddress(this.#mainServices.dispatcher.view.topology, subject);
-      if (this.#countsEvery === 1 && this.#bookkeepers.includes(agent)) this.#stored.check();
+      const agent = indexOfAddress(topology, subject);
+      if (countsEvery === 1 && bookkeepers.includes(agent)) checkStored();
     });
   }
 
-  #tick(): void {
-    this.#threads.inside(0, () => this.#mainServices.tick());
-    this.#invariants.checkSupervisionTree(this.#time.currentMs);
-    this.#invariants.checkConflictLog(this.#disk);
-    this.#transitions.check();
+  function tick(): void {
+    threads.inside(0, () => mainServices.tick());
+    invariants.checkSupervisionTree(time.currentMs);
+    invariants.checkConflictLog(disk);
+    checkTransitions();
     // Reading every snapshot costs too much to do each second in a large mesh.
-    if (this.#countsEvery === 1) this.#stored.check();
-    this.#options.onProgress?.(this.#time.elapsedMs);
+    if (countsEvery === 1) checkStored();
+    options.onProgress?.(time.elapsedMs);
   }
 
-  #every(everyMs: number, act: () => void): void {
-    this.#time.later(everyMs, () => {
-      this.#every(everyMs, act);
+  function every(everyMs: number, act: () => void): void {
+    time.later(everyMs, () => {
+      every(everyMs, act);
       act();
     });
   }

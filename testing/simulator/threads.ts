@@ -59,28 +59,33 @@ export interface ThreadsPorts {
 }
 
 /** A simulated thread: a dispatcher that the simulator cycles. */
-interface Thread {
+class SimulatedThread {
   readonly index: number;
   readonly control: Int32Array;
   dispatcher: Dispatcher | undefined;
-  restarts: number;
+  restarts = 0;
   /** The thread does not run until this time. */
-  stalledUntilMs: number;
+  stalledUntilMs = 0;
   /** Total length of its stalls, including any in progress. */
-  stalledMs: number;
+  stalledMs = 0;
   /** The time of its last death. */
-  lostMs: number;
-  booting: boolean;
+  lostMs = 0;
+  booting = false;
   /** While it sleeps: the time at which its next timer is due. */
-  dueMs: number;
+  dueMs = 0;
   /** The failpoint at which it will die next. */
   armed: Failpoint | undefined;
   /** The delay before its successor starts, ms; random when undefined. */
   absentMs: number | undefined;
   /** True if it was killed deliberately. */
-  blameless: boolean;
+  blameless = false;
   /** Events that arrived while it was stalled. */
-  readonly missed: (() => void)[];
+  readonly missed: (() => void)[] = [];
+
+  constructor(plan: MeshPlan, index: number) {
+    this.index = index;
+    this.control = controlOf(plan.memory.control, index);
+  }
 }
 
 /**
@@ -90,29 +95,14 @@ interface Thread {
  */
 export class Threads implements WorkerHost {
   readonly #ports: ThreadsPorts;
-  readonly #threads: Thread[] = [];
-  readonly #runnable: Thread[] = [];
+  readonly #threads: SimulatedThread[] = [];
+  readonly #runnable: SimulatedThread[] = [];
   #isHalted = false;
 
   constructor(ports: ThreadsPorts) {
     this.#ports = ports;
-    for (let index = 0; index < ports.plan.threads; index++) {
-      this.#threads.push({
-        index,
-        control: controlOf(ports.plan.memory.control, index),
-        dispatcher: undefined,
-        restarts: 0,
-        stalledUntilMs: 0,
-        stalledMs: 0,
-        lostMs: 0,
-        booting: false,
-        dueMs: 0,
-        armed: undefined,
-        absentMs: undefined,
-        blameless: false,
-        missed: [],
-      });
-    }
+    for (let index = 0; index < ports.plan.threads; index++)
+      this.#threads.push(new SimulatedThread(ports.plan, index));
   }
 
   /** Registers main's dispatcher and starts all shards. */
@@ -138,7 +128,7 @@ export class Threads implements WorkerHost {
   }
 
   /** Whether the thread could do something now. */
-  #canRun(thread: Thread, nowMs: number): boolean {
+  #canRun(thread: SimulatedThread, nowMs: number): boolean {
     if (thread.dispatcher === undefined || thread.booting || thread.stalledUntilMs > nowMs)
       return false;
     return Atomics.load(thread.control, CONTROL_PARKED) === 0 || thread.dueMs <= nowMs;
@@ -155,7 +145,7 @@ export class Threads implements WorkerHost {
     return this.#cycle(this.#runnable[length === 1 ? 0 : chance.below(length)]);
   }
 
-  #cycle(thread: Thread): Step {
+  #cycle(thread: SimulatedThread): Step {
     const { time, trace, oracle } = this.#ports;
     const dispatcher = thread.dispatcher as Dispatcher;
     standUp(thread.control);
@@ -342,7 +332,7 @@ export class Threads implements WorkerHost {
   }
 
   /** False if the thread is main or dead already. */
-  #end(thread: Thread, reason: string): boolean {
+  #end(thread: SimulatedThread, reason: string): boolean {
     const { time, trace, listener } = this.#ports;
     const { dispatcher, index } = thread;
     if (dispatcher === undefined || index === 0) return false;
@@ -361,7 +351,7 @@ export class Threads implements WorkerHost {
     return true;
   }
 
-  async #boot(thread: Thread): Promise<void> {
+  async #boot(thread: SimulatedThread): Promise<void> {
     const { plan, time, log, behaviors, trace, listener, sabotage } = this.#ports;
     const { control, index } = thread;
     if (this.#isHalted) return;
@@ -398,7 +388,7 @@ export class Threads implements WorkerHost {
     this.inside(0, () => listener().onBack(index, time.currentMs - thread.lostMs));
   }
 
-  #pass(thread: Thread, dispatcher: Dispatcher, point: Failpoint): void {
+  #pass(thread: SimulatedThread, dispatcher: Dispatcher, point: Failpoint): void {
     // A dead thread's continuations may still run, and must stop here.
     if (thread.dispatcher !== dispatcher) throw new ThreadDeath();
     if (thread.armed !== point || thread.booting) return;

@@ -35,82 +35,63 @@ const TINY = 1e-9;
  * An independent model of the breaker and mode state machines, checked against the mesh's events. No breaker may skip
  * its trial or its wait, every mode must match the share of active agents, and neither may change without an event. A
  * simulated mesh has no operator, so the only mode that may be forced is `ordered`.
+ *
+ * Call it when the mesh starts running. Returns the periodic check.
  */
-export class Transitions {
-  readonly #mainServices: MainServices;
-  readonly #time: VirtualTime;
-  readonly #oracle: Oracle;
+export function followTransitions(
+  { listeners, guards, dispatcher }: MainServices,
+  time: VirtualTime,
+  oracle: Oracle,
+  ordered?: OperatingMode,
+): () => void {
+  const { registry, routes, topology } = dispatcher.view;
   /** By address: all breakers that are not CLOSED. */
-  readonly #circuits = new Map<string, Known>();
-  readonly #ordered: OperatingMode | undefined;
-  #mode: OperatingMode = "FULL";
-  #modeSinceMs = 0;
+  const circuits = new Map<string, Known>();
+  let knownMode: OperatingMode = "FULL";
+  let modeSinceMs = time.currentMs;
   /** Since when the share of active agents has called for a worse mode, ms; Infinity while it does not. */
-  #worseSinceMs = Number.POSITIVE_INFINITY;
-
-  constructor(
-    mainServices: MainServices,
-    time: VirtualTime,
-    oracle: Oracle,
-    ordered?: OperatingMode,
-  ) {
-    this.#mainServices = mainServices;
-    this.#time = time;
-    this.#oracle = oracle;
-    this.#ordered = ordered;
-  }
-
-  /** Starts following events. Call it when the mesh starts running. */
-  begin(): void {
-    const { listeners } = this.#mainServices;
-    this.#modeSinceMs = this.#time.currentMs;
-    listeners.on("circuit", (event) => this.#onCircuit(event));
-    listeners.on("mode", (event) => this.#onMode(event));
-  }
+  let worseSinceMs = Number.POSITIVE_INFINITY;
+  listeners.on("circuit", onCircuit);
+  listeners.on("mode", onMode);
 
   /** Compares the mesh's reported state, and the state that its threads read, with its events. */
-  check(): void {
-    const { guards, dispatcher } = this.#mainServices;
-    this.#follow();
+  function check(): void {
+    follow();
     const { mode } = guards.modes;
-    if (mode !== this.#mode)
-      this.#oracle.accuse("modes", `${this.#mode}, and then ${mode} without an event`);
-    const published = MODES[dispatcher.view.routes.mode]?.mode;
-    if (published !== mode)
-      this.#oracle.accuse("modes", `threads read ${published} in mode ${mode}`);
+    if (mode !== knownMode)
+      oracle.accuse("modes", `${knownMode}, and then ${mode} without an event`);
+    const published = MODES[routes.mode]?.mode;
+    if (published !== mode) oracle.accuse("modes", `threads read ${published} in mode ${mode}`);
     const open = guards.circuits.list();
     for (const { target, state } of open) {
-      const action = this.#circuits.get(target)?.action;
+      const action = circuits.get(target)?.action;
       if (action !== state)
-        this.#oracle.accuse("circuits", `${target} is ${state} and was last reported as ${action}`);
+        oracle.accuse("circuits", `${target} is ${state} and was last reported as ${action}`);
     }
-    if (open.length !== this.#circuits.size)
-      this.#oracle.accuse(
-        "circuits",
-        `${open.length} are not CLOSED, ${this.#circuits.size} were reported`,
-      );
+    if (open.length !== circuits.size)
+      oracle.accuse("circuits", `${open.length} are not CLOSED, ${circuits.size} were reported`);
   }
 
   /** Checks that a worse mode that is due is taken in time. */
-  #follow(): void {
-    if (this.#mode === this.#ordered) return;
-    const nowMs = this.#time.currentMs;
-    const isWorse = rankAt(this.#activeShare()) > rankOf(this.#mode);
-    this.#worseSinceMs = isWorse ? Math.min(this.#worseSinceMs, nowMs) : Number.POSITIVE_INFINITY;
-    if (nowMs - this.#worseSinceMs > FOLLOWED_MS)
-      this.#oracle.accuse(
+  function follow(): void {
+    if (knownMode === ordered) return;
+    const nowMs = time.currentMs;
+    const isWorse = rankAt(activeShare()) > rankOf(knownMode);
+    worseSinceMs = isWorse ? Math.min(worseSinceMs, nowMs) : Number.POSITIVE_INFINITY;
+    if (nowMs - worseSinceMs > FOLLOWED_MS)
+      oracle.accuse(
         "modes",
-        `${this.#mode} for ${FOLLOWED_MS} ms although too few agents were active`,
+        `${knownMode} for ${FOLLOWED_MS} ms although too few agents were active`,
       );
   }
 
-  #onCircuit({ action, targetId, reason }: CircuitEvent): void {
-    const nowMs = this.#time.currentMs;
-    const before = this.#circuits.get(targetId);
+  function onCircuit({ action, targetId, reason }: CircuitEvent): void {
+    const nowMs = time.currentMs;
+    const before = circuits.get(targetId);
     const from = before?.action ?? "CLOSE";
     const lastedMs = nowMs - (before?.sinceMs ?? nowMs) + TOLERANCE_MS;
     const accuse = (why: string): void =>
-      this.#oracle.accuse("circuits", `${targetId}: ${from} → ${action} (${reason}), ${why}`);
+      oracle.accuse("circuits", `${targetId}: ${from} → ${action} (${reason}), ${why}`);
     switch (action) {
       case "OPEN":
         if (from === "OPEN") accuse("but it was already OPEN");
@@ -132,46 +113,46 @@ export class Transitions {
     // A deliberate isolation is not a failed trial.
     const failed = from === "HALF_OPEN" && !reason.startsWith("CASCADE_FAILURE");
     const restMs = failed ? RETRY_MS : PROBE_AFTER_MS;
-    if (action === "CLOSE") this.#circuits.delete(targetId);
-    else this.#circuits.set(targetId, { action, sinceMs: nowMs, restMs });
+    if (action === "CLOSE") circuits.delete(targetId);
+    else circuits.set(targetId, { action, sinceMs: nowMs, restMs });
   }
 
-  #onMode({ from, to, forced, activeRate }: ModeEvent): void {
-    const nowMs = this.#time.currentMs;
-    if (forced && to === this.#ordered) {
-      this.#mode = to;
+  function onMode({ from, to, forced, activeRate }: ModeEvent): void {
+    const nowMs = time.currentMs;
+    if (forced && to === ordered) {
+      knownMode = to;
       return;
     }
-    const lastedMs = nowMs - this.#modeSinceMs + TOLERANCE_MS;
-    const share = this.#activeShare();
+    const lastedMs = nowMs - modeSinceMs + TOLERANCE_MS;
+    const share = activeShare();
     const description = `${from} → ${to} at ${(activeRate * 100).toFixed(1)} %`;
-    const accuse = (why: string): void => this.#oracle.accuse("modes", `${description}, ${why}`);
+    const accuse = (why: string): void => oracle.accuse("modes", `${description}, ${why}`);
     const isWorse = rankOf(to) > rankOf(from);
     if (forced) accuse("which was not requested");
-    if (from !== this.#mode) accuse(`where ${this.#mode} was the mode`);
-    const least = this.#isMostlyIsolated() ? rankOf("DEGRADED_LIGHT") : 0;
+    if (from !== knownMode) accuse(`where ${knownMode} was the mode`);
+    const least = isMostlyIsolated() ? rankOf("DEGRADED_LIGHT") : 0;
     const isByBreakers = from === "FULL" && rankOf(to) === least;
     if (!isByBreakers && Math.max(least, rankAt(share - (isWorse ? 0 : SPARE))) !== rankOf(to))
       accuse(`where ${(share * 100).toFixed(1)} % of the agents are active`);
     if (!isByBreakers && lastedMs < DUE_MS) accuse(`after ${lastedMs.toFixed(0)} ms`);
-    this.#mode = to;
-    this.#modeSinceMs = nowMs;
+    knownMode = to;
+    modeSinceMs = nowMs;
   }
 
   /** Whether breakers refuse traffic for more than half of the agents, which ends FULL at once. */
-  #isMostlyIsolated(): boolean {
-    const { routes, topology } = this.#mainServices.dispatcher.view;
+  function isMostlyIsolated(): boolean {
     const marks = routes.marks.subarray(0, topology.agents);
     return 2 * marks.filter((mark) => (mark & CIRCUIT_MARKS) !== 0).length > topology.agents;
   }
 
-  #activeShare(): number {
-    const { registry, topology } = this.#mainServices.dispatcher.view;
+  function activeShare(): number {
     let active = 0;
     for (let agent = 0; agent < topology.agents; agent++)
       if (registry.state[agent] === ACTIVE) active++;
     return active / topology.agents;
   }
+
+  return check;
 }
 
 function rankAt(share: number): number {

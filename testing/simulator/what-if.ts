@@ -1,12 +1,15 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
-import type { Kpis } from "../../coordination/kpis/kpis.ts";
 import { loadTraceMix } from "../demo/traces.ts";
-import type { Fault, FaultCounts, FaultProfile } from "./faults.ts";
+import type { Fault } from "./faults.ts";
 import type { LivePicture } from "./live-picture.ts";
-import type { Violation } from "./oracle.ts";
 import { custodyBytesFor } from "./shape.ts";
-import { type MeshInUse, simulate } from "./simulation.ts";
+import {
+  type MeshInUse,
+  type SimulationOptions,
+  type SimulationOutcome,
+  simulate,
+} from "./simulation.ts";
 import { HOURLY_LOAD } from "./workload.ts";
 
 /** Warm-up before the first operation, in which heartbeats measure the agents' latencies, ms. */
@@ -23,10 +26,8 @@ export type Loss =
 export type OperableMesh = Pick<Mesh, "cascade" | "scatterGather" | "forecast">;
 
 /** The options of a what-if simulation. */
-export interface WhatIfOptions {
+export interface WhatIfOptions extends Pick<SimulationOptions, "seed" | "faults" | "onProgress"> {
   readonly picture: LivePicture;
-  readonly seed: number;
-  readonly faults: FaultProfile;
   readonly loss: Loss | undefined;
   /** How long to repeat the operation, virtual ms; 0 runs it once. */
   readonly forMs: number;
@@ -34,16 +35,12 @@ export interface WhatIfOptions {
   readonly operate: (mesh: OperableMesh) => Promise<unknown>;
   /** Interval between runs, virtual ms. */
   readonly everyMs: number;
-  readonly onProgress?: (elapsedMs: number) => void;
 }
 
 /** The result of a what-if simulation. */
-export interface WhatIfOutcome {
+export interface WhatIfOutcome extends Pick<SimulationOutcome, "kpis" | "faults" | "violation"> {
   /** How often the operation ran. */
   readonly uses: number;
-  readonly kpis: Kpis;
-  readonly faults: FaultCounts;
-  readonly violation: Violation | undefined;
   /** Virtual ms from the start of the first run to the end of the last. */
   readonly elapsedMs: number;
 }
@@ -54,13 +51,12 @@ export interface WhatIfOutcome {
  */
 export async function simulateWhatIf(options: WhatIfOptions): Promise<WhatIfOutcome> {
   const { picture, seed, faults, forMs, onProgress } = options;
-  const { workers } = picture;
   let uses = 0;
   let elapsedMs = 0;
   let refusal: MeshError | undefined;
   const outcome = await simulate({
     topology: { ...picture.topology, classOf: Uint8Array.from(picture.classOf) },
-    workers,
+    workers: picture.workers,
     seed,
     faults,
     forMs: WARM_UP_MS + forMs + OPERATION_MS,

@@ -1,4 +1,3 @@
-import type { Receipt } from "../../api/actor/receipt.ts";
 import type { CascadeResult, GatherResult, Operation } from "../../api/mesh/operation-api.ts";
 import type { MainServices } from "../../runtime/main-services.ts";
 import type { Accounts } from "./accounts.ts";
@@ -47,7 +46,8 @@ const MAX_HOPS = 3;
 
 /** What a workload needs. */
 export interface WorkloadPorts {
-  readonly load: Load;
+  /** Undefined for no requests at all. */
+  readonly load: Load | undefined;
   readonly mainServices: MainServices;
   readonly time: VirtualTime;
   readonly chance: SeededRandom;
@@ -58,54 +58,53 @@ export interface WorkloadPorts {
   readonly bookkeepers: readonly number[];
 }
 
-/** Uses the mesh as outside clients would, and checks the results. */
-export class Workload {
-  readonly #ports: WorkloadPorts;
-  #isOver = false;
+/** The progress of a workload. */
+export interface Workload {
   /** The number of requests that have not finished. */
-  open = 0;
+  open: number;
   /** The number of cascades and scatter-gathers so far. */
-  operations = 0;
+  operations: number;
   /** The virtual time by which the last request must have finished, ms. */
-  latestMs = 0;
+  latestMs: number;
+  /** Set it to stop making requests. */
+  isOver: boolean;
+}
 
-  constructor(ports: WorkloadPorts) {
-    this.#ports = ports;
-  }
+/** Uses the mesh as outside clients would, and checks the results. */
+export function startWorkload(ports: WorkloadPorts): Workload {
+  const { load, mainServices, time, chance, threads, trace, oracle, accounts, bookkeepers } = ports;
+  const { orchestrator } = mainServices;
+  const { topology } = mainServices.dispatcher.view;
+  const workload = { open: 0, operations: 0, latestMs: 0, isOver: false };
+  if (load === undefined) return workload;
+  repeatEvery(load.cascadeEveryMs, cascade);
+  repeatEvery(load.scatterEveryMs, scatter);
+  repeatEvery(load.askEveryMs, ask);
+  repeatEvery(load.delegateEveryMs, delegate);
+  repeatEvery(load.tellEveryMs, tell);
 
-  begin(): void {
-    const { load } = this.#ports;
-    this.#repeatEvery(load.cascadeEveryMs, () => this.#cascade());
-    this.#repeatEvery(load.scatterEveryMs, () => this.#scatter());
-    this.#repeatEvery(load.askEveryMs, () => this.#ask());
-    this.#repeatEvery(load.delegateEveryMs, () => this.#delegate());
-    this.#repeatEvery(load.tellEveryMs, () => this.#tell());
-  }
-
-  /** Stops making requests. */
-  end(): void {
-    this.#isOver = true;
-  }
-
-  #repeatEvery(everyMs: number, act: () => void): void {
+  function repeatEvery(everyMs: number, act: () => void): void {
     if (everyMs <= 0) return;
-    const { time, chance, threads } = this.#ports;
     // Add jitter, or simultaneous events would always run in the same order.
     time.later(everyMs * chance.between(0.9, 1.1), () => {
-      if (this.#isOver) return;
+      if (workload.isOver) return;
       threads.inside(0, act);
-      this.#repeatEvery(everyMs, act);
+      repeatEvery(everyMs, act);
     });
   }
 
   /** Checks that a promise settles, either way, within `withinMs`. */
-  #expect<T>(what: string, withinMs: number, promise: Promise<T>, then: (value: T) => void): void {
-    const { time, threads, oracle } = this.#ports;
-    this.open++;
+  function expect<T>(
+    what: string,
+    withinMs: number,
+    promise: Promise<T>,
+    then: (value: T) => void,
+  ): void {
+    workload.open++;
     let cancel: () => void;
     const allow = (ms: number): void => {
       const stalledMs = threads.stalledMsOf(0);
-      this.latestMs = Math.max(this.latestMs, time.currentMs + ms);
+      workload.latestMs = Math.max(workload.latestMs, time.currentMs + ms);
       cancel = time.later(ms, () => {
         // Nothing can finish while main is stalled.
         const lostMs = threads.stalledMsOf(0) - stalledMs;
@@ -116,7 +115,7 @@ export class Workload {
     allow(withinMs + SLACK_MS);
     const done = (): void => {
       cancel();
-      this.open--;
+      workload.open--;
     };
     promise.then(
       (value) => {
@@ -125,35 +124,30 @@ export class Workload {
       },
       (error: unknown) => {
         done();
-        this.#refused(what, error);
+        refused(what, error);
       },
     );
   }
 
   /** Refusals and failures are valid results, but an error without a code is a bug. */
-  #refused(what: string, error: unknown): void {
+  function refused(what: string, error: unknown): void {
     const { code } = error as { readonly code?: string };
-    if (code === undefined) this.#ports.oracle.accuse("settles", `${what}: ${String(error)}`);
+    if (code === undefined) oracle.accuse("settles", `${what}: ${String(error)}`);
   }
 
-  #cascade(): void {
-    const { mainServices, chance } = this.#ports;
+  function cascade(): void {
     const strategy = chance.happens(0.8) ? "wave" : "parallel";
     const operation = { payload: { go: strategy } };
-    this.#operation("a cascade", operation, undefined, () =>
-      mainServices.orchestrator.cascade(operation, { strategy }),
-    );
+    operate("a cascade", operation, undefined, () => orchestrator.cascade(operation, { strategy }));
   }
 
-  #scatter(): void {
-    const { mainServices, chance } = this.#ports;
-    const { topology } = mainServices.dispatcher.view;
+  function scatter(): void {
     const select = `sector-${1 + chance.below(topology.sectors)}`;
     const verb = chance.happens(0.3) ? "observe" : "act";
     const at = chance.pick(["earliest-quorum", "earliest-quorum", "now", "in 700ms"]);
     const operation: Operation = { payload: { look: select }, verb, at };
-    this.#operation("a scatter-gather", operation, select, () =>
-      mainServices.orchestrator.scatterGather(operation, {
+    operate("a scatter-gather", operation, select, () =>
+      orchestrator.scatterGather(operation, {
         select,
         // Timed operations skip people, but `now` includes them.
         ...(at === "now" && { quorum: 0.9 }),
@@ -162,14 +156,12 @@ export class Workload {
   }
 
   /** Runs an operation and checks it. A timed one waits until T, which may be far off if an agent has a backlog. */
-  async #operation(
+  async function operate(
     what: string,
     operation: Operation,
     select: string | undefined,
     start: () => Promise<GatherResult | CascadeResult>,
   ): Promise<void> {
-    const { trace, time, threads, oracle, mainServices } = this.#ports;
-    const { orchestrator, dispatcher } = mainServices;
     const options = { ...(select !== undefined && { select }), limit: 0 };
     let availableMs: number;
     let started: Promise<GatherResult | CascadeResult>;
@@ -183,29 +175,28 @@ export class Workload {
       availableMs = Math.max(availableMs, now.availableMs);
     } catch (error) {
       // For example, a whole sector is behind open breakers.
-      this.#refused(what, error);
+      refused(what, error);
       return;
     }
-    this.operations++;
+    workload.operations++;
     const withinMs = Math.max(OPERATION_MS, availableMs) + WINDOW_MS;
     const latestT = time.currentMs + Math.max(OPERATION_MS, availableMs);
     const stalledMs = threads.stalledMsOf(0);
-    this.#expect(what, withinMs, started, (result) => {
+    expect(what, withinMs, started, (result) => {
       trace.note(time.elapsedMs, Event.operation, result.ready, result.addressed);
-      this.#checkTiming(what, result.arrivalMs, latestT, threads.stalledMsOf(0) - stalledMs);
-      checkOperation(result, oracle, dispatcher.view.topology, operation.verb === "observe");
+      checkTiming(what, result.arrivalMs, latestT, threads.stalledMsOf(0) - stalledMs);
+      checkOperation(result, oracle, topology, operation.verb === "observe");
     });
   }
 
   /** Checks that T is no later than forecast, and that the operation ended within the window after T. */
-  #checkTiming(
+  function checkTiming(
     what: string,
     arrivalMs: number | undefined,
     latestT: number,
     stalledMs: number,
   ): void {
     if (arrivalMs === undefined) return;
-    const { oracle, time } = this.#ports;
     const late = (ms: number): string => (ms / 1000).toFixed(3);
     if (arrivalMs > latestT)
       oracle.accuse("settles", `${what} was planned ${late(arrivalMs - latestT)} s too late`);
@@ -214,43 +205,29 @@ export class Workload {
       oracle.accuse("settles", `${what} has ended ${late(afterMs)} s after its T`);
   }
 
-  #ask(): void {
-    const { mainServices, chance } = this.#ports;
-    const { topology } = mainServices.dispatcher.view;
+  function ask(): void {
     const agent = chance.below(topology.agents);
     const timeoutMs = chance.pick([50, 500, 2000]);
-    const ask = mainServices.operations.delegations.ask(agent, { how: agent }, { timeoutMs });
-    this.#expect("an ask", timeoutMs, ask, () => {});
+    const answer = mainServices.operations.delegations.ask(agent, { how: agent }, { timeoutMs });
+    expect("an ask", timeoutMs, answer, () => {});
   }
 
-  #delegate(): void {
-    const { mainServices, chance } = this.#ports;
+  function delegate(): void {
     const idempotent = chance.happens(0.5);
     const options = { requiresCapabilities: ["elsewhere"], timeoutMs: 2000, idempotent };
     const task = mainServices.operations.delegations.delegate({ task: 1 }, options);
-    this.#expect("a delegation", 3 * 2000, task, () => {});
+    expect("a delegation", 3 * 2000, task, () => {});
   }
 
-  #tell(): void {
-    const { mainServices, chance, bookkeepers, accounts } = this.#ports;
+  function tell(): void {
     if (bookkeepers.length === 0) return;
     const to = chance.pick(bookkeepers);
     const priority = chance.pick([1, 1, 1, 2, 3] as const);
     const takesMs = chance.happens(0.1) ? 40 : undefined;
-    const pass = takesMs === undefined && chance.happens(0.3) ? this.#pickHops() : [];
+    const pass = takesMs === undefined && chance.happens(0.3) ? pickHops() : [];
     const entry = accounts.next(to, priority, pass, takesMs);
     const options = { priority, ...(chance.happens(0.05) && { ttlMs: 30 }) };
     const receipt = mainServices.tell(to, entry, options);
-    this.#noteReceipt(to, priority, receipt);
-  }
-
-  #pickHops(): number[] {
-    const { chance, bookkeepers } = this.#ports;
-    return Array.from({ length: 1 + chance.below(MAX_HOPS) }, () => chance.pick(bookkeepers));
-  }
-
-  #noteReceipt(to: number, priority: number, receipt: Receipt): void {
-    const { accounts, trace, time } = this.#ports;
     const settle = (status: string): void => {
       trace.note(time.elapsedMs, Event.receipt, to, status === "accepted" ? 1 : 0);
       // What was dropped has become a dead letter, which counts in its own right.
@@ -259,4 +236,10 @@ export class Workload {
     if (receipt.status === "waiting") receipt.then(settle);
     else settle(receipt.status);
   }
+
+  function pickHops(): number[] {
+    return Array.from({ length: 1 + chance.below(MAX_HOPS) }, () => chance.pick(bookkeepers));
+  }
+
+  return workload;
 }
