@@ -24,7 +24,8 @@ const TEXT: Rule = [
 /** May be empty, as an unset variable is: an enrolled device needs no token. */
 const TOKEN: Rule = [TEXT[0], (value) => value === "" || isText(value, MAX_TEXT_LENGTH)];
 const SIGNAL: Rule = ["an AbortSignal", (value) => has(value, "throwIfAborted")];
-const FUNCTION: Rule = ["a function", isFunction];
+/** The rule for a callback. */
+export const FUNCTION: Rule = ["a function", isFunction];
 
 /** The options that describe the connection. */
 export const GATEWAY_RULES: Rules<GatewayOptions> = {

@@ -19,7 +19,7 @@ import { SUBSCRIBE_RULES, WATCH_RULES } from "./options.ts";
 import { proxyHandle } from "./proxy-handle.ts";
 import { Requests } from "./requests.ts";
 import { readStream } from "./stream.ts";
-import { ClientSubscription, type Handlers } from "./subscription.ts";
+import { type Channels, type Handlers, subscribe } from "./subscription.ts";
 import { valueText } from "./values.ts";
 import { ClientWatches } from "./watches.ts";
 
@@ -41,7 +41,7 @@ class Client implements MeshClient {
   readonly #connection: MeshConnection;
   readonly #requests: Requests;
   readonly #watches: ClientWatches;
-  readonly #channels = new Map<number, ClientSubscription>();
+  readonly #channels: Channels = new Map();
   readonly #onAbort = (): unknown => this.close();
   /** Of the last connection. The application gets the client only once there is one. */
   #welcome!: ClientWelcome;
@@ -53,7 +53,7 @@ class Client implements MeshClient {
       this.#onClosed = resolve;
     });
     const order = new FrameOrder(ports.timing, (frame) => {
-      if (frame[0] === "event") this.#channels.get(frame[1])?.onEvent(frame);
+      if (frame[0] === "event") this.#channels.get(frame[1])?.(frame);
       else this.#requests.receive(frame);
     });
     this.#connection = new MeshConnection(ports, options.token, {
@@ -113,13 +113,7 @@ class Client implements MeshClient {
   ): Promise<Subscription> {
     checkOptions(options, SUBSCRIBE_RULES);
     const target = this.#target(kind, key, undefined);
-    return new ClientSubscription(
-      this.#requests,
-      this.#channels,
-      target,
-      handlers as Handlers,
-      options,
-    ).opened;
+    return subscribe(this.#requests, this.#channels, target, handlers as Handlers, options);
   }
 
   watch(kind: string, key: string, options: WatchOptions = {}): never {

@@ -1,10 +1,8 @@
 /** The options of `connectMesh` and of its `subscribe` and `watch`. */
 import { MAX_READ_AHEAD } from "../../api/protocol/client-frames.ts";
-import { CALL_RULES, type checkOptions, GATEWAY_RULES } from "../options.ts";
+import { CALL_RULES, type checkOptions, FUNCTION, GATEWAY_RULES } from "../options.ts";
 
 type Rules = Parameters<typeof checkOptions>[1];
-
-const FUNCTION: Rules[string] = ["a function", (value) => typeof value === "function"];
 
 /** The rules for `SubscribeOptions`. */
 export const SUBSCRIBE_RULES: Rules = { onGap: FUNCTION, onError: FUNCTION };

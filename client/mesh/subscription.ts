@@ -5,7 +5,7 @@ import { retryDelayMs } from "../reconnector.ts";
 import type { Cancel } from "../timers.ts";
 import { type Target, timeoutError } from "./call.ts";
 import { guarded } from "./guarded.ts";
-import type { Request, Requests } from "./requests.ts";
+import type { Requests } from "./requests.ts";
 import { receivedError, receivedValue } from "./values.ts";
 
 /** Events of one subscription that may wait for their time. Further ones are a gap. */
@@ -14,130 +14,99 @@ const MAX_WAITING = 10_000;
 /** A function for each event that the subscriber wants. */
 export type Handlers = Readonly<Record<string, ((value: unknown) => unknown) | undefined>>;
 
-/** One subscription, over all connections. */
-export class ClientSubscription implements Request {
-  /** Resolves when the agent has accepted it. */
-  readonly opened: Promise<Subscription>;
-  readonly #requests: Requests;
-  readonly #channels: Map<number, ClientSubscription>;
-  readonly #target: Target;
-  readonly #handlers: Handlers;
-  readonly #options: SubscribeOptions;
-  readonly #id: number;
-  readonly #waiting = new Set<Cancel>();
-  #opening: { resolve(subscription: Subscription): void; reject(error: unknown): void } | undefined;
+/** By channel: the receivers of the subscriptions that the current connection has accepted. */
+export type Channels = Map<number, (frame: EventFrame) => void>;
+
+/** Keeps a subscription over all connections. Resolves when the agent has accepted it. Throws InvalidOptionError. */
+export function subscribe(
+  requests: Requests,
+  channels: Channels,
+  { kind, key, name, timeoutMs }: Target,
+  handlers: Handlers,
+  options: SubscribeOptions,
+): Promise<Subscription> {
+  const isHandler = (value: unknown): boolean => value === undefined || typeof value === "function";
+  if (typeof handlers !== "object" || !handlers || !Object.values(handlers).every(isHandler))
+    throw new InvalidOptionError("handlers", handlers, "an object with a function for each event");
+  const { timing, serverClock } = requests.connection;
+  const waiting = new Set<Cancel>();
+  /** `position` is NaN, which is sent as null, until the agent has accepted. A field of only numbers is updated in place. */
+  const progress = { position: Number.NaN, attempt: 0 };
+  let opening: { resolve(opened: Subscription): void; reject(error: unknown): void } | undefined;
+  let closing: Promise<void> | undefined;
+  const opened = new Promise<Subscription>((resolve, reject) => {
+    opening = { resolve, reject };
+  });
+  const request = {
+    resumes: false,
+    frame: (id: number): string =>
+      JSON.stringify(["subscribe", id, kind, key, Object.keys(handlers), progress.position]),
+    receive,
+    fail,
+  };
+  const id = requests.add(request);
   /** The timeout of opening, or the wait before another attempt to resume. */
-  #cancelTimer: Cancel;
-  /** NaN, which is sent as null, until the agent has accepted it. A field of only numbers is updated in place. */
-  #position = Number.NaN;
-  #attempt = 0;
-  #closing: Promise<void> | undefined;
+  let cancelTimer = timing.after(timeoutMs, () =>
+    fail(timeoutError(`subscribing to ${name}`, timeoutMs)),
+  );
 
-  /** `channels` has the subscriptions that the current connection has accepted. Throws InvalidOptionError. */
-  constructor(
-    requests: Requests,
-    channels: Map<number, ClientSubscription>,
-    target: Target,
-    handlers: Handlers,
-    options: SubscribeOptions,
-  ) {
-    const isHandler = (value: unknown): boolean =>
-      value === undefined || typeof value === "function";
-    if (typeof handlers !== "object" || !handlers || !Object.values(handlers).every(isHandler))
-      throw new InvalidOptionError(
-        "handlers",
-        handlers,
-        "an object with a function for each event",
-      );
-    this.#requests = requests;
-    this.#channels = channels;
-    this.#target = target;
-    this.#handlers = handlers;
-    this.#options = options;
-    this.opened = new Promise((resolve, reject) => {
-      this.#opening = { resolve, reject };
-    });
-    this.#id = requests.add(this);
-    const { name, timeoutMs } = target;
-    this.#cancelTimer = requests.connection.timing.after(timeoutMs, () =>
-      this.fail(timeoutError(`subscribing to ${name}`, timeoutMs)),
-    );
-  }
-
-  get resumes(): boolean {
-    return this.#opening === undefined;
-  }
-
-  frame(id: number): string {
-    const { kind, key } = this.#target;
-    return JSON.stringify([
-      "subscribe",
-      id,
-      kind,
-      key,
-      Object.keys(this.#handlers),
-      this.#position,
-    ]);
-  }
-
-  receive(frame: AnswerFrame): void {
+  function receive(frame: AnswerFrame): void {
     if (frame[0] === "subscribed") {
-      this.#cancelTimer();
-      this.#position = frame[2];
-      this.#attempt = 0;
-      this.#channels.set(frame[3], this);
-      this.#opening?.resolve({ close: () => this.#close() });
-      this.#opening = undefined;
+      cancelTimer();
+      progress.position = frame[2];
+      progress.attempt = 0;
+      channels.set(frame[3], onEvent);
+      opening?.resolve({ close });
+      opening = undefined;
+      request.resumes = true;
     } else if (frame[0] === "gap") {
-      this.#position = frame[2];
-      guarded(() => this.#options.onGap?.());
-    } else if (frame[0] === "error" && frame[2].retry && !this.#opening) {
-      const delayMs = retryDelayMs(this.#requests.connection.timing, ++this.#attempt);
-      this.#cancelTimer();
-      this.#cancelTimer = this.#requests.retry(this.#id, delayMs);
+      progress.position = frame[2];
+      guarded(() => options.onGap?.());
+    } else if (frame[0] === "error" && frame[2].retry && !opening) {
+      cancelTimer();
+      cancelTimer = requests.retry(id, retryDelayMs(timing, ++progress.attempt));
     } else if (frame[0] === "error") {
-      this.#requests.remove(this.#id);
+      requests.remove(id);
       const error = receivedError(frame[2]);
-      if (!this.#opening && !this.#options.onError) console.error(error);
-      this.fail(error);
+      if (!opening && !options.onError) console.error(error);
+      fail(error);
     }
   }
 
-  onEvent(frame: EventFrame): void {
-    const run = (): void => guarded(() => this.#handlers[frame[3]]?.(receivedValue(frame[4])));
-    this.#position = frame[2];
+  function onEvent(frame: EventFrame): void {
+    const run = (): void => guarded(() => handlers[frame[3]]?.(receivedValue(frame[4])));
+    progress.position = frame[2];
     if (frame[5] === undefined) run();
-    else this.#runAt(frame[5], run);
+    else runAt(frame[5], run);
   }
 
-  #runAt(atMs: number, run: () => void): void {
-    const { serverClock } = this.#requests.connection;
+  function runAt(atMs: number, run: () => void): void {
     // An overdue event must not overtake one whose timer is about to fire.
-    if (this.#waiting.size === 0 && atMs <= serverClock.nowMs()) run();
-    else if (this.#waiting.size >= MAX_WAITING) guarded(() => this.#options.onGap?.());
-    else if (this.#closing === undefined) {
+    if (waiting.size === 0 && atMs <= serverClock.nowMs()) run();
+    else if (waiting.size >= MAX_WAITING) guarded(() => options.onGap?.());
+    else if (closing === undefined) {
       const cancel = serverClock.at(atMs, () => {
-        this.#waiting.delete(cancel);
+        waiting.delete(cancel);
         run();
       });
-      this.#waiting.add(cancel);
+      waiting.add(cancel);
     }
   }
 
-  fail(error: unknown): void {
-    void this.#close();
-    if (this.#opening) this.#opening.reject(error);
-    else if (Object(error).code !== "MESH_CLOSED")
-      guarded(() => this.#options.onError?.(error as Error));
+  function fail(error: unknown): void {
+    void close();
+    if (opening) opening.reject(error);
+    else if (Object(error).code !== "MESH_CLOSED") guarded(() => options.onError?.(error as Error));
   }
 
-  #close(): Promise<void> {
-    this.#cancelTimer();
-    for (const cancel of this.#waiting) cancel();
-    this.#closing ??= this.#requests.cancel(this.#id).then(() => {
-      for (const [channel, each] of this.#channels)
-        if (each === this) this.#channels.delete(channel);
+  function close(): Promise<void> {
+    cancelTimer();
+    for (const cancel of waiting) cancel();
+    closing ??= requests.cancel(id).then(() => {
+      for (const [channel, each] of channels) if (each === onEvent) channels.delete(channel);
     });
-    return this.#closing;
+    return closing;
   }
+
+  return opened;
 }
