@@ -40,17 +40,14 @@ export async function answerLogin(
   commands: readonly Command[],
 ): Promise<void> {
   const what = `${request.method} ${path.slice(ROUTES.length)}`;
-  if (what === "GET " || what === "HEAD ") {
-    sendJson(response, 200, documentOf(place, sessionBy(request, place)));
-    return;
-  }
+  if (what === "GET " || what === "HEAD ")
+    return sendJson(response, 200, documentOf(place, sessionBy(request, place)));
   expectOwnPage(request, place);
   if (what === "DELETE ") {
     const session = sessionBy(request, place);
     if (session !== undefined) place.authorizer.logins.logout(session);
     const headers = { "set-cookie": sessionCookie(undefined, place) };
-    sendJson(response, 200, documentOf(place, undefined), headers);
-    return;
+    return sendJson(response, 200, documentOf(place, undefined), headers);
   }
   const body = await argumentsInBody(request);
   const visit = { party: place.party, from: addressOf(request) };
