@@ -9,7 +9,6 @@
  * difference between the two directions is indistinguishable from an offset.
  */
 import { wholeNumber } from "../primitives/check.ts";
-import { grownTo } from "../primitives/columns.ts";
 
 /** An estimate of a clock's offset. */
 export interface ClockReading {
@@ -79,8 +78,7 @@ export class RemoteClocks {
     const isPossible = heldMs >= 0 && rttMs >= -(RESOLUTION_MS + MAX_DRIFT * heldMs);
     if (!isPossible || !Number.isFinite(rttMs)) return false;
     const at = row * FIELDS;
-    const { length } = this.#table;
-    if (at >= length) this.#table = grownTo(this.#table, Math.max(at + FIELDS, 2 * length));
+    if (at >= this.#table.length) this.#grow(row);
     const table = this.#table;
     const drift = table[at + DRIFT];
     const low = t2Ms - t3Ms;
@@ -198,6 +196,12 @@ export class RemoteClocks {
     // Shrink toward 0 until a usual drift would have outgrown the error of the estimates.
     const neededMs = errorMs / USUAL_DRIFT;
     table[at + DRIFT] = (driftedMs * observedMs) / (observedMs ** 2 + neededMs ** 2);
+  }
+
+  #grow(row: number): void {
+    const table = new Float64Array(Math.max((row + 1) * FIELDS, 2 * this.#table.length));
+    table.set(this.#table);
+    this.#table = table;
   }
 }
 
