@@ -25,8 +25,8 @@ import { runAdmin } from "./admin/run-admin.ts";
 import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";
-import { ResultFetcher } from "./calls/large-results.ts";
-import { OneWayCalls } from "./calls/one-way-calls.ts";
+import { type FetchResult, resultFetcher } from "./calls/large-results.ts";
+import { oneWaySender } from "./calls/one-way-calls.ts";
 import { Verb } from "./calls/protocol.ts";
 import { callIds, streamNeedsReader } from "./calls/stream-reader.ts";
 import {
@@ -43,12 +43,12 @@ import { groupServer } from "./groups/group-rpc.ts";
 import { groupRunner } from "./groups/group-runner.ts";
 import { type EnrolmentSource, KindSelections } from "./groups/kind-selections.ts";
 import { everyHandle } from "./groups/ticker.ts";
-import { ActivityReader } from "./kind-activity.ts";
+import { activityReader } from "./kind-activity.ts";
 import type { MainParts, NamedMain } from "./main.ts";
 import { completeAnswer } from "./main-answers.ts";
 import type { ClientRequest } from "./main-requests.ts";
 import { RUNS_FIELD } from "./queries/fields.ts";
-import { Finder } from "./queries/finder.ts";
+import { findAgents, syncIndex } from "./queries/finder.ts";
 import { StateCodec } from "./state/state-codec.ts";
 import { type AgentStore, RESERVED_PREFIX } from "./stores/store.ts";
 import { wheelScheduler } from "./thread.ts";
@@ -91,11 +91,10 @@ export class NamedClient implements NamedAgents {
   readonly watches: WatchHub;
   readonly runs: Runs;
   readonly #localWatches: LocalWatches;
-  readonly #fetcher: ResultFetcher;
+  readonly #fetchResult: FetchResult;
   readonly #confirm: NonNullable<NamedClientOptions["confirm"]>;
-  readonly #main: NamedMain;
-  readonly #finder: Finder;
-  readonly #activity: ActivityReader;
+  readonly #parts: MainParts;
+  readonly #readActivity: ReturnType<typeof activityReader>;
   readonly #caller: Caller;
   readonly #runGroup: ReturnType<typeof groupRunner>;
   readonly #serveGroup = groupServer((call) => this.#runGroup(call));
@@ -113,30 +112,35 @@ export class NamedClient implements NamedAgents {
     const parts: MainParts = { main, store, table, codec, later, newId, kinds: () => this.kinds };
     this.table = table;
     this.store = store;
-    this.#main = main;
     this.selections = new KindSelections(parts, options.enrolments);
-    this.#finder = new Finder(main, store);
-    const run = groupRunner(parts, this.selections, this.#finder);
+    this.#parts = parts;
+    const run = groupRunner(parts, this.selections);
     // T may be far away: a takeover counts from the start, but the time to confirm only from the result.
     const confirmed = (result: unknown): Promise<unknown> =>
       confirm(Promise.resolve(result), CALL_TIMEOUT_MS);
     this.#runGroup = (call) => confirm(run(call).then(confirmed), CALL_TIMEOUT_MS);
-    const oneWay = new OneWayCalls(main);
-    this.#activity = new ActivityReader(main, table);
+    const sendOneWay = oneWaySender(main);
+    this.#readActivity = activityReader(parts);
     const send: Caller["ask"] = (target, call, given) =>
       main.ingress.ask(target, call, given) as ReturnType<Caller["ask"]>;
     const askInAnyOrder: Caller["ask"] = (target, call, given) =>
       confirm(send(target, call, given), given.timeoutMs ?? CALL_TIMEOUT_MS);
-    const fetcher = new ResultFetcher(main.requests, plan.maxPayloadBytes);
-    const watches = new WatchHub({ ...parts, fetcher, hubId: () => this.events.relay.id });
-    this.#fetcher = fetcher;
+    const fetchResult = resultFetcher(main.requests, plan.maxPayloadBytes);
+    const watches = new WatchHub({ ...parts, fetchResult, hubId: () => this.events.relay.id });
+    this.#fetchResult = fetchResult;
     this.watches = watches;
     this.#localWatches = new LocalWatches(() => this.port, later);
     this.events = openEvents({
       ...{ ...parts, ask: askInAnyOrder, soon },
       onWatchNotice: (agent, notice) => watches.take(agent, notice),
     });
-    const answers = { topology: view.topology, codec, fetcher, order: this.events.order, watches };
+    const answers = {
+      topology: view.topology,
+      codec,
+      fetchResult,
+      order: this.events.order,
+      watches,
+    };
     // An answer takes its place in the order when it arrives, and not when it is confirmed.
     const askConfirmed: Caller["ask"] = (target, call, given) => {
       const sentMs = ports.clock.nowMs();
@@ -160,16 +164,16 @@ export class NamedClient implements NamedAgents {
           : inCallSpan(telemetry, call, ask.bind(undefined, target, call, options));
       },
       oneWay: (target, call, options) =>
-        confirm(oneWay.send(target, call, options), CALL_TIMEOUT_MS),
+        confirm(sendOneWay(target, call, options), CALL_TIMEOUT_MS),
     };
-    const sync = (): Promise<void> => this.#finder.sync({ name: RUNS_FIELD, index: [] }, {});
+    const sync = (): Promise<void> => syncIndex(parts, { name: RUNS_FIELD, index: [] }, {});
     this.runs = runAdmin({ ...parts, caller: this.#caller, sync });
     this.#confirm = confirm;
     this.port = this.#openPort();
   }
 
   #openPort(): ClientPort {
-    const { view, ports } = this.#main.thread;
+    const { view, ports } = this.#parts.main.thread;
     return {
       log: ports.log,
       call: (kind, key, action, args, options, origin) =>
@@ -181,11 +185,13 @@ export class NamedClient implements NamedAgents {
         return this.#invoke(kind, handle, action, args);
       },
       find: (kind, where, options, origin) =>
-        this.#finder.find(this.#outlineOf(kind), where, options, markAnonymous(origin)),
+        findAgents(this.#parts, this.#outlineOf(kind), where, options, markAnonymous(origin)),
       drain: async (kind, key, timeoutMs) => {
         const name = `${kind}:${key}`;
         const target = coordinatorOfName(view.topology, name);
-        await this.#main.ingress.ask(target, [name, Verb.LOAD], { timeoutMs }).catch(() => {});
+        await this.#parts.main.ingress
+          .ask(target, [name, Verb.LOAD], { timeoutMs })
+          .catch(() => {});
       },
       listen: this.events.listen,
       watch: (kind, ...rest) => this.watches.watch(this.#outlineOf(kind), ...rest),
@@ -202,7 +208,7 @@ export class NamedClient implements NamedAgents {
   }
 
   #handle(kind: string, key: string, options?: GetOptions, origin?: CallOrigin): object {
-    this.#stubs ??= new Stubs(this.kinds, this.#main.thread.view.topology, this.table);
+    this.#stubs ??= new Stubs(this.kinds, this.#parts.main.thread.view.topology, this.table);
     return this.#stubs.get(this.#caller, kind, key, options, origin);
   }
 
@@ -223,11 +229,11 @@ export class NamedClient implements NamedAgents {
   }
 
   find(kind: string, where?: unknown, options?: FindOptions): never {
-    return this.#finder.find(this.#outlineOf(kind), where, options) as never;
+    return findAgents(this.#parts, this.#outlineOf(kind), where, options) as never;
   }
 
   every(kind: string, periodMs: number, options?: object): object {
-    return everyHandle(this.#main, this.#outlineOf(kind), periodMs, options, this.#runGroup);
+    return everyHandle(this.#parts.main, this.#outlineOf(kind), periodMs, options, this.#runGroup);
   }
 
   #outlineOf(kind: string): KindOutline {
@@ -251,7 +257,7 @@ export class NamedClient implements NamedAgents {
   async serve(request: ClientRequest): Promise<unknown> {
     if (request.type === "missing feature") return this.#onFeature(request);
     if (request.type === "group") return this.#serveGroup(request);
-    if (request.type === "fetch result") return this.#fetcher.fetch(request.target, request.reply);
+    if (request.type === "fetch result") return this.#fetchResult(request.target, request.reply);
     if (request.type === "deliver") this.#readAnswers();
     // Notices may have waited at their worker throughout a takeover.
     const oldest =
@@ -263,7 +269,7 @@ export class NamedClient implements NamedAgents {
 
   /** Events come through a port, and may have overtaken the worker's earlier answers on its lanes. */
   #readAnswers(): void {
-    const { thread, dispatcher, isRunning } = this.#main;
+    const { thread, dispatcher, isRunning } = this.#parts.main;
     if (!isRunning || thread.view.lanes.empty) return;
     for (let i = 0; i < MAX_DRAINS && !thread.view.lanes.empty; i++) dispatcher.cycle();
     thread.nudge();
@@ -299,7 +305,7 @@ export class NamedClient implements NamedAgents {
 
   /** Of an active agent. Empty if its worker does not answer. */
   async details(name: string): Promise<AgentDetails> {
-    const { requests, thread } = this.#main;
+    const { requests, thread } = this.#parts.main;
     const target = coordinatorOfName(thread.view.topology, name);
     const reply = requests.ask(target, { verb: "inspect-named", name }, DETAILS_MS);
     return (await reply.catch(() => {})) ?? {};
@@ -320,7 +326,7 @@ export class NamedClient implements NamedAgents {
   async counts(): Promise<Record<string, KindCounts>> {
     const all = Object.entries(await this.store.counts());
     const stored = new Map(all.filter(([kind]) => !kind.startsWith(RESERVED_PREFIX)));
-    const { topology, registry } = this.#main.thread.view;
+    const { topology, registry } = this.#parts.main.thread.view;
     const active = this.kinds.map(() => 0);
     const offline = this.kinds.map(() => 0);
     for (let sector = 0; sector < topology.sectors; sector++) {
@@ -346,7 +352,7 @@ export class NamedClient implements NamedAgents {
   }
 
   activity(): Promise<KindActivity[]> {
-    return this.#activity.read(this.kinds, this.#workerTargets(), this.events.hub.counts());
+    return this.#readActivity(this.#workerTargets(), this.events.hub.counts());
   }
 
   flush(): Promise<void> {
@@ -358,13 +364,13 @@ export class NamedClient implements NamedAgents {
     if (timeoutMs <= 0) return;
     await this.#flush(true, timeoutMs).catch((error: Error) => {
       const text = "named agents stay in the journal until the next start";
-      this.#main.thread.ports.log.warn({ error: error.message }, text);
+      this.#parts.main.thread.ports.log.warn({ error: error.message }, text);
     });
   }
 
   /** By worker, a coordinator that runs on it. */
   #workerTargets(): Map<number, number> {
-    const { plan, view } = this.#main.thread;
+    const { plan, view } = this.#parts.main.thread;
     const { topology, placement } = view;
     const targets = new Map<number, number>();
     for (let worker = 1; worker < plan.threads; worker++) {
@@ -380,7 +386,7 @@ export class NamedClient implements NamedAgents {
   async #flush(isFinal: boolean, timeoutMs: number): Promise<void> {
     const workers = Array.from(this.#workerTargets(), async ([worker, target]) => {
       const request = { verb: "flush-named", isFinal } as const;
-      if ((await this.#main.requests.ask(target, request, timeoutMs)) !== undefined) return;
+      if ((await this.#parts.main.requests.ask(target, request, timeoutMs)) !== undefined) return;
       const text = `worker-${worker} did not store its agents within ${timeoutMs} ms`;
       throw new MeshError("MESH_TIMEOUT", text);
     });

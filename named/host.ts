@@ -45,7 +45,7 @@ import { StoredErrors } from "./runs/stored-errors.ts";
 import { Wakeups } from "./schedules/wakeups.ts";
 import { StateCodec } from "./state/state-codec.ts";
 import { TreeCache } from "./state/tree-cache.ts";
-import { StoredContents } from "./stored-contents.ts";
+import { storedContents } from "./stored-contents.ts";
 import type { StoreAccess } from "./stores/store.ts";
 import { type NamedThread, namedThread, pause, type ThreadParts } from "./thread.ts";
 import type { StateInspector } from "./turns/action-outcomes.ts";
@@ -107,13 +107,13 @@ function assemble(
   const loadHooks = new LoadHooks(base);
   const loader = new Loader(base, profiles);
   const wakeups = new Wakeups(base);
-  const contents = new StoredContents(base);
+  const contentsOf = storedContents(base);
   const onSaved = (saved: readonly Activation[]): void => unloader.onSaved(saved);
-  const writeBehind = new WriteBehind({ ...base, profiles, contents, onSaved });
+  const writeBehind = new WriteBehind({ ...base, profiles, contentsOf, onSaved });
   const indexes = new Map<string, IndexBuilder>();
   for (const kind of catalog.entries)
     if (kind.fields !== undefined)
-      indexes.set(kind.name, new IndexBuilder({ ...base, contents, writeBehind }, kind));
+      indexes.set(kind.name, new IndexBuilder({ ...base, contentsOf, writeBehind }, kind));
   const events = new EventHost(base);
   const newId = callIds(ports);
   const results = new LargeResults(thread.context, newId);

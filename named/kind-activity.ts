@@ -1,8 +1,7 @@
-import type { NameTable } from "../actors/thread/name-table.ts";
-import type { ActionActivity, KindActivity, KindOutline } from "../api/named/named-agents.ts";
+import type { ActionActivity, KindActivity } from "../api/named/named-agents.ts";
 import { namedRowsOf } from "../coordination/topology/topology.ts";
 import type { ActionReport } from "./action-counters.ts";
-import type { NamedMain } from "./main.ts";
+import type { MainParts } from "./main.ts";
 
 /** Time that a worker gets to report, ms. */
 const REPORT_MS = 800;
@@ -12,36 +11,45 @@ export interface WorkerReport {
   readonly kinds: readonly (readonly ActionReport[])[];
 }
 
-/** Adds up the counters of this node's workers. */
-export class ActivityReader {
-  readonly #main: NamedMain;
-  readonly #table: NameTable;
+/** Adds up the counters of this node's workers. `targets` has an address on each worker. */
+export function activityReader({
+  main,
+  table,
+  kinds: outline,
+}: MainParts): (
+  targets: ReadonlyMap<number, number>,
+  subscribers: ReadonlyMap<string, number>,
+) => Promise<KindActivity[]> {
   /** A worker that is blocked counts with its latest report. */
-  readonly #reports = new Map<number, WorkerReport>();
+  const latest = new Map<number, WorkerReport>();
 
-  constructor(main: NamedMain, table: NameTable) {
-    this.#main = main;
-    this.#table = table;
+  function backlogsOf(kinds: number): Float64Array {
+    const { topology, registry } = main.thread.view;
+    const backlogs = new Float64Array(kinds);
+    for (let sector = 0; sector < topology.sectors; sector++) {
+      const { from, to } = namedRowsOf(topology, sector);
+      for (let row = from; row < to; row++) {
+        const kind = table.kindOf(row);
+        if (kind >= 0) backlogs[kind] += registry.queueDepth[row];
+      }
+    }
+    return backlogs;
   }
 
-  /** `targets` has an address on each worker. */
-  async read(
-    kinds: readonly KindOutline[],
-    targets: ReadonlyMap<number, number>,
-    subscribers: ReadonlyMap<string, number>,
-  ): Promise<KindActivity[]> {
+  return async function read(targets, subscribers) {
+    const kinds = outline();
     await Promise.all(
       Array.from(targets, async ([worker, target]) => {
-        const report = await this.#main.requests
+        const report = await main.requests
           .ask(target, { verb: "count-calls" }, REPORT_MS)
           .catch(() => undefined);
         if (report !== undefined && "kinds" in Object(report))
-          this.#reports.set(worker, report as WorkerReport);
+          latest.set(worker, report as WorkerReport);
       }),
     );
-    const backlogs = this.#backlogs(kinds.length);
+    const backlogs = backlogsOf(kinds.length);
     return kinds.map(({ name, actions, remote }, i) => {
-      const reports = [...this.#reports.values()].flatMap((report) => report.kinds[i] ?? []);
+      const reports = [...latest.values()].flatMap((report) => report.kinds[i] ?? []);
       const names = remote
         ? [...new Set(reports.map(([action]) => action))].sort()
         : Object.keys(actions);
@@ -52,20 +60,7 @@ export class ActivityReader {
         actions: names.flatMap((action) => merged(action, reports) ?? []),
       };
     });
-  }
-
-  #backlogs(kinds: number): Float64Array {
-    const { topology, registry } = this.#main.thread.view;
-    const backlogs = new Float64Array(kinds);
-    for (let sector = 0; sector < topology.sectors; sector++) {
-      const { from, to } = namedRowsOf(topology, sector);
-      for (let row = from; row < to; row++) {
-        const kind = this.#table.kindOf(row);
-        if (kind >= 0) backlogs[kind] += registry.queueDepth[row];
-      }
-    }
-    return backlogs;
-  }
+  };
 }
 
 function merged(name: string, reports: readonly ActionReport[]): ActionActivity | undefined {

@@ -3,7 +3,7 @@ import type { Answer } from "../api/actor/result.ts";
 import { agentOf, type Call } from "../api/named/call.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
 import { fieldsOf, headerOf } from "./calls/call-header.ts";
-import { largeReplyOf, type ResultFetcher } from "./calls/large-results.ts";
+import { type FetchResult, largeReplyOf } from "./calls/large-results.ts";
 import type { AnswerOrder } from "./events/answer-order.ts";
 import type { StateCodec } from "./state/state-codec.ts";
 import type { WatchHub } from "./watches/watch-hub.ts";
@@ -12,7 +12,7 @@ import type { WatchHub } from "./watches/watch-hub.ts";
 export interface AnswerParts {
   readonly topology: Topology;
   readonly codec: StateCodec;
-  readonly fetcher: ResultFetcher;
+  readonly fetchResult: FetchResult;
   readonly order: AnswerOrder;
   readonly watches: WatchHub;
 }
@@ -41,13 +41,13 @@ export function completeAnswer(
 }
 
 async function wholeAnswer(
-  { topology, codec, fetcher }: AnswerParts,
+  { topology, codec, fetchResult }: AnswerParts,
   agent: string,
   answer: Answer,
   waits: readonly unknown[],
 ): Promise<Answer> {
   const large = largeReplyOf(answer);
-  const fetched = large && fetcher.fetch(coordinatorOfName(topology, agent), large);
+  const fetched = large && fetchResult(coordinatorOfName(topology, agent), large);
   const [bytes] = await Promise.all([fetched, ...waits]);
   return bytes === undefined ? answer : { state: 1, value: codec.decode(bytes) };
 }

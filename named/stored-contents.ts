@@ -12,20 +12,31 @@ import type { WorkerParts } from "./worker-parts.ts";
 /** Agents without fields that a thread logs. A wrong `index` fails for all of them. */
 const LOGGED_FAILURES = 10;
 
-/** Derives from a record what the store keeps apart from it. Index fields thus always come from the running code. */
-export class StoredContents {
-  readonly #parts: WorkerParts;
-  #failures = 0;
+/** An agent that has a record, with its whole state, row writes and index fields. Rejects with the store's error. */
+export type ContentsOf = (agent: StoredAgent, kind: KindEntry | undefined) => Promise<StoredAgent>;
 
-  constructor(parts: WorkerParts) {
-    this.#parts = parts;
+/** Derives from a record what the store keeps apart from it. Index fields thus always come from the running code. */
+export function storedContents(parts: WorkerParts): ContentsOf {
+  const { codec, thread } = parts;
+  let failures = 0;
+
+  function fieldsOf(actor: string, record: Buffer, kind: KindEntry, index: KindIndex): string {
+    try {
+      return index.encode(currentState(codec, kind, record));
+    } catch (error) {
+      if (++failures <= LOGGED_FAILURES)
+        thread.ports.log.error(
+          { actor, error: thrownMessage(error, 500) },
+          "index or migrate failed for a stored state, so the agent has no index fields",
+        );
+      return encodeFields(kind.name, {}, index.signature);
+    }
   }
 
-  /** An agent that has a record, with its whole state, row writes and index fields. Rejects with the store's error. */
-  async of(agent: StoredAgent, kind: KindEntry | undefined): Promise<StoredAgent> {
+  return async function contentsOf(agent, kind) {
     const bytes = agent.record as Uint8Array;
     const { isBodyInStore, name } = readHead(bytes);
-    const complete = await completed(this.#parts, bytes);
+    const complete = await completed(parts, bytes);
     let whole: Buffer;
     try {
       whole = complete();
@@ -35,23 +46,10 @@ export class StoredContents {
     }
     const rows = rowsIn(whole);
     const record = isBodyInStore ? bytes : rows ? withRows(whole, KEEP_ROWS) : whole;
-    let fields = kind?.fields && this.#fieldsOf(name, whole, kind, kind.fields);
-    const schedule = rows && hasSchedule(whole) && this.#parts.codec.decode(scheduleIn(whole));
+    let fields = kind?.fields && fieldsOf(name, whole, kind, kind.fields);
+    const schedule = rows && hasSchedule(whole) && codec.decode(scheduleIn(whole));
     if (schedule && (schedule as ScheduleTable).hasRuns)
       fields = JSON.stringify({ ...JSON.parse(fields ?? "{}"), [RUNS_FIELD]: true });
     return { ...agent, record, rows, fields };
-  }
-
-  #fieldsOf(actor: string, record: Buffer, kind: KindEntry, index: KindIndex): string {
-    try {
-      return index.encode(currentState(this.#parts.codec, kind, record));
-    } catch (error) {
-      if (++this.#failures <= LOGGED_FAILURES)
-        this.#parts.thread.ports.log.error(
-          { actor, error: thrownMessage(error, 500) },
-          "index or migrate failed for a stored state, so the agent has no index fields",
-        );
-      return encodeFields(kind.name, {}, index.signature);
-    }
-  }
+  };
 }

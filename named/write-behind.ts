@@ -5,7 +5,7 @@ import type { Directory } from "./directory.ts";
 import type { Profiles } from "./loading/profiles.ts";
 import { withState } from "./state/patches.ts";
 import { hasRows, isPatched, readHead } from "./state/record.ts";
-import type { StoredContents } from "./stored-contents.ts";
+import type { ContentsOf } from "./stored-contents.ts";
 import type { StoreAccess, StoredAgent } from "./stores/store.ts";
 import { deleteStaleRows } from "./tables/stale-rows.ts";
 import { committed, type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
@@ -33,7 +33,7 @@ export interface WriteBehindParts {
   readonly store: StoreAccess;
   readonly directory: Directory;
   readonly profiles: Profiles;
-  readonly contents: StoredContents;
+  readonly contentsOf: ContentsOf;
   /** Called with each batch that the store has taken. */
   readonly onSaved: (saved: readonly Activation[]) => void;
 }
@@ -192,7 +192,7 @@ export class WriteBehind {
         postponed.push(activation);
       }
       const complete = async ([activation, stored]: [Activation, StoredAgent]): Promise<void> => {
-        const contents = await this.#parts.contents.of(stored, activation.kind);
+        const contents = await this.#parts.contentsOf(stored, activation.kind);
         // Patches without their state stay where they are. The agent's next load reports them.
         if (isPatched(contents.record as Uint8Array)) batch.delete(activation);
         else batch.set(activation, contents);

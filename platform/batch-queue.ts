@@ -55,23 +55,30 @@ export class BatchQueue<Item> {
   }
 }
 
-/**
- * Turns `run`, which resolves to the results of many requests in their order, into a function for one request. If a batch
- * rejects, so does each of its requests.
- */
+/** A request that waits for its batch. */
+export type BatchedRequest<Request, Result> = Waiter<Result> & { readonly request: Request };
+
+/** Settles requests with the results that `run` gives in their order. If it fails, each of them rejects. */
+export async function answerBatch<Request, Result>(
+  batch: readonly BatchedRequest<Request, Result>[],
+  run: (requests: Request[]) => Promise<readonly Result[]>,
+): Promise<void> {
+  try {
+    const results = await run(batch.map(({ request }) => request));
+    for (const [i, { resolve }] of batch.entries()) resolve(results[i]);
+  } catch (error) {
+    for (const { reject } of batch) reject(error);
+  }
+}
+
+/** Turns `run`, which answers many requests as in {@link answerBatch}, into a function for one request. */
 export function batched<Request, Result>(
   run: (requests: readonly Request[]) => Promise<readonly Result[]>,
 ): (request: Request) => Promise<Result> {
-  const queue = new BatchQueue<Waiter<Result> & { readonly request: Request }>(
-    async (batch) => {
-      try {
-        const results = await run(batch.map(({ request }) => request));
-        for (const [i, { resolve }] of batch.entries()) resolve(results[i]);
-      } catch (error) {
-        for (const { reject } of batch) reject(error);
-      }
-    },
-    { maxWeight: 1024, defer: setImmediate },
+  const options = { maxWeight: 1024, defer: setImmediate };
+  const queue = new BatchQueue<BatchedRequest<Request, Result>>(
+    (batch) => answerBatch(batch, run),
+    options,
   );
   return (request) => new Promise((resolve, reject) => queue.push({ request, resolve, reject }));
 }

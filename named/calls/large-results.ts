@@ -131,33 +131,30 @@ export class LargeResults {
   }
 }
 
+/** Gets the encoded reply from the worker of the coordinator `target`. Rejects with MESH_CALL_UNCERTAIN. */
+export type FetchResult = (target: number, reply: LargeReply) => Promise<Uint8Array>;
+
 /** Main's end. */
-export class ResultFetcher {
-  readonly #requests: Pick<ControlSender, "ask">;
-  readonly #partBytes: number;
+export function resultFetcher(
+  requests: Pick<ControlSender, "ask">,
+  maxPayloadBytes: number,
+): FetchResult {
+  const partBytes = maxPayloadBytes - ENVELOPE_BYTES;
   /** By coordinator. Its fetches take turns, which limits the parts that are on their way. */
-  readonly #fetches = new Map<number, SerialTasks>();
+  const queues = new Map<number, SerialTasks>();
 
-  constructor(requests: Pick<ControlSender, "ask">, maxPayloadBytes: number) {
-    this.#requests = requests;
-    this.#partBytes = maxPayloadBytes - ENVELOPE_BYTES;
-  }
-
-  /** The encoded reply, from the worker of the coordinator `target`. Rejects with MESH_CALL_UNCERTAIN. */
-  fetch(target: number, reply: LargeReply): Promise<Uint8Array> {
-    const fetches = getOrCreate(this.#fetches, target, () => new SerialTasks());
-    return fetches.run(() => this.#fetch(target, reply));
-  }
-
-  async #fetch(target: number, { large: id, length }: LargeReply): Promise<Uint8Array> {
+  async function fetchParts(
+    target: number,
+    { large: id, length }: LargeReply,
+  ): Promise<Uint8Array> {
     const whole = new Uint8Array(length);
     let next = 0;
     const work = async (): Promise<void> => {
       while (next < length) {
         const from = next;
-        next += this.#partBytes;
+        next += partBytes;
         const request = { verb: "result-part", id, from, to: next } as const;
-        const { bytes } = Object(await this.#requests.ask(target, request, PART_MS));
+        const { bytes } = Object(await requests.ask(target, request, PART_MS));
         if (bytes === undefined) {
           const text = "the call has run, but its large result was lost in a restart or a move";
           throw new MeshError("MESH_CALL_UNCERTAIN", text);
@@ -168,4 +165,9 @@ export class ResultFetcher {
     await Promise.all(Array.from({ length: WINDOW }, work));
     return whole;
   }
+
+  return function fetch(target, reply) {
+    const fetches = getOrCreate(queues, target, () => new SerialTasks());
+    return fetches.run(() => fetchParts(target, reply));
+  };
 }

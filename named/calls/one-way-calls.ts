@@ -12,42 +12,19 @@ interface Abortable {
 }
 
 /** One-way calls from outside the mesh. */
-export class OneWayCalls {
-  readonly #main: NamedMain;
-  readonly #abortable = new Map<AbortSignal, Abortable>();
+export function oneWaySender(
+  main: NamedMain,
+): (target: number, call: Call, options: Omit<OneWayOptions, "oneWay">) => Promise<void> {
+  const bySignal = new Map<AbortSignal, Abortable>();
 
-  constructor(main: NamedMain) {
-    this.#main = main;
-  }
-
-  /** Resolves when the call is accepted. Rejects with the signal's reason, MESH_STOPPED or MESH_UNDELIVERABLE. */
-  async send(
-    target: number,
-    call: Call,
-    { priority = 1, signal }: Omit<OneWayOptions, "oneWay">,
-  ): Promise<void> {
-    signal?.throwIfAborted();
-    const durable = this.#main.thread.plan.journal !== undefined;
-    const receipt = this.#main.tell(target, call, { priority, durable });
-    if (signal !== undefined && receipt.status === "waiting")
-      await this.#untilSettled(receipt, signal);
-    const status = await receipt;
-    if (status === "accepted") return;
-    if (!this.#main.isRunning) throw new MeshStoppedError();
-    throw new UndeliverableError(
-      agentOf(call),
-      status === "dropped" ? "it is a dead letter" : this.#whyRejected(),
-    );
-  }
-
-  #whyRejected(): string {
-    return this.#main.thread.view.gauge.fill >= 1
+  function whyRejected(): string {
+    return main.thread.view.gauge.fill >= 1
       ? "it is behind, and the overflow is full; try again later, or raise overflowBytes"
       : "the mesh is overloaded; await each call before sending many more";
   }
 
-  async #untilSettled(receipt: Receipt, signal: AbortSignal): Promise<void> {
-    const { receipts, withdrawn, onAbort } = this.#abortable.get(signal) ?? this.#listenTo(signal);
+  async function untilSettled(receipt: Receipt, signal: AbortSignal): Promise<void> {
+    const { receipts, withdrawn, onAbort } = bySignal.get(signal) ?? listenTo(signal);
     receipts.add(receipt);
     try {
       await receipt;
@@ -55,22 +32,37 @@ export class OneWayCalls {
       receipts.delete(receipt);
       if (receipts.size === 0) {
         signal.removeEventListener("abort", onAbort);
-        this.#abortable.delete(signal);
+        bySignal.delete(signal);
       }
     }
     if (withdrawn.has(receipt)) throw signal.reason;
   }
 
-  #listenTo(signal: AbortSignal): Abortable {
+  function listenTo(signal: AbortSignal): Abortable {
     const receipts = new Set<Receipt>();
     const withdrawn = new WeakSet<Receipt>();
     const onAbort = (): void => {
       for (const receipt of receipts)
-        if (this.#main.dispatcher.outbox.unsent.withdraw(receipt)) withdrawn.add(receipt);
+        if (main.dispatcher.outbox.unsent.withdraw(receipt)) withdrawn.add(receipt);
     };
     signal.addEventListener("abort", onAbort, { once: true });
     const abortable = { receipts, withdrawn, onAbort };
-    this.#abortable.set(signal, abortable);
+    bySignal.set(signal, abortable);
     return abortable;
   }
+
+  /** Resolves when the call is accepted. Rejects with the signal's reason, MESH_STOPPED or MESH_UNDELIVERABLE. */
+  return async function send(target, call, { priority = 1, signal }) {
+    signal?.throwIfAborted();
+    const durable = main.thread.plan.journal !== undefined;
+    const receipt = main.tell(target, call, { priority, durable });
+    if (signal !== undefined && receipt.status === "waiting") await untilSettled(receipt, signal);
+    const status = await receipt;
+    if (status === "accepted") return;
+    if (!main.isRunning) throw new MeshStoppedError();
+    throw new UndeliverableError(
+      agentOf(call),
+      status === "dropped" ? "it is a dead letter" : whyRejected(),
+    );
+  };
 }

@@ -20,7 +20,7 @@ import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
 import { outlineIn } from "../calls/stubs.ts";
 import type { MainParts } from "../main.ts";
-import type { Finder } from "../queries/finder.ts";
+import { findAgents } from "../queries/finder.ts";
 import { hasUser } from "../users.ts";
 import { allResult, failedOutcome, type Outcomes, RowOutcomes } from "./all-result.ts";
 import { type GroupCall, groupHeader, type TaskCall, type TickCall } from "./group-calls.ts";
@@ -45,7 +45,6 @@ const OVERRUN = Object.freeze({ status: "skipped", reason: "overrun" } as const)
 export function groupRunner(
   parts: MainParts,
   selections: KindSelections,
-  finder: Finder,
 ): (call: GroupCall | TaskCall) => Promise<unknown> {
   const { main } = parts;
   const { topology } = main.thread.view;
@@ -106,7 +105,7 @@ export function groupRunner(
     const keys = new Set<string>();
     if (where !== undefined) {
       // As the user, or the filter would reveal fields that `find` does not show.
-      const matches = finder.find(outline, where, signal ? { signal } : {}, origin);
+      const matches = findAgents(parts, outline, where, signal ? { signal } : {}, origin);
       for await (const { key } of matches) keys.add(key);
     } else {
       const { roster, offline } = outline.remote

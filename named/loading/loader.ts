@@ -1,6 +1,7 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
+import { answerBatch, type BatchedRequest } from "../../platform/batch-queue.ts";
 import type { Activation } from "../activation.ts";
 import { NewerStateError } from "../calls/code-features.ts";
 import type { KindEntry } from "../catalog.ts";
@@ -16,7 +17,7 @@ import {
 } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { NameFilter } from "../stores/name-filter.ts";
-import type { StoreAccess, StoredAgent } from "../stores/store.ts";
+import type { StoredAgent } from "../stores/store.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { Profiles } from "./profiles.ts";
@@ -28,18 +29,12 @@ const MISSES_FOR_FILTER = 256;
 const BATCH = 512;
 const NOTHING = new Uint8Array(0);
 
-interface Wanted {
-  readonly name: string;
-  readonly resolve: (stored: StoredAgent | undefined) => void;
-  readonly reject: (error: unknown) => void;
-}
-
 /** Gives activations their records: from the row's snapshot, the store, a migration, or the kind's `state`. */
 export class Loader {
   readonly #parts: WorkerParts;
   readonly #codec: StateCodec;
   readonly #profiles: Profiles;
-  #wanted: Wanted[] = [];
+  readonly #wanted: BatchedRequest<string, StoredAgent | undefined>[] = [];
   #filter: NameFilter | undefined;
   #misses = 0;
 
@@ -154,28 +149,17 @@ export class Loader {
   }
 
   /** The turns of one cycle share a request. */
-  #fetch(name: string): Promise<StoredAgent | undefined> {
+  #fetch(request: string): Promise<StoredAgent | undefined> {
     return new Promise((resolve, reject) => {
-      if (this.#wanted.push({ name, resolve, reject }) === 1) queueMicrotask(() => this.#request());
+      if (this.#wanted.push({ request, resolve, reject }) === 1)
+        queueMicrotask(() => this.#request());
     });
   }
 
   #request(): void {
-    const wanted = this.#wanted;
-    this.#wanted = [];
-    for (let from = 0; from < wanted.length; from += BATCH) {
-      const batch = wanted.slice(from, from + BATCH);
-      const request = async (): ReturnType<StoreAccess["load"]> =>
-        this.#parts.store.load(batch.map(({ name }) => name));
-      request().then(
-        (found) => {
-          for (const [i, { resolve }] of batch.entries()) resolve(found[i]);
-        },
-        (error) => {
-          for (const { reject } of batch) reject(error);
-        },
-      );
-    }
+    const wanted = this.#wanted.splice(0);
+    for (let from = 0; from < wanted.length; from += BATCH)
+      void answerBatch(wanted.slice(from, from + BATCH), (names) => this.#parts.store.load(names));
   }
 }
 

@@ -3,14 +3,14 @@ import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { GroupOrigin } from "../../api/named/client-port.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import type { FindOptions } from "../../api/named/queries.ts";
+import { checkOptions } from "../../client/options.ts";
 import { isPlainObject } from "../../coordination/primitives/values.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import { allowedKeys } from "../access/allowed-keys.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
-import type { NamedMain } from "../main.ts";
-import type { AgentStore } from "../stores/store.ts";
+import type { MainParts, NamedMain } from "../main.ts";
 import { hasUser, userOf } from "../users.ts";
 import { anyValueOf, meets, parseWhere, rangesOf } from "./conditions.ts";
 import { checkedField, decodeFields, indexedKind, scalarOf } from "./fields.ts";
@@ -25,141 +25,143 @@ const COUNT = [
   "a whole number from 0 up",
   (value: unknown) => typeof value === "number" && value >= 0 && Math.floor(value) === value,
 ] as const;
-const OPTIONS = new Map<string, readonly [expected: string, isValid: (value: unknown) => boolean]>([
-  ["orderBy", ["the name of a field", (value) => typeof value === "string"]],
-  ["reverse", BOOLEAN],
-  ["after", ["a match of the previous page", (value) => typeof Object(value).key === "string"]],
-  ["user", ["a user", () => true]],
-  ["limit", COUNT],
-  ["timeoutMs", COUNT],
-  ["partial", BOOLEAN],
-  ["signal", ["an AbortSignal", (value) => value instanceof AbortSignal]],
-]);
+const OPTIONS: Parameters<typeof checkOptions>[1] = {
+  orderBy: ["the name of a field", (value) => typeof value === "string"],
+  reverse: BOOLEAN,
+  after: ["a match of the previous page", (value) => typeof Object(value).key === "string"],
+  user: ["a user", () => true],
+  limit: COUNT,
+  timeoutMs: COUNT,
+  partial: BOOLEAN,
+  signal: ["an AbortSignal", (value) => value instanceof AbortSignal],
+};
 
-/** Carries out `find` on main: has every worker store its changed fields, and then reads the store's index. */
-export class Finder {
-  readonly #main: NamedMain;
-  readonly #store: AgentStore;
-
-  constructor(main: NamedMain, store: AgentStore) {
-    this.#main = main;
-    this.#store = store;
-  }
-
-  /** See `NamedAccess.find`. */
-  async *find(
-    outline: KindOutline,
-    where: unknown = {},
-    options: FindOptions = {},
-    origin?: GroupOrigin,
-  ): AsyncGenerator<Found, void, void> {
-    checkOptions(options);
-    const { orderBy, reverse = false, limit = Number.POSITIVE_INFINITY, signal } = options;
-    const conditions = parseWhere(where);
-    const used = conditions.map(({ field }) => field);
-    if (orderBy !== undefined) used.push(checkedField("orderBy", orderBy));
-    const after = cursorOf(options);
-    const asker = origin ?? userOf(options);
-    signal?.throwIfAborted();
-    if (outline.remote !== true)
-      await untilAborted(this.sync(outline, options), signal ? [signal] : []);
-    if (limit === 0) return;
-    let count = 0;
-    const query = { kind: indexedKind(outline), conditions, orderBy, reverse, after, signal };
-    for await (const page of scanIndex(this.#store, query))
-      for (const found of hasUser(asker)
-        ? await this.#visible(outline, asker, page, query)
-        : page) {
-        yield found;
-        if (++count === limit) return;
-      }
-    if (count === 0) await this.#checkFields(outline, used);
-  }
-
-  /** The matches that a user may see, with the fields of the state that the rule has seen: the index may be older. */
-  async #visible(
-    outline: KindOutline,
-    origin: GroupOrigin,
-    page: Found[],
-    query: Query,
-  ): Promise<Found[]> {
-    const keys = page.map(({ key }) => key);
-    const allowed = await allowedKeys(this.#main, outline, origin, keys, {});
-    const current = page.flatMap((found) => {
-      const json = allowed.get(found.key);
-      if (!json) return json === undefined ? [] : found;
-      const fields = decodeFields(json);
-      return meets(fields, query.conditions) ? { key: found.key, fields } : [];
-    });
-    return inOrder(current, query);
-  }
-
-  /** Resolves when the store has the index fields of every worker. Rejects as `find` does. */
-  async sync(
-    { name: kind, index }: Pick<KindOutline, "name" | "index">,
-    { timeoutMs = CALL_TIMEOUT_MS, partial, signal }: FindOptions,
-  ): Promise<void> {
-    if (index === undefined)
-      throw new MeshError(
-        "MESH_NO_INDEX",
-        `${kind} has no index; give it one, such as index: (state) => ({ status: state.status })`,
-      );
-    const { view, ports } = this.#main.thread;
-    const untilMs = ports.clock.nowMs() + timeoutMs;
-    const leftMs = (): number => Math.max(0, untilMs - ports.clock.nowMs());
-    const sync = async (sector: number): Promise<void> => {
-      const target = coordinatorOf(view.topology, sector);
-      let progress: IndexProgress | undefined;
-      do {
-        const request = {
-          verb: "sync-index",
-          kind,
-          sector,
-          waitMs: partial ? 0 : Math.min(WAIT_MS, leftMs()),
-        } as const;
-        progress = (await this.#main.requests.ask(target, request, ANSWER_MS)) as typeof progress;
-        if (progress?.storeError !== undefined)
-          throw new MeshError(
-            "MESH_STORE",
-            `the index of ${kind} cannot be written: ${progress.storeError}`,
-          );
-        if (progress !== undefined && (progress.isComplete || partial)) return;
-        // Rejects in an outage, which the worker would wait out.
-        await this.#store.names(kind, undefined, 1);
-      } while (leftMs() > 0 && signal?.aborted !== true && this.#main.isRunning);
-      if (progress === undefined)
-        throw new MeshError(
-          "MESH_SECTOR_SILENT",
-          `${addressOf(view.topology, target)} did not store the index fields of ${kind} in time; retry when its worker or node is back`,
-        );
-      throw new MeshError(
-        "MESH_INDEX_INCOMPLETE",
-        `the index of ${kind} is not complete yet, after ${progress.checked} agents; retry, raise timeoutMs, or pass partial: true`,
-      );
-    };
-    // A worker answers for all its sectors, but the workers of other nodes are not known here.
-    const threads = Array.from(
-      { length: view.topology.sectors },
-      (_, sector) => view.placement[coordinatorOf(view.topology, sector)],
+/** `NamedAccess.find` on main: has every worker store its changed fields, and then reads the store's index. */
+export async function* findAgents(
+  parts: MainParts,
+  outline: KindOutline,
+  where: unknown = {},
+  options: FindOptions = {},
+  origin?: GroupOrigin,
+): AsyncGenerator<Found, void, void> {
+  if (!isPlainObject(options as unknown))
+    throw new InvalidOptionError(
+      "options",
+      options,
+      `an object with ${Object.keys(OPTIONS).join(", ")}`,
     );
-    await Promise.all(
-      threads.map(
-        (thread, sector) => (thread === 0 || thread !== threads[sector - 1]) && sync(sector),
-      ),
-    );
-  }
-
-  /** A misspelt field would otherwise look like a query without matches. */
-  async #checkFields({ name, index = [] }: KindOutline, used: readonly string[]): Promise<void> {
-    for (const field of used) {
-      if (index.length === 0 || index.includes(field)) continue;
-      if ((await this.#store.countIndex(rangesOf(name, anyValueOf(field), 1)[0])) === 0)
-        throw new InvalidOptionError(
-          "field",
-          field,
-          `one in the index of ${name} (${index.join(", ")})`,
-        );
+  checkOptions(options, OPTIONS);
+  const { orderBy, reverse = false, limit = Number.POSITIVE_INFINITY, signal } = options;
+  const conditions = parseWhere(where);
+  const used = conditions.map(({ field }) => field);
+  if (orderBy !== undefined) used.push(checkedField("orderBy", orderBy));
+  const after = cursorOf(options);
+  const asker = origin ?? userOf(options);
+  signal?.throwIfAborted();
+  if (outline.remote !== true)
+    await untilAborted(syncIndex(parts, outline, options), signal ? [signal] : []);
+  if (limit === 0) return;
+  let count = 0;
+  const query = { kind: indexedKind(outline), conditions, orderBy, reverse, after, signal };
+  for await (const page of scanIndex(parts.store, query))
+    for (const found of hasUser(asker)
+      ? await visible(parts.main, outline, asker, page, query)
+      : page) {
+      yield found;
+      if (++count === limit) return;
     }
+  if (count === 0) await checkFields(parts, outline, used);
+}
+
+/** The matches that a user may see, with the fields of the state that the rule has seen: the index may be older. */
+async function visible(
+  main: NamedMain,
+  outline: KindOutline,
+  origin: GroupOrigin,
+  page: Found[],
+  query: Query,
+): Promise<Found[]> {
+  const keys = page.map(({ key }) => key);
+  const allowed = await allowedKeys(main, outline, origin, keys, {});
+  const current = page.flatMap((found) => {
+    const json = allowed.get(found.key);
+    if (!json) return json === undefined ? [] : found;
+    const fields = decodeFields(json);
+    return meets(fields, query.conditions) ? { key: found.key, fields } : [];
+  });
+  return inOrder(current, query);
+}
+
+/** Resolves when the store has the index fields of every worker. Rejects as `find` does. */
+export async function syncIndex(
+  { main, store }: MainParts,
+  { name: kind, index }: Pick<KindOutline, "name" | "index">,
+  { timeoutMs = CALL_TIMEOUT_MS, partial, signal }: FindOptions,
+): Promise<void> {
+  if (index === undefined)
+    throw new MeshError(
+      "MESH_NO_INDEX",
+      `${kind} has no index; give it one, such as index: (state) => ({ status: state.status })`,
+    );
+  const { view, ports } = main.thread;
+  const untilMs = ports.clock.nowMs() + timeoutMs;
+  const leftMs = (): number => Math.max(0, untilMs - ports.clock.nowMs());
+  const sync = async (sector: number): Promise<void> => {
+    const target = coordinatorOf(view.topology, sector);
+    let progress: IndexProgress | undefined;
+    do {
+      const request = {
+        verb: "sync-index",
+        kind,
+        sector,
+        waitMs: partial ? 0 : Math.min(WAIT_MS, leftMs()),
+      } as const;
+      progress = (await main.requests.ask(target, request, ANSWER_MS)) as typeof progress;
+      if (progress?.storeError !== undefined)
+        throw new MeshError(
+          "MESH_STORE",
+          `the index of ${kind} cannot be written: ${progress.storeError}`,
+        );
+      if (progress !== undefined && (progress.isComplete || partial)) return;
+      // Rejects in an outage, which the worker would wait out.
+      await store.names(kind, undefined, 1);
+    } while (leftMs() > 0 && signal?.aborted !== true && main.isRunning);
+    if (progress === undefined)
+      throw new MeshError(
+        "MESH_SECTOR_SILENT",
+        `${addressOf(view.topology, target)} did not store the index fields of ${kind} in time; retry when its worker or node is back`,
+      );
+    throw new MeshError(
+      "MESH_INDEX_INCOMPLETE",
+      `the index of ${kind} is not complete yet, after ${progress.checked} agents; retry, raise timeoutMs, or pass partial: true`,
+    );
+  };
+  // A worker answers for all its sectors, but the workers of other nodes are not known here.
+  const threads = Array.from(
+    { length: view.topology.sectors },
+    (_, sector) => view.placement[coordinatorOf(view.topology, sector)],
+  );
+  await Promise.all(
+    threads.map(
+      (thread, sector) => (thread === 0 || thread !== threads[sector - 1]) && sync(sector),
+    ),
+  );
+}
+
+/** A misspelt field would otherwise look like a query without matches. */
+async function checkFields(
+  { store }: MainParts,
+  { name, index = [] }: KindOutline,
+  used: readonly string[],
+): Promise<void> {
+  for (const field of used) {
+    if (index.length === 0 || index.includes(field)) continue;
+    if ((await store.countIndex(rangesOf(name, anyValueOf(field), 1)[0])) === 0)
+      throw new InvalidOptionError(
+        "field",
+        field,
+        `one in the index of ${name} (${index.join(", ")})`,
+      );
   }
 }
 
@@ -170,15 +172,4 @@ function cursorOf({ after, orderBy }: FindOptions): string | undefined {
     throw new InvalidOptionError("orderBy", orderBy, "a field, because after needs an order");
   const value = scalarOf(`after.fields.${orderBy}`, after.fields?.[orderBy]);
   return positionOf({ key: after.key, fields: { [orderBy]: value } }, orderBy);
-}
-
-function checkOptions(options: unknown): void {
-  const known = [...OPTIONS.keys()].join(", ");
-  if (!isPlainObject(options))
-    throw new InvalidOptionError("options", options, `an object with ${known}`);
-  for (const [field, value] of Object.entries(options)) {
-    const rule = OPTIONS.get(field);
-    if (rule === undefined) throw new InvalidOptionError("options", field, `one of ${known}`);
-    if (value !== undefined && !rule[1](value)) throw new InvalidOptionError(field, value, rule[0]);
-  }
 }

@@ -3,7 +3,7 @@ import { sectorOfName } from "../../actors/thread/names.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import type { KindEntry } from "../catalog.ts";
 import { isKnownFormat } from "../state/record.ts";
-import type { StoredContents } from "../stored-contents.ts";
+import type { ContentsOf } from "../stored-contents.ts";
 import type { StoredAgent } from "../stores/store.ts";
 import { pause, retryDelayMs, thawed } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
@@ -16,7 +16,7 @@ const PAGE = 512;
 
 /** The dependencies of {@link IndexBuilder}. */
 export interface IndexBuilderParts extends WorkerParts {
-  readonly contents: StoredContents;
+  readonly contentsOf: ContentsOf;
   readonly writeBehind: WriteBehind;
 }
 
@@ -112,14 +112,14 @@ export class IndexBuilder {
 
   /** Those of this worker's agents whose stored fields are wrong, with the right ones. */
   async #outdated(names: readonly string[]): Promise<StoredAgent[]> {
-    const { store, directory, contents, thread } = this.#parts;
+    const { store, directory, contentsOf, thread } = this.#parts;
     const own = names.filter((name) =>
       directory.isOpen(sectorOfName(name, thread.view.topology.sectors)),
     );
     const outdated: StoredAgent[] = [];
     for (const agent of await store.load(own)) {
       if (agent?.record === undefined || !isKnownFormat(agent.record)) continue;
-      const { fields } = await contents.of(agent, this.#kind);
+      const { fields } = await contentsOf(agent, this.#kind);
       if (fields !== agent.fields) outdated.push({ ...agent, fields });
     }
     return outdated;

@@ -12,15 +12,13 @@ const BATCH_FLOATS = BATCH * Beat.FLOATS;
 
 /** The writing end. It owns the ring's memory, which outlives a worker. */
 export class HeartbeatWriter {
-  readonly memory: SharedArrayBuffer;
-  readonly #ring: RingBuffer;
+  readonly memory: SharedArrayBuffer = RingBuffer.getStorageForCapacity(
+    CAPACITY * Beat.FLOATS,
+    Float32Array,
+  );
+  readonly #ring = new RingBuffer(this.memory, Float32Array);
   readonly #batch = new Float32Array(BATCH_FLOATS);
   #length = 0;
-
-  constructor() {
-    this.memory = RingBuffer.getStorageForCapacity(CAPACITY * Beat.FLOATS, Float32Array);
-    this.#ring = new RingBuffer(this.memory, Float32Array);
-  }
 
   /** Adds a record. True if the ring is now so full that its reader should be woken. */
   write(row: number, latencyMs: number, processingMs: number, queueDepth: number): boolean {

@@ -1,7 +1,9 @@
 /** The order in which an action gets what it awaits. It is recorded in the first attempt, and replayed in later ones. */
 import type { RunEntryType } from "../../api/named/runs.ts";
+import { Deferred } from "../../platform/promises.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { type Entry, isEffect } from "./records.ts";
+import type { Run } from "./run.ts";
 
 /**
  * A replay waits for the action to ask for the next entry. It may be awaiting something outside `ctx`, so it gets this
@@ -25,12 +27,9 @@ export interface Operation {
 }
 
 /** One operation of one attempt, until the action has its outcome. */
-export class Wait {
+export class Wait extends Deferred<unknown> {
   readonly operation: Operation;
   readonly history: RunHistory;
-  readonly promise: Promise<unknown>;
-  resolve!: (value: unknown) => void;
-  reject!: (error: unknown) => void;
   /** Undefined until it is matched or begins, and for a read that new code makes in the middle of a replay. */
   entry: Entry | undefined = undefined;
   /** Hands over its outcome; undefined until it has one. */
@@ -40,12 +39,9 @@ export class Wait {
   #onAbort: ((error: unknown) => void) | undefined = undefined;
 
   constructor(operation: Operation, history: RunHistory) {
+    super();
     this.operation = operation;
     this.history = history;
-    this.promise = new Promise((resolve, reject) => {
-      this.resolve = resolve;
-      this.reject = reject;
-    });
   }
 
   /** Sets the one function that is called if it is interrupted. */
@@ -56,23 +52,6 @@ export class Wait {
   abort(error: unknown): void {
     this.#onAbort?.(error);
   }
-}
-
-/** What a history needs of its run. */
-export interface Recorder {
-  /** Names of operations whose requests have been seen to differ between attempts. */
-  readonly varying: Set<string>;
-  add(parent: number, type: RunEntryType, name: string): Entry;
-  /** Starts an operation, and calls {@link RunHistory.settle} when it has ended. */
-  start(wait: Wait): void;
-  /** Notes an outcome in its entry. */
-  record(wait: Wait, isError: boolean, value: unknown): void;
-  /** The recorded outcome; throws a recorded error. */
-  outcomeOf(entry: Entry): unknown;
-  /** Calls `then` after `delayMs`; returns a function that cancels that. */
-  later(delayMs: number, then: () => void): () => void;
-  /** Tells the thread that an action has continued. */
-  nudge(): void;
 }
 
 /** What the outermost history of a run does besides replaying. */
@@ -103,7 +82,7 @@ export class RunHistory {
   readonly id: () => string;
   readonly parent: number;
   readonly depth: number;
-  readonly #recorder: Recorder;
+  readonly #run: Run;
   readonly #supervision: Supervision | undefined;
   /** The outcomes to replay, last first. */
   readonly #recorded: Entry[];
@@ -126,11 +105,11 @@ export class RunHistory {
   #burst = 0;
 
   constructor(
-    recorder: Recorder,
+    run: Run,
     scope: Pick<RunHistory, "entries" | "id" | "parent" | "depth">,
     supervision?: Supervision,
   ) {
-    this.#recorder = recorder;
+    this.#run = run;
     this.#supervision = supervision;
     ({ entries: this.entries, id: this.id, parent: this.parent, depth: this.depth } = scope);
     for (const entry of this.entries) {
@@ -167,7 +146,7 @@ export class RunHistory {
     const { entry } = wait;
     if (entry?.order !== undefined) {
       this.#asked.set(entry, wait);
-      if (entry.isRepeated) this.#recorder.start(wait);
+      if (entry.isRepeated) this.#run.start(wait);
     } else if (!isPaired || this.isReplaying || this.#interruption !== undefined)
       this.#held.push(wait);
     else this.#start(wait);
@@ -181,14 +160,14 @@ export class RunHistory {
     const request = wait.operation.request?.();
     const same = entries.findIndex((entry) => (entry.request ?? request) === request);
     const isLoose = entries[0].order === undefined && !isEffect(entries[0].type);
-    if (same < 0 && !isLoose && !this.#recorder.varying.has(key)) return false;
+    if (same < 0 && !isLoose && !this.#run.varying.has(key)) return false;
     [wait.entry] = entries.splice(Math.max(0, same), 1);
     return true;
   }
 
   #entryOf(wait: Wait): Entry {
     if (wait.entry === undefined) {
-      wait.entry = this.#recorder.add(this.parent, wait.operation.type, wait.operation.name);
+      wait.entry = this.#run.add(this.parent, wait.operation.type, wait.operation.name);
       this.entries.push(wait.entry);
     }
     return wait.entry;
@@ -197,7 +176,7 @@ export class RunHistory {
   #start(wait: Wait): void {
     this.#entryOf(wait);
     this.#open.add(wait);
-    this.#recorder.start(wait);
+    this.#run.start(wait);
   }
 
   /** Makes all that the action has seen final. Returns whether that is news to the disk. */
@@ -217,7 +196,7 @@ export class RunHistory {
     else if (this.#open.delete(wait)) {
       entry.order = ++this.#lastOrder;
       this.#settled.push(wait);
-      this.#recorder.record(wait, isError, value);
+      this.#run.record(wait, isError, value);
     }
     this.continue();
   }
@@ -273,7 +252,7 @@ export class RunHistory {
 
   #abortSignal(entry: Entry): void {
     try {
-      this.#recorder.outcomeOf(entry);
+      this.#run.outcomeOf(entry);
     } catch (error) {
       this.#supervision?.abortSignal(error);
     }
@@ -285,11 +264,10 @@ export class RunHistory {
     const next = (): void => {
       this.#isDraining = false;
       this.continue();
-      if (this.#isDraining) this.#recorder.nudge();
+      if (this.#isDraining) this.#run.nudge();
     };
     const hasBacklog = this.isReplaying || this.#settled.length > 0;
-    if (hasBacklog && ++this.#burst % BURST === 0)
-      this.#recorder.later(0, () => afterMicrotasks(next));
+    if (hasBacklog && ++this.#burst % BURST === 0) this.#run.later(0, () => afterMicrotasks(next));
     else afterMicrotasks(next);
   }
 
@@ -306,7 +284,7 @@ export class RunHistory {
     this.#asked.delete(entry);
     const replay = (): void => {
       try {
-        wait?.resolve(this.#recorder.outcomeOf(entry));
+        wait?.resolve(this.#run.outcomeOf(entry));
       } catch (error) {
         wait?.reject(error);
       }
@@ -357,7 +335,7 @@ export class RunHistory {
 
   #awaitGrace(missing: Entry): void {
     const delayMs = GRACE_MS + Math.min(MAX_EXTRA_GRACE_MS, 2 * missing.elapsedMs);
-    this.#cancelGrace ??= this.#recorder.later(delayMs, () => {
+    this.#cancelGrace ??= this.#run.later(delayMs, () => {
       this.#cancelGrace = undefined;
       this.#doWithout(missing);
       this.#drain();
@@ -372,11 +350,11 @@ export class RunHistory {
     const isUnpaired = (wait: Wait): boolean => !wait.entry && keyOf(wait.operation) === key;
     const isNewRead = (wait: Wait): boolean => !wait.entry && !isEffect(wait.operation.type);
     // Its request has something like the time in it.
-    if (this.#held.some(isUnpaired)) this.#recorder.varying.add(key);
+    if (this.#held.some(isUnpaired)) this.#run.varying.add(key);
     else if (missing.order === undefined) return;
     else if (this.#held.some(isNewRead)) {
       // New code may read more. An entry for that would be out of order.
-      for (const wait of this.#held.filter(isNewRead)) this.#recorder.start(wait);
+      for (const wait of this.#held.filter(isNewRead)) this.#run.start(wait);
       this.#held = this.#held.filter((wait) => !isNewRead(wait));
     } else if (isEffect(missing.type) && this.#supervision !== undefined) {
       this.close();

@@ -2,6 +2,7 @@
 
 import { originIdAt } from "../../actors/envelope.ts";
 import { actionOf, type Call, isCall } from "../../api/named/call.ts";
+import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
 import { admits } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
@@ -82,8 +83,8 @@ export class Interrupts {
     const used = this.#used.get(activation) ?? new Set();
     const rank = view.overflow.rankOf(slot);
     if (isRepeat || used.has(rank)) return false;
-    if (used.size === MAX_USED) used.delete(used.values().next().value as number);
-    this.#used.set(activation, used.add(rank));
+    this.#used.set(activation, used);
+    evictOldest(used.add(rank), MAX_USED);
     if (idempotencyKey === undefined) run.cancel();
     else {
       const cancel = (isKnown?: unknown): unknown => isKnown === true || run.cancel();

@@ -17,46 +17,38 @@ interface StepRow {
 }
 
 /** The rows of one run. */
-export class LegacySteps {
-  readonly #id: string;
-  /** With some expired rows of other runs. */
-  readonly #rows: ReadonlyMap<string, StepRow>;
-
-  private constructor(id: string, rows: ReadonlyMap<string, StepRow>) {
-    this.#id = id;
-    this.#rows = rows;
-  }
-
-  /** Undefined if the agent has no such rows at all. Rejects with MESH_STORE. */
-  static async load(
-    parts: TableParts,
-    scope: TableScope,
-    id: string,
-    nowMs: number,
-  ): Promise<LegacySteps | undefined> {
-    const table = new AgentTable<string, StepRow>(parts, scope, TABLE);
-    const sample = await table.list({ limit: SAMPLE });
-    if (sample.length === 0) return undefined;
-    const own = await table.list({ from: id, to: `${id}~` });
-    const expired = sample.filter(([, { atMs }]) => nowMs - atMs > KEEP_MS);
-    return new LegacySteps(id, new Map([...own, ...expired]));
-  }
-
+export interface LegacySteps {
   /** How often the call had failed, if its caller gave it a key. */
-  get failures(): number {
-    return Number(this.#rows.get(`${this.#id}failures`)?.value ?? 0);
-  }
-
+  readonly failures: number;
   /** A promise of the step's outcome; undefined if it had not finished. */
-  outcomeOf(id: string | undefined): Promise<unknown> | undefined {
-    const row = this.#rows.get(this.#id + id);
-    if (row?.error !== undefined) return Promise.reject(reviveError(JSON.parse(row.error)));
-    return row && Promise.resolve(row.value);
-  }
-
+  outcomeOf(step: string | undefined): Promise<unknown> | undefined;
   /** Deletes the rows. The run's own history has what it still needs. */
-  delete(parts: TableParts, scope: TableScope): void {
-    const table = new AgentTable(parts, scope, TABLE);
-    for (const key of this.#rows.keys()) table.delete(key);
-  }
+  delete(last: TableScope): void;
+}
+
+/** Undefined if the agent has no such rows at all. Rejects with MESH_STORE. */
+export async function loadLegacySteps(
+  parts: TableParts,
+  scope: TableScope,
+  id: string,
+  nowMs: number,
+): Promise<LegacySteps | undefined> {
+  const table = new AgentTable<string, StepRow>(parts, scope, TABLE);
+  const sample = await table.list({ limit: SAMPLE });
+  if (sample.length === 0) return undefined;
+  const own = await table.list({ from: id, to: `${id}~` });
+  const expired = sample.filter(([, { atMs }]) => nowMs - atMs > KEEP_MS);
+  const rows = new Map([...own, ...expired]);
+  return {
+    failures: Number(rows.get(`${id}failures`)?.value ?? 0),
+    outcomeOf(step) {
+      const row = rows.get(id + step);
+      if (row?.error !== undefined) return Promise.reject(reviveError(JSON.parse(row.error)));
+      return row && Promise.resolve(row.value);
+    },
+    delete(last) {
+      const written = new AgentTable(parts, last, TABLE);
+      for (const key of rows.keys()) written.delete(key);
+    },
+  };
 }

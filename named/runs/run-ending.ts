@@ -62,7 +62,7 @@ export function finishRun(parts: LogParts, last: Transaction, result: unknown): 
   const { id } = log.record;
   const rows = new RunRows(parts, last);
   rows.delete({ id, entries: run.size });
-  log.legacy?.delete(parts, last);
+  log.legacy?.delete(last);
   let next: RunRecord | undefined;
   if (run.awaitsMessage) {
     const nowMs = wallNowMs(parts.thread.ports.clock);
@@ -122,7 +122,7 @@ export function failRun(
   if (keepMs > 0) log.keep(last, record);
   else {
     new RunRows(parts, last).delete(record);
-    log.legacy?.delete(parts, last);
+    log.legacy?.delete(last);
   }
   updateRuns(parts, last, record.id, keepMs > 0 ? record : undefined);
   if (fate !== "dead letter") return;

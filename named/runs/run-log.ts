@@ -6,7 +6,7 @@ import { committed, pause, retryDelayMs } from "../thread.ts";
 import type { SideCommitter, Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import { KeptRuns } from "./kept-runs.ts";
-import { LegacySteps } from "./legacy-steps.ts";
+import { type LegacySteps, loadLegacySteps } from "./legacy-steps.ts";
 import { type Entry, type RunCall, type RunRecord, withRuns } from "./records.ts";
 import { RunRows } from "./run-rows.ts";
 
@@ -73,7 +73,7 @@ export class RunLog {
     const { thread } = this.#parts;
     const scope = new ActionScope(thread, this.#transaction);
     const nowMs = wallNowMs(thread.ports.clock);
-    this.legacy = await LegacySteps.load(this.#parts, scope, this.record.id, nowMs);
+    this.legacy = await loadLegacySteps(this.#parts, scope, this.record.id, nowMs);
     activation.mayHaveSteps = this.legacy !== undefined;
     if (this.legacy?.failures) this.record = { ...this.record, keySuffix: this.legacy.failures };
   }

@@ -8,7 +8,7 @@ import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
 import { argumentsDigest } from "../idempotency/keyed-calls.ts";
 import { isOneWay } from "../stores/store-outages.ts";
 import type { Transaction } from "../transaction.ts";
-import { type Operation, type Recorder, RunHistory, rollBack, type Wait } from "./history.ts";
+import { type Operation, RunHistory, rollBack, type Wait } from "./history.ts";
 import { keyOf, originOf } from "./kept-runs.ts";
 import {
   digestOf,
@@ -45,9 +45,10 @@ export function runOf(parts: RunParts, transaction: Transaction): Run {
  * One attempt of a call that awaits something through `ctx`. Its history stays in memory until the call is a run and
  * begins an effect. From then on, all that the action has seen is on disk before each effect.
  */
-export class Run implements Recorder {
+export class Run {
   readonly transaction: Transaction;
   readonly history: RunHistory;
+  /** Names of operations whose requests have been seen to differ between attempts. */
   readonly varying: Set<string> = new Set();
   readonly running: Set<RunningStep> = new Set();
   /** The run as an earlier attempt left it. */
@@ -243,6 +244,7 @@ export class Run implements Recorder {
     this.#log?.touch(entry);
   }
 
+  /** Starts an operation, and calls {@link RunHistory.settle} when it has ended. */
   start(wait: Wait): void {
     if (wait.operation.type === "sleep") this.#launch(wait, wait.operation.start);
     // Not at once: a step that begins with it makes the call a run, and gives it an id.
@@ -338,6 +340,7 @@ export class Run implements Recorder {
     throw new MeshError("MESH_STEP_LIMIT", text);
   }
 
+  /** Notes an outcome in its entry. */
   record(wait: Wait, isError: boolean, value: unknown): void {
     const entry = wait.entry as Entry;
     const { type } = entry;
@@ -372,15 +375,18 @@ export class Run implements Recorder {
     this.touch(entry);
   }
 
+  /** The recorded outcome; throws a recorded error. */
   outcomeOf({ value, bytes, error }: Entry): unknown {
     if (error !== undefined) throw this.#parts.errors.decode(error);
     return bytes === undefined ? value : this.#parts.codec.decode(new Uint8Array(bytes));
   }
 
+  /** Calls `then` after `delayMs`; returns a function that cancels that. */
   later(delayMs: number, onTimer: () => void): () => void {
     return this.#parts.thread.later(delayMs, onTimer);
   }
 
+  /** Tells the thread that an action has continued. */
   nudge(): void {
     this.#parts.thread.context.touch();
     this.#parts.thread.context.nudge();

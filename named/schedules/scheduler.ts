@@ -3,7 +3,6 @@ import type { Clock } from "../../api/actor/ports.ts";
 import type { CronOptions, Schedule, ScheduledCall } from "../../api/named/kind-context.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { unknownAction } from "../calls/stubs.ts";
-import type { KindEntry } from "../catalog.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { Transaction } from "../transaction.ts";
 import { firstCronMs } from "./cron.ts";
@@ -18,13 +17,11 @@ type Timing = Pick<ScheduleEntry, "dueMs" | "isDelay" | "cron"> & { readonly eve
 /** `ctx.schedule`: edits the schedule of one transaction. */
 export class Scheduler implements Schedule {
   readonly #transaction: Transaction;
-  readonly #kind: KindEntry;
   readonly #codec: StateCodec;
   readonly #clock: Clock;
 
   constructor(transaction: Transaction, codec: StateCodec) {
     this.#transaction = transaction;
-    this.#kind = transaction.kind;
     this.#codec = codec;
     this.#clock = transaction.cell.clock;
   }
@@ -107,7 +104,8 @@ export class Scheduler implements Schedule {
   }
 
   #checkAction(action: string): void {
-    if (!this.#kind.actions.has(action)) throw unknownAction(this.#kind.outline, action);
+    const { actions, outline } = this.#transaction.kind;
+    if (!actions.has(action)) throw unknownAction(outline, action);
   }
 }
 

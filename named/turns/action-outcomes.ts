@@ -27,7 +27,7 @@ import { fromStore, waitsOutOutages } from "../stores/store-outages.ts";
 import type { NamedThread } from "../thread.ts";
 import { Transaction } from "../transaction.ts";
 import { ActionDeadline } from "./action-deadline.ts";
-import { CommitQueue } from "./commit-queue.ts";
+import { commitQueue } from "./commit-queue.ts";
 import { type Committer, PendingCommit } from "./committer.ts";
 import type { ContextParts } from "./context.ts";
 import type { StreamHost } from "./stream-host.ts";
@@ -51,13 +51,13 @@ export class ActionOutcomes {
   readonly #parts: OutcomeParts;
   readonly #thread: NamedThread;
   readonly #steps: Pick<TurnSteps, "runAction">;
-  readonly #commits: CommitQueue;
+  readonly #enqueueCommit: ReturnType<typeof commitQueue>;
 
   constructor(parts: OutcomeParts, steps: Pick<TurnSteps, "runAction">) {
     this.#parts = parts;
     this.#thread = parts.thread;
     this.#steps = steps;
-    this.#commits = new CommitQueue(parts.thread);
+    this.#enqueueCommit = commitQueue(parts.thread);
   }
 
   /** Commits what an action has returned, after awaiting it if it is a promise. */
@@ -149,7 +149,7 @@ export class ActionOutcomes {
     };
     const save = (next: PendingCommit): void => {
       fromStore(this.#thread, cell, () => committer.saveBody(next))
-        .then(() => this.#commits.add(() => attempt(next)))
+        .then(() => this.#enqueueCommit(() => attempt(next)))
         .catch(fail);
     };
     save(pending);

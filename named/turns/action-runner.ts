@@ -35,9 +35,9 @@ import { ActionOutcomes, type OutcomeParts } from "./action-outcomes.ts";
 import { ActionContext } from "./context.ts";
 import { OperationTurns } from "./operation-turns.ts";
 import { hasUnloadedRuns, loadRuns, NO_RUN, RunTurns } from "./run-turns.ts";
-import { StateResets } from "./state-resets.ts";
+import { stateResets } from "./state-resets.ts";
 import type { TurnResult, TurnSteps } from "./turn-result.ts";
-import { UpgradeWaits } from "./upgrade-waits.ts";
+import { upgradeWaits } from "./upgrade-waits.ts";
 
 /** Failed loads that a thread logs. A wrong `migrate` fails for every agent. */
 const LOGGED_LOADS = 10;
@@ -61,9 +61,9 @@ export interface RunnerParts extends OutcomeParts {
 export class ActionRunner implements TurnSteps {
   readonly #parts: RunnerParts;
   readonly #thread: NamedThread;
-  readonly #resets: StateResets;
+  readonly #findReset: ReturnType<typeof stateResets>;
   readonly #operations: OperationTurns;
-  readonly #upgrades: UpgradeWaits;
+  readonly #awaitUpgrade: ReturnType<typeof upgradeWaits>;
   readonly #outcomes: ActionOutcomes;
   readonly #runs: RunTurns;
   #failedLoads = 0;
@@ -71,9 +71,9 @@ export class ActionRunner implements TurnSteps {
   constructor(parts: RunnerParts) {
     this.#parts = parts;
     this.#thread = parts.thread;
-    this.#resets = new StateResets(parts.codec);
+    this.#findReset = stateResets(parts.codec);
     this.#operations = new OperationTurns(parts);
-    this.#upgrades = new UpgradeWaits(parts);
+    this.#awaitUpgrade = upgradeWaits(parts);
     this.#outcomes = new ActionOutcomes(parts, this);
     this.#runs = new RunTurns(parts, this.#outcomes, this);
   }
@@ -174,7 +174,7 @@ export class ActionRunner implements TurnSteps {
   /** Continues with `fail`, unless another node can run the call. A call without a caller then waits to move there. */
   #afterUpgrade(cell: AgentCell, feature: string, fail: () => TurnResult): TurnEnd {
     const mayWait = this.#outcomes.frameKind(cell) === FrameKind.TELL;
-    return this.#outcomes.after(cell, this.#upgrades.wait(cell, feature, mayWait), fail, fail);
+    return this.#outcomes.after(cell, this.#awaitUpgrade(cell, feature, mayWait), fail, fail);
   }
 
   #unknownAction(transaction: Transaction, action: unknown, message: Call): TurnEnd {
@@ -394,9 +394,7 @@ export class ActionRunner implements TurnSteps {
   #builtIn(transaction: Transaction, name: unknown): ActionFunction | undefined {
     // Without an open run, as after the undo of a reset, it only leaves the schedule.
     if (name === RESUME) return () => {};
-    return (
-      this.#resets.find(name, transaction) ?? this.#parts.subscriptions.find(name, transaction)
-    );
+    return this.#findReset(name, transaction) ?? this.#parts.subscriptions.find(name, transaction);
   }
 
   #readOnly({ activation, header }: Transaction, read: ActionFunction): ActionFunction {

@@ -38,55 +38,56 @@ function listsOf(ctx: KindContext): Promise<Lists> {
  * Resets named agents, and keeps copies for an undo. A reset is a transaction that destroys the agent: dropping the
  * row's snapshot would bring back an older state from the store.
  */
-export class StateResets {
-  readonly #codec: StateCodec;
+export function stateResets(
+  codec: StateCodec,
+): (action: unknown, transaction: Transaction) => ActionFunction | undefined {
   /** By reset id and name, the oldest reset first. */
-  readonly #copies = new Map<unknown, Map<string, Copy>>();
-  #bytes = 0;
+  const resets = new Map<unknown, Map<string, Copy>>();
+  let keptBytes = 0;
 
-  constructor(codec: StateCodec) {
-    this.#codec = codec;
-  }
-
-  /** The built-in action of this name for one transaction; undefined if there is none. */
-  find(action: unknown, transaction: Transaction): ActionFunction | undefined {
-    if (action === RESET) return (ctx, id) => this.#reset(ctx, id, transaction);
-    if (action === UNDO_RESET) return (ctx, id) => this.#undo(ctx, id, transaction);
-    return undefined;
-  }
-
-  async #reset(ctx: KindContext, id: unknown, { activation }: Transaction): Promise<boolean> {
-    const rows = this.#codec.copyOf(await listsOf(ctx), "tables");
+  async function reset(
+    ctx: KindContext,
+    id: unknown,
+    { activation }: Transaction,
+  ): Promise<boolean> {
+    const rows = codec.copyOf(await listsOf(ctx), "tables");
     if (rows.length > MAX_ROW_BYTES) {
       const text = `a reset of ${activation.name} could not be undone, because its tables exceed ${MAX_ROW_BYTES} bytes; use ctx.destroy() in an action`;
       throw new MeshError("MESH_TABLE_LIMIT", text);
     }
-    const copies = this.#copies.get(id) ?? new Map<string, Copy>();
+    const copies = resets.get(id) ?? new Map<string, Copy>();
     const { tracked, record, schedule } = activation;
     const state = ownCopy(tracked?.bytes ?? (record as Buffer).subarray(stateAt(record as Buffer)));
     const bytes = state.length + rows.length + sizeOfSchedule(schedule);
-    this.#copies.set(id, copies.set(activation.name, { state, rows, schedule, bytes }));
-    this.#bytes += bytes;
-    for (const [oldId, old] of this.#copies) {
-      if (oldId === id || (this.#copies.size <= MAX_RESETS && this.#bytes <= MAX_COPY_BYTES)) break;
-      for (const copy of old.values()) this.#bytes -= copy.bytes;
-      this.#copies.delete(oldId);
+    resets.set(id, copies.set(activation.name, { state, rows, schedule, bytes }));
+    keptBytes += bytes;
+    for (const [oldId, old] of resets) {
+      if (oldId === id || (resets.size <= MAX_RESETS && keptBytes <= MAX_COPY_BYTES)) break;
+      for (const copy of old.values()) keptBytes -= copy.bytes;
+      resets.delete(oldId);
     }
     ctx.destroy();
     return true;
   }
 
-  async #undo(ctx: KindContext, id: unknown, transaction: Transaction): Promise<boolean> {
-    const copy = this.#copies.get(id)?.get(transaction.activation.name);
+  async function undo(ctx: KindContext, id: unknown, transaction: Transaction): Promise<boolean> {
+    const copy = resets.get(id)?.get(transaction.activation.name);
     if (copy === undefined) return false;
     const { state, rows, schedule } = copy;
-    const [newer, lists] = [await listsOf(ctx), this.#codec.decode(rows) as Lists];
+    const [newer, lists] = [await listsOf(ctx), codec.decode(rows) as Lists];
     for (const [i, table] of Object.values<Table>(ctx.tables).entries()) {
       for (const [key] of newer[i]) table.delete(key);
       for (const [key, value] of lists[i]) table.set(key, value);
     }
-    ctx.state = this.#codec.decode(ownCopy(state));
+    ctx.state = codec.decode(ownCopy(state));
     transaction.schedule = schedule;
     return true;
   }
+
+  /** The built-in action of this name for one transaction; undefined if there is none. */
+  return function find(action, transaction) {
+    if (action === RESET) return (ctx, id) => reset(ctx, id, transaction);
+    if (action === UNDO_RESET) return (ctx, id) => undo(ctx, id, transaction);
+    return undefined;
+  };
 }

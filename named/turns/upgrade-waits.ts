@@ -8,35 +8,30 @@ import type { WorkerParts } from "../worker-parts.ts";
 const REPORT_MS = 1000;
 
 /** Holds calls that this node's code cannot run during a rolling upgrade. They move with their sector, unfinished. */
-export class UpgradeWaits {
-  readonly #parts: WorkerParts;
+export function upgradeWaits({
+  thread,
+  callMain,
+}: WorkerParts): (cell: AgentCell, feature: string, mayWait: boolean) => Promise<void> {
   /** The calls of one sector that need the same feature share a report. */
-  readonly #reports = new Map<string, Promise<boolean>>();
+  const reports = new Map<string, Promise<boolean>>();
 
-  constructor(parts: WorkerParts) {
-    this.#parts = parts;
+  async function sendReport(request: FeatureRequest): Promise<boolean> {
+    if ((await callMain(request).catch(() => true)) !== true) return false;
+    await pause(thread, REPORT_MS);
+    return true;
   }
 
   /** Asks for the sector to move. With `mayWait`, resolves only when the agent has left, or no node has the feature. */
-  async wait(cell: AgentCell, feature: string, mayWait: boolean): Promise<void> {
-    const { plan, view } = this.#parts.thread;
-    const sector = sectorOf(view.topology, cell.self);
-    for (let isWanted = plan.hasNodes; isWanted && cell.alive; ) {
+  return async function wait(cell, feature, mayWait) {
+    const sector = sectorOf(thread.view.topology, cell.self);
+    for (let isWanted = thread.plan.hasNodes; isWanted && cell.alive; ) {
       const key = `${sector} ${feature}`;
       const report =
-        this.#reports.get(key) ??
-        this.#report({ type: "missing feature", sector, feature }).finally(() =>
-          this.#reports.delete(key),
-        );
-      this.#reports.set(key, report);
+        reports.get(key) ??
+        sendReport({ type: "missing feature", sector, feature }).finally(() => reports.delete(key));
+      reports.set(key, report);
       if (mayWait) cell.waitsFor(`a node whose kinds have ${feature}`);
       isWanted = mayWait && (await report);
     }
-  }
-
-  async #report(request: FeatureRequest): Promise<boolean> {
-    if ((await this.#parts.callMain(request).catch(() => true)) !== true) return false;
-    await pause(this.#parts.thread, REPORT_MS);
-    return true;
-  }
+  };
 }

@@ -1,18 +1,19 @@
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
+import type { WatchRequest } from "../../actors/thread/control-requests.ts";
 import { checkKey, sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import { type Call, resultOf } from "../../api/named/call.ts";
+import { resultOf } from "../../api/named/call.ts";
 import type { WatchListener, WatchOrigin } from "../../api/named/client-port.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
-import type { ResultFetcher } from "../calls/large-results.ts";
+import type { FetchResult } from "../calls/large-results.ts";
 import { Verb } from "../calls/protocol.ts";
 import { unknownAction } from "../calls/stubs.ts";
 import type { WatchNotice } from "../events/notices.ts";
 import type { MainParts } from "../main.ts";
 import { userOf } from "../users.ts";
 import { READ_MS, type WatchReply } from "./protocol.ts";
-import { WatchedAgent, type WatchMember, type WatchPorts } from "./watched-agent.ts";
+import { WatchedAgent, type WatchMember } from "./watched-agent.ts";
 
 /** The watches of one agent on one node, and the encoded name, arguments and user of each, bytes. */
 const [MAX_WATCHES, MAX_WATCH_BYTES] = [100_000, 16 * 1024];
@@ -22,49 +23,55 @@ const REQUEST_MS = READ_MS + 2000;
 
 /** The dependencies of {@link WatchHub}. */
 export interface WatchHubParts extends MainParts {
-  readonly fetcher: ResultFetcher;
+  readonly fetchResult: FetchResult;
   /** The id by which workers know this hub. */
   hubId(): string;
 }
 
 /** The watches that are open on this node, on its main thread. */
 export class WatchHub {
-  readonly #parts: WatchHubParts;
-  readonly #ports: WatchPorts;
+  readonly parts: WatchHubParts;
+  /** The space for watchers in one request, bytes. */
+  readonly roomBytes: number;
   readonly #agents = new Map<string, WatchedAgent>();
   #lastId = 0;
   #isClosed = false;
 
   constructor(parts: WatchHubParts) {
-    const { main, codec, fetcher, later, hubId } = parts;
-    const { view, plan, ports } = main.thread;
-    this.#parts = parts;
-    this.#ports = {
-      later,
-      clock: ports.clock,
-      roomBytes: plan.maxPayloadBytes - REQUEST_BYTES,
-      newId: () => ++this.#lastId,
-      decode: (bytes) => codec.decode(bytes),
-      onIdle: (agent) => this.#agents.delete(agent),
-      async ask(request) {
-        const target = coordinatorOfName(view.topology, request.agent);
-        const silent = (why = "no answer"): never => {
-          throw new MeshError("MESH_UNDELIVERABLE", `${request.agent} cannot be read now: ${why}`);
-        };
-        const send = async (): Promise<unknown> =>
-          main.requests.ask(target, { verb: "watch-reads", hub: hubId(), ...request }, REQUEST_MS);
-        const reply = ((await send().catch(({ message }) => silent(message))) ??
-          silent()) as WatchReply;
-        if (reply.status !== "changed" || reply.report instanceof Uint8Array) return reply;
-        return { ...reply, report: await fetcher.fetch(target, reply.report) };
-      },
-      async load(agent) {
-        const call: Call = [agent, Verb.LOAD];
-        const target = coordinatorOfName(view.topology, agent);
-        const answer = await main.ingress.ask(target, call, { timeoutMs: CALL_TIMEOUT_MS });
-        return resultOf(answer as never, [agent, "its load"]);
-      },
+    this.parts = parts;
+    this.roomBytes = parts.main.thread.plan.maxPayloadBytes - REQUEST_BYTES;
+  }
+
+  newId(): number {
+    return ++this.#lastId;
+  }
+
+  /** Resolves with a reply whose report has been fetched. */
+  async ask(request: Omit<WatchRequest, "verb" | "hub">): Promise<WatchReply> {
+    const { main, fetchResult, hubId } = this.parts;
+    const target = coordinatorOfName(main.thread.view.topology, request.agent);
+    const silent = (why = "no answer"): never => {
+      throw new MeshError("MESH_UNDELIVERABLE", `${request.agent} cannot be read now: ${why}`);
     };
+    const send = async (): Promise<unknown> =>
+      main.requests.ask(target, { verb: "watch-reads", hub: hubId(), ...request }, REQUEST_MS);
+    const reply = ((await send().catch(({ message }) => silent(message))) ??
+      silent()) as WatchReply;
+    if (reply.status !== "changed" || reply.report instanceof Uint8Array) return reply;
+    return { ...reply, report: await fetchResult(target, reply.report) };
+  }
+
+  /** Loads the agent without creating it. */
+  async load(agent: string): Promise<unknown> {
+    const { thread, ingress } = this.parts.main;
+    const target = coordinatorOfName(thread.view.topology, agent);
+    const answer = await ingress.ask(target, [agent, Verb.LOAD], { timeoutMs: CALL_TIMEOUT_MS });
+    return resultOf(answer as never, [agent, "its load"]);
+  }
+
+  /** The agent has no watchers any more, and its worker has been told. */
+  onIdle(agent: string): void {
+    this.#agents.delete(agent);
   }
 
   /** See `ClientPort.watch`. */
@@ -76,7 +83,7 @@ export class WatchHub {
     origin: WatchOrigin,
     listener: WatchListener,
   ): () => void {
-    const { codec } = this.#parts;
+    const { codec } = this.parts;
     const agent = `${kind.name}:${key}`;
     if (this.#isClosed) throw new MeshStoppedError();
     checkKey(key);
@@ -86,7 +93,7 @@ export class WatchHub {
       throw new MeshError("MESH_NOT_A_READ", text);
     }
     const member: WatchMember = {
-      id: ++this.#lastId,
+      id: this.newId(),
       session: origin.session ?? "",
       action,
       call: codec.copyOf([kind.name, action, ...args], "arguments"),
@@ -96,13 +103,13 @@ export class WatchHub {
       shown: undefined,
     };
     const bytes = member.call.length + member.origin.length;
-    const maxBytes = Math.min(MAX_WATCH_BYTES, this.#ports.roomBytes);
+    const maxBytes = Math.min(MAX_WATCH_BYTES, this.roomBytes);
     const count = this.#agents.get(agent)?.members.size ?? 0;
     if (bytes > maxBytes || count >= MAX_WATCHES) {
       const text = `${agent} takes ${MAX_WATCHES} watches on a node, each with ${maxBytes} bytes of arguments and user; it has ${count}, and this one has ${bytes}`;
       throw new MeshError("MESH_WATCH_LIMIT", text);
     }
-    const watched = this.#agents.get(agent) ?? new WatchedAgent(agent, this.#ports);
+    const watched = this.#agents.get(agent) ?? new WatchedAgent(agent, this);
     this.#agents.set(agent, watched);
     watched.add(member);
     return () => watched.remove(member);
@@ -119,7 +126,7 @@ export class WatchHub {
   }
 
   take(agent: string, notice: WatchNotice): void {
-    const { sectors } = this.#parts.main.thread.view.topology;
+    const { sectors } = this.parts.main.thread.view.topology;
     if (notice.type === "changed") this.#agents.get(agent)?.refresh();
     else
       for (const [name, watched] of this.#agents)

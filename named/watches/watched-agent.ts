@@ -1,15 +1,14 @@
 import type { WatchRequest } from "../../actors/thread/control-requests.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { Clock } from "../../api/actor/ports.ts";
 import { errorIn } from "../../api/named/call.ts";
 import type { WatchListener } from "../../api/named/client-port.ts";
 import type { Edit } from "../../api/protocol/edits.ts";
 import { backOffMs } from "../../platform/back-off.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import { isTransient } from "../events/hub.ts";
 import { forbidden } from "../users.ts";
 import { RENEW_MS, type WatchReply, type WatchReport } from "./protocol.ts";
 import { ReadResult } from "./read-result.ts";
+import type { WatchHub } from "./watch-hub.ts";
 
 const RETRY = { firstMs: 20, mostMs: 2000 };
 const LOAD_POLL = { firstMs: 2, mostMs: 250 };
@@ -38,27 +37,11 @@ export interface WatchMember {
   shown: ReadResult | Error | undefined;
 }
 
-/** The dependencies of {@link WatchedAgent}. */
-export interface WatchPorts {
-  readonly clock: Clock;
-  readonly later: Scheduler;
-  /** The space for watchers in one request, bytes. */
-  readonly roomBytes: number;
-  newId(): number;
-  /** Resolves with a reply whose report has been fetched. */
-  ask(request: Omit<WatchRequest, "verb" | "hub">): Promise<WatchReply>;
-  /** Loads the agent without creating it. */
-  load(agent: string): Promise<unknown>;
-  decode(bytes: Uint8Array): unknown;
-  /** It has no watchers any more, and its worker has been told. */
-  onIdle(agent: string): void;
-}
-
 /** Keeps a hub's watches of one agent up to date, with one request at a time. */
 export class WatchedAgent {
   readonly members: Map<number, WatchMember> = new Map();
   readonly #agent: string;
-  readonly #ports: WatchPorts;
+  readonly #hub: WatchHub;
   /** The number of watches of each session. */
   readonly #sessions = new Map<string, number>();
   /** What the worker has not been told yet. */
@@ -79,9 +62,9 @@ export class WatchedAgent {
   #isPausing = false;
   #isClosed = false;
 
-  constructor(agent: string, ports: WatchPorts) {
+  constructor(agent: string, hub: WatchHub) {
     this.#agent = agent;
-    this.#ports = ports;
+    this.#hub = hub;
     // After the first watchers have been added.
     queueMicrotask(() => void this.#run());
   }
@@ -130,7 +113,7 @@ export class WatchedAgent {
   }
 
   async #run(): Promise<void> {
-    const { clock, onIdle } = this.#ports;
+    const { clock } = this.#hub.parts.main.thread.ports;
     let [failures, sinceMs] = [0, 0];
     while (!this.#isClosed && (this.members.size > 0 || this.#after !== 0)) {
       if (failures === 0) sinceMs = clock.nowMs();
@@ -153,7 +136,7 @@ export class WatchedAgent {
       }
     }
     this.close();
-    onIdle(this.#agent);
+    this.#hub.onIdle(this.#agent);
   }
 
   /** Asks until the worker knows all watchers, and has evaluated them. */
@@ -168,7 +151,7 @@ export class WatchedAgent {
       else if (reply.status === "forgotten") this.#forgetWorker();
       else if (reply.status === "unloaded") {
         // The load may wait behind a long action, which has loaded the agent by then.
-        loading ??= this.#ports.load(this.#agent).finally(() => {
+        loading ??= this.#hub.load(this.#agent).finally(() => {
           loading = undefined;
         });
         await this.#sleep(backOffMs(LOAD_POLL, ++polls), loading);
@@ -184,7 +167,7 @@ export class WatchedAgent {
 
   /** As many of the watchers that have come and gone as fit one request. */
   #takeNews(): News {
-    const { roomBytes } = this.#ports;
+    const { roomBytes } = this.#hub;
     const removed = this.#removed.splice(0, roomBytes / ENTRY_BYTES);
     const added: WatchRequest["added"][number][] = [];
     let bytes = removed.length * ENTRY_BYTES;
@@ -198,15 +181,16 @@ export class WatchedAgent {
   }
 
   async #ask(news: News): Promise<WatchReply> {
-    const { newId, ask } = this.#ports;
-    const id = newId();
+    const id = this.#hub.newId();
     this.#isDue = false;
     this.#isAsking = true;
     try {
       const reply = await new Promise<WatchReply>((resolve, reject) => {
         const text = `the worker of ${this.#agent} has restarted while it ran a watched read`;
         this.#wake = () => reject(new MeshError("MESH_UNDELIVERABLE", text));
-        ask({ agent: this.#agent, id, after: this.#after, ...news }).then(resolve, reject);
+        this.#hub
+          .ask({ agent: this.#agent, id, after: this.#after, ...news })
+          .then(resolve, reject);
       });
       this.#after = id;
       return reply;
@@ -216,15 +200,15 @@ export class WatchedAgent {
   }
 
   #take(bytes: Uint8Array): void {
-    const { decode } = this.#ports;
-    const { views, moved, refused } = decode(bytes) as WatchReport;
+    const { codec } = this.#hub.parts;
+    const { views, moved, refused } = codec.decode(bytes) as WatchReport;
     const earlier = this.#views;
     this.#views = new Map();
     for (const { id, edits, error } of views) {
       const old = earlier.get(id);
       const base = old instanceof ReadResult ? old : undefined;
       const result = edits
-        ? new ReadResult(base, decode(edits) as Edit[])
+        ? new ReadResult(base, codec.decode(edits) as Edit[])
         : error && errorIn(error);
       this.#views.set(id, result ?? (old as ReadResult | Error));
     }
@@ -267,7 +251,7 @@ export class WatchedAgent {
     let cancel: () => void;
     return new Promise((resolve, reject) => {
       this.#wake = () => resolve(undefined);
-      cancel = this.#ports.later(delayMs, this.#wake);
+      cancel = this.#hub.parts.later(delayMs, this.#wake);
       work?.then(resolve, reject);
     }).finally(() => cancel());
   }

@@ -1,8 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
-import type { Clock } from "../../api/actor/ports.ts";
 import type { DeviceConnection, DeviceTransport } from "../../api/named/device-access.ts";
-import type { Delivery, DeviceHub } from "../../api/named/devices.ts";
+import type { Delivery } from "../../api/named/devices.ts";
 import {
   CLOSE_CODES,
   type CloseReason,
@@ -27,41 +26,14 @@ import {
 } from "../../api/protocol/parse-device-frame.ts";
 import { TokenBucket } from "../../coordination/primitives/token-bucket.ts";
 import type { ConnectionClock } from "./connection-clock.ts";
-import type { FlushQueue } from "./flush-queue.ts";
+import type { JoinEndpoint } from "./endpoint.ts";
 import { encodeFrame, writeBatches } from "./frame-writer.ts";
-import type { Joiner, JoinQueue } from "./join-queue.ts";
-import { type AgentLine, JoinedAgent } from "./joined-agent.ts";
+import type { Joiner } from "./join-queue.ts";
+import { JoinedAgent } from "./joined-agent.ts";
 import * as Limit from "./limits.ts";
 import { bodyOf, MessageGroup } from "./message-text.ts";
 import { DeviceRefusalError, refusalOf } from "./refusal.ts";
-import type { Admission, DeviceRoster } from "./roster.ts";
-
-/** What the connections of an endpoint share. */
-export interface ConnectionHost {
-  readonly hub: DeviceHub;
-  readonly roster: DeviceRoster;
-  readonly joins: JoinQueue;
-  readonly flushes: FlushQueue;
-  readonly clock: Clock;
-  /** Exchanges that a new connection makes before its agents join. */
-  readonly burstPings: number;
-  readonly isCrowded: boolean;
-  /** The shortest time between two pings of a connection, ms. */
-  readonly leastPingMs: number;
-  /** How often the mesh's machine may have slept, as of the last `checkSleep`, which returns the same. */
-  readonly sleeps: number;
-  checkSleep(): number;
-  /** Counts messages and reports. After thousands at once, the endpoint is busy for a while. */
-  noteTraffic(frames: number, nowMs: number): void;
-  isBusy(nowMs: number): boolean;
-  /** Whether reading the READY answers to this message would keep the rest of a large fleet from getting it by T. */
-  skipsReady(delivery: Delivery, nowMs: number): boolean;
-  onJoined(connection: JoinConnection): void;
-  onClosed(connection: JoinConnection): void;
-  onRefusal(reason: CloseReason, message: string): void;
-  /** A failure of the mesh, whose details the device is not told. */
-  onError(error: unknown): void;
-}
+import type { Admission } from "./roster.ts";
 
 /** On a slow link, agents join after this time even if the burst of pings has not ended, ms. */
 const BURST_MS = 1000;
@@ -83,14 +55,17 @@ const scratch = new Uint8Array(Limit.MAX_FRAME_BYTES);
 const view = new DataView(scratch.buffer);
 
 /** The mesh's end of one connection: the handshake, its agents' frames, and its limits. */
-export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
+export class JoinConnection implements DeviceConnection, Joiner {
+  /** Higher for a later connection. */
   readonly serial: number;
   readonly clock: ConnectionClock;
   readonly openedMs: number;
+  /** The device obeys `prepareAt`. */
   schedules = false;
+  /** It obeys `queued`. */
   queues = false;
   readsTypes = false;
-  readonly #host: ConnectionHost;
+  readonly #host: JoinEndpoint;
   readonly #transport: DeviceTransport;
   /** By slot, joined or joining. It starts with room for two, because an empty array would grow to 17. */
   readonly #agents: (JoinedAgent | undefined)[] = new Array(2);
@@ -133,7 +108,7 @@ export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
   #cancels: (readonly [pingId: number, agent: JoinedAgent, id: string])[] | undefined;
 
   constructor(
-    host: ConnectionHost,
+    host: JoinEndpoint,
     transport: DeviceTransport,
     clock: ConnectionClock,
     serial: number,
@@ -244,6 +219,7 @@ export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
     }
   }
 
+  /** Throws if the message cannot be encoded. */
   deliver(agent: JoinedAgent, delivery: Delivery): void {
     const body = bodyOf(delivery, this.readsTypes);
     if (this.#group?.add(agent.slot, delivery, body) === true) this.#timed?.add(agent);
@@ -269,6 +245,7 @@ export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
     );
   }
 
+  /** Sends an encoded frame, and lets the device send `credit` more frames. */
   send(text: string, credit: number): void {
     if (this.#isClosed) return;
     this.#endGroup();
@@ -310,6 +287,7 @@ export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
     if (state === "wrong") for (const agent of timed) agent.link?.resend();
   }
 
+  /** Tells the agent's link when the cancellation that was just sent has arrived. */
   confirmCancel(agent: JoinedAgent, id: string): void {
     this.#cancels ??= [];
     this.#cancels.push([this.clock.pingId + 1, agent, id]);
@@ -323,6 +301,7 @@ export class JoinConnection implements DeviceConnection, AgentLine, Joiner {
     this.#cancels = left.length > 0 ? left : undefined;
   }
 
+  /** The id of the next ping, whose echo the agent is told of. With `isUrgent`, that ping is sent at once. */
   confirmLater(agent: JoinedAgent, isUrgent: boolean): number {
     const pingId = this.clock.pingId + 1;
     this.#callers ??= new Set();

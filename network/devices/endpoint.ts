@@ -10,7 +10,7 @@ import type { Delivery, DeviceHub } from "../../api/named/devices.ts";
 import type { CloseReason } from "../../api/protocol/frames.ts";
 import { RemoteClocks } from "../../coordination/clocks/remote-clocks.ts";
 import { WallStepDetector } from "../../platform/clock.ts";
-import { type ConnectionHost, JoinConnection } from "./connection.ts";
+import { JoinConnection } from "./connection.ts";
 import { ConnectionClock } from "./connection-clock.ts";
 import type { EnrolmentsPorts } from "./enrolments.ts";
 import { FlushQueue } from "./flush-queue.ts";
@@ -48,12 +48,13 @@ export interface JoinEndpointParts extends EnrolmentsPorts {
 }
 
 /** The device connections of one node, over all transports. It runs on the main thread. */
-export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
+export class JoinEndpoint implements DeviceEndpoint {
   readonly hub: DeviceHub;
   readonly clock: Clock;
   readonly roster: DeviceRoster;
   readonly joins: JoinQueue = new JoinQueue();
   readonly flushes: FlushQueue;
+  /** How often the mesh's machine may have slept, as of the last `checkSleep`, which returns the same. */
   sleeps = 0;
   readonly #parts: JoinEndpointParts;
   readonly #steps: WallStepDetector;
@@ -88,14 +89,17 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
     return this.#size > CROWD;
   }
 
+  /** Exchanges that a new connection makes before its agents join. */
   get burstPings(): number {
     return this.isCrowded ? CROWDED_BURST_PINGS : BURST_PINGS;
   }
 
+  /** The shortest time between two pings of a connection, ms. */
   get leastPingMs(): number {
     return Math.min(MAX_PING_INTERVAL_MS, (this.#size * 1000) / PINGS_PER_SECOND);
   }
 
+  /** Counts messages and reports. After thousands at once, the endpoint is busy for a while. */
   noteTraffic(frames: number, nowMs: number): void {
     const untilMs = Math.max(this.#busyUntilMs, nowMs) + frames * FRAME_MS;
     this.#busyUntilMs = Math.min(untilMs, nowMs + MAX_BUSY_MS);
@@ -105,6 +109,7 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
     return this.#busyUntilMs - nowMs > MIN_BUSY_MS;
   }
 
+  /** Whether reading the READY answers to this message would keep the rest of a large fleet from getting it by T. */
   skipsReady({ action, atMs, untilMs = 0 }: Delivery, nowMs: number): boolean {
     // The result of a call needs only the acts, while that of a cascade is its READY answers.
     if (action === undefined || atMs === undefined || untilMs - atMs < MIN_REPORT_MS) return false;
@@ -176,6 +181,7 @@ export class JoinEndpoint implements DeviceEndpoint, ConnectionHost {
       this.#parts.log.warn({ reason, detail: message, total }, "a device was refused");
   }
 
+  /** A failure of the mesh, whose details the device is not told. */
   onError(error: unknown): void {
     if (!this.#isStopped && this.#mayLog("error"))
       this.#parts.log.error({ error: thrownMessage(error, 500) }, "a device could not be served");

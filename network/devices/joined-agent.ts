@@ -1,29 +1,7 @@
 import type { Delivery, DeviceClock, DeviceLink, DeviceSession } from "../../api/named/devices.ts";
-import type { CloseReason } from "../../api/protocol/frames.ts";
 import { CallTable, type ResultSink } from "./call-table.ts";
-import type { ConnectionClock } from "./connection-clock.ts";
+import type { JoinConnection } from "./connection.ts";
 import { encodeFrame } from "./frame-writer.ts";
-
-/** What an agent needs of its connection. */
-export interface AgentLine {
-  /** Higher for a later connection. */
-  readonly serial: number;
-  readonly clock: ConnectionClock;
-  /** The device obeys `prepareAt`. */
-  readonly schedules: boolean;
-  /** It obeys `queued`. */
-  readonly queues: boolean;
-  readonly readsTypes: boolean;
-  /** Throws if the message cannot be encoded. */
-  deliver(agent: JoinedAgent, delivery: Delivery): void;
-  /** Tells the agent's link when the cancellation that was just sent has arrived. */
-  confirmCancel(agent: JoinedAgent, id: string): void;
-  /** Sends an encoded frame, and lets the device send `credit` more frames. */
-  send(text: string, credit: number): void;
-  /** The id of the next ping, whose echo the agent is told of. With `isUrgent`, that ping is sent at once. */
-  confirmLater(agent: JoinedAgent, isUrgent: boolean): number;
-  refuse(agent: JoinedAgent, reason: CloseReason, message: string): void;
-}
 
 /** A result lets it send the next call, so a device that awaits its calls is never a flood. */
 const RESULT_CREDIT = 3;
@@ -38,7 +16,7 @@ export class JoinedAgent implements DeviceSession, ResultSink {
   readonly queues: boolean;
   readonly readsTypes: boolean;
   /** Undefined once it has left. */
-  line: AgentLine | undefined;
+  line: JoinConnection | undefined;
   /** Undefined until it has joined. */
   link: DeviceLink | undefined;
   /** The key that it has proved, as hex. */
@@ -50,7 +28,7 @@ export class JoinedAgent implements DeviceSession, ResultSink {
   ticket = "";
   calls: CallTable | undefined;
 
-  constructor(line: AgentLine, slot: number, address: string, instance: string) {
+  constructor(line: JoinConnection, slot: number, address: string, instance: string) {
     this.line = line;
     this.slot = slot;
     this.address = address;

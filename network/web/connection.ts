@@ -1,14 +1,14 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import { CLIENT_PROTOCOL_VERSION, type ClientFrame } from "../../api/protocol/client-frames.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import type { Access, Principal } from "./access.ts";
 import { errorText } from "./answers.ts";
 import type { Credentials } from "./api.ts";
+import type { ClientEndpoint } from "./endpoint.ts";
 import { limitError, Rate } from "./limits.ts";
 import { LongFrames, PART_LENGTH } from "./long-frames.ts";
-import type { OutgoingMessage, WebOutbox } from "./outbox.ts";
+import type { OutgoingMessage } from "./outbox.ts";
 import { badFrame, parseFrames } from "./parse-frames.ts";
-import type { SessionLink, WebSession } from "./session.ts";
+import type { WebSession } from "./session.ts";
 
 /** The interval of {@link ClientConnection.tick}, ms. */
 export const TICK_MS = 5000;
@@ -35,20 +35,9 @@ export interface ClientTransport {
   readonly bufferedBytes: number;
 }
 
-/** The endpoint of a connection. */
-export interface ConnectionHost {
-  readonly access: Access;
-  readonly outbox: WebOutbox;
-  /** A `ClientWelcome` as JSON. */
-  readonly welcome: string;
-  /** The client's session, which has no connection. Throws MESH_DISCONNECTED. */
-  claim(principal: Principal, secret: string): WebSession;
-  onClosed(connection: ClientConnection, session: WebSession | undefined, isFinal: boolean): void;
-}
-
 /** The server's end of one connection: the greeting, pings, batching, and the limits on bytes. No method throws. */
-export class ClientConnection implements SessionLink {
-  readonly #host: ConnectionHost;
+export class ClientConnection {
+  readonly #host: ClientEndpoint;
   readonly #rate = new Rate();
   /** Undefined once closed. */
   #transport: ClientTransport | undefined;
@@ -65,7 +54,7 @@ export class ClientConnection implements SessionLink {
   /** Bytes that have yet to be counted. Negative while values are smaller than the message that brought them. */
   #owedBytes = 0;
 
-  constructor(host: ConnectionHost, transport: ClientTransport, headers: Credentials["headers"]) {
+  constructor(host: ClientEndpoint, transport: ClientTransport, headers: Credentials["headers"]) {
     this.#host = host;
     this.#transport = transport;
     this.#headers = headers;
@@ -106,10 +95,12 @@ export class ClientConnection implements SessionLink {
     }
   }
 
+  /** Counts toward the limit on bytes a second: a decoded value of this size, or else a frame that did no work. */
   charge(size: number = IDLE_FRAME_BYTES): void {
     this.#owedBytes += size;
   }
 
+  /** Frames with the same `agent` keep their order. Others may pass a long one. */
   send(frame: string, agent?: string): void {
     if (agent === undefined || !(this.#isLong(frame) || this.#long?.has(agent))) {
       this.#batch(frame);
@@ -127,10 +118,12 @@ export class ClientConnection implements SessionLink {
     return frame.length > PART_LENGTH && this.#readsParts && !frame.startsWith('["event"');
   }
 
+  /** Whether a long frame of this agent, or of any, is still being sent. */
   holds(agent?: string): boolean {
     return agent === undefined ? Boolean(this.#long?.length) : this.#long?.has(agent) === true;
   }
 
+  /** Whether the client has yet to take much. If so, {@link WebSession.catchUp} is called later. */
   isBehind(agent: string): boolean {
     const isBehind = (this.#transport?.bufferedBytes ?? 0) > BEHIND_BYTES || this.holds(agent);
     if (isBehind) this.#drain();
@@ -175,6 +168,7 @@ export class ClientConnection implements SessionLink {
       this.close(new MeshError("MESH_TIMEOUT", `the client sent nothing for ${limitMs} ms`));
   }
 
+  /** Tells the client the reason, and closes the connection. */
   close(reason: unknown): void {
     const transport = this.#transport;
     if (transport === undefined) return;

@@ -5,12 +5,7 @@ import { attempt } from "../../coordination/primitives/values.ts";
 import { scopedTo } from "../../named/users.ts";
 import type { Access, Principal } from "./access.ts";
 import type { Credentials } from "./api.ts";
-import {
-  ClientConnection,
-  type ClientTransport,
-  type ConnectionHost,
-  TICK_MS,
-} from "./connection.ts";
+import { ClientConnection, type ClientTransport, TICK_MS } from "./connection.ts";
 import { TransientError } from "./error-audience.ts";
 import { limitError } from "./limits.ts";
 import { WebOutbox } from "./outbox.ts";
@@ -29,9 +24,10 @@ const passes = (test: UserTest, { user, identity }: Principal): boolean =>
   typeof test === "string" ? identity === test : Boolean(test(user));
 
 /** The connections and sessions of one server, over any transport. */
-export class ClientEndpoint implements ConnectionHost {
+export class ClientEndpoint {
   readonly access: Access;
   readonly outbox: WebOutbox;
+  /** A `ClientWelcome` as JSON. */
   readonly welcome: string;
   readonly #connections = new Set<ClientConnection>();
   readonly #sessions = new Map<string, WebSession>();
@@ -81,6 +77,7 @@ export class ClientEndpoint implements ConnectionHost {
     return connection;
   }
 
+  /** The client's session, which has no connection. Throws MESH_DISCONNECTED. */
   claim(principal: Principal, secret: string): WebSession {
     const key = scopedTo(principal.identity, secret);
     if (this.#barred.has(key)) throw new MeshError("MESH_DISCONNECTED", DISCONNECTED);

@@ -15,39 +15,26 @@ import { defined } from "../../coordination/primitives/values.ts";
 import type { Access, Principal } from "./access.ts";
 import { errorFrame, resultFrame } from "./answers.ts";
 import type { ClientRequest } from "./api.ts";
+import type { ClientConnection } from "./connection.ts";
 import type { Subject } from "./error-audience.ts";
 import { limitError, Rate } from "./limits.ts";
 import { badFrame } from "./parse-frames.ts";
 import { ResumeGate } from "./resume-gate.ts";
 import { ServedStream } from "./stream.ts";
-import { ServedSubscription, type SubscriptionOwner } from "./subscription.ts";
-import { ServedWatch, type WatchOwner } from "./watch.ts";
-
-/** The connection that a session has now. */
-export interface SessionLink {
-  /** Frames with the same `agent` keep their order. Others may pass a long one. */
-  send(frame: string, agent?: string): void;
-  /** Whether a long frame of this agent, or of any, is still being sent. */
-  holds(agent?: string): boolean;
-  /** Whether the client has yet to take much. If so, {@link WebSession.catchUp} is called later. */
-  isBehind(agent: string): boolean;
-  /** Counts toward the limit on bytes a second: a decoded value of this size, or else a frame that did no work. */
-  charge(size?: number): void;
-  /** Tells the client the reason, and closes the connection. */
-  close(error: unknown): void;
-}
+import { ServedSubscription } from "./subscription.ts";
+import { ServedWatch } from "./watch.ts";
 
 /**
  * The requests of one client on this server. Calls and streams outlast a connection here, while subscriptions are
  * resumed at their agents, and watches begin again. Tables are made on first use, because most clients are idle.
  */
-export class WebSession implements Principal, SubscriptionOwner, WatchOwner {
+export class WebSession implements Principal {
   user: unknown;
   readonly identity: string;
   readonly isNamed: boolean;
   /** Names the client and its user. */
   readonly key: string;
-  link: SessionLink | undefined;
+  link: ClientConnection | undefined;
   readonly #access: Access;
   /** Tickets name only the client, so that a call runs once even if a new token changes the user's identity. */
   readonly #secret: string;
@@ -90,10 +77,12 @@ export class WebSession implements Principal, SubscriptionOwner, WatchOwner {
     this.link?.send(frame, agent);
   }
 
+  /** Whether the client has yet to take much of what was sent. */
   isBehind(agent: string): boolean {
     return this.link?.isBehind(agent) === true;
   }
 
+  /** Whether the client is behind. The session then calls {@link ServedWatch.catchUp} later. */
   postpones(watch: ServedWatch): boolean {
     if (!this.isBehind(watch.agent)) return false;
     this.#postponed ??= new Set();
@@ -143,6 +132,7 @@ export class WebSession implements Principal, SubscriptionOwner, WatchOwner {
     for (const subscription of this.#subscriptions ?? []) subscription?.reportSkipped();
   }
 
+  /** The subscription has ended, so its channel is free. */
   release(subscription: ServedSubscription): void {
     if (this.#subscriptions) this.#subscriptions[subscription.channel] = undefined;
   }

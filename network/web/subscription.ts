@@ -1,5 +1,6 @@
 import type { AgentEvent, EventListener, Listening } from "../../api/named/client-port.ts";
 import { answerText } from "./answers.ts";
+import type { WebSession } from "./session.ts";
 
 /** An event's encoded fields, and its frames by channel. */
 const encoded = new WeakMap<AgentEvent, { readonly fields: string; readonly frames: string[] }>();
@@ -19,15 +20,6 @@ function eventFrame(event: AgentEvent, channel: number): string {
   return known.frames[channel];
 }
 
-/** The session of a subscription. */
-export interface SubscriptionOwner {
-  send(frame: string, agent: string): void;
-  /** Whether the client has yet to take much of what was sent. */
-  isBehind(agent: string): boolean;
-  /** The subscription has ended, so its channel is free. */
-  release(subscription: ServedSubscription): void;
-}
-
 /** One subscription on one connection. */
 export class ServedSubscription implements EventListener {
   readonly id: number;
@@ -37,7 +29,7 @@ export class ServedSubscription implements EventListener {
   readonly #names: readonly string[];
   readonly #errorFrame: (error: unknown) => string;
   /** Undefined once it has ended. */
-  #owner: SubscriptionOwner | undefined;
+  #owner: WebSession | undefined;
   #listening: Promise<Listening | undefined> | undefined;
   /** Frames that wait for the client to be told the channel. */
   #early: string[] | undefined = [];
@@ -45,7 +37,7 @@ export class ServedSubscription implements EventListener {
   #skipped: number | undefined;
 
   constructor(
-    owner: SubscriptionOwner,
+    owner: WebSession,
     id: number,
     channel: number,
     agent: string,

@@ -2,6 +2,7 @@ import type { WatchedResult, WatchListener } from "../../api/named/client-port.t
 import type { ClientError } from "../../api/protocol/client-frames.ts";
 import type { Edit } from "../../api/protocol/edits.ts";
 import { answerText, errorFrame, errorText } from "./answers.ts";
+import type { WebSession } from "./session.ts";
 
 /** The text of edits, and their frame for the latest id. Tabs of one page mostly have the same ids. */
 const encoded = new WeakMap<
@@ -19,19 +20,11 @@ function updateFrame(id: number, edits: readonly Edit[]): string {
   return known.frame;
 }
 
-/** The session of a watch. */
-export interface WatchOwner {
-  send(frame: string, agent: string): void;
-  /** Whether the client is behind. The session then calls {@link ServedWatch.catchUp} later. */
-  postpones(watch: ServedWatch): boolean;
-  forget(watch: ServedWatch): void;
-}
-
 /** One watch on one connection. A client that is behind gets only the latest result. */
 export class ServedWatch implements WatchListener {
   readonly id: number;
   readonly agent: string;
-  readonly #owner: WatchOwner;
+  readonly #owner: WebSession;
   readonly #explain: (error: unknown) => ClientError;
   /** The last value that was sent. */
   #sent: WatchedResult | undefined;
@@ -42,7 +35,7 @@ export class ServedWatch implements WatchListener {
   #isClosed = false;
 
   constructor(
-    owner: WatchOwner,
+    owner: WebSession,
     id: number,
     agent: string,
     explain: (error: unknown) => ClientError,

@@ -24,7 +24,7 @@ import { FinishedMessages } from "./finished-messages.ts";
 import type { JournalReader } from "./journal-files.ts";
 import { LiveEntries } from "./journal-live.ts";
 import { type ReadJournal, readJournal } from "./journal-segments.ts";
-import { SegmentPayloads } from "./segment-payloads.ts";
+import { segmentPayloads } from "./segment-payloads.ts";
 
 /** Identifies the mesh that a journal belongs to; written in every segment. */
 export interface JournalMesh {
@@ -65,7 +65,7 @@ export interface RecoveredJournal {
  * the payloads of messages can be read only until the writer starts.
  */
 export function recoverJournal(files: JournalReader, isForStart = false): RecoveredJournal {
-  const payloads = isForStart ? new SegmentPayloads(files) : undefined;
+  const payloads = isForStart ? segmentPayloads(files) : undefined;
   const live = new LiveEntries<Kept>();
   const finished = new FinishedMessages();
   let mesh: JournalMesh | undefined;
@@ -88,7 +88,7 @@ export function recoverJournal(files: JournalReader, isForStart = false): Recove
     }
     if (!isForStart) finished.apply(memory, word, ordinal);
     const payloadAt =
-      payloads && ((from: number, length: number) => payloads.at(segment, from, length));
+      payloads && ((from: number, length: number) => payloads(segment, from, length));
     live.apply(memory, word, () => ({
       ordinal,
       value:

@@ -127,7 +127,7 @@ describe("a message to an HTTP agent", () => {
       if (other.heard.length > 1) say(response, 200, "second");
     });
     await using mesh = await start(other.url);
-    const answer = mesh.ask(ONE, "patience");
+    const answer = mesh.ask(ONE, "patience", { timeoutMs: 30_000 });
     await until("the first delivery", () => other.heard.length === 1);
     await mesh.kill("worker-1");
     assert.equal(readyValue(await answer), "second");

@@ -20,22 +20,26 @@ import { CARRIED, MAX_MESSAGE_BYTES } from "../transport/node-message.ts";
 const EMPTY = FrameFlag.NOTHING | FrameFlag.NUMBER;
 
 /** Encodes messages in main's custody so that any node can read them. */
-export class MessageWriter {
-  readonly #thread: ThreadContext;
-  readonly #payloadReader: PayloadReader;
-  readonly #wire = PayloadCodec.forwarding();
+export function messageWriter(
+  thread: ThreadContext,
+  payloadReader: PayloadReader,
+): (block: MessageBlock, id: number, slot: number, epoch: number) => number | undefined {
+  const wire = PayloadCodec.forwarding();
 
-  constructor(thread: ThreadContext, payloadReader: PayloadReader) {
-    this.#thread = thread;
-    this.#payloadReader = payloadReader;
+  /** The bytes after the payload: the digests of the turn's sends, and the message's first name. */
+  function trailAt(memory: FrameMemory, word: number, flags: number): Uint8Array {
+    if ((flags & FrameFlag.NAMED) === 0) return bytesOfOwnName(memory, word);
+    const { words, bytes } = memory;
+    const end = word * 4 + Frame.length(words, word);
+    return bytes.subarray(Frame.dataByte(word) + Frame.payload(words, word), end);
   }
 
   /**
    * Appends the message in a slot to the block, with its inter-node id and its sector's epoch. Returns undefined on
    * success, or the {@link DeadLetterCode} that says why it cannot be sent.
    */
-  write(block: MessageBlock, id: number, slot: number, epoch: number): number | undefined {
-    const { nowMs, view } = this.#thread;
+  return function write(block, id, slot, epoch) {
+    const { nowMs, view } = thread;
     const { custody } = view;
     const at = slot + SLOT_FRAME;
     const { words, doubles } = custody;
@@ -48,12 +52,12 @@ export class MessageWriter {
     try {
       if (isKeyed) payload = Frame.payload(words, at);
       else if ((flags & EMPTY) === 0)
-        payload = this.#wire.encode(this.#payloadReader.decodeAt(words, custody.bytes, at));
+        payload = wire.encode(payloadReader.decodeAt(words, custody.bytes, at));
     } catch {
       return DeadLetterCode.UNDECODABLE;
     }
     if (payload > MAX_MESSAGE_BYTES) return DeadLetterCode.UNDECODABLE;
-    const trail = this.#trailAt(custody, at, flags);
+    const trail = trailAt(custody, at, flags);
     const carried = (flags & (CARRIED | FrameFlag.DURABLE)) | FrameFlag.NAMED;
     const word = block.add(id, epoch, frameType(frameKind(type), framePriority(type), carried));
     Frame.setTarget(block.words, word, Frame.target(words, at));
@@ -66,15 +70,7 @@ export class MessageWriter {
     Frame.setDeadlineMs(block.doubles, word, deadlineMs);
     Frame.setRelease(block.doubles, word, Frame.release(doubles, at));
     if (isKeyed) block.addBody(custody, Frame.data(at), payload, trail);
-    else block.addBody(this.#wire, 0, payload, trail);
+    else block.addBody(wire, 0, payload, trail);
     return undefined;
-  }
-
-  /** The bytes after the payload: the digests of the turn's sends, and the message's first name. */
-  #trailAt(memory: FrameMemory, word: number, flags: number): Uint8Array {
-    if ((flags & FrameFlag.NAMED) === 0) return bytesOfOwnName(memory, word);
-    const { words, bytes } = memory;
-    const end = word * 4 + Frame.length(words, word);
-    return bytes.subarray(Frame.dataByte(word) + Frame.payload(words, word), end);
-  }
+  };
 }

@@ -24,7 +24,7 @@ import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durab
 import { InboundMessages } from "./inbound-messages.ts";
 import { LaneQueue } from "./lane-queue.ts";
 import { messageReturns, PROMISED, type Returned } from "./message-returns.ts";
-import { MessageWriter } from "./message-writer.ts";
+import { messageWriter } from "./message-writer.ts";
 import { NumberedEntries } from "./numbered-entries.ts";
 import { OutboundOverflow } from "./outbound-overflow.ts";
 import { PendingAcks } from "./pending-acks.ts";
@@ -108,7 +108,7 @@ export class NodeGateway implements Gateway {
   readonly #rows: RemoteRows;
   readonly #ports: GatewayPorts;
   readonly #returnHome: (slot: number) => Returned;
-  readonly #writer: MessageWriter;
+  readonly #writeMessage: ReturnType<typeof messageWriter>;
   readonly #block = new MessageBlock();
   readonly #answers: RemoteReplies;
   readonly #unwritten: AwaitingJournal | undefined;
@@ -134,7 +134,7 @@ export class NodeGateway implements Gateway {
     this.#map = map;
     this.#rows = rows;
     this.#ports = ports;
-    this.#writer = new MessageWriter(thread, payloadReader);
+    this.#writeMessage = messageWriter(thread, payloadReader);
     // While sectors are leaving, send completions at once. A sender that hears of the move first would resend finished
     // messages to the next holder.
     this.#pendingAcks = new PendingAcks((node) =>
@@ -426,7 +426,7 @@ export class NodeGateway implements Gateway {
 
   /** Appends a message to the block. Returns false if it became a dead letter instead. */
   #write({ id, slot, sector }: Held): boolean {
-    const fault = this.#writer.write(this.#block, id, slot, this.#map.hostOf(sector).epoch);
+    const fault = this.#writeMessage(this.#block, id, slot, this.#map.hostOf(sector).epoch);
     if (fault !== undefined) {
       this.#deadLetter(id, slot, fault);
       return false;
