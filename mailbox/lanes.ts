@@ -1,7 +1,7 @@
 import { BATCH_BYTES, BATCH_EPOCH_F64, BATCH_SEQUENCE_F64, writeBatchHeader } from "./batch.ts";
 import { ringDoorbell, wakeUp } from "./doorbell.ts";
 import { FRAME_LENGTH, FRAME_TYPE, FrameKind } from "./frame.ts";
-import { CELL_BYTES, CELL_WORDS, CONTROL_WORDS, RING_CELLS } from "./layout.ts";
+import { CELL_BYTES, CELL_WORDS, CONTROL_EPOCH, CONTROL_WORDS, RING_CELLS } from "./layout.ts";
 import { type DraftMemory, FULL, Ring, ringBytes } from "./ring.ts";
 
 /** Sizes of the rings between two threads, bytes; powers of two. */
@@ -302,4 +302,12 @@ export function controlOf(memory: SharedArrayBuffer, thread: number): Int32Array
 /** A Float64 view of a thread's control block. */
 export function controlDoublesOf(memory: SharedArrayBuffer, thread: number): Float64Array {
   return new Float64Array(memory, thread * CONTROL_WORDS * 4, CONTROL_WORDS >>> 1);
+}
+
+/** The highest epoch among the threads' control blocks and `before`, the highest of earlier runs. */
+export function highestEpoch(control: SharedArrayBuffer, threads: number, before: number): number {
+  let highest = before;
+  for (let thread = 0; thread < threads; thread++)
+    highest = Math.max(highest, Atomics.load(controlOf(control, thread), CONTROL_EPOCH));
+  return highest;
 }

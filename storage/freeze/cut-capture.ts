@@ -41,10 +41,9 @@ import { readCounts } from "../../mailbox/cycle-counters.ts";
 import { FrameFlag, FrameKind, frameFlags, frameKind, framePriority } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { readPayload } from "../../mailbox/header.ts";
-import { controlDoublesOf, controlOf } from "../../mailbox/lanes.ts";
+import { controlDoublesOf, highestEpoch } from "../../mailbox/lanes.ts";
 import {
   CONTROL_COMMITTED_F64,
-  CONTROL_EPOCH,
   COUNT_COUNT,
   Count,
   SLOT_DEATHS,
@@ -117,7 +116,7 @@ export function takeCut(
       spawnCapacity,
       ...(classes !== undefined && { classes }),
     },
-    epoch: highestEpoch(plan),
+    epoch: highestEpoch(plan.memory.control, plan.threads, 0),
     shapes: view.shapes.read(),
     snapshots: snapshots.sort((a, b) => a.agent - b.agent),
     messages,
@@ -137,13 +136,6 @@ export function takeCut(
 function storedSpawnCapacity({ threads }: MeshPlan, { topology, registry }: ThreadView): number {
   if (topology.spawnCapacity !== defaultSpawnCapacity(threads - 1)) return topology.spawnCapacity;
   return Math.max(BASE_SPAWN_CAPACITY, rowsInUse(registry) - topology.spawnBase);
-}
-
-function highestEpoch(plan: MeshPlan): number {
-  let highest = 0;
-  for (let thread = 0; thread < plan.threads; thread++)
-    highest = Math.max(highest, controlOf(plan.memory.control, thread)[CONTROL_EPOCH]);
-  return highest;
 }
 
 /** The mesh that is being read, and what has been found so far. */

@@ -1,10 +1,11 @@
 /** The journal writer's thread. It can block on the disk without blocking any other thread. */
+
 import { parentPort, workerData } from "node:worker_threads";
 import { journalControl, journalRing } from "../../actors/thread/journal-memory.ts";
 import type { JournalPlan } from "../../actors/thread/memory.ts";
 import { createTopology } from "../../coordination/topology/topology.ts";
 import { lieDown, ringDoorbell, standUp } from "../../mailbox/doorbell.ts";
-import { controlOf } from "../../mailbox/lanes.ts";
+import { controlOf, highestEpoch } from "../../mailbox/lanes.ts";
 import {
   CONTROL_PARKED,
   Command,
@@ -20,7 +21,6 @@ import { LiveEntries, type LiveParts } from "./journal-live.ts";
 import type { JournalMesh } from "./journal-recovery.ts";
 import { isCopied } from "./journal-tail.ts";
 import {
-  highestEpoch,
   JOURNAL_RETRY_MS,
   type JournalPlace,
   type JournalStart,

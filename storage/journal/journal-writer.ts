@@ -4,9 +4,7 @@ import type { Topology } from "../../coordination/topology/topology.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import { SEGMENT_BYTES, segmentHeader } from "../../mailbox/journal-batch.ts";
 import { EntryKind, entryMemory } from "../../mailbox/journal-entry.ts";
-import { controlOf } from "../../mailbox/lanes.ts";
 import {
-  CONTROL_EPOCH,
   JOURNAL_BATCHES,
   JOURNAL_ERRNO,
   JOURNAL_KIB,
@@ -463,12 +461,4 @@ function passOf(kind: number, thread: number): number {
   const isOfMessage = kind === EntryKind.ACCEPT || kind === EntryKind.SENT;
   const isEnd = kind === EntryKind.DONE || kind === EntryKind.DEAD;
   return isEnd || (thread === 0 && isOfMessage) ? 1 : 0;
-}
-
-/** The highest epoch among the threads' control blocks and `before`, the highest of earlier runs. */
-export function highestEpoch(control: SharedArrayBuffer, threads: number, before: number): number {
-  let highest = before;
-  for (let thread = 0; thread < threads; thread++)
-    highest = Math.max(highest, Atomics.load(controlOf(control, thread), CONTROL_EPOCH));
-  return highest;
 }

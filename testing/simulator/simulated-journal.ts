@@ -8,7 +8,7 @@ import {
   topologySize,
 } from "../../coordination/topology/topology.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
-import { controlOf } from "../../mailbox/lanes.ts";
+import { controlOf, highestEpoch } from "../../mailbox/lanes.ts";
 import { JOURNAL_BATCHES } from "../../mailbox/layout.ts";
 import type { Ring } from "../../mailbox/ring.ts";
 import type { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
@@ -20,7 +20,7 @@ import {
   recoverJournal,
 } from "../../storage/journal/journal-recovery.ts";
 import { isCopied, JournalTail } from "../../storage/journal/journal-tail.ts";
-import { highestEpoch, JournalWriter } from "../../storage/journal/journal-writer.ts";
+import { JournalWriter } from "../../storage/journal/journal-writer.ts";
 import type { JournalDisk } from "./journal-disk.ts";
 import { SeededRandom } from "./random.ts";
 import type { VirtualTime } from "./virtual-time.ts";
