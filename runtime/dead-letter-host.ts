@@ -64,14 +64,7 @@ export function deadLetterHost(main: MainServices): DeadLetterHost {
     onEvicted(count: number): void {
       const limit = `${MAX_STORED_LETTERS} letters or ${MAX_STORED_BYTES / 2 ** 20} MiB`;
       const error = `the ${count} oldest durable dead letters were deleted: at most ${limit} are stored`;
-      const atMs = dispatcher.ports.clock.nowMs();
-      main.incidents.add({
-        atMs,
-        subject: "dead-letters",
-        error,
-        decision: "shed",
-        delayMs: 0,
-      });
+      main.incidents.raise(dispatcher.ports.clock.nowMs(), "dead-letters", "shed", error);
     },
   };
 }

@@ -1,4 +1,5 @@
 import { systemClock } from "../platform/clock.ts";
+import { realPause } from "../platform/scheduler.ts";
 import type { MainServices } from "./main-services.ts";
 
 /** Limit on main's cycles after the shards have ended; far more than needed to empty their lanes. */
@@ -22,7 +23,7 @@ export async function drain(
       journal?.isWaiting !== true &&
       statusReader.inFlight() === deferred();
     still = idle ? still + 1 : 0;
-    await new Promise((resolveSoon) => setTimeout(resolveSoon, 2));
+    await realPause(2);
   }
 }
 

@@ -1,30 +1,15 @@
+import type { OperationRequest } from "../actors/operations/orchestrator/operation-attempt.ts";
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
-import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
-import type { Selection, Selector } from "../actors/operations/orchestrator/selection.ts";
-import {
-  DELEGATE_MS,
-  type Delegations,
-  SAMPLE,
-  type TaskOptions,
-} from "../actors/operations/tasks/delegations.ts";
-import type { Spans } from "../actors/sending/spans.ts";
+import type { Selection } from "../actors/operations/orchestrator/selection.ts";
+import { DELEGATE_MS, SAMPLE, type TaskOptions } from "../actors/operations/tasks/delegations.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import type { DelegationResult, GatherResult, Operation } from "../api/mesh/operation-api.ts";
 import type { Span } from "../platform/logging/telemetry.ts";
-import type { MeshModes, OperationRequest } from "../supervisors/safeguards/modes.ts";
+import type { MainServices } from "./main-services.ts";
 
 /** Default timeout, ms. The operating mode may extend it. */
 const USUAL_MS = 5_000;
-
-/** The services that the entrance forwards work to. */
-export interface IngressPorts {
-  readonly modes: MeshModes;
-  readonly selector: Selector;
-  readonly orchestrator: Orchestrator;
-  readonly delegations: Delegations;
-  readonly spans: Spans;
-}
 
 /** A request for admission, with the selection that it is for. */
 interface Request extends OperationRequest {
@@ -40,8 +25,10 @@ export interface Ingress
 }
 
 /** The operating mode decides whether, when and how the work starts. */
-export function openIngress(ports: IngressPorts): Ingress {
-  const { modes, selector, orchestrator, delegations, spans } = ports;
+export function openIngress(main: MainServices): Ingress {
+  const { selector, orchestrator, delegations } = main.operations;
+  const { modes } = main.guards;
+  const { spans } = main.dispatcher;
 
   /** Runs the task when the mode allows it, in a span that includes the wait. */
   function runAdmitted<T>(

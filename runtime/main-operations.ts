@@ -1,5 +1,4 @@
 import { type MessageTraces, messageTraces } from "../actors/inspection/message-traces.ts";
-import type { ControlSender } from "../actors/messaging/control-sender.ts";
 import { liveMesh } from "../actors/operations/history/live.ts";
 import { operationHistory } from "../actors/operations/history/operation-history.ts";
 import { operationSpans } from "../actors/operations/history/operation-spans.ts";
@@ -9,36 +8,17 @@ import { missedQuorumOf } from "../actors/operations/orchestrator/ended.ts";
 import { Forecasts } from "../actors/operations/orchestrator/forecasts.ts";
 import { KpiRecorder } from "../actors/operations/orchestrator/kpi-recorder.ts";
 import { OperationJournal } from "../actors/operations/orchestrator/operation-journal.ts";
-import {
-  Orchestrator,
-  type OrchestratorPorts,
-} from "../actors/operations/orchestrator/orchestrator.ts";
+import { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
 import { Resends } from "../actors/operations/orchestrator/resends.ts";
 import { Selector } from "../actors/operations/orchestrator/selection.ts";
 import { type DelegationPorts, Delegations } from "../actors/operations/tasks/delegations.ts";
 import { type MeshTasks, meshTasks } from "../actors/operations/tasks/mesh-tasks.ts";
-import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import { NO_PEERS } from "../api/mesh/peers.ts";
 import type { Live } from "../api/services/live-api.ts";
 import { bitsOf } from "../coordination/registry/capability.ts";
 import { UnfinishedOperations } from "../storage/unfinished-operations.ts";
-import type { ConflictFacade } from "../supervisors/conflicts/conflict-facade.ts";
-import type { FailureClassifier } from "../supervisors/safeguards/failure-classifier.ts";
-import type { Dispatcher } from "./dispatch/dispatcher.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
-
-/** What operations use of main's other services. A function may be called only after construction. */
-export interface MainOperationsParts
-  extends Pick<OrchestratorPorts, "admit" | "gathers" | "isPaused" | "random"> {
-  readonly dispatcher: Pick<Dispatcher, "asks" | "askSender" | "hooks" | "spans" | "thread">;
-  readonly requests: ControlSender;
-  readonly listeners: MeshListeners;
-  readonly isRunning: () => boolean;
-  /** Whether an operation may start. Throws while the mesh is frozen. */
-  readonly mayOperate: () => boolean;
-  readonly failures: () => Pick<FailureClassifier, "contradicted" | "gathered">;
-  readonly conflicts: () => ConflictFacade;
-}
+import type { MainServices } from "./main-services.ts";
 
 /** Assembles the parts of main that plan, run and record operations and tasks. */
 export class MainOperations {
@@ -55,10 +35,12 @@ export class MainOperations {
   readonly past: PastOperations;
   readonly traces: MessageTraces;
 
-  constructor(outside: MainServicesPorts, parts: MainOperationsParts) {
+  /** The services that `main` creates after this one may be used only in callbacks. */
+  constructor(outside: MainServicesPorts, main: MainServices) {
     const { plan, capabilities, clock, later, behaviors = [], peers = NO_PEERS } = outside;
-    const { gathers, requests, listeners, random, failures } = parts;
-    const { thread, hooks, spans, asks, askSender } = parts.dispatcher;
+    const { gathers, requests, listeners } = main;
+    const { thread, hooks, spans, asks, askSender } = main.dispatcher;
+    const { random } = thread.ports;
     const { view } = thread;
     const selector = new Selector(view, capabilities, () => outside.named?.selections());
     const forecasts = new Forecasts(plan, view, behaviors, outside.named?.deviceConnections);
@@ -70,7 +52,7 @@ export class MainOperations {
     this.live = liveMesh(view, gathers, this.scores, clock);
     const operation = operationHistory(view, gathers, clock);
     // Watches after `live`, because it reads each operation's result from there.
-    this.past = new PastOperations(this.live, parts.conflicts, outside.store !== undefined);
+    this.past = new PastOperations(this.live, () => main.conflicts, outside.store !== undefined);
     gathers.watch(this.past);
     gathers.watch(operationSpans(spans, view.topology));
     this.followWallClock = followWallClock(thread, gathers);
@@ -81,8 +63,8 @@ export class MainOperations {
 
     const ports = {
       ...{ thread, spans, asks, askSender, forecasts, selector, random, later },
-      isRunning: parts.isRunning,
-      contradicted: (liars) => failures().contradicted(liars),
+      isRunning: () => main.isRunning,
+      contradicted: (liars) => main.guards.failures.contradicted(liars),
       scoreAnswers: (kind, answers, elapsedMs) =>
         this.scores.answers(kind, answers, clock.nowMs(), elapsedMs),
     } satisfies DelegationPorts;
@@ -92,11 +74,11 @@ export class MainOperations {
       ...ports,
       journal,
       gathers,
-      isRunning: parts.mayOperate,
-      isPaused: parts.isPaused,
-      admit: parts.admit,
+      isRunning: () => main.mayOperate(),
+      isPaused: () => main.isRunning && main.freezer.isPaused,
+      admit: (request, work) => main.guards.modes.run(request, work),
       ended: (gather) => {
-        failures().gathered(gather);
+        main.guards.failures.gathered(gather);
         this.resends.ended(gather);
       },
       capabilityBits: (names) => bitsOf(capabilities, names),

@@ -32,6 +32,7 @@ import { restoreCut } from "../storage/freeze/cut-restorer.ts";
 import { Freezer } from "../storage/freeze/freezer.ts";
 import { isolatedIn } from "../storage/freeze/isolated-parts.ts";
 import { ConflictFacade } from "../supervisors/conflicts/conflict-facade.ts";
+import type { ConflictReport } from "../supervisors/conflicts/conflict-reporter.ts";
 import { AdminActions } from "../supervisors/healing/admin-actions.ts";
 import { OperatorBaselineFile } from "../supervisors/safeguards/operator-baseline-file.ts";
 import { Safeguards } from "../supervisors/safeguards/safeguards.ts";
@@ -46,7 +47,7 @@ import { type Ingress, openIngress } from "./ingress.ts";
 import { MainOperations } from "./main-operations.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
 import { type MeshReader, meshReader } from "./mesh-reader.ts";
-import { StatusMonitor } from "./status-monitor.ts";
+import { type StatusMonitor, statusMonitor } from "./status-monitor.ts";
 
 /**
  * Assembles the main thread's services: dispatcher, operations, supervision, conflicts and status. It uses no
@@ -102,7 +103,7 @@ export class MainServices {
     const main = { clock, random, log, warn, sink: this.#sink(), ...(session && { session }) };
     const dispatcher = new Dispatcher(plan, view, main);
     this.dispatcher = dispatcher;
-    const { thread, cells, outbox, asks, spans } = dispatcher;
+    const { thread, cells, outbox, asks } = dispatcher;
     this.requests = new ControlSender(thread, outbox, asks, () => this.halted);
     this.gathers = new ScatterGather(thread, cells, outbox, () => this.nodes?.operations);
     this.nodes = this.#openEndpoint(outside);
@@ -110,30 +111,14 @@ export class MainServices {
     this.route = new MeshRoutes(routes, capabilities, () => clock.nowMs());
     // With several nodes, the routes come from the shared configuration instead.
     if (from !== undefined && !isShared) this.route.adopt(from.routes);
-    this.operations = new MainOperations(outside, {
-      dispatcher,
-      random,
-      gathers: this.gathers,
-      requests: this.requests,
-      listeners: this.listeners,
-      isRunning: () => this.isRunning,
-      mayOperate: () => this.#mayOperate(),
-      isPaused: () => this.isRunning && this.freezer.isPaused,
-      admit: (request, work) => this.guards.modes.run(request, work),
-      failures: () => this.guards.failures,
-      conflicts: () => this.conflicts,
-    });
-    const { selector, orchestrator, delegations } = this.operations;
-    this.orchestrator = orchestrator;
+    this.operations = new MainOperations(outside, this);
+    this.orchestrator = this.operations.orchestrator;
     this.incidents = new Incidents(log, (incident) => this.listeners.emit("incident", incident));
     this.deadLetterStore = new DeadLetterStore(deadLetterHost(this));
     if (!isShared) this.deadLetterStore.restore(from?.deadLetters ?? [], false);
     this.statusReader = new StatusReader(thread, workers, this.#peers);
     this.workerSupervisor = new WorkerSupervisor({
-      thread,
-      outbox,
-      incidents: this.incidents,
-      listeners: this.listeners,
+      ...this.#common(outside),
       redelivered: (thread) => this.statusReader.redelivered(thread),
       replace: (thread, reason) => workers.replace(thread, reason),
     });
@@ -144,9 +129,18 @@ export class MainServices {
     this.conflicts = this.#createConflicts(outside);
     this.guards = this.#createSafeguards(outside, routes);
     if (from?.guards !== undefined && !isShared) this.guards.adopt(from.guards);
-    const { modes } = this.guards;
-    this.ingress = openIngress({ modes, spans, selector, orchestrator, delegations });
-    this.#monitor = new StatusMonitor(this);
+    this.ingress = openIngress(this);
+    this.#monitor = statusMonitor(this);
+  }
+
+  /** What many of the services take, under the same names. */
+  #common({ capabilities, dataDir, later, log }: MainServicesPorts) {
+    const { thread, view, hooks, outbox } = this.dispatcher;
+    const { requests, listeners, incidents } = this;
+    const isRunning = (): boolean => this.isRunning;
+    const assertNotFrozen = (what: string): void => this.freezer.assertNotFrozen(what);
+    const own = { requests, listeners, incidents, isRunning, assertNotFrozen };
+    return { thread, view, hooks, outbox, capabilities, dataDir, later, log, ...own };
   }
 
   #openEndpoint(outside: MainServicesPorts): NodeEndpoint | undefined {
@@ -163,16 +157,11 @@ export class MainServices {
     });
   }
 
-  #createFreezer({ named, dataDir, later }: MainServicesPorts): Freezer {
+  #createFreezer(outside: MainServicesPorts): Freezer {
     return new Freezer({
-      named,
-      thread: this.dispatcher.thread,
-      hooks: this.dispatcher.hooks,
-      outbox: this.dispatcher.outbox,
-      requests: this.requests,
-      dataDir,
-      later,
-      assertCanThaw: () => this.guards.threats.assertCanThaw(),
+      ...this.#common(outside),
+      named: outside.named,
+      assertCanThaw: () => this.guards.threats.operators.assertCanThaw(),
       mainState: () => ({
         routes: this.route.list(),
         gathers: this.gathers.snapshot(),
@@ -181,69 +170,52 @@ export class MainServices {
       }),
       state: () => this.#state,
       setState: (state) => this.setState(state),
-      listeners: this.listeners,
     });
   }
 
-  #createScaling({ from, journal, later }: MainServicesPorts, routes: RouteTable): Scaling {
-    const { dispatcher, freezer, gathers, requests } = this;
-    const isRunning = (): boolean => this.isRunning;
+  #createScaling(outside: MainServicesPorts, routes: RouteTable): Scaling {
+    const { from, journal } = outside;
     const population = new Population({
-      view: dispatcher.view,
+      ...this.#common(outside),
       routes,
       file: journal?.population,
       isOfCut: from !== undefined && journal?.cut === undefined,
       changed: () => this.operations.selector.invalidateAllAgents(),
-      later,
-      isRunning,
     });
     return new Scaling({
-      thread: dispatcher.thread,
+      ...this.#common(outside),
       population,
-      requests,
-      later,
-      assertNotFrozen: (what) => freezer.assertNotFrozen(what),
-      isFrozen: () => freezer.isPaused,
-      isRunning,
+      isFrozen: () => this.freezer.isPaused,
       inFlight: () => this.statusReader.inFlight(),
-      oldestOperationMs: () => gathers.oldestMs,
+      oldestOperationMs: () => this.gathers.oldestMs,
     });
   }
 
   /** Administrative actions on agents, roles and workers. */
-  #createAdminActions({ capabilities, workers }: MainServicesPorts): AdminActions {
+  #createAdminActions(outside: MainServicesPorts): AdminActions {
     return new AdminActions({
-      thread: this.dispatcher.thread,
-      requests: this.requests,
+      ...this.#common(outside),
       status: this.statusReader,
-      capabilities,
       isHalted: () => this.halted,
-      pool: workers,
+      pool: outside.workers,
       workers: () => this.status().workers,
       deadLetters: this.deadLetterStore,
       circuits: () => this.guards.circuits,
       recovered: (endedMs, ms, scope) => this.operations.scores.recovered(endedMs, ms, scope),
-      assertNotFrozen: (what) => this.freezer.assertNotFrozen(what),
     });
   }
 
   #createSafeguards(outside: MainServicesPorts, routes: RouteTable): Safeguards {
     const meshFreezer = (): MeshFreezer => this.#peers.freezer() ?? this.freezer;
     return new Safeguards({
+      ...this.#common(outside),
       peers: this.#peers,
-      thread: this.dispatcher.thread,
-      outbox: this.dispatcher.outbox,
-      requests: this.requests,
       routes,
-      log: outside.log,
-      listeners: this.listeners,
       onIncident: (incident) => this.incidents.add(incident),
       breakers: outside.breakers ?? {},
-      later: outside.later,
       cancelScheduled: (reason) => this.gathers.cancelScheduled(reason),
       freeze: () => meshFreezer().freeze(),
       isPaused: () => meshFreezer().isFrozen,
-      isRunning: () => this.isRunning,
       replace: (thread, reason) => outside.workers.kill(thread, reason),
       usual: outside.dataDir === undefined ? undefined : new OperatorBaselineFile(outside.dataDir),
       operators: {
@@ -258,22 +230,18 @@ export class MainServices {
   }
 
   #createConflicts(outside: MainServicesPorts): ConflictFacade {
-    const { dataDir, store, clock, later, log, capabilities, openConflictLog: openLog } = outside;
+    const { dataDir, store, clock, log, openConflictLog: openLog } = outside;
     const { dispatcher, requests } = this;
     return new ConflictFacade({
+      ...this.#common(outside),
       traceOverNodes: (messageId) => this.#peers.trace(messageId),
-      dataDir,
       store,
-      later,
       openLog,
-      view: dispatcher.view,
       nowMs: () => clock.nowMs(),
-      incidents: this.incidents,
       lines: log,
       mayBegin: (priority) =>
         this.#state === "running" && this.guards.modes.allowsInternalWork(priority),
       holds: this.route,
-      capabilities,
       request: (target, request, timeoutMs) => requests.ask(target, request, timeoutMs),
       signal: (target, signal) => {
         dispatcher.thread.refreshClock();
@@ -302,7 +270,7 @@ export class MainServices {
       onDeadLetter: (...letter) => this.deadLetterStore.receive(...letter),
       onConflict: (agent, report) => {
         this.scale.conflicted(agent);
-        this.conflicts.receive(agent, report);
+        this.conflicts.conflicts.receive(agent, report as ConflictReport);
       },
     };
   }
@@ -346,7 +314,8 @@ export class MainServices {
     return this.#state !== "stopping" && this.#state !== "stopped";
   }
 
-  #mayOperate(): boolean {
+  /** Whether an operation may start. Throws while the mesh is frozen. */
+  mayOperate(): boolean {
     if (this.isRunning) this.freezer.assertNotFrozen("operation");
     return this.#state === "running" || this.#state === "starting";
   }
@@ -354,7 +323,7 @@ export class MainServices {
   setState(state: MeshStatus["state"]): void {
     this.#state = state;
     this.listeners.emit("state", state);
-    if (state === "running") this.conflicts.resumePending();
+    if (state === "running") this.conflicts.conflicts.resumePending();
   }
 
   /** Periodic housekeeping; called about once a second. */

@@ -1,5 +1,6 @@
+import { knownBitOf } from "../actors/operations/orchestrator/mesh-routes.ts";
 import { selectAgents } from "../actors/operations/orchestrator/selection.ts";
-import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
+import { UnknownActorError } from "../api/actor/errors.ts";
 import type { AgentFilter, Mesh } from "../api/mesh/mesh-api.ts";
 import type { AgentImpedance } from "../coordination/registry/agent-impedance.ts";
 import { VACANT_SLOT } from "../coordination/registry/agent-state.ts";
@@ -61,13 +62,7 @@ export function meshReader(main: MainServices, capabilities: CapabilityTable): M
 
     /** Addresses, best first. Throws InvalidOptionError when the mesh has no such capability. */
     findBestAgents(capability: string, count: number, maxImpedance = 500): readonly string[] {
-      const bit = capabilities.bitOf(capability);
-      if (bit < 0)
-        throw new InvalidOptionError(
-          "capability",
-          capability,
-          `one of ${capabilities.names.join(", ") || "none"}`,
-        );
+      const bit = knownBitOf(capabilities, capability);
       const isRoutable = (row: number): boolean => routes.isRoutable(row, bit);
       const best = findBestAgents(registry, topology, bit, count, maxImpedance, isRoutable);
       return best.map((index) => addressOf(topology, index));

@@ -10,7 +10,7 @@ import { ACTIVE } from "../coordination/registry/agent-state.ts";
 import { foldCluster, foldSector } from "../coordination/registry/aggregate.ts";
 import { MODES } from "../coordination/safeguards/operating-mode.ts";
 import { Count } from "../mailbox/layout.ts";
-import { InitialProbes } from "./initial-probes.ts";
+import { initialProbes } from "./initial-probes.ts";
 import { ProbeRetries } from "./probe-retries.ts";
 import type { SupervisionTree } from "./supervision-tree.ts";
 
@@ -51,14 +51,14 @@ export class Heartbeats implements Probes, TimerTarget {
   #heartbeatCount = 0;
   #hasProbes = false;
   readonly #unanswered: ProbeRetries;
-  readonly #initialProbes: InitialProbes;
+  readonly #initialProbes: ReturnType<typeof initialProbes>;
 
   constructor(parts: HeartbeatsParts) {
     const { thread, arrivalPlanner } = parts;
     this.#parts = parts;
     this.#thread = thread;
     this.#unanswered = new ProbeRetries(parts, (agent) => this.#probeAgain(agent));
-    this.#initialProbes = new InitialProbes(parts, this.#unanswered, this);
+    this.#initialProbes = initialProbes(parts, this.#unanswered, this);
     // An operation does not measure the agents that it skips. An estimate that is too high by chance would stay so,
     // while the others keep changing, and the earliest T would rise with every operation.
     const prober: TimerTarget = { onTimer: (agent) => this.probe(agent) };
@@ -107,7 +107,7 @@ export class Heartbeats implements Probes, TimerTarget {
     if (!this.#hasProbes) return;
     const { agentsPerCluster } = this.#thread.view.topology;
     const from = this.#firstCluster * agentsPerCluster;
-    this.#initialProbes.begin(from, from + this.#clusters * agentsPerCluster);
+    this.#initialProbes(from, from + this.#clusters * agentsPerCluster);
   }
 
   #schedule(): void {

@@ -18,68 +18,60 @@ const AGENTS_PER_STEP = 1_000;
  * Probes new remote agents more often than heartbeats do, as NTP's `iburst` does for a new server. At one sample per
  * heartbeat, lead times would be guesses for more than a minute after a start.
  */
-export class InitialProbes implements TimerTarget {
-  readonly #parts: HeartbeatsParts;
-  readonly #unanswered: ProbeRetries;
-  readonly #probes: Probes;
-  #from = 0;
-  #to = 0;
-  #next = 0;
-  #roundsLeft = 0;
-  #dueMs = 0;
-  #isScheduled = false;
+export function initialProbes(
+  parts: HeartbeatsParts,
+  unanswered: ProbeRetries,
+  probes: Probes,
+): (from: number, to: number) => void {
+  const { thread, arrivalPlanner } = parts;
+  const roundMs = thread.plan.heartbeatMs / ROUNDS_PER_HEARTBEAT;
+  const timer: TimerTarget = { onTimer };
+  let first = 0;
+  let last = 0;
+  let next = 0;
+  let roundsLeft = 0;
+  let dueMs = 0;
+  let isScheduled = false;
 
-  constructor(parts: HeartbeatsParts, unanswered: ProbeRetries, probes: Probes) {
-    this.#parts = parts;
-    this.#unanswered = unanswered;
-    this.#probes = probes;
+  function schedule(): void {
+    const { wheel, nowMs } = thread;
+    const steps = Math.ceil((last - first) / AGENTS_PER_STEP);
+    isScheduled = true;
+    // Keep the pace when a step is late, but make up for one round at most.
+    dueMs = Math.max(dueMs, nowMs - roundMs) + roundMs / steps;
+    wheel.schedule(dueMs, timer, 0);
   }
 
-  /** Begins, or begins again, for those of the agents [from, to) that have few samples. */
-  begin(from: number, to: number): void {
-    this.#from = from;
-    this.#to = to;
-    this.#next = from;
-    this.#roundsLeft = ROUNDS;
-    if (this.#isScheduled) return;
-    this.#dueMs = this.#parts.thread.nowMs;
-    this.#schedule();
-  }
-
-  onTimer(): void {
-    const { view, releases } = this.#parts.thread;
+  function onTimer(): void {
+    const { view, releases } = thread;
     const { registry, routes } = view;
-    const roundMs = this.#roundMs;
-    const end = Math.min(this.#to, this.#next + AGENTS_PER_STEP);
+    const end = Math.min(last, next + AGENTS_PER_STEP);
     // An operation that is being sent needs the thread, and measures its agents anyway.
     const isAllowed =
       MODES[routes.mode].limits.background && !routes.areWeightsLocked && releases.size === 0;
-    for (let agent = this.#next; isAllowed && agent < end; agent++) {
+    for (let agent = next; isAllowed && agent < end; agent++) {
       // Without a first sample, its probes measure nothing.
-      const samples = this.#parts.arrivalPlanner.samples(agent);
+      const samples = arrivalPlanner.samples(agent);
       if (samples === 0 || samples >= WANTED_SAMPLES) continue;
       // A probe that answers from a record of its own has nothing new to say sooner than a real exchange takes.
       const exchangeMs = 2 * registry.latencyMs[agent] + registry.processingMs[agent];
-      if ((ROUNDS + 1 - this.#roundsLeft) % Math.max(1, Math.round(exchangeMs / roundMs)) !== 0)
-        continue;
-      if (this.#unanswered.size < MAX_UNANSWERED) this.#probes.probe(agent);
+      if ((ROUNDS + 1 - roundsLeft) % Math.max(1, Math.round(exchangeMs / roundMs)) !== 0) continue;
+      if (unanswered.size < MAX_UNANSWERED) probes.probe(agent);
     }
-    this.#next = end < this.#to ? end : this.#from;
-    if (end === this.#to) this.#roundsLeft--;
-    this.#isScheduled = false;
-    if (this.#roundsLeft > 0) this.#schedule();
+    next = end < last ? end : first;
+    if (end === last) roundsLeft--;
+    isScheduled = false;
+    if (roundsLeft > 0) schedule();
   }
 
-  get #roundMs(): number {
-    return this.#parts.thread.plan.heartbeatMs / ROUNDS_PER_HEARTBEAT;
-  }
-
-  #schedule(): void {
-    const { wheel, nowMs } = this.#parts.thread;
-    const steps = Math.ceil((this.#to - this.#from) / AGENTS_PER_STEP);
-    this.#isScheduled = true;
-    // Keep the pace when a step is late, but make up for one round at most.
-    this.#dueMs = Math.max(this.#dueMs, nowMs - this.#roundMs) + this.#roundMs / steps;
-    wheel.schedule(this.#dueMs, this, 0);
-  }
+  /** Begins, or begins again, for those of the agents [from, to) that have few samples. */
+  return function begin(from: number, to: number): void {
+    first = from;
+    last = to;
+    next = from;
+    roundsLeft = ROUNDS;
+    if (isScheduled) return;
+    dueMs = thread.nowMs;
+    schedule();
+  };
 }

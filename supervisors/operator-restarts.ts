@@ -22,7 +22,7 @@ export interface RestartReply {
 /** Restarts whose copies are kept. */
 const MAX_RESETS = 100;
 
-/** The collaborators of {@link OperatorRestarts}. */
+/** The collaborators of {@link operatorRestarts}. */
 export interface OperatorRestartsParts {
   readonly thread: ThreadContext;
   readonly hooks: Pick<Hooks, "journal">;
@@ -34,78 +34,71 @@ export interface OperatorRestartsParts {
 }
 
 /** Carries out operators' restarts, and keeps the state copies for undoing them. */
-export class OperatorRestarts {
-  readonly #parts: OperatorRestartsParts;
+export function operatorRestarts(
+  parts: OperatorRestartsParts,
+): (request: RestartRequest) => RestartReply | Promise<RestartReply> {
+  const { thread, hooks, checkpoints, roles, supervisionTree, contextIntegrity, lifecycle } = parts;
   /** Encoded snapshots by reset id and agent, the oldest reset first. */
-  readonly #resets = new Map<string, Map<number, Uint8Array>>();
-  #bytes = 0;
+  const resets = new Map<string, Map<number, Uint8Array>>();
+  let copiedBytes = 0;
 
-  constructor(parts: OperatorRestartsParts) {
-    this.#parts = parts;
+  /** False if the agent has no stored state. A child's state is never stored. */
+  function copy(agent: number, copies: Map<number, Uint8Array>): boolean {
+    const isStored = hooks.journal !== undefined && agent < thread.view.topology.agents;
+    if (!isStored || !checkpoints.has(agent)) return false;
+    const bytes = checkpoints.bytesOf(agent).slice();
+    copies.set(agent, bytes);
+    copiedBytes += bytes.length;
+    return true;
+  }
+
+  /** The newest reset always stays: it came out of custody, so it is no larger. */
+  function evict(): void {
+    const maxBytes = thread.view.custody.bytes.length;
+    for (const [resetId, copies] of resets) {
+      if (resets.size <= MAX_RESETS && copiedBytes <= maxBytes) return;
+      for (const { length } of copies.values()) copiedBytes -= length;
+      resets.delete(resetId);
+    }
+  }
+
+  /** Ends the adoption of clusters that restart as a whole. */
+  function endAdoptions(from: number, to: number): void {
+    const { view } = thread;
+    const { agentsPerCluster, agents } = view.topology;
+    const first = Math.ceil(from / agentsPerCluster);
+    for (let cluster = first; (cluster + 1) * agentsPerCluster <= Math.min(to, agents); cluster++)
+      roles.restoreOwnLead(cluster);
   }
 
   /** Returns a promise if some agents start asynchronously. A failed start is left to the supervisor. */
-  execute(request: RestartRequest): RestartReply | Promise<RestartReply> {
-    const { view } = this.#parts.thread;
-    const { journal } = this.#parts.hooks;
+  return function execute(request: RestartRequest): RestartReply | Promise<RestartReply> {
+    const { view } = thread;
+    const { journal } = hooks;
     const { from, to, verb, resetId } = request;
-    const earlier = verb === "undo-restart" ? this.#resets.get(request.restore) : undefined;
+    const earlier = verb === "undo-restart" ? resets.get(request.restore) : undefined;
     if (verb === "undo-restart" && earlier === undefined) return { restarted: 0, isUnknown: true };
     // Also when nothing is copied: an undo must be able to tell that from copies that are gone.
     const copies =
-      verb === "restart-keeping-state"
-        ? undefined
-        : getOrCreate(this.#resets, resetId, () => new Map());
+      verb === "restart-keeping-state" ? undefined : getOrCreate(resets, resetId, () => new Map());
     const waits: (Promise<void> | undefined)[] = [];
     let statesReset = 0;
     for (let agent = from; agent < to; agent++) {
       if (view.registry.state[agent] === VACANT_SLOT || earlier?.has(agent) === false) continue;
       // A named agent is reset only by its name: which ones are active in a sector is a matter of chance.
       const isNamed = isNamedRow(view.topology, agent);
-      if (copies !== undefined && !isNamed && this.#copy(agent, copies)) statesReset++;
+      if (copies !== undefined && !isNamed && copy(agent, copies)) statesReset++;
       const bytes = earlier?.get(agent);
-      if (bytes !== undefined) this.#parts.checkpoints.putBack(agent, bytes);
-      this.#parts.supervisionTree.clearFailures(agent);
-      this.#parts.contextIntegrity.forget(agent);
-      waits.push(
-        this.#parts.lifecycle.restart(agent, verb === "restart" && !isNamed ? "reset" : "keep"),
-      );
+      if (bytes !== undefined) checkpoints.putBack(agent, bytes);
+      supervisionTree.clearFailures(agent);
+      contextIntegrity.forget(agent);
+      waits.push(lifecycle.restart(agent, verb === "restart" && !isNamed ? "reset" : "keep"));
     }
     const reply = { restarted: waits.length, ...(journal !== undefined && { statesReset }) };
-    this.#evict();
-    if (earlier === undefined) this.#endAdoptions(from, to);
+    evict();
+    if (earlier === undefined) endAdoptions(from, to);
     else if (journal !== undefined)
       waits.push(new Promise((resolve, reject) => journal.onDisk(resolve, reject)));
     return waits.some(Boolean) ? Promise.all(waits).then(() => reply) : reply;
-  }
-
-  /** False if the agent has no stored state. A child's state is never stored. */
-  #copy(agent: number, copies: Map<number, Uint8Array>): boolean {
-    const { thread, hooks, checkpoints } = this.#parts;
-    const isStored = hooks.journal !== undefined && agent < thread.view.topology.agents;
-    if (!isStored || !checkpoints.has(agent)) return false;
-    const bytes = checkpoints.bytesOf(agent).slice();
-    copies.set(agent, bytes);
-    this.#bytes += bytes.length;
-    return true;
-  }
-
-  /** The newest reset always stays: it came out of custody, so it is no larger. */
-  #evict(): void {
-    const maxBytes = this.#parts.thread.view.custody.bytes.length;
-    for (const [resetId, copies] of this.#resets) {
-      if (this.#resets.size <= MAX_RESETS && this.#bytes <= maxBytes) return;
-      for (const { length } of copies.values()) this.#bytes -= length;
-      this.#resets.delete(resetId);
-    }
-  }
-
-  /** Ends the adoption of clusters that restart as a whole. */
-  #endAdoptions(from: number, to: number): void {
-    const { view } = this.#parts.thread;
-    const { agentsPerCluster, agents } = view.topology;
-    const first = Math.ceil(from / agentsPerCluster);
-    for (let cluster = first; (cluster + 1) * agentsPerCluster <= Math.min(to, agents); cluster++)
-      this.#parts.roles.restoreOwnLead(cluster);
-  }
+  };
 }

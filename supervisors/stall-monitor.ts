@@ -1,8 +1,8 @@
+import type { Incidents } from "../actors/inspection/incidents.ts";
 import { takesCalls } from "../actors/sending/call-targets.ts";
 import { addressIn, waitChainOf } from "../actors/thread/addresses.ts";
 import type { ThreadView } from "../actors/thread/memory.ts";
 import type { BacklogStatus, StalledAgent } from "../api/services/backlog-api.ts";
-import type { Incident } from "../api/services/incident-api.ts";
 import { ACTIVE, DEGRADED, operationalState } from "../coordination/registry/agent-state.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { rowsInUse } from "../coordination/registry/registry.ts";
@@ -20,7 +20,7 @@ const RECOVERED_FILL = 0.5;
 /** The collaborators of {@link StallMonitor}. */
 export interface StallMonitorPorts {
   readonly view: ThreadView;
-  readonly onIncident: (incident: Incident) => void;
+  readonly incidents: Incidents;
   /** Whether the journal waits for the shared store, and with it every commit. */
   readonly lacksStore?: () => boolean;
   /** The agent's own description of what it awaits, from its worker. Never rejects. */
@@ -133,7 +133,7 @@ export class StallMonitor {
     const { address, messages, sinceMs, waitsFor } = this.#describe(row, atMs);
     const others = count > NAMED_AGENTS ? `; ${count - 1} other agents are stalled too` : "";
     const error = `no progress for ${Math.round(sinceMs / 1000)} s with ${messages} queued, waiting for ${waitsFor}${others}`;
-    this.#ports.onIncident({ atMs, subject: address, error, decision: "wait", delayMs: 0 });
+    this.#ports.incidents.raise(atMs, address, "wait", error);
   }
 
   #checkOverflow(atMs: number): void {
@@ -144,6 +144,6 @@ export class StallMonitor {
     const error =
       `the overflow of mailboxes is full, with ${messages} messages of ${bytes} bytes: messages for agents that ` +
       "are behind are refused. Slow their senders, or raise overflowBytes";
-    this.#ports.onIncident({ atMs, subject: "mesh", error, decision: "shed", delayMs: 0 });
+    this.#ports.incidents.raise(atMs, "mesh", "shed", error);
   }
 }

@@ -16,50 +16,45 @@ export interface CopiedEntry extends NumberedEntry {
  * Replicates an audit log to the store that nodes share. The log on disk is authoritative: it is written first, and
  * entries that the store missed during an outage or a crash are read back from it.
  */
-export class AuditCopy {
-  readonly #source: AuditSink;
-  readonly #store: AuditStore;
-  readonly #nowMs: () => number;
+export function auditCopy(
+  source: AuditSink,
+  store: AuditStore,
+  nowMs: () => number,
+): (entry: CopiedEntry) => void {
   /** Whether the store has caught up. */
-  #isCaughtUp = false;
+  let isCaughtUp = false;
   /** Entries written during a catch-up. */
-  #held: CopiedEntry[] | undefined;
-  #triedMs = Number.NEGATIVE_INFINITY;
+  let pending: CopiedEntry[] | undefined;
+  let triedMs = Number.NEGATIVE_INFINITY;
+  catchUp();
 
-  constructor(source: AuditSink, store: AuditStore, nowMs: () => number) {
-    this.#source = source;
-    this.#store = store;
-    this.#nowMs = nowMs;
-    this.#catchUp();
-  }
-
-  /** Forwards an entry that was just written. */
-  add(entry: CopiedEntry): void {
-    if (this.#isCaughtUp) this.#store.add(entry);
-    else if (this.#held !== undefined) this.#held.push(entry);
-    else if (this.#nowMs() - this.#triedMs >= TRY_MS) this.#catchUp();
-  }
-
-  #catchUp(): void {
-    this.#triedMs = this.#nowMs();
-    this.#begin().catch(() => {
+  function catchUp(): void {
+    triedMs = nowMs();
+    begin().catch(() => {
       // The store is unreachable, which the mesh reports. A later entry triggers a retry.
-      this.#held = undefined;
+      pending = undefined;
     });
   }
 
-  async #begin(): Promise<void> {
-    const [newest] = await this.#store.list(1, true);
+  async function begin(): Promise<void> {
+    const [newest] = await store.list(1, true);
     const held: CopiedEntry[] = [];
-    this.#held = held;
-    const last = numberIn(newest, this.#source.log);
-    const missing = await this.#source.read({ after: last, limit: MAX_COPIED });
+    pending = held;
+    const last = numberIn(newest, source.log);
+    const missing = await source.read({ after: last, limit: MAX_COPIED });
     const read = missing.at(-1)?.number ?? last;
-    for (const entry of missing) this.#store.add({ log: this.#source.log, ...entry });
-    for (const entry of held) if (entry.number > read) this.#store.add(entry);
-    this.#held = undefined;
-    this.#isCaughtUp = true;
+    for (const entry of missing) store.add({ log: source.log, ...entry });
+    for (const entry of held) if (entry.number > read) store.add(entry);
+    pending = undefined;
+    isCaughtUp = true;
   }
+
+  /** Forwards an entry that was just written. */
+  return function add(entry: CopiedEntry): void {
+    if (isCaughtUp) store.add(entry);
+    else if (pending !== undefined) pending.push(entry);
+    else if (nowMs() - triedMs >= TRY_MS) catchUp();
+  };
 }
 
 /** The number of a stored entry; 0 if it belongs to another log. */

@@ -11,7 +11,7 @@ import type { OperatorSign, Threats } from "../../api/services/threat-api.ts";
 import { onwardClock, wallClock } from "../../platform/clock.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
 import { AuditBacklog } from "./audit-backlog.ts";
-import { AuditCopy } from "./audit-copy.ts";
+import { auditCopy, type CopiedEntry } from "./audit-copy.ts";
 import { type AuditEntry, type AuditOutcome, withoutSecrets } from "./audit-entry.ts";
 import { type AuditSink, MemoryAudit } from "./audit-sink.ts";
 import type { AuthenticatorAllowlist } from "./authenticator-allowlist.ts";
@@ -100,7 +100,7 @@ export class Authorizer {
   readonly unwritten: AuditBacklog = new AuditBacklog((entry, isUrgent) =>
     this.#append(entry, isUrgent),
   );
-  #copy: AuditCopy | undefined;
+  #copy: ((entry: CopiedEntry) => void) | undefined;
   /** Entries written by this process. */
   entries = 0;
 
@@ -151,7 +151,7 @@ export class Authorizer {
 
   /** Starts replicating the log to the shared store, including the entries that the store lacks. */
   shareWith(store: AuditStore | undefined): void {
-    if (store !== undefined) this.#copy = new AuditCopy(this.auditLog, store, this.nowMs);
+    if (store !== undefined) this.#copy = auditCopy(this.auditLog, store, this.nowMs);
   }
 
   /** Records the stop of the mesh and closes the log. */
@@ -338,7 +338,7 @@ export class Authorizer {
     const written = { atMs: Math.floor(atMs), ...rest };
     const number = this.auditLog.write(written, isUrgent);
     this.entries++;
-    this.#copy?.add({ log: this.auditLog.log, number, ...written });
+    this.#copy?.({ log: this.auditLog.log, number, ...written });
   }
 }
 

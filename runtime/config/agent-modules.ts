@@ -180,7 +180,7 @@ function moduleOf(source: AgentSource, meshOptions: MeshOptions): Module {
 }
 
 /** The URL of a built-in kind's module. It is not imported, because adapters load on demand. */
-function kindUrl(kind: string): string {
+export function kindUrl(kind: string): string {
   const folder = kind === "trace" ? "testing/demo" : `network/adapters/${kind}`;
   return codeUrl(`${folder}/${kind}-agent.ts`).href;
 }

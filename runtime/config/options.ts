@@ -1,12 +1,13 @@
 import { availableParallelism } from "node:os";
 import { resolve as resolvePath } from "node:path";
+import type { MeshPlan } from "../../actors/thread/memory.ts";
 import { checkWholeNumber, InvalidOptionError } from "../../api/actor/errors.ts";
 import type { Cut } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
-import type { RestartType, Supervision } from "../../api/mesh/supervision.ts";
+import type { RestartType } from "../../api/mesh/supervision.ts";
 import type { ReloadOptions } from "../../api/services/reload-api.ts";
 import { TRUST_LEVELS } from "../../api/services/trust-api.ts";
-import { PREDICTOR_KINDS, type PredictorKind } from "../../coordination/prediction/prediction.ts";
+import { PREDICTOR_KINDS } from "../../coordination/prediction/prediction.ts";
 import {
   BREAKER_SETTINGS,
   type BreakerSettings,
@@ -35,20 +36,16 @@ import { withNamedRows } from "./named-topology.ts";
 import { defaultPayloadBytes, MAX_PAYLOAD_BYTES } from "./payload-size.ts";
 
 /** Options with every default filled in. */
-export interface Settings extends AgentModules {
+export interface Settings
+  extends AgentModules,
+    Pick<MeshPlan, "bounds" | "maxPayloadBytes" | "maxDeliveries" | "heartbeatMs" | "seed">,
+    Pick<MeshPlan, "supervision" | "restart" | "predictor"> {
   readonly topology: Topology;
   readonly workers: number;
-  readonly bounds: MailboxBounds;
-  readonly maxPayloadBytes: number;
-  readonly maxDeliveries: number;
-  readonly heartbeatMs: number;
   readonly watchdogMs: number;
   readonly custodyBytes: number;
   /** Undefined for the default, which depends on where the overflow is. */
   readonly overflowBytes: number | undefined;
-  readonly supervision: Supervision;
-  readonly restart: RestartType;
-  readonly predictor: PredictorKind;
   /** Absolute path; undefined when nothing is persisted. */
   readonly dataDir: string | undefined;
   readonly store: StorePlan | undefined;
@@ -61,7 +58,6 @@ export interface Settings extends AgentModules {
   readonly values: ValueMode;
   readonly log: LogLevel;
   readonly logBodies: boolean;
-  readonly seed: number;
 }
 
 const MIB = 1024 * 1024;

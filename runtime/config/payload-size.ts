@@ -1,7 +1,6 @@
 import { MAX_CUSTODY_FRAME_BYTES } from "../../mailbox/custody.ts";
 import { FRAME_BYTES } from "../../mailbox/frame.ts";
-import { codeUrl } from "../../platform/package-files.ts";
-import type { AgentModules } from "./agent-modules.ts";
+import { type AgentModules, kindUrl, namedUrl } from "./agent-modules.ts";
 
 /** Upper limit of the `maxPayloadBytes` option: a frame must fit in the largest slot. */
 export const MAX_PAYLOAD_BYTES: number = MAX_CUSTODY_FRAME_BYTES - FRAME_BYTES - 1024;
@@ -17,8 +16,8 @@ export function defaultPayloadBytes(
   { modules, moduleOptions }: AgentModules,
   hasNodes: boolean,
 ): number {
-  const llm = codeUrl("network/adapters/llm/llm-agent.ts").href;
-  const named = codeUrl("named/named-agent.ts").href;
+  const llm = kindUrl("llm");
+  const named = namedUrl();
   const models = modules.map((url, place) =>
     url === llm ? moduleOptions[place] : url === named && Object(moduleOptions[place]).llm?.options,
   );

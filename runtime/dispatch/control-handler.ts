@@ -23,8 +23,9 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
+import { backupCoordinator } from "../../supervisors/backup-coordinator.ts";
 import { RepairHandler } from "../../supervisors/healing/repair-handler.ts";
-import { OperatorRestarts } from "../../supervisors/operator-restarts.ts";
+import { operatorRestarts } from "../../supervisors/operator-restarts.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 
 /** Longest text of a message that is shown. */
@@ -41,21 +42,19 @@ function isOwnBusiness(request: Request, asker: number, topology: Topology): boo
 export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word: number) => void {
   const { thread, view, ports, hooks, cells, payloadReader, inbox, outbox, aborts } = dispatcher;
   const { lifecycle, turnRunner, deathWatch, checkpoints, resourceSnapshots } = dispatcher;
-  const { supervisionTree, roles, heartbeats, sectorCoordinator, backupCoordinator } = dispatcher;
+  const { supervisionTree, roles, heartbeats, sectorCoordinator } = dispatcher;
   const repairHandler = new RepairHandler(dispatcher);
-  const restarts = new OperatorRestarts(dispatcher);
+  const restart = operatorRestarts(dispatcher);
+  const assumeBackup = backupCoordinator(dispatcher);
 
   function execute(target: number, request: Request, asker: number): unknown {
     switch (request.verb) {
       case "watch":
-        deathWatch.watch(request.watcher, request.watched);
-        return undefined;
+        return deathWatch.watch(request.watcher, request.watched);
       case "unwatch":
-        deathWatch.unwatch(request.watcher, request.watched);
-        return undefined;
+        return deathWatch.unwatch(request.watcher, request.watched);
       case "abort":
-        aborts.receive(asker, target, request);
-        return undefined;
+        return aborts.receive(asker, target, request);
       case "list-named":
         return hooks.named?.list(request);
       case "load-devices":
@@ -77,11 +76,9 @@ export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word
       case "flush-named":
         return hooks.named?.flush(request.isFinal);
       case "renew":
-        deathWatch.renew(request.thread);
-        return undefined;
+        return deathWatch.renew(request.thread);
       case "deputise":
-        backupCoordinator.assume(request.thread);
-        return undefined;
+        return assumeBackup(request.thread);
       case "heal":
         return repairHandler.heal(request);
       case "share-context":
@@ -93,7 +90,7 @@ export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word
       case "restart":
       case "restart-keeping-state":
       case "undo-restart":
-        return restarts.execute(request);
+        return restart(request);
       case "join":
         return join(request.from, request.to);
       case "leave":
@@ -135,8 +132,7 @@ export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word
       case "kill":
         return kill(target);
       case "quarantine":
-        supervisionTree.quarantine(target, request.reason, request.failure);
-        return undefined;
+        return supervisionTree.quarantine(target, request.reason, request.failure);
       default:
         request satisfies never;
         throw new Error(`unknown request ${inspect(request)}`);

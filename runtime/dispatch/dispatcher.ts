@@ -47,7 +47,6 @@ import type { GuardedReader } from "../../platform/trust/lanes/lane-guard.ts";
 import type { Refusal } from "../../platform/trust/lanes/trust-plan.ts";
 import { FreezeBarrier } from "../../storage/freeze/freeze-barrier.ts";
 import { ThreadJournal } from "../../storage/journal/thread-journal.ts";
-import { BackupCoordinator } from "../../supervisors/backup-coordinator.ts";
 import { ConflictReporter } from "../../supervisors/conflicts/conflict-reporter.ts";
 import { Heartbeats } from "../../supervisors/heartbeats.ts";
 import { Roles } from "../../supervisors/roles.ts";
@@ -98,7 +97,6 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
   readonly supervisionTree: SupervisionTree;
   readonly roles: Roles;
   readonly heartbeats: Heartbeats;
-  readonly backupCoordinator: BackupCoordinator;
   readonly freezeBarrier: FreezeBarrier;
   /** Undefined on a mesh without a data directory. */
   readonly journal: ThreadJournal | undefined;
@@ -150,7 +148,6 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
     this.heartbeats = new Heartbeats(this);
     this.sectorCoordinator = new SectorCoordinator({ ...this, probes: this.heartbeats });
     this.conflictReporter = new ConflictReporter(this);
-    this.backupCoordinator = new BackupCoordinator(thread, hooks, cells, this.outbox);
     this.freezeBarrier = new FreezeBarrier(thread, hooks, this.outbox, this.resourceSnapshots);
     this.journal =
       plan.journal && new ThreadJournal(thread, hooks, deduplicator, checkpoints, plan.journal);

@@ -13,7 +13,6 @@ import type { OperationEntry } from "../../coordination/conflicts/conflict-entry
 import { defined } from "../../coordination/primitives/values.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { ConflictRecorder } from "./conflict-recorder.ts";
-import type { ConflictReport } from "./conflict-reporter.ts";
 import { ConflictReviews } from "./conflict-reviews.ts";
 import { ConflictService } from "./conflict-service.ts";
 import { QuestionInbox } from "./human-inbox.ts";
@@ -37,7 +36,7 @@ export interface ConflictPorts extends Omit<StrategyPorts, "log"> {
   readonly openLog: (() => Promise<ConflictLog>) | undefined;
   readonly incidents: Incidents;
   readonly lines: Log;
-  /** Whether the mesh may start automatic work of this priority. */
+  /** Whether the mesh may start automatic work of this priority: it is running, and its mode allows it. */
   readonly mayBegin: (priority: number) => boolean;
 }
 
@@ -172,15 +171,6 @@ export class ConflictFacade {
       waiting,
       lost,
     };
-  }
-
-  /** Processes the queued conflicts. Called when the mesh starts or resumes. */
-  resumePending(): void {
-    this.conflicts.resumePending();
-  }
-
-  receive(agent: number, report: unknown): void {
-    this.conflicts.receive(agent, report as ConflictReport);
   }
 
   /** Called by main's timer. */

@@ -1,8 +1,6 @@
-import type { Incidents } from "../../actors/inspection/incidents.ts";
 import { isOutside, messageIdOf } from "../../actors/thread/message-id.ts";
 import type { Priority } from "../../api/actor/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import type { Log } from "../../api/actor/ports.ts";
 import { Listeners } from "../../api/mesh/listeners.ts";
 import {
   type ConflictCounts,
@@ -33,23 +31,22 @@ import { readValue, writeValue } from "../../coordination/conflicts/written-valu
 import { defined } from "../../coordination/primitives/values.ts";
 import { addressOf, indexOfAddress, sectorAddress } from "../../coordination/topology/address.ts";
 import { kindOf, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
+import type { ConflictPorts } from "./conflict-facade.ts";
 import { ConflictQueue, MAX_QUEUED } from "./conflict-queue.ts";
 import type { ConflictReport } from "./conflict-reporter.ts";
 import { type ConflictReviews, reviewedConflict } from "./conflict-reviews.ts";
 import type { InboxPorts } from "./human-inbox.ts";
 import type { QuarantineStore } from "./quarantine-store.ts";
 import { recordableDetail } from "./recordable.ts";
-import {
-  type Finding,
-  ORDERED_PRIORITY,
-  type SourceHolds,
-} from "./strategies/conflict-resolver.ts";
+import { type Finding, ORDERED_PRIORITY } from "./strategies/conflict-resolver.ts";
 
 /** Maximum concurrent automatic strategies. Conflicts escalated to the sector may use twice as many. */
 const AT_ONCE = 4;
 
 /** Dependencies of {@link ConflictService}. */
-export interface ConflictServicePorts extends InboxPorts {
+export interface ConflictServicePorts
+  extends InboxPorts,
+    Pick<ConflictPorts, "holds" | "incidents" | "lines" | "mayBegin"> {
   readonly topology: Topology;
   readonly quarantine: QuarantineStore;
   readonly runStrategy: (
@@ -57,12 +54,7 @@ export interface ConflictServicePorts extends InboxPorts {
     method: ResolutionMethod,
     priority?: Priority,
   ) => Promise<Finding>;
-  readonly incidents: Incidents;
-  readonly lines: Log;
   readonly reviews: ConflictReviews;
-  readonly holds: SourceHolds;
-  /** Whether the mesh may start automatic work of this priority: it is running, and its mode allows it. */
-  readonly mayBegin: (priority: number) => boolean;
 }
 
 /**

@@ -8,14 +8,13 @@ import type {
   QuarantinedItem,
   Release,
 } from "../../api/services/conflict-api.ts";
-import type { ConflictLog } from "../../api/services/conflict-log.ts";
 import type { QuarantineNote } from "../../coordination/conflicts/conflict-entry.ts";
 import {
   readValue,
   whyUnwritable,
   writeValue,
 } from "../../coordination/conflicts/written-value.ts";
-import type { ConflictRecorder } from "./conflict-recorder.ts";
+import type { InboxPorts } from "./human-inbox.ts";
 import { ORDERED_PRIORITY } from "./strategies/conflict-resolver.ts";
 
 /** Default limits of the quarantine. */
@@ -26,10 +25,7 @@ const ROOM_AT_ONCE = 0.05;
 const DEFAULT_LIMIT = 100;
 
 /** Dependencies of {@link QuarantineStore}. */
-export interface QuarantinePorts {
-  readonly log: ConflictLog;
-  readonly recorder: ConflictRecorder;
-  readonly nowMs: () => number;
+export interface QuarantinePorts extends Omit<InboxPorts, "newId"> {
   /** Resends a message to an agent. With a data directory, `accepted` means that it is on disk. */
   readonly tell: (address: string, message: unknown, priority: Priority) => Receipt;
   readonly maxCount?: number;

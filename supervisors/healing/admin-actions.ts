@@ -18,7 +18,7 @@ import { SerialTasks } from "../../platform/promises.ts";
 import { meshRoles } from "../mesh-roles.ts";
 import type { RestartReply } from "../operator-restarts.ts";
 import { threadOfWorker } from "./diagnostics.ts";
-import { Healer, type HealPorts } from "./healer.ts";
+import { type HealPorts, heal } from "./healer.ts";
 
 /** How long `inspect` waits for the agent's shard to print its state, ms. */
 const INSPECT_MS = 250;
@@ -47,7 +47,7 @@ export class AdminActions {
 
   async heal(target: string, options: HealOptions | undefined): Promise<HealResult> {
     if (options?.dryRun !== true) this.#ports.assertNotFrozen("heal");
-    return this.#heals.run(() => new Healer(this.#ports, target).run(options));
+    return this.#heals.run(() => heal(this.#ports, target, options));
   }
 
   /** The registry's data for an address. */

@@ -1,19 +1,13 @@
-import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import { isSilent } from "../../actors/messaging/silent-agents.ts";
-import type { ThreadContext } from "../../actors/thread/context.ts";
 import { MeshError, UnknownActorError } from "../../api/actor/errors.ts";
 import type { CircuitBreakerMessage } from "../../api/actor/message.ts";
-import type { Log } from "../../api/actor/ports.ts";
 import type { CutCircuit } from "../../api/mesh/cut.ts";
-import type { Peers } from "../../api/mesh/peers.ts";
-import type { CircuitEvent, CircuitStatus, Circuits } from "../../api/services/circuit-api.ts";
+import type { CircuitStatus, Circuits } from "../../api/services/circuit-api.ts";
 import type { CircuitFailure, Unanswered } from "../../api/services/circuit-failure.ts";
 import { ACTIVE } from "../../coordination/registry/agent-state.ts";
-import type { RouteTable } from "../../coordination/routing/routes.ts";
 import type { CircuitState } from "../../coordination/safeguards/breaker.ts";
 import {
   BREAKER_SETTINGS,
-  type BreakerSettings,
   BreakerTree,
   type CircuitChange,
   type CircuitPlace,
@@ -26,6 +20,7 @@ import {
   sectorAddress,
 } from "../../coordination/topology/address.ts";
 import { clusterOf, kindOf, sectorOf } from "../../coordination/topology/topology.ts";
+import type { SafeguardPorts } from "./safeguard-ports.ts";
 
 /** Time that a probed agent has to answer, ms. */
 const PROBE_MS = 5_000;
@@ -39,24 +34,12 @@ const ACTIONS: Readonly<Record<CircuitState, CircuitBreakerMessage["action"]>> =
   CLOSED: "CLOSE",
 };
 
-/** The parts of the mesh that the circuit breakers use. */
-export interface CircuitPorts {
-  readonly thread: ThreadContext;
-  readonly nowMs: () => number;
-  readonly requests: ControlSender;
-  readonly routes: RouteTable;
-  readonly log: Log;
-  readonly peers: Peers;
-  readonly settings: Partial<BreakerSettings>;
-  readonly onEvent: (event: CircuitEvent) => void;
-}
-
 /**
  * A mesh's circuit breakers, on main. They count failures and mark blocked targets in shared memory, which every thread
  * checks before it sends. Open breakers are probed with real messages.
  */
 export class MeshCircuits implements Circuits {
-  readonly #ports: CircuitPorts;
+  readonly #ports: SafeguardPorts;
   readonly #tree: BreakerTree;
   readonly #agents: FailingAgents;
   /** While HALF_OPEN, one agent in this many is let through. */
@@ -69,9 +52,9 @@ export class MeshCircuits implements Circuits {
   /** The state of the mesh-wide breaker as reported by the node that owns it, if that is another node. */
   #followed: CircuitState = "CLOSED";
 
-  constructor(ports: CircuitPorts) {
+  constructor(ports: SafeguardPorts) {
     this.#ports = ports;
-    this.#stride = Math.max(1, Math.round(1 / (ports.settings.share ?? BREAKER_SETTINGS.share)));
+    this.#stride = Math.max(1, Math.round(1 / (ports.breakers.share ?? BREAKER_SETTINGS.share)));
     const { topology, registry } = ports.thread.view;
     const agents = new FailingAgents(registry, topology.agents);
     this.#agents = agents;
@@ -82,7 +65,7 @@ export class MeshCircuits implements Circuits {
       probed.then((ok) => this.#tree.probed(place, id, ok, this.#ports.nowMs()));
     };
     const isLeader = (): boolean => ports.peers.isLeader();
-    this.#tree = new BreakerTree(topology, { onChange, probe, agents, isLeader }, ports.settings);
+    this.#tree = new BreakerTree(topology, { onChange, probe, agents, isLeader }, ports.breakers);
   }
 
   /** Counts a failure, or forwards it to the node that runs its sector. True when it was counted here. */
@@ -271,7 +254,7 @@ export class MeshCircuits implements Circuits {
   }
 
   #changed(change: CircuitChange): void {
-    const { routes, log, onEvent } = this.#ports;
+    const { routes, log, listeners } = this.#ports;
     const { level, to, atMs, reason } = change;
     routes.setCircuit(change, to, change.attempt, this.#stride);
     const targetId = this.#addressOf(change);
@@ -280,7 +263,8 @@ export class MeshCircuits implements Circuits {
     const message = `circuit of ${targetId}: ${change.from} → ${to}`;
     const event = `CIRCUIT_BREAKER_${to}`;
     log.warn({ event, scope: level, [`${level}_id`]: targetId, timestamp, reason }, message);
-    onEvent({ type: "CIRCUIT", action: ACTIONS[to], scope: level, targetId, reason, atMs });
+    const action = ACTIONS[to];
+    listeners.emit("circuit", { type: "CIRCUIT", action, scope: level, targetId, reason, atMs });
   }
 
   /** Probes some of the breaker's agents; true when at least half of them answer. */

@@ -1,9 +1,6 @@
 import type { Gather } from "../../actors/operations/orchestrator/gather.ts";
 import { ProgressMap } from "../../actors/operations/sector/sector-progress.ts";
-import type { Outbox } from "../../actors/sending/outbox.ts";
 import { addressIn } from "../../actors/thread/addresses.ts";
-import type { ThreadContext } from "../../actors/thread/context.ts";
-import type { Log } from "../../api/actor/ports.ts";
 import type { FailureClass, FailureCount, FailureReport } from "../../api/services/failure-api.ts";
 import { BY_OPERATOR, type Incident } from "../../api/services/incident-api.ts";
 import { getOrCreate, setNewest } from "../../coordination/primitives/bounded-map.ts";
@@ -11,7 +8,7 @@ import { defined } from "../../coordination/primitives/values.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
 import { FLAG_SPIKING, type Registry } from "../../coordination/registry/registry.ts";
 import { isPerson } from "../../coordination/registry/timing-class.ts";
-import { RouteMark, type RouteTable } from "../../coordination/routing/routes.ts";
+import { RouteMark } from "../../coordination/routing/routes.ts";
 import { FailureGrowth } from "../../coordination/safeguards/failure-growth.ts";
 import { SpikeWatch } from "../../coordination/safeguards/spike-watch.ts";
 import { clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
@@ -22,6 +19,7 @@ import { FAILURE_CLASSES, failureClass } from "../failure-classes.ts";
 import { FailureDetector } from "../failure-detector.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
 import type { MeshCircuits } from "./circuits.ts";
+import type { SafeguardPorts } from "./safeguard-ports.ts";
 
 /** A second failure of an agent within this time counts as consecutive, ms. */
 const REPLACED_MS = 60_000;
@@ -31,25 +29,13 @@ const RECENT = 256;
 /** Characters of an answer that are kept as evidence. */
 const EVIDENCE = 200;
 
-/** The parts of the mesh that failure classification uses. */
-export interface FailureWatchPorts {
-  readonly thread: ThreadContext;
-  readonly nowMs: () => number;
-  readonly outbox: Outbox;
-  readonly circuits: MeshCircuits;
-  readonly routes: RouteTable;
-  readonly log: Log;
-  /** Whether the whole mesh is frozen, in which case a missing answer is not a failure. */
-  readonly isPaused: () => boolean;
-  readonly onIncident: (incident: Incident) => void;
-}
-
 /**
  * Classifies failures, feeds them to the circuit breakers, and carries out main's response to each class: it routes
  * around impedance spikes, quarantines Byzantine agents and isolates a sector from which failures spread.
  */
 export class FailureClassifier implements FailureReport {
-  readonly #ports: FailureWatchPorts;
+  readonly #ports: SafeguardPorts;
+  readonly #circuits: MeshCircuits;
   readonly #counts = new Map<FailureClass, { count: number; escalated: number; lastMs: number }>();
   /** By agent: the time of its last failure, and the number of consecutive failures. */
   readonly #crashes = new Map<number, { readonly atMs: number; readonly onEnd: number }>();
@@ -59,7 +45,8 @@ export class FailureClassifier implements FailureReport {
   /** The sectors of recent failures, oldest first. */
   readonly #recent: number[] = [];
 
-  constructor(ports: FailureWatchPorts) {
+  constructor(ports: SafeguardPorts, circuits: MeshCircuits) {
+    this.#circuits = circuits;
     this.#ports = ports;
     const { agents, agentsPerCluster } = ports.thread.view.topology;
     const { escalateAt } = failureClass("IMPEDANCE_SPIKE");
@@ -101,7 +88,7 @@ export class FailureClassifier implements FailureReport {
     const reason = "TRANSIENT_NETWORK: an ask was not answered";
     if (placement[agent] === 0) {
       const unanswered = { agents: [agent], least: 1, waitedMs };
-      this.#ports.circuits.report({ of: "agent", index: agent, reason, unanswered });
+      this.#circuits.report({ of: "agent", index: agent, reason, unanswered });
       return;
     }
     const nowMs = this.#ports.nowMs();
@@ -138,7 +125,7 @@ export class FailureClassifier implements FailureReport {
         if (agents.length < least) continue;
         const reason = `TRANSIENT_NETWORK: ${agents.length} of ${all} agents did not answer an operation`;
         const unanswered = { agents, least, waitedMs };
-        if (this.#ports.circuits.report({ of: "cluster", index, reason, unanswered }))
+        if (this.#circuits.report({ of: "cluster", index, reason, unanswered }))
           this.#count("TRANSIENT_NETWORK", false, this.#ports.nowMs());
       }
     }
@@ -147,12 +134,16 @@ export class FailureClassifier implements FailureReport {
   /** Counts an unplanned worker loss as a failure of only the agent whose turn or `init` was running. */
   workerLost(threadId: number, reason: string): void {
     if (reason === BY_OPERATOR) return;
-    const { thread, circuits } = this.#ports;
+    const { thread } = this.#ports;
     this.#count("AGENT_CRASH", false, this.#ports.nowMs());
     const control = controlOf(thread.plan.memory.control, threadId);
     const index = Atomics.load(control, CONTROL_CURRENT) - 1;
     if (index >= 0)
-      circuits.report({ of: "agent", index, reason: `AGENT_CRASH: worker-${threadId}: ${reason}` });
+      this.#circuits.report({
+        of: "agent",
+        index,
+        reason: `AGENT_CRASH: worker-${threadId}: ${reason}`,
+      });
   }
 
   /** Has the shards quarantine agents that contradicted their peers on a question with one right answer. */
@@ -219,9 +210,9 @@ export class FailureClassifier implements FailureReport {
 
   /** Reports an agent's failure to the breakers, and checks whether failures are spreading. */
   #failed(agent: number, reason: string, nowMs: number, handled?: number): void {
-    const { circuits, thread } = this.#ports;
+    const { thread } = this.#ports;
     const sector = sectorOf(thread.view.topology, agent);
-    circuits.report({ of: "agent", index: agent, reason, ...defined({ handled }) });
+    this.#circuits.report({ of: "agent", index: agent, reason, ...defined({ handled }) });
     if (sector < 0) return;
     this.#recent.push(sector);
     if (this.#recent.length > RECENT) this.#recent.shift();
@@ -231,7 +222,7 @@ export class FailureClassifier implements FailureReport {
     const spread = `failures spread: ${counts} in windows of 5 s`;
     const text = `${spread}; the sector with most of them is isolated`;
     this.#count("CASCADE_FAILURE", true, nowMs);
-    if (circuits.report({ of: "sector", index: worst, reason: `CASCADE_FAILURE: ${text}` }))
+    if (this.#circuits.report({ of: "sector", index: worst, reason: `CASCADE_FAILURE: ${text}` }))
       this.#reportIncident("CASCADE_FAILURE", sectorAddress(worst), "isolate", text);
     else {
       const spared = `${spread}; the sector with most of them is mostly healthy, and is not isolated`;

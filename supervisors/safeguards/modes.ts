@@ -3,15 +3,12 @@ import {
   countIsolated,
   isMember,
 } from "../../actors/inspection/agent-counts.ts";
-import type { ThreadContext } from "../../actors/thread/context.ts";
+import type { OperationRequest } from "../../actors/operations/orchestrator/operation-attempt.ts";
 import { InvalidOptionError, MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
-import type { Log } from "../../api/actor/ports.ts";
-import type { Peers } from "../../api/mesh/peers.ts";
-import type { Incident } from "../../api/services/incident-api.ts";
-import type { ModeEvent, ModeStatus, Modes, OperatorOptions } from "../../api/services/mode-api.ts";
+import type { ModeStatus, Modes } from "../../api/services/mode-api.ts";
 import { ACTIVE } from "../../coordination/registry/agent-state.ts";
 import { HEALTHY_ACTIVE_RATE } from "../../coordination/registry/summary.ts";
-import { RouteMark, type RouteTable } from "../../coordination/routing/routes.ts";
+import { RouteMark } from "../../coordination/routing/routes.ts";
 import {
   MODES,
   type ModeLimits,
@@ -20,6 +17,7 @@ import {
   rankOf,
 } from "../../coordination/safeguards/operating-mode.ts";
 import { unlessAborted } from "../../platform/until-aborted.ts";
+import type { SafeguardPorts } from "./safeguard-ports.ts";
 
 /** Maximum operations waiting for a better mode; further ones are refused. */
 const MAX_QUEUED = 256;
@@ -30,34 +28,9 @@ const WIDE_SHARE = 0.5;
 /** In this mode and worse ones, operators are alerted and the state is saved. */
 const SEVERE = rankOf("DEGRADED_SEVERE");
 
-/** The parts of the mesh that the operating modes use. */
-export interface ModePorts {
-  readonly thread: ThreadContext;
-  readonly nowMs: () => number;
-  readonly routes: RouteTable;
-  readonly log: Log;
-  readonly peers: Peers;
-  readonly operators: OperatorOptions;
-  /** Cancels operations that are scheduled for a future time. */
-  readonly cancelScheduled: (reason: Error) => void;
-  readonly onEvent: (event: ModeEvent) => void;
-  readonly onIncident: (incident: Incident) => void;
-}
-
-/** A request to start an operation. */
-export interface OperationRequest {
-  readonly operation: string;
-  /** Counts the agents that it addresses; called only when needed. */
-  readonly agents: () => number;
-  readonly priority: number;
-  /** True if it sends one message to each of many agents, so that the `maxScatter` limit applies. */
-  readonly scatters: boolean;
-  readonly signal: AbortSignal | undefined;
-}
-
 /** The operating mode, on main. It follows the share of active agents and enforces each mode's restrictions. */
 export class MeshModes implements Modes {
-  readonly #ports: ModePorts;
+  readonly #ports: SafeguardPorts;
   #watch = new ModeWatch();
   #forced = false;
   #sinceMs: number;
@@ -71,7 +44,7 @@ export class MeshModes implements Modes {
   #term = new AbortController();
   #stopped = false;
 
-  constructor(ports: ModePorts) {
+  constructor(ports: SafeguardPorts) {
     this.#ports = ports;
     this.#sinceMs = ports.nowMs();
     const { agents, growth } = ports.thread.view.topology;
@@ -257,7 +230,7 @@ export class MeshModes implements Modes {
   }
 
   #changed(from: OperatingMode): void {
-    const { routes, log, onEvent } = this.#ports;
+    const { routes, log, listeners } = this.#ports;
     const to = this.mode;
     const rank = rankOf(to);
     const atMs = this.#ports.nowMs();
@@ -265,13 +238,14 @@ export class MeshModes implements Modes {
     routes.setMode(rank);
     this.#markSectors();
     const activeRate = this.#activeRate;
+    const forced = this.#forced;
     const alert = rank >= SEVERE;
     const message = `mode: ${from} → ${to}`;
-    const facts = { event: "OPERATIONAL_MODE", from, to, activeRate, forced: this.#forced };
+    const facts = { event: "OPERATIONAL_MODE", from, to, activeRate, forced };
     if (alert) log.error(facts, `${message}; operators are needed`);
     else log.warn(facts, message);
     const restrictions = restrictionsOf(rank);
-    onEvent({ from, to, atMs, activeRate, forced: this.#forced, restrictions, alert });
+    listeners.emit("mode", { from, to, atMs, activeRate, forced, restrictions, alert });
     // With several nodes, only one raises the alert.
     if (alert && rank > rankOf(from) && this.#ports.peers.isLeader()) this.#alert(to, atMs);
     // Scheduled operations were admitted when they needed no approval.

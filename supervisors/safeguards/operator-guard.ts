@@ -7,9 +7,8 @@ import type {
   OperatorSign,
 } from "../../api/services/trust-types.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
-import type { Scheduler } from "../../platform/scheduler.ts";
 import { type OperatorAlarm, OperatorWatch } from "../../platform/trust/crypto/operator-watch.ts";
-import type { OperatorBaselineFile } from "./operator-baseline-file.ts";
+import type { SafeguardPorts } from "./safeguard-ports.ts";
 import type { ThreatLog } from "./threat-log.ts";
 
 /** Maximum suspended operators. Beyond it the earliest suspension is dropped, and the mesh stays frozen. */
@@ -18,17 +17,9 @@ const MAX_SUSPENDED = 256;
 const AGAIN_MS = 5;
 
 /** The parts of the mesh that the guard uses. */
-export interface OperatorGuardPorts {
+export interface OperatorGuardPorts
+  extends Pick<SafeguardPorts, "later" | "nowMs" | "freeze" | "isPaused" | "isRunning" | "usual"> {
   readonly threatLog: ThreatLog;
-  readonly later: Scheduler;
-  readonly nowMs: () => number;
-  /** Freezes the whole mesh and saves its state; rejects when that is not possible yet. */
-  readonly freeze: () => Promise<unknown>;
-  readonly isPaused: () => boolean;
-  /** Whether there is anything left to freeze. */
-  readonly isRunning: () => boolean;
-  /** Stores the operators' baseline behavior; without it, the baseline lasts only as long as the process. */
-  readonly usual?: OperatorBaselineFile | undefined;
 }
 
 /**

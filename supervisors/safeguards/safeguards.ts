@@ -1,22 +1,11 @@
-import type { ControlSender } from "../../actors/messaging/control-sender.ts";
 import type { CutGuards } from "../../api/mesh/cut.ts";
-import type { MeshListeners } from "../../api/mesh/mesh-listeners.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
-import type { BreakerSettings } from "../../coordination/safeguards/breaker-tree.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
 import { MeshCircuits } from "./circuits.ts";
 import { FailureClassifier } from "./failure-classifier.ts";
-import { MeshModes, type ModePorts } from "./modes.ts";
-import { ThreatResponder, type ThreatResponderPorts, type Traffic } from "./threat-responder.ts";
-
-/** The parts of the mesh that the safeguards use. */
-export interface SafeguardPorts
-  extends Omit<ThreatResponderPorts, "circuits" | "onThreat" | "nowMs">,
-    Omit<ModePorts, "onEvent" | "nowMs"> {
-  readonly requests: ControlSender;
-  readonly listeners: MeshListeners;
-  readonly breakers: Partial<BreakerSettings>;
-}
+import { MeshModes } from "./modes.ts";
+import type { SafeguardPorts } from "./safeguard-ports.ts";
+import { ThreatResponder, type Traffic } from "./threat-responder.ts";
 
 const NO_TRAFFIC: Traffic = Object.freeze({ sent: 0, shed: 0, dropped: 0 });
 
@@ -27,22 +16,14 @@ export class Safeguards {
   readonly failures: FailureClassifier;
   readonly threats: ThreatResponder;
 
-  constructor({ listeners, breakers, ...given }: SafeguardPorts) {
+  constructor(given: Omit<SafeguardPorts, "nowMs">) {
     const ports = { ...given, nowMs: () => given.thread.ports.clock.nowMs() };
-    this.circuits = new MeshCircuits({
-      ...ports,
-      settings: breakers,
-      onEvent: (event) => listeners.emit("circuit", event),
-    });
-    this.modes = new MeshModes({ ...ports, onEvent: (event) => listeners.emit("mode", event) });
-    this.failures = new FailureClassifier({ ...ports, circuits: this.circuits });
-    this.threats = new ThreatResponder({
-      ...ports,
-      circuits: this.circuits,
-      onThreat: (threat) => listeners.emit("threat", threat),
-    });
+    this.circuits = new MeshCircuits(ports);
+    this.modes = new MeshModes(ports);
+    this.failures = new FailureClassifier(ports, this.circuits);
+    this.threats = new ThreatResponder(ports, this.circuits);
     const byName = /^worker-(\d+)$/;
-    listeners.on("workerLost", ({ worker, reason }) =>
+    ports.listeners.on("workerLost", ({ worker, reason }) =>
       this.failures.workerLost(Number(byName.exec(worker)?.[1]), reason),
     );
   }
@@ -74,7 +55,7 @@ export class Safeguards {
   /** Called when the mesh stops: withdraws approval requests and saves the operators' baseline. */
   close(): void {
     this.modes.abandon();
-    this.threats.close();
+    this.threats.operators.saveBaseline(true);
   }
 
   /** Updates all safeguards; called about once a second while the mesh runs. */

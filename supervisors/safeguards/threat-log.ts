@@ -1,6 +1,6 @@
-import type { Log } from "../../api/actor/ports.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
 import type { Threat, ThreatKind } from "../../api/services/threat-api.ts";
+import type { SafeguardPorts } from "./safeguard-ports.ts";
 
 /** Maximum threats kept. Beyond it the oldest closed threats are dropped first, then rogue agents. */
 const KEPT = 256;
@@ -8,10 +8,7 @@ const KEPT = 256;
 const LINES = 16;
 
 /** The threat log's clock and outputs. */
-export interface ThreatLogPorts {
-  readonly log: Log;
-  readonly nowMs: () => number;
-  readonly onIncident: (incident: Incident) => void;
+export interface ThreatLogPorts extends Pick<SafeguardPorts, "log" | "nowMs" | "onIncident"> {
   readonly onThreat: (threat: Threat) => void;
 }
 

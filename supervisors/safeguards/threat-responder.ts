@@ -17,8 +17,9 @@ import {
 } from "../../coordination/topology/topology.ts";
 import type { Accused } from "../../platform/trust/authority/forgery-detector.ts";
 import type { ShardIncident } from "../supervision-tree.ts";
-import type { FailureWatchPorts } from "./failure-classifier.ts";
-import { OperatorGuard, type OperatorGuardPorts } from "./operator-guard.ts";
+import type { MeshCircuits } from "./circuits.ts";
+import { OperatorGuard } from "./operator-guard.ts";
+import type { SafeguardPorts } from "./safeguard-ports.ts";
 import { ThreatLog } from "./threat-log.ts";
 
 /** The threat kind for each level of the supervision tree. */
@@ -32,15 +33,6 @@ const SHEDDING_TICKS = 3;
 /** Maximum length of a reason, characters. */
 const MAX_REASON = 500;
 
-/** The parts of the mesh that threat response uses. */
-export interface ThreatResponderPorts
-  extends FailureWatchPorts,
-    Omit<OperatorGuardPorts, "threatLog"> {
-  readonly onThreat: (threat: Threat) => void;
-  /** Terminates a worker; a successor takes over. */
-  readonly replace: (thread: number, reason: string) => void;
-}
-
 /** Cumulative message counts over all threads. */
 export interface Traffic {
   readonly sent: number;
@@ -52,9 +44,10 @@ export interface Traffic {
 
 /** Detects, responds to and reports the six kinds of threat (`ThreatKind`), on main. */
 export class ThreatResponder implements Threats {
-  readonly #ports: ThreatResponderPorts;
+  readonly #ports: SafeguardPorts;
+  readonly #circuits: MeshCircuits;
   readonly #threatLog: ThreatLog;
-  readonly #operators: OperatorGuard;
+  readonly operators: OperatorGuard;
   readonly #anomalies: AnomalyTree;
   readonly #impedance: ImpedanceWatch;
   readonly #rate = new RateWatch();
@@ -66,11 +59,13 @@ export class ThreatResponder implements Threats {
   /** Cumulative messages dropped, or shed for longer than a burst lasts. */
   #refused = 0;
 
-  constructor(ports: ThreatResponderPorts) {
+  constructor(ports: SafeguardPorts, circuits: MeshCircuits) {
+    this.#circuits = circuits;
     this.#ports = ports;
     const { topology } = ports.thread.view;
-    this.#threatLog = new ThreatLog(ports);
-    this.#operators = new OperatorGuard({ ...ports, threatLog: this.#threatLog });
+    const onThreat = (threat: Threat): void => ports.listeners.emit("threat", threat);
+    this.#threatLog = new ThreatLog({ ...ports, onThreat });
+    this.operators = new OperatorGuard({ ...ports, threatLog: this.#threatLog });
     this.#anomalies = new AnomalyTree(topology);
     this.#impedance = new ImpedanceWatch(topology.clusters);
   }
@@ -80,8 +75,8 @@ export class ThreatResponder implements Threats {
       open: this.#threatLog.openThreats().length,
       found: this.#threatLog.found,
       weightsLocked: this.#ports.thread.view.routes.areWeightsLocked,
-      held: this.#operators.holds,
-      suspended: this.#operators.suspended,
+      held: this.operators.holds,
+      suspended: this.operators.suspended,
     };
   }
 
@@ -90,7 +85,7 @@ export class ThreatResponder implements Threats {
     const threats = this.#threatLog
       .openThreats()
       .filter(({ kind }) => kind !== "denial_of_service");
-    return { threats, suspended: this.#operators.snapshot() };
+    return { threats, suspended: this.operators.snapshot() };
   }
 
   /** Restores the threats of a cut and reapplies their responses. */
@@ -102,9 +97,9 @@ export class ThreatResponder implements Threats {
       const place = this.#placeOf(threat);
       if (place === undefined) continue;
       this.#places.set(id, place);
-      if (place.level !== "agent") this.#ports.circuits.hold(subject, `THREAT ${id}: ${kind}`);
+      if (place.level !== "agent") this.#circuits.hold(subject, `THREAT ${id}: ${kind}`);
     }
-    this.#operators.adopt(suspended);
+    this.operators.adopt(suspended);
   }
 
   /** The parts that this node isolates for a threat, except agents that have since been replaced. */
@@ -141,7 +136,7 @@ export class ThreatResponder implements Threats {
       if (threat === undefined) continue;
       if (sectorOf(topology, indexOfAddress(topology, subject)) !== sector) continue;
       this.#places.delete(threat.id);
-      this.#ports.circuits.pass(subject);
+      this.#circuits.pass(subject);
       const reason = "its sector runs on another node, which isolates it";
       this.#threatLog.close(threat, { state: "over", liftedMs: this.#ports.nowMs(), reason });
     }
@@ -173,20 +168,15 @@ export class ThreatResponder implements Threats {
   }
 
   act(act: OperatorAct): void {
-    this.#operators.act(act);
+    this.operators.act(act);
   }
 
   sign(sign: OperatorSign): void {
-    this.#operators.sign(sign);
+    this.operators.sign(sign);
   }
 
   enrol(operator: string, enrolment: Enrolment): void {
-    this.#operators.enrol(operator, enrolment);
-  }
-
-  /** Throws MESH_HELD while a threat keeps the mesh frozen. */
-  assertCanThaw(): void {
-    this.#operators.assertCanThaw();
+    this.operators.enrol(operator, enrolment);
   }
 
   async lift(id: string, { by, reason }: LiftOptions): Promise<Threat> {
@@ -198,14 +188,14 @@ export class ThreatResponder implements Threats {
         "MESH_NO_PERSON",
         `${id}: expected the name of the person lifting it, got nothing`,
       );
-    this.#operators.assertNotSuspended(by);
+    this.operators.assertNotSuspended(by);
     const closed = this.#threatLog.close(threat, {
       state: "lifted",
       liftedMs: this.#ports.nowMs(),
       liftedBy: by,
       ...(reason !== undefined && { reason: reason.slice(0, MAX_REASON) }),
     });
-    this.#operators.lift(id);
+    this.operators.lift(id);
     if (threat.kind === "timing_attack") this.#ports.routes.lockWeights(false);
     this.#release(threat);
     return closed;
@@ -253,11 +243,7 @@ export class ThreatResponder implements Threats {
   tick(traffic: Traffic): void {
     this.#checkImpedance();
     this.#checkTraffic(traffic);
-    this.#operators.saveBaseline();
-  }
-
-  close(): void {
-    this.#operators.saveBaseline(true);
+    this.operators.saveBaseline();
   }
 
   #escalate(escalation: Escalation, evidence: string): void {
@@ -290,7 +276,7 @@ export class ThreatResponder implements Threats {
   /** Blocks all messages into and out of the part until a person lifts the threat. */
   #isolate({ id, kind, subject }: Threat, place: Escalation): void {
     this.#places.set(id, place);
-    this.#ports.circuits.hold(subject, `THREAT ${id}: ${kind}`);
+    this.#circuits.hold(subject, `THREAT ${id}: ${kind}`);
     this.#threatLog.respond(id, `its circuit is open and stays so`, false);
   }
 
@@ -299,7 +285,7 @@ export class ThreatResponder implements Threats {
     this.#places.delete(id);
     if (place === undefined) return;
     this.#anomalies.clearFindings(place);
-    if (place.level !== "agent") this.#ports.circuits.release(subject);
+    if (place.level !== "agent") this.#circuits.release(subject);
   }
 
   #checkImpedance(): void {

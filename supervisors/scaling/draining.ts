@@ -2,17 +2,15 @@ import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ScaleProgress } from "../../api/services/scale-api.ts";
 import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../mailbox/layout.ts";
-import type { Population } from "./population.ts";
+import type { ScalingPorts } from "./scaling.ts";
 
 /** Polling interval, ms, and the number of consecutive polls for which an agent must be idle. */
 const POLL_MS = 20;
 const IDLE_POLLS = 3;
 
 /** What draining needs. */
-export interface DrainingPorts {
-  readonly thread: ThreadContext;
-  readonly population: Population;
-  readonly oldestOperationMs: () => number;
+export interface DrainingPorts
+  extends Pick<ScalingPorts, "thread" | "population" | "oldestOperationMs"> {
   readonly wait: (ms: number) => Promise<void>;
   readonly tell: (progress: ScaleProgress) => void;
 }

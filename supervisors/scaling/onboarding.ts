@@ -1,10 +1,8 @@
-import type { ControlSender } from "../../actors/messaging/control-sender.ts";
-import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ScaleProgress } from "../../api/services/scale-api.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
 import { CanaryRamp } from "./canary-ramp.ts";
-import { ClassPeers } from "./class-peers.ts";
-import type { Population } from "./population.ts";
+import { classPeers } from "./class-peers.ts";
+import type { ScalingPorts } from "./scaling.ts";
 import { StabilityCheck } from "./stability-check.ts";
 
 /** Stop waiting after this many times the required heartbeats pass with no further agent becoming stable. */
@@ -14,10 +12,7 @@ const PROBE_MS = 5_000;
 const AT_ONCE = 256;
 
 /** The dependencies of onboarding. */
-export interface AdmissionPorts {
-  readonly thread: ThreadContext;
-  readonly population: Population;
-  readonly requests: ControlSender;
+export interface AdmissionPorts extends Pick<ScalingPorts, "thread" | "population" | "requests"> {
   /** By new agent: the conflicts that it has reported since it started. */
   readonly conflictsOf: ReadonlyMap<number, number>;
   readonly tell: (phase: ScaleProgress["phase"], done: number) => void;
@@ -55,7 +50,7 @@ export async function onboard(
   const peers: number[] = [];
   for (let agent = 0; agent < topology.agents; agent++)
     if (isBeating(registry.state[agent]) && !population.isOutside(agent)) peers.push(agent);
-  const steadiness = new StabilityCheck(registry, new ClassPeers(registry, peers), agents, beats);
+  const steadiness = new StabilityCheck(registry, classPeers(registry, peers), agents, beats);
   const entry = new CanaryRamp({
     population,
     agentsPerCluster: topology.agentsPerCluster,

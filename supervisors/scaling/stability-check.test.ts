@@ -6,7 +6,7 @@ import {
   type Registry,
   registryBytes,
 } from "../../coordination/registry/registry.ts";
-import { ClassPeers } from "./class-peers.ts";
+import { classPeers } from "./class-peers.ts";
 import { StabilityCheck } from "./stability-check.ts";
 
 let registry: Registry;
@@ -29,7 +29,7 @@ function steadyAfter(
   scores: readonly (readonly [score: number, flags?: number])[],
   peers: readonly number[] = [],
 ): number {
-  const steadiness = new StabilityCheck(registry, new ClassPeers(registry, peers), [0], 3);
+  const steadiness = new StabilityCheck(registry, classPeers(registry, peers), [0], 3);
   for (const [i, [score, flags]] of scores.entries()) {
     beat(score, flags);
     steadiness.check();
@@ -50,7 +50,7 @@ test("the count restarts when the score moves or the agent is slow or down", () 
   expect(steadyAfter([[100], [100], [100, FLAG_DEGRADED], [100], [100], [100]])).toBe(6);
   expect(steadyAfter([[100], [200], [400], [800]])).toBe(-1);
 
-  const steadiness = new StabilityCheck(registry, new ClassPeers(registry, []), [0], 2);
+  const steadiness = new StabilityCheck(registry, classPeers(registry, []), [0], 2);
   beat(10);
   steadiness.check();
   registry.state[0] = STARTING;
@@ -76,7 +76,7 @@ test("an agent that never stabilizes is accepted, unless it is clearly worse tha
 });
 
 test("an agent that is clearly worse than its class is held back, with the reason", () => {
-  const steadiness = new StabilityCheck(registry, new ClassPeers(registry, []), [0], 1);
+  const steadiness = new StabilityCheck(registry, classPeers(registry, []), [0], 1);
   for (let i = 0; i < 3; i++) {
     beat(900, FLAG_DEGRADED);
     steadiness.check();
@@ -86,7 +86,7 @@ test("an agent that is clearly worse than its class is held back, with the reaso
 
 test("an earlier heartbeat does not count, and the check does not wait for an agent that is down", () => {
   beat(10);
-  const steadiness = new StabilityCheck(registry, new ClassPeers(registry, []), [0, 1], 1);
+  const steadiness = new StabilityCheck(registry, classPeers(registry, []), [0, 1], 1);
   registry.state[1] = QUARANTINED;
   steadiness.check();
   expect([...steadiness.over.keys()]).toEqual([1]);

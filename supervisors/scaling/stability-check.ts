@@ -1,7 +1,7 @@
 import { isOver } from "../../coordination/registry/agent-state.ts";
 import { isBeating } from "../../coordination/registry/heartbeat.ts";
 import type { Registry } from "../../coordination/registry/registry.ts";
-import type { ClassPeers } from "./class-peers.ts";
+import type { FaultOf } from "./class-peers.ts";
 
 /** A score counts as unchanged if it moves by at most this share, or this many points, between heartbeats. */
 const STEADY_SHARE = 0.1;
@@ -29,14 +29,14 @@ export class StabilityCheck {
   /** The agents that will not become stable, with the reason. */
   readonly over: Map<number, string> = new Map();
   readonly #registry: Registry;
-  readonly #peers: ClassPeers;
+  readonly #faultOf: FaultOf;
   readonly #beats: number;
   readonly #seen = new Map<number, Seen>();
 
   /** `agents` are registry rows; `beats` is at least 1. */
-  constructor(registry: Registry, peers: ClassPeers, agents: readonly number[], beats: number) {
+  constructor(registry: Registry, faultOf: FaultOf, agents: readonly number[], beats: number) {
     this.#registry = registry;
-    this.#peers = peers;
+    this.#faultOf = faultOf;
     this.#beats = beats;
     const { lastHeartbeatMs } = registry;
     for (const agent of agents)
@@ -49,7 +49,7 @@ export class StabilityCheck {
     return new Map(
       [...this.#seen].map(([agent, { beats }]) => {
         if (!isBeating(state[agent])) return [agent, "has not started"] as const;
-        const fault = this.#peers.faultOf(agent);
+        const fault = this.#faultOf(agent);
         return [agent, fault ?? `was stable for ${beats} of ${this.#beats} heartbeats`] as const;
       }),
     );
@@ -77,7 +77,7 @@ export class StabilityCheck {
     const moved = Math.abs(score - seen.score);
     const isFirst = seen.beats === 0;
     const isLevel = isFirst || moved <= Math.max(STEADY_POINTS, seen.score * STEADY_SHARE);
-    const fault = this.#peers.faultOf(agent);
+    const fault = this.#faultOf(agent);
     // A heartbeat at which the score moved is the first of a new streak.
     seen.beats = fault === undefined ? (isLevel ? seen.beats + 1 : 1) : 0;
     seen.all++;

@@ -1,9 +1,11 @@
 // What happens to a sector's part of an operation when its thread goes silent, step by step on one thread.
+
 import { describe, expect, test } from "vitest";
 import { type Gather, SectorShare } from "../../actors/operations/orchestrator/gather.ts";
 import { progressWords, SectorProgress } from "../../actors/operations/sector/sector-progress.ts";
 import { REPORT_MAPS, REPORT_TERM } from "../../mailbox/operation-frame.ts";
 import type { Ring } from "../../mailbox/ring.ts";
+import { backupCoordinator } from "../../supervisors/backup-coordinator.ts";
 import { operationPlan, type TwoThreads, twoThreads } from "../support/two-threads.ts";
 
 /** Agents of the first sector are 0 to 3; this one never finishes. */
@@ -37,7 +39,7 @@ async function halfDone(): Promise<TwoThreads & { gather: Gather; ends: string[]
 function promote({ main, shards }: TwoThreads): void {
   const { roleTable } = main.view;
   expect(roleTable.promoteCoordinator(0, roleTable.coordinator(0).term, 2)).toBe(2);
-  shards[1].backupCoordinator.assume(1);
+  backupCoordinator(shards[1])(1);
 }
 
 describe("a sector whose thread is gone", () => {

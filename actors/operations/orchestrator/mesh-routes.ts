@@ -71,10 +71,14 @@ export class MeshRoutes implements Routes {
   }
 
   #bitOf(capability: string | undefined): number | undefined {
-    if (capability === undefined) return undefined;
-    const bit = this.#capabilities.bitOf(capability);
-    if (bit >= 0) return bit;
-    const known = this.#capabilities.names.join(", ") || "none";
-    throw new InvalidOptionError("capability", capability, `one of ${known}`);
+    return capability === undefined ? undefined : knownBitOf(this.#capabilities, capability);
   }
+}
+
+/** The bit of a capability. Throws InvalidOptionError when the mesh has no such capability. */
+export function knownBitOf(capabilities: CapabilityTable, capability: string): number {
+  const bit = capabilities.bitOf(capability);
+  if (bit >= 0) return bit;
+  const known = capabilities.names.join(", ") || "none";
+  throw new InvalidOptionError("capability", capability, `one of ${known}`);
 }

@@ -105,11 +105,13 @@ export function noAgentInTime(
   return new MeshError("MESH_NOBODY_IN_TIME", `${why}; ${need}`);
 }
 
-/** The admission request of a retry or a later phase. The operating mode decides whether and when it may begin. */
-export interface AttemptRequest {
-  readonly operation: "resume" | "cascade";
+/** A request to start an operation, a retry or a later phase. The operating mode decides whether and when it may. */
+export interface OperationRequest {
+  readonly operation: string;
+  /** Counts the agents that it addresses; called only when needed. */
   readonly agents: () => number;
   readonly priority: number;
+  /** True if it sends one message to each of many agents, so that the `maxScatter` limit applies. */
   readonly scatters: boolean;
   readonly signal: AbortSignal | undefined;
 }

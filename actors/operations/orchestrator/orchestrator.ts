@@ -27,11 +27,11 @@ import type { Gather, GatherEnd, GatherPlan, SectorShare } from "./gather.ts";
 import { gatherOutcome, type OutcomeFacts, progressOf, refusalsOf } from "./gather-outcome.ts";
 import {
   type Attempt,
-  type AttemptRequest,
   attemptAfter,
   attemptOf,
   journaledOf,
   noAgentInTime,
+  type OperationRequest,
   unfinishedAgents,
 } from "./operation-attempt.ts";
 import type { UnfinishedOperation } from "./operation-journal.ts";
@@ -497,7 +497,7 @@ export class Orchestrator {
     const rest = (): Attempt =>
       attemptAfter(attempt, gather, options, selector, nowOf(this.#ports), this.#wallOffsetMs());
     const again = (): Promise<Ended> => this.#run(isLater ? afterOthers(rest()) : rest());
-    const request: AttemptRequest = {
+    const request: OperationRequest = {
       operation: "resume",
       agents: () => rest().agents.length,
       priority: attempt.plan.priority,

@@ -1,7 +1,7 @@
 import { MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { Ended } from "./ended.ts";
-import type { Attempt, AttemptRequest } from "./operation-attempt.ts";
+import type { Attempt, OperationRequest } from "./operation-attempt.ts";
 import type { OperationJournal } from "./operation-journal.ts";
 import { changes } from "./operation-plan.ts";
 import type { OperationPorts } from "./operation-ports.ts";
@@ -16,7 +16,7 @@ const LOOK_MS = 5;
 export interface TurnPorts extends OperationPorts {
   readonly gathers: ScatterGather;
   /** Begins the work when the operating mode allows it. */
-  readonly admit: <T>(request: AttemptRequest, work: () => Promise<T>) => Promise<T>;
+  readonly admit: <T>(request: OperationRequest, work: () => Promise<T>) => Promise<T>;
   /** True while the whole mesh is paused, by a live cut or a freeze, and will resume. */
   readonly isPaused: () => boolean;
   /** Persists operations with side effects; undefined without a data directory. */

@@ -58,109 +58,39 @@ export async function checkAudit(
   paths: AuditPaths,
   expected: AuditExpectation = {},
 ): Promise<AuditVerdict> {
-  const run = new AuditRun(paths, expected);
-  const names = segmentsOf(paths.folder);
-  for (const [place, name] of names.entries()) {
-    if (run.fault !== undefined) break;
-    await run.segment(name, place === names.length - 1 && expected.live === undefined);
-  }
-  return run.verdict(names.length);
-}
-
-class AuditRun {
-  readonly #paths: AuditPaths;
-  readonly #expected: AuditExpectation;
+  let chain: ChainCheck | undefined;
+  let logId = "";
+  let entries = 0;
+  let checkpoints = 0;
+  let unsigned = 0;
+  let begin = 0;
+  const validStarts = new Set<number>([0]);
+  let seen = false;
+  let fault: string | undefined;
+  const { live, signer: pinned, head: noted } = expected;
+  const anchor = readAnchor(paths.anchor, ANCHORED);
+  const key = logSignerKey(paths.dataDir);
   /** Fingerprint of the required signing key. */
-  readonly #signer: string | undefined;
-  readonly #key: Uint8Array | undefined;
-  readonly #anchor: ChainHead;
-  #check: ChainCheck | undefined;
-  #log = "";
-  #entries = 0;
-  #checkpoints = 0;
-  #unsigned = 0;
-  #begin = 0;
-  readonly #validStarts = new Set<number>([0]);
-  #seen = false;
-  fault: string | undefined;
-
-  constructor(paths: AuditPaths, expected: AuditExpectation) {
-    this.#paths = paths;
-    this.#expected = expected;
-    const { live, signer: pinned } = expected;
-    const anchor = readAnchor(paths.anchor, ANCHORED);
-    this.#key = logSignerKey(paths.dataDir);
-    this.#signer =
-      pinned?.toLowerCase() ?? (this.#key && fingerprintOf(this.#key)) ?? anchor?.signer;
-    this.#anchor =
-      live === undefined || (anchor && anchor.count > live.count) ? (anchor ?? EMPTY_CHAIN) : live;
-    if (anchor === undefined)
-      this.fault = `${paths.anchor}: expected a signed head, got none (the next start writes one)`;
-    else if (anchor.signer !== this.#signer)
-      this.fault = `signer: expected ${this.#signer}, got ${anchor.signer}`;
-  }
-
-  async segment(name: string, mayBeTorn: boolean): Promise<void> {
-    const path = join(this.#paths.folder, name);
-    let isFirst = true;
-    // The last line may be incomplete if the log is being written or the process was killed.
-    const torn = mayBeTorn && !endsWithLine(path);
-    let held: string | undefined;
-    for await (const line of createInterface({ input: createReadStream(path, "utf8") })) {
-      if (isFirst) this.fault = this.#opening(name, line);
-      else if (held !== undefined) this.fault = this.#line(held);
-      held = isFirst ? undefined : line;
-      isFirst = false;
-      if (this.fault !== undefined) return;
-      const { live } = this.#expected;
-      if (live !== undefined && this.#check !== undefined && this.#check.head.count >= live.count)
-        return;
-    }
-    if (isFirst) this.fault = `${name}: empty`;
-    else if (held !== undefined && !torn) this.fault = this.#line(held);
-  }
-
-  verdict(segments: number): AuditVerdict {
-    const { head: noted } = this.#expected;
-    this.fault ??= this.#check?.end();
-    if (this.fault === undefined && segments === 0 && this.#anchor.count > 0)
-      this.fault = `truncated: the anchor records ${this.#anchor.count} entries, but the log is missing`;
-    if (this.fault === undefined && !this.#validStarts.has(this.#begin))
-      this.fault = `entry ${this.#begin}: all entries up to this one are missing, and the log did not prune them`;
-    if (this.fault === undefined && noted !== undefined && !this.#seen)
-      this.fault =
-        noted.count <= this.#begin
-          ? `entry ${noted.count}: pruned since it was noted, so it cannot be checked: note a newer head`
-          : `entry ${noted.count}: does not match the noted hash`;
-    const head = this.#check?.head ?? EMPTY_CHAIN;
-    return {
-      ok: this.fault === undefined,
-      fault: this.fault ?? null,
-      entries: this.#entries,
-      first: this.#check === undefined ? 0 : this.#begin + 1,
-      last: head.count,
-      head: head.hash,
-      checkpoints: this.#checkpoints,
-      unsigned: this.#unsigned,
-      signer: this.#signer ?? null,
-      segments,
-    };
-  }
+  const required = pinned?.toLowerCase() ?? (key && fingerprintOf(key)) ?? anchor?.signer;
+  const reached =
+    live === undefined || (anchor && anchor.count > live.count) ? (anchor ?? EMPTY_CHAIN) : live;
+  if (anchor === undefined)
+    fault = `${paths.anchor}: expected a signed head, got none (the next start writes one)`;
+  else if (anchor.signer !== required) fault = `signer: expected ${required}, got ${anchor.signer}`;
 
   /** Returns the fault of a segment's first line, if it has one. */
-  #opening(name: string, line: string): string | undefined {
+  function openingFault(name: string, line: string): string | undefined {
     const head = readHead(line);
     if (head === undefined) return `${name}: the first line is not a segment header`;
     const { log, before } = head;
-    if (this.#check === undefined) {
-      this.#check = new ChainCheck(this.#anchor, before);
-      this.#begin = before.count;
-      const { head: noted } = this.#expected;
-      this.#seen = noted?.count === before.count && noted.hash === before.hash;
-      this.#log = log;
+    if (chain === undefined) {
+      chain = new ChainCheck(reached, before);
+      begin = before.count;
+      seen = noted?.count === before.count && noted.hash === before.hash;
+      logId = log;
     }
-    const { count, hash } = this.#check.head;
-    if (log !== this.#log) return `${name}: belongs to another log`;
+    const { count, hash } = chain.head;
+    if (log !== logId) return `${name}: belongs to another log`;
     if (Number(name.slice(0, 16)) !== before.count + 1)
       return `${name}: its name is not the number of its first entry, ${before.count + 1}`;
     const follows = before.count === count && before.hash === hash;
@@ -168,8 +98,8 @@ class AuditRun {
   }
 
   /** Returns the line's fault, if it has one. */
-  #line(line: string): string | undefined {
-    const check = this.#check as ChainCheck;
+  function lineFault(line: string): string | undefined {
+    const check = chain as ChainCheck;
     const before = check.head;
     const read = readLine(line);
     if (read === undefined) return `entry ${before.count + 1}: not a valid audit log line`;
@@ -177,31 +107,77 @@ class AuditRun {
     if (!check.add(number, text, hash)) return check.end();
     const entry = entryOf(text);
     if (entry === undefined) return `entry ${number}: not an entry`;
-    this.#entries++;
-    const { head: noted } = this.#expected;
-    this.#seen ||= number === noted?.count;
-    if (entry.kind !== "log") this.#unsigned++;
-    const fault = entry.kind === "log" ? this.#own(entry, before, number) : undefined;
+    entries++;
+    seen ||= number === noted?.count;
+    if (entry.kind !== "log") unsigned++;
+    const found = entry.kind === "log" ? ownFault(entry, before, number) : undefined;
     const isOther = number === noted?.count && hash !== noted.hash;
-    return fault ?? (isOther ? `entry ${number}: does not match the noted hash` : undefined);
+    return found ?? (isOther ? `entry ${number}: does not match the noted hash` : undefined);
   }
 
   /** Checks one of the log's own entries: a checkpoint, a rotation or a recovery note. */
-  #own(entry: AuditEntry, before: ChainHead, number: number): string | undefined {
+  function ownFault(entry: AuditEntry, before: ChainHead, number: number): string | undefined {
     const { what, more = {} } = entry;
-    if (what === "rotated") this.#validStarts.add(Number(more.through));
+    if (what === "rotated") validStarts.add(Number(more.through));
     if (what === "recovered" && more.isFault === true)
       return `entry ${number}: the log was altered before this entry: ${String(more.found)}`;
     if (what !== "checkpoint") return undefined;
-    let signer = headSigner(signedName(this.#log), before, entry.more?.signature);
-    if (signer === undefined && this.#key && isEarlyCheckpoint(this.#log, before, entry, this.#key))
-      signer = fingerprintOf(this.#key);
-    if (signer === undefined || signer !== this.#signer)
+    let signer = headSigner(signedName(logId), before, entry.more?.signature);
+    if (signer === undefined && key && isEarlyCheckpoint(logId, before, entry, key))
+      signer = fingerprintOf(key);
+    if (signer === undefined || signer !== required)
       return `entry ${number}: its checkpoint is not signed by the log's signer`;
-    this.#checkpoints++;
-    this.#unsigned = 0;
+    checkpoints++;
+    unsigned = 0;
     return undefined;
   }
+
+  async function checkSegment(name: string, mayBeTorn: boolean): Promise<void> {
+    const path = join(paths.folder, name);
+    let isFirst = true;
+    // The last line may be incomplete if the log is being written or the process was killed.
+    const torn = mayBeTorn && !endsWithLine(path);
+    let held: string | undefined;
+    for await (const line of createInterface({ input: createReadStream(path, "utf8") })) {
+      if (isFirst) fault = openingFault(name, line);
+      else if (held !== undefined) fault = lineFault(held);
+      held = isFirst ? undefined : line;
+      isFirst = false;
+      if (fault !== undefined) return;
+      if (live !== undefined && chain !== undefined && chain.head.count >= live.count) return;
+    }
+    if (isFirst) fault = `${name}: empty`;
+    else if (held !== undefined && !torn) fault = lineFault(held);
+  }
+
+  const names = segmentsOf(paths.folder);
+  for (const [place, name] of names.entries()) {
+    if (fault !== undefined) break;
+    await checkSegment(name, place === names.length - 1 && live === undefined);
+  }
+  fault ??= chain?.end();
+  if (fault === undefined && names.length === 0 && reached.count > 0)
+    fault = `truncated: the anchor records ${reached.count} entries, but the log is missing`;
+  if (fault === undefined && !validStarts.has(begin))
+    fault = `entry ${begin}: all entries up to this one are missing, and the log did not prune them`;
+  if (fault === undefined && noted !== undefined && !seen)
+    fault =
+      noted.count <= begin
+        ? `entry ${noted.count}: pruned since it was noted, so it cannot be checked: note a newer head`
+        : `entry ${noted.count}: does not match the noted hash`;
+  const head = chain?.head ?? EMPTY_CHAIN;
+  return {
+    ok: fault === undefined,
+    fault: fault ?? null,
+    entries: entries,
+    first: chain === undefined ? 0 : begin + 1,
+    last: head.count,
+    head: head.hash,
+    checkpoints: checkpoints,
+    unsigned: unsigned,
+    signer: required ?? null,
+    segments: names.length,
+  };
 }
 
 function endsWithLine(path: string): boolean {

@@ -11,7 +11,7 @@ import { rootSecretFault } from "../../../platform/trust/keys/root-proof.ts";
 import { unlessAborted } from "../../../platform/until-aborted.ts";
 import { countStates } from "../../../storage/freeze/cut-states.ts";
 import { renderReload } from "../../catalog/repair/reload-command.ts";
-import { type FrontEnd, type LanguageModel, say } from "../../command/front-end.ts";
+import { type FrontEnd, say } from "../../command/front-end.ts";
 import { localLine } from "../../command/line.ts";
 import { hasOnlyKinds, type Settings } from "../../command/settings.ts";
 import { StopSignals } from "../../command/stop-signals.ts";
@@ -65,98 +65,28 @@ interface Plan {
   readonly from?: Cut;
 }
 
-/** One run of `start`. */
-export class RunningMesh {
-  readonly #frontEnd: FrontEnd;
-  readonly #settings: Settings;
-  readonly #plan: Plan;
-  /** The REPL is interactive, so leaving it stops the mesh. */
-  readonly #typed: boolean;
+/** One run of `start`: boots the mesh, runs until it is stopped or `changed` aborts, then drains it. */
+export async function runMesh(
+  frontEnd: FrontEnd,
+  settings: Settings,
+  plan: Plan,
+  changed?: AbortSignal,
+): Promise<StartOutcome> {
   /** Handles sentences that the grammar does not understand. */
-  readonly #model: LanguageModel | undefined;
+  const model = languageModel(frontEnd.env, settings);
+  /** The REPL is interactive, so leaving it stops the mesh. */
+  const typed = settings.repl && frontEnd.stdin.isTTY === true;
 
-  constructor(frontEnd: FrontEnd, settings: Settings, plan: Plan) {
-    this.#plan = plan;
-    this.#frontEnd = frontEnd;
-    this.#settings = settings;
-    this.#model = languageModel(frontEnd.env, settings);
-    this.#typed = settings.repl && frontEnd.stdin.isTTY === true;
+  const tell = (message: string): void => say(frontEnd, message);
+
+  function outcomeOf(exitCode: number, status: StatusDocument | undefined): StartOutcome {
+    return { exitCode, status, seen: typed, ran: plan.lines.length > 0, restarts: false };
   }
 
-  /** Boots the mesh, runs until it is stopped or `changed` aborts, then drains it. */
-  async run(changed?: AbortSignal): Promise<StartOutcome> {
-    using stops = new StopSignals(this.#frontEnd);
-    const ready = new Deferred<Mesh>();
-    // Consoles that connect during the boot await this promise. Avoid an unhandled rejection if none does.
-    ready.promise.catch(() => {});
-    const authorizer = this.#createAuthorizer();
-    const waitMs = this.#settings.dataWait ?? defaultDataWaitMs();
-    let attempts = 0;
-    const open = (): Promise<Control> => {
-      if (++attempts === 2) this.#say("waiting for the running mesh to release the data directory");
-      return this.#openControl(ready.promise, authorizer);
-    };
-    const control = await whenFree(open, "CONSOLE_RUNNING", waitMs, stops.signal);
-    let http: HttpFrontEnd | undefined;
-    let clients: ClientServer | undefined;
-    try {
-      // Only now does this process hold the lock on the data directory.
-      const { env, commands } = this.#frontEnd;
-      const audit = { dataDir: this.#settings.data, env, nowMs: authorizer.wallMs };
-      const openLog = (): void => authorizer.open(AuditLog.open(audit));
-      await whenFree(openLog, "MESH_DATA_IN_USE", waitMs, stops.signal);
-      // Both listen before the boot, so that a port in use fails fast. Their code loads only when it is needed.
-      if (this.#plan.http !== undefined) {
-        const { openHttpFrontEnd } = await import("../../http-front-end.ts");
-        http = await openHttpFrontEnd(this.#plan.http, commands, ready.promise, authorizer);
-      }
-      if (this.#plan.clients !== undefined) {
-        const { openClientServer } = await import("./client-server.ts");
-        clients = await openClientServer(this.#plan.clients, this.#settings);
-      }
-      const mesh = await this.#boot(stops.signal);
-      clients?.attach(mesh);
-      keepVariables(mesh, this.#plan.variables);
-      onStopRequest(mesh, () => stops.abort(new Error("stopped by the stop command")));
-      ready.resolve(mesh);
-      authorizer.shareWith(mesh.audits);
-      const end = changed ? AbortSignal.any([stops.signal, changed]) : stops.signal;
-      this.#announce(mesh, control, http, clients);
-      const outcome = await this.#serve(mesh, authorizer, end);
-      return { ...outcome, restarts: outcome.restarts && !stops.signal.aborted };
-    } catch (error) {
-      ready.reject(error);
-      if (stops.signal.aborted && error === stops.signal.reason) {
-        this.#say("stopped before the mesh was ready");
-        return this.#outcome(stops.code, undefined);
-      }
-      throw error;
-    } finally {
-      await clients?.close();
-      await http?.server.close();
-      await control.close();
-      authorizer.close();
-    }
-  }
-
-  #outcome(exitCode: number, status: StatusDocument | undefined): StartOutcome {
-    return {
-      exitCode,
-      status,
-      seen: this.#typed,
-      ran: this.#plan.lines.length > 0,
-      restarts: false,
-    };
-  }
-
-  #say(message: string): void {
-    say(this.#frontEnd, message);
-  }
-
-  #createAuthorizer(): Authorizer {
+  function createAuthorizer(): Authorizer {
     const { data, requireLogin, tokenRole, socketRole, authenticators, authenticatorRoots } =
-      this.#settings;
-    const isBeyond = this.#plan.http !== undefined && !isLoopback(this.#plan.http.address.host);
+      settings;
+    const isBeyond = plan.http !== undefined && !isLoopback(plan.http.address.host);
     return new Authorizer({
       dataDir: data,
       rootSecretFault,
@@ -167,35 +97,34 @@ export class RunningMesh {
     });
   }
 
-  #openControl(mesh: Promise<Mesh>, authorizer: Authorizer): Promise<Control> {
-    const { data, sectors, clusters, agents } = this.#settings;
-    const { env, commands } = this.#frontEnd;
-    const workers = Math.min(this.#settings.workers ?? availableParallelism(), sectors);
+  function openSocket(mesh: Promise<Mesh>, authorizer: Authorizer): Promise<Control> {
+    const { data, sectors, clusters, agents } = settings;
+    const { env, commands } = frontEnd;
+    const workers = Math.min(settings.workers ?? availableParallelism(), sectors);
     const size = { sectors, clustersPerSector: clusters, agentsPerCluster: agents, workers };
     return openControl({ data, env, commands, size, mesh, authorizer });
   }
 
-  async #boot(signal: AbortSignal): Promise<Mesh> {
-    const { sectors, clusters, agents, kinds, remoteKinds, logFile, data } = this.#settings;
+  async function boot(signal: AbortSignal): Promise<Mesh> {
+    const { sectors, clusters, agents, kinds, remoteKinds, logFile, data } = settings;
     const [s, c, a, total] = [sectors, clusters, agents, sectors * clusters * agents].map(
       formatNumber,
     );
     const parts = present([
-      !hasOnlyKinds(this.#settings) &&
-        `${s} sectors × ${c} clusters × ${a} agents = ${total} agents`,
+      !hasOnlyKinds(settings) && `${s} sectors × ${c} clusters × ${a} agents = ${total} agents`,
       kinds && `the kinds of ${escapeControls(basename(kinds))}`,
       ...Object.keys(remoteKinds ?? {}).map((kind) => `the remote kind ${escapeControls(kind)}`),
     ]);
-    this.#say(`starting ${parts.join(", and ")}`);
-    const progress = new Progress(this.#frontEnd.stderr, "boot");
+    tell(`starting ${parts.join(", and ")}`);
+    const progress = new Progress(frontEnd.stderr, "boot");
     const abort = new AbortController();
     const onStop = (): void => abort.abort(signal.reason);
     signal.addEventListener("abort", onStop, { once: true });
-    const options = meshOptions(this.#settings, {
-      fresh: this.#plan.fresh,
+    const options = meshOptions(settings, {
+      fresh: plan.fresh,
       // An interactive session logs to a file, because log lines would garble the prompt.
-      logFile: logFile ?? (this.#typed ? join(data, "mesh.log") : undefined),
-      from: this.#plan.from,
+      logFile: logFile ?? (typed ? join(data, "mesh.log") : undefined),
+      from: plan.from,
       signal: abort.signal,
       onProgress: ({ ready, total: all }) =>
         progress.advance(
@@ -205,7 +134,7 @@ export class RunningMesh {
         ),
     });
     try {
-      const mesh = await this.#frontEnd.createMesh(options);
+      const mesh = await frontEnd.createMesh(options);
       if (!signal.aborted) return mesh;
       await mesh.stop({ deadlineMs: 0 });
       throw signal.reason;
@@ -219,42 +148,48 @@ export class RunningMesh {
     }
   }
 
-  #announce(mesh: Mesh, control: Control, http?: HttpFrontEnd, clients?: ClientServer): void {
+  function announce(
+    mesh: Mesh,
+    control: Control,
+    http?: HttpFrontEnd,
+    clients?: ClientServer,
+  ): void {
     const { agents, workers, uptimeMs } = mesh.status();
     const names = mesh.named?.kinds.map(({ name }) => name);
     const parts = present([
-      !hasOnlyKinds(this.#settings) && `${formatNumber(agents.total)} agents`,
+      !hasOnlyKinds(settings) && `${formatNumber(agents.total)} agents`,
       names && `${formatCount(names.length, "kind")} (${names.join(", ")})`,
     ]);
-    this.#say(
+    tell(
       `mesh ready: ${parts.join(" and ")} on ${formatNumber(workers.length)} workers ` +
         `in ${formatDuration(uptimeMs)}; control socket ${control.path}`,
     );
     notifyReady().catch((error) =>
-      this.#say(escapeControls(`could not notify systemd: ${error.message}`)),
+      tell(escapeControls(`could not notify systemd: ${error.message}`)),
     );
     const lines = present([
       restoredLine(mesh),
-      this.#plan.from && thawMessage(this.#plan.from),
+      plan.from && thawMessage(plan.from),
       http?.sentence,
       clients && escapeControls(clients.sentence),
-      ...joinLines(mesh, this.#settings, http?.server.url),
+      ...joinLines(mesh, settings, http?.server.url),
     ]);
-    for (const line of lines) this.#say(line);
+    for (const line of lines) tell(line);
   }
 
   /** Runs the commands and the REPL, then drains the mesh. `restarts` is set if `stop` ended the run. */
-  async #serve(mesh: Mesh, authorizer: Authorizer, stop: AbortSignal): Promise<StartOutcome> {
-    const frontEnd = this.#frontEnd;
+  async function serve(
+    mesh: Mesh,
+    authorizer: Authorizer,
+    stop: AbortSignal,
+  ): Promise<StartOutcome> {
     const lineFor = (face: FrontEndName) =>
       localLine(mesh, frontEnd.commands, { authorizer, caller: ownerOf(face) });
-    const repl = this.#settings.repl ? new Repl(frontEnd, lineFor("repl"), this.#model) : undefined;
-    const forget = reportEvents(mesh, (message) =>
-      repl ? repl.notice(message) : this.#say(message),
-    );
+    const repl = settings.repl ? new Repl(frontEnd, lineFor("repl"), model) : undefined;
+    const forget = reportEvents(mesh, (message) => (repl ? repl.notice(message) : tell(message)));
     const over = new AbortController();
-    const ran = runLines(frontEnd, lineFor("run"), this.#plan.lines, over.signal);
-    const failed = await this.#untilEnd(mesh, repl, ran, stop).catch((error: unknown) => error);
+    const ran = runLines(frontEnd, lineFor("run"), plan.lines, over.signal);
+    const failed = await untilEnd(mesh, repl, ran, stop).catch((error: unknown) => error);
     const restarts = stop.aborted;
     // Cancel the running commands, and wait for them to print their output.
     over.abort(failed ?? stop.reason);
@@ -262,15 +197,15 @@ export class RunningMesh {
     repl?.close();
     forget();
     const status = statusDocument(mesh.status(), await kindsOf(mesh));
-    await this.#drain(mesh);
+    await drainMesh(mesh);
     if (failed !== undefined) throw failed;
-    return { ...this.#outcome(exitCode, status), restarts };
+    return { ...outcomeOf(exitCode, status), restarts };
   }
 
   /**
    * Resolves when the user, `--for`, a signal or the last command ends the run. Rejects if the mesh stops by itself.
    */
-  async #untilEnd(
+  async function untilEnd(
     mesh: Mesh,
     repl: Repl | undefined,
     ran: Promise<unknown>,
@@ -284,9 +219,9 @@ export class RunningMesh {
     // Keeps the event loop alive when there is no REPL or timer.
     const alive = setInterval(() => {}, 3_600_000);
     if (stop.aborted) resolve();
-    if (repl !== undefined) this.#converse(repl).then(resolve, reject);
+    if (repl !== undefined) converse(repl).then(resolve, reject);
     // --for starts counting after the --run commands finish.
-    const lifeMs = this.#settings.for ?? (this.#plan.lines.length > 0 ? 0 : undefined);
+    const lifeMs = settings.for ?? (plan.lines.length > 0 ? 0 : undefined);
     let ended = false;
     let timer: NodeJS.Timeout | undefined;
     ran.then(() => {
@@ -303,21 +238,19 @@ export class RunningMesh {
   }
 
   /** Runs the REPL. Resolves only if the end of the REPL should stop the mesh. */
-  async #converse(repl: Repl): Promise<void> {
-    if (this.#typed) {
-      this.#say("help lists commands; .exit or Ctrl-D stops this mesh");
-    }
+  async function converse(repl: Repl): Promise<void> {
+    if (typed) tell("help lists commands; .exit or Ctrl-D stops this mesh");
     await repl.run();
-    if (this.#typed) return;
+    if (typed) return;
     // The end of piped input stops the mesh, unless --for is set. /dev/null does not count as piped input.
-    if (this.#settings.for === undefined && this.#frontEnd.stdinEnds) return;
+    if (settings.for === undefined && frontEnd.stdinEnds) return;
     await new Promise(() => {});
   }
 
-  async #drain(mesh: Mesh): Promise<void> {
-    const { drain } = this.#settings;
+  async function drainMesh(mesh: Mesh): Promise<void> {
+    const { drain } = settings;
     const message = `stopping: up to ${formatDuration(drain)} for work in progress`;
-    this.#say(this.#typed ? `${message}; Ctrl-C stops at once` : message);
+    tell(typed ? `${message}; Ctrl-C stops at once` : message);
     const limitMs = drain + STOP_GRACE_MS;
     const text = `the mesh has not stopped within ${formatDuration(limitMs)}`;
     await withDeadline(
@@ -325,7 +258,60 @@ export class RunningMesh {
       limitMs,
       () => new ConsoleError("CONSOLE_STOP", text),
     );
-    this.#say("stopped");
+    tell("stopped");
+  }
+
+  using stops = new StopSignals(frontEnd);
+  const ready = new Deferred<Mesh>();
+  // Consoles that connect during the boot await this promise. Avoid an unhandled rejection if none does.
+  ready.promise.catch(() => {});
+  const authorizer = createAuthorizer();
+  const waitMs = settings.dataWait ?? defaultDataWaitMs();
+  let attempts = 0;
+  const open = (): Promise<Control> => {
+    if (++attempts === 2) tell("waiting for the running mesh to release the data directory");
+    return openSocket(ready.promise, authorizer);
+  };
+  const control = await whenFree(open, "CONSOLE_RUNNING", waitMs, stops.signal);
+  let http: HttpFrontEnd | undefined;
+  let clients: ClientServer | undefined;
+  try {
+    // Only now does this process hold the lock on the data directory.
+    const { env, commands } = frontEnd;
+    const audit = { dataDir: settings.data, env, nowMs: authorizer.wallMs };
+    const openLog = (): void => authorizer.open(AuditLog.open(audit));
+    await whenFree(openLog, "MESH_DATA_IN_USE", waitMs, stops.signal);
+    // Both listen before the boot, so that a port in use fails fast. Their code loads only when it is needed.
+    if (plan.http !== undefined) {
+      const { openHttpFrontEnd } = await import("../../http-front-end.ts");
+      http = await openHttpFrontEnd(plan.http, commands, ready.promise, authorizer);
+    }
+    if (plan.clients !== undefined) {
+      const { openClientServer } = await import("./client-server.ts");
+      clients = await openClientServer(plan.clients, settings);
+    }
+    const mesh = await boot(stops.signal);
+    clients?.attach(mesh);
+    keepVariables(mesh, plan.variables);
+    onStopRequest(mesh, () => stops.abort(new Error("stopped by the stop command")));
+    ready.resolve(mesh);
+    authorizer.shareWith(mesh.audits);
+    const end = changed ? AbortSignal.any([stops.signal, changed]) : stops.signal;
+    announce(mesh, control, http, clients);
+    const outcome = await serve(mesh, authorizer, end);
+    return { ...outcome, restarts: outcome.restarts && !stops.signal.aborted };
+  } catch (error) {
+    ready.reject(error);
+    if (stops.signal.aborted && error === stops.signal.reason) {
+      tell("stopped before the mesh was ready");
+      return outcomeOf(stops.code, undefined);
+    }
+    throw error;
+  } finally {
+    await clients?.close();
+    await http?.server.close();
+    await control.close();
+    authorizer.close();
   }
 }
 

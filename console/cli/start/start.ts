@@ -22,7 +22,7 @@ import { reserveFor } from "../data/reserve.ts";
 import type { ClientPlan } from "./client-server.ts";
 import { type Config, readConfig } from "./config.ts";
 import { readRun } from "./run-lines.ts";
-import { RunningMesh } from "./running-mesh.ts";
+import { runMesh } from "./running-mesh.ts";
 import { watchKinds } from "./watch-kinds.ts";
 
 /** Result of `start`. `status` is the final status, or undefined if the mesh never became ready. */
@@ -100,11 +100,11 @@ async function start(
   const sized = from === undefined ? withReserve(settings, begin.fresh) : sizedLike(from, config);
   const first = { ...begin, ...(from && { from }) };
   if (settings.watch !== true || settings.kinds === undefined)
-    return new RunningMesh(frontEnd, sized, first).run();
+    return runMesh(frontEnd, sized, first);
   // The mesh itself watches only agent modules.
   const watched = { ...sized, watch: settings.agent !== undefined };
   return watchKinds(frontEnd, settings.kinds, (changed, isFirst) =>
-    new RunningMesh(frontEnd, watched, isFirst ? first : { ...begin, fresh: false }).run(changed),
+    runMesh(frontEnd, watched, isFirst ? first : { ...begin, fresh: false }, changed),
   );
 }
 
