@@ -50,6 +50,11 @@ class Model {
     return RING_CELLS + (padding > 0 ? 0 : at) * 16;
   }
 
+  wrapAfter(cells: number): void {
+    const at = ((this.claim % CELLS) + CELLS) % CELLS;
+    if (at >= cells && this.claim - this.head <= at >> 3) this.claim += CELLS - at;
+  }
+
   abort(): void {
     this.claim = this.previousClaim;
     this.claimed.pop();
@@ -76,6 +81,7 @@ const frameBytes = fc.oneof(
 const command = fc.oneof(
   { weight: 6, arbitrary: fc.record({ kind: fc.constant("claim" as const), bytes: frameBytes }) },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("abort" as const) }) },
+  { weight: 2, arbitrary: fc.record({ kind: fc.constant("claim and wrap" as const) }) },
   { weight: 3, arbitrary: fc.record({ kind: fc.constant("publish" as const) }) },
   {
     weight: 4,
@@ -119,6 +125,17 @@ describe("a ring against an array queue", () => {
               mayAbort = true;
               break;
             }
+            case "claim and wrap": {
+              // Like a commit, which publishes the padding with the frames before it, and never alone.
+              const word = producer.tryClaim(64);
+              expect(word).toBe(model.tryClaim(64, ids));
+              if (word === FULL) break;
+              fill(producer, word, 64, ids++);
+              producer.wrapAfter(8 * 64);
+              model.wrapAfter(8);
+              expect(producer.claimed).toBe(model.claim | 0);
+              break;
+            }
             case "abort":
               if (!couldAbort) break;
               producer.abort();
@@ -159,7 +176,7 @@ describe("a ring against an array queue", () => {
               break;
           }
           expect(producer.dirty).toBe(model.claimed.length > 0);
-          expect(consumer.empty).toBe(model.published.length === 0);
+          expect(consumer.empty).toBe(model.published.length === 0 && model.head === model.tail);
         }
         producer.publish();
         model.publish();

@@ -110,10 +110,26 @@ export class Ring {
     this.#previousClaim = this.#claimed;
     this.#claimed = end;
     if (padding === 0) return RING_CELLS + at * CELL_WORDS;
-    const word = RING_CELLS + at * CELL_WORDS;
-    this.words[word + FRAME_LENGTH] = padding * CELL_BYTES;
-    this.words[word + FRAME_TYPE] = FrameKind.PADDING;
+    this.#pad(at);
     return RING_CELLS;
+  }
+
+  /** Makes the cells from `at` to the end one frame that readers skip. */
+  #pad(at: number): void {
+    const word = RING_CELLS + at * CELL_WORDS;
+    this.words[word + FRAME_LENGTH] = (this.#cells - at) * CELL_BYTES;
+    this.words[word + FRAME_TYPE] = FrameKind.PADDING;
+  }
+
+  /**
+   * Continues at the start if the producer is past `bytes` and the consumer is close behind. The rest of the memory then
+   * stays untouched until a burst needs it. It counts as used until the consumer has passed it. Producer only.
+   */
+  wrapAfter(bytes: number): void {
+    const at = this.#claimed & this.#mask;
+    if (at * CELL_BYTES < bytes || this.#cells - this.freeCells > at >>> 3) return;
+    this.#pad(at);
+    this.#claimed = (this.#claimed + this.#cells - at) | 0;
   }
 
   /** Cancels the last claim, including its padding. */

@@ -66,6 +66,8 @@ const RETRY_MS = 1;
 const ITEMS_AN_ENTRY = 1024;
 /** Cells that a SENT may take, padding included. */
 const SENT_CELLS = 2;
+/** The part of a large ring that is used while the writer keeps up, bytes. It holds several of the largest states. */
+const USUAL_RING_BYTES = 2 * 1024 * 1024;
 
 type ThreadJournalHooks = Pick<Hooks, "cycle" | "gateway">;
 
@@ -429,7 +431,9 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
     this.#writeItems(EntryKind.DONE, this.#deadLettered, 2, true);
     if (this.#dead.length > 0) this.#writeDead();
     if (this.#ended.size > 0) this.#writeEnded();
-    if (this.#ring.dirty) this.#ring.prepare(cycle);
+    if (!this.#ring.dirty) return;
+    if (this.#ring.capacityBytes >= 4 * USUAL_RING_BYTES) this.#ring.wrapAfter(USUAL_RING_BYTES);
+    this.#ring.prepare(cycle);
   }
 
   #writeEnded(): void {
