@@ -27,6 +27,8 @@ export const JOURNAL_RETRY_MS = 250;
 
 /** Minimum number of full segments before the oldest is compacted. */
 const MIN_SEGMENTS = 4;
+/** Further segments before that if it has live entries. Most of those end meanwhile, and it then need not be read. */
+const EXTRA_SEGMENTS = 2;
 /** Extra segments kept while a node is partitioned. If it loses its sectors, it must replay what it handled. */
 const RETAINED_SEGMENTS = 32;
 
@@ -105,6 +107,8 @@ export class JournalWriter {
   #shapes = "";
   #compaction: SegmentCompaction | undefined;
   #limit = MIN_SEGMENTS;
+  /** The segment that was being written when the oldest was last found live. That search is too slow for every batch. */
+  #foundLiveIn = -1;
   #isFailing = false;
   /** Number of the newest segment that has a batch. */
   #lastWritten: number;
@@ -384,8 +388,14 @@ export class JournalWriter {
     const retained = Atomics.load(this.#ports.control, JOURNAL_RETAINS) * RETAINED_SEGMENTS;
     if (this.#compaction !== undefined || this.#segments.length < this.#limit + retained) return;
     const [{ number, bytes, end }] = this.#segments;
-    const isDead =
-      end !== undefined && this.#finished === undefined && !this.#live.some((each) => each < end);
+    const isKnown = end !== undefined && this.#finished === undefined;
+    const mayWait = isKnown && this.#segments.length < this.#limit + EXTRA_SEGMENTS;
+    if (mayWait && this.#foundLiveIn === this.#number) return;
+    const isDead = isKnown && !this.#live.some((each) => each < end);
+    if (mayWait && !isDead) {
+      this.#foundLiveIn = this.#number;
+      return;
+    }
     this.#compaction = new SegmentCompaction(this.#ports.files, number, bytes, isDead);
   }
 
