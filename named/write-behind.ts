@@ -262,14 +262,15 @@ export class WriteBehind {
     const { revision, dueMs, isDestroyed } = readHead(bytes);
     if (isPatched(bytes) && tracked !== undefined && revision === activation.revision)
       bytes = withState(bytes, tracked.bytes);
-    return {
+    // Not the literal itself: once V8 has seen a few batches of those survive, it puts all later ones into the old generation.
+    return Object.assign(new Object(), {
       name,
       hash: activation.hash >>> 0,
       revision,
       dueMs: Number.isFinite(dueMs) ? dueMs : undefined,
       record: isDestroyed ? undefined : bytes,
       profile: this.#parts.profiles.read(row),
-    };
+    });
   }
 
   /** The journal must record each drop in the same cycle, or it would keep a record that the store has overtaken. */

@@ -34,8 +34,8 @@ import type { DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 const FORMAT = 1;
 /** Its format from the first row or index field on. Until then, earlier releases can read it. */
 const FORMAT_WITH_TABLES = 2;
-/** SQLite's page cache, KiB: a thousandth of the memory, up to 8 MiB. It does not grow with the file. */
-const CACHE_KIB = Math.min(8 * 1024, Math.ceil(memoryLimitBytes() / 2 ** 20));
+/** SQLite's page cache, KiB: a thousandth of the memory, up to 4 MiB. It does not grow with the file. */
+const CACHE_KIB = Math.min(4 * 1024, Math.ceil(memoryLimitBytes() / 2 ** 20));
 /** The write-ahead log shrinks to this size after a large transaction, bytes. */
 const WAL_BYTES = 16 * 1024 * 1024;
 /** Free space that the file keeps for reuse while it is open, bytes: two of the largest states. */
