@@ -19,7 +19,9 @@
  * **Origin** identifies the run of the mesh and the thread that a message comes from: run · 256 + thread. Together with
  * the thread's sequence number it is the message's permanent id.
  */
+
 import { FRAME_BYTES, FRAME_LENGTH, FRAME_PAYLOAD, FRAME_TYPE } from "./frame.ts";
+import type { FrameMemory } from "./ring.ts";
 
 export const ENTRY_BYTES = 16;
 /** Word offset of the entry's data. */
@@ -108,11 +110,7 @@ export function operationTurnOf(origin: number, sequence: number): OperationTurn
 }
 
 /** Int32, Float64 and byte views of the memory that entries are read from. */
-export interface EntryMemory {
-  readonly words: Int32Array;
-  readonly doubles: Float64Array;
-  readonly bytes: Uint8Array;
-}
+export type EntryMemory = FrameMemory;
 
 /** Views of `buffer` from `offset` (a multiple of 8) on. */
 export function entryMemory(buffer: ArrayBufferLike, offset = 0, length?: number): EntryMemory {
@@ -157,9 +155,7 @@ export function writeSent(
 }
 
 /** The fields of a DEAD entry: the message's id, the reason code, and the time in ms since the epoch. */
-export interface DeadMark {
-  readonly origin: number;
-  readonly sequence: number;
+export interface DeadMark extends MessageName {
   readonly code: number;
   readonly atMs: number;
 }

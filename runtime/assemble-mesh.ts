@@ -13,18 +13,12 @@ import { surveyModules } from "./modules/module-survey.ts";
 import type { NamedParts } from "./named-agents.ts";
 import type { ThreadPool } from "./workers/thread-pool.ts";
 
-/** A mesh that has not started, and the behaviors of its modules. */
-export interface Assembled {
-  readonly mesh: ThreadedMesh;
-  readonly behaviors: readonly Behavior[];
-}
-
 /** Reads the modules, opens the journal and the store, and creates the mesh. Closes what it opened if it rejects. */
 export async function assemble(
   settings: Settings,
   options: MeshOptions,
   threads: ThreadPool,
-): Promise<Assembled> {
+): Promise<{ mesh: ThreadedMesh; behaviors: readonly Behavior[] }> {
   const { spawnCapacity } = settings.topology;
   const shape = { ...topologyFrom(options), spawnCapacity };
   const surveying = surveyModules(settings, shape, options.signal);

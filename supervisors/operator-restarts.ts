@@ -1,14 +1,11 @@
-import type { ActorLifecycle } from "../actors/actor-lifecycle.ts";
-import type { Checkpoints } from "../actors/checkpoints.ts";
 import type { ContextIntegrity } from "../actors/context-integrity.ts";
 import type { Hooks } from "../actors/hooks.ts";
-import type { ThreadContext } from "../actors/thread/context.ts";
 import type { RestartRequest } from "../actors/thread/control-requests.ts";
 import { getOrCreate } from "../coordination/primitives/bounded-map.ts";
 import { VACANT_SLOT } from "../coordination/registry/agent-state.ts";
 import { isNamedRow } from "../coordination/topology/topology.ts";
 import type { Roles } from "./roles.ts";
-import type { SupervisionTree } from "./supervision-tree.ts";
+import type { SupervisionTree, SupervisionTreeParts } from "./supervision-tree.ts";
 
 /** The answer to a {@link RestartRequest}. */
 export interface RestartReply {
@@ -23,12 +20,10 @@ export interface RestartReply {
 const MAX_RESETS = 100;
 
 /** The collaborators of {@link operatorRestarts}. */
-export interface OperatorRestartsParts {
-  readonly thread: ThreadContext;
+export interface OperatorRestartsParts
+  extends Pick<SupervisionTreeParts, "thread" | "checkpoints" | "lifecycle"> {
   readonly hooks: Pick<Hooks, "journal">;
-  readonly checkpoints: Checkpoints;
   readonly contextIntegrity: ContextIntegrity;
-  readonly lifecycle: ActorLifecycle;
   readonly supervisionTree: SupervisionTree;
   readonly roles: Roles;
 }

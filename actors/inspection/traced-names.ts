@@ -5,8 +5,6 @@ import type { ThreadView } from "../thread/memory.ts";
 import { isOutside } from "../thread/message-id.ts";
 import { hashOf } from "../thread/names.ts";
 
-type MessageKey = Pick<TracedMessage, "source" | "sequence">;
-
 /**
  * The agents at both ends of traced messages, for one trace. Rows are reused, so a named agent is identified by the
  * hash that was noted when it got a call. If its name is no longer known, the address of a row or sector stands for it.
@@ -56,7 +54,7 @@ export class TracedNames {
     return name ?? addressOf(topology, source);
   }
 
-  #recipient({ source, sequence }: MessageKey): string | undefined {
+  #recipient({ source, sequence }: Pick<TracedMessage, "source" | "sequence">): string | undefined {
     const hash = this.#calls.get(sequence)?.get(source);
     if (hash === undefined) return undefined;
     if (!this.#names.has(hash)) this.#names.set(hash, this.#view.names?.nameOfHash(hash));

@@ -7,11 +7,9 @@ import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { type FrameMemory, FULL } from "../../mailbox/ring.ts";
 import type { DeadLetterSink, Hooks } from "../hooks.ts";
 import { DeadLetterCode, STORED_LETTER } from "../sending/dead-letter-code.ts";
-import type { Outbox } from "../sending/outbox.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { GATEWAY_IDS } from "./gateway.ts";
-import type { PayloadReader } from "./payload-reader.ts";
-import type { ReplyRouter } from "./reply-router.ts";
+import type { ReplyRouter, ReplyRouterParts } from "./reply-router.ts";
 
 /** Bytes of stored dead letters that may wait for space on the lane to main; more are listed after the next start. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
@@ -38,11 +36,9 @@ const REFUSALS: Readonly<Record<number, string>> = {
 };
 
 /** The collaborators of {@link DeadLetterRouter}. */
-export interface DeadLetterRouterParts {
-  readonly thread: ThreadContext;
+export interface DeadLetterRouterParts
+  extends Pick<ReplyRouterParts, "thread" | "payloadReader" | "outbox"> {
   readonly hooks: Pick<Hooks, "cycle" | "journal">;
-  readonly payloadReader: PayloadReader;
-  readonly outbox: Outbox;
   readonly replyRouter: ReplyRouter;
 }
 

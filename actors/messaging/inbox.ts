@@ -30,11 +30,9 @@ const ON_LANE_MS = 10_000;
 /** Messages of a cycle between two that are timed. With the timed one a prime, so that rounds of agents take turns. */
 const MAX_UNSAMPLED = 12;
 
-type InboxHooks = Pick<Hooks, "cycle" | "gateway" | "inbox" | "lifecycle" | "named" | "operations">;
-
 /** The collaborators of {@link Inbox}. */
 export interface InboxParts extends ClosedMailboxesParts {
-  readonly hooks: InboxHooks;
+  readonly hooks: Pick<Hooks, "cycle" | "gateway" | "inbox" | "lifecycle" | "named" | "operations">;
   readonly cells: CellTable;
   readonly aborts: Aborts;
 }
@@ -44,7 +42,7 @@ export class Inbox implements LocalDelivery {
   readonly overflow: MailboxOverflow;
   readonly closed: ClosedMailboxes;
   readonly #thread: ThreadContext;
-  readonly #hooks: InboxHooks;
+  readonly #hooks: InboxParts["hooks"];
   readonly #cells: CellTable;
   readonly #deduplicator: SendDeduplicator;
   readonly #deadLetterRouter: DeadLetterRouter;

@@ -16,12 +16,10 @@ import type { PayloadReader } from "./payload-reader.ts";
 import { type AskEnd, PendingAsks } from "./pending-asks.ts";
 import { isSilent, isTooLong } from "./silent-agents.ts";
 
-type ReplyRouterHooks = Pick<Hooks, "freezeGate" | "gateway" | "journal" | "supervisor">;
-
 /** The collaborators of {@link ReplyRouter}. */
 export interface ReplyRouterParts {
   readonly thread: ThreadContext;
-  readonly hooks: ReplyRouterHooks;
+  readonly hooks: Pick<Hooks, "freezeGate" | "gateway" | "journal" | "supervisor">;
   readonly payloadReader: PayloadReader;
   readonly spans: Spans;
   readonly outbox: Outbox;
@@ -32,7 +30,7 @@ export class ReplyRouter implements AskEnd {
   /** This thread's asks that wait for an answer. */
   readonly asks: PendingAsks;
   readonly #thread: ThreadContext;
-  readonly #hooks: ReplyRouterHooks;
+  readonly #hooks: ReplyRouterParts["hooks"];
   readonly #payloadReader: PayloadReader;
   readonly #spans: Spans;
   readonly #outbox: Outbox;

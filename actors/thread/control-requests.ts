@@ -115,11 +115,9 @@ export interface WatchRequest {
 }
 
 /** Asks for bytes of a result that did not fit its answer. */
-export interface ResultPartRequest {
+export interface ResultPartRequest extends IndexRange {
   readonly verb: "result-part";
   readonly id: string;
-  readonly from: number;
-  readonly to: number;
 }
 
 /** Gives rows to devices of one sector that are offline, as far as it can spare them. */

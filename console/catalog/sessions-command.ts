@@ -10,10 +10,9 @@ import { tableOf } from "../terminal/table.ts";
 import { authorizerOf } from "./operators-command.ts";
 
 const ACTIONS = ["list", "kill"] as const;
-type Action = (typeof ACTIONS)[number];
 
 interface Outcome {
-  readonly action: Action;
+  readonly action: (typeof ACTIONS)[number];
   readonly dryRun: boolean;
   readonly atMs: number;
   /** All active sessions, or those that were ended. */

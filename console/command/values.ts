@@ -335,12 +335,10 @@ export function schemaOf(
   return z.toJSONSchema(z.strictObject(shape), { io: "input" });
 }
 
-/** The JSON Schema keywords that a value adds to what zod knows of it. */
-type JsonSchema = Readonly<Record<string, unknown>>;
-
 function value<T>(
   expected: string,
-  json: JsonSchema,
+  /** The JSON Schema keywords that the value adds to what zod knows of it. */
+  json: Readonly<Record<string, unknown>>,
   read: (raw: unknown) => T | undefined,
 ): ValueType<T> {
   const schema = z.unknown().transform((raw, context): T => {

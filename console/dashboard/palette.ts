@@ -8,19 +8,14 @@ export type View = CellColumnName | "breaker";
 /** The views, in the order of the switch. */
 export const VIEWS: readonly View[] = ["impedance", "state", "class", "breaker", "operation"];
 
-/** One colour and what it stands for. */
-export interface LegendEntry {
-  readonly word: string;
-  readonly colour: string;
-}
-
 /** The colours of one view. */
 export interface Palette {
   /** By cell byte: the RGBA pixel in canvas memory order. */
   readonly table: Uint32Array;
   /** For a continuous scale: its colours from low to high. */
   readonly ramp: readonly string[] | undefined;
-  readonly legend: readonly LegendEntry[];
+  /** Each colour and what it stands for. */
+  readonly legend: readonly { word: string; colour: string }[];
   /** What a byte means, in words. */
   nameOf(byte: number): string;
 }

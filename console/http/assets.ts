@@ -18,15 +18,9 @@ const POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; " +
   "connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-interface Asset {
-  readonly bytes: Buffer;
-  readonly type: string;
-  readonly tag: string;
-}
-
 /** Reads the files of the built dashboard once, and serves them from memory. */
 export class Assets {
-  readonly #files = new Map<string, Asset>();
+  readonly #files = new Map<string, { bytes: Buffer; type: string; tag: string }>();
 
   constructor(folder: URL = packageUrl("dist/console/dashboard/")) {
     if (!existsSync(folder)) return;

@@ -12,16 +12,11 @@ export const CONFIRM_WITHIN_MS: number = 120_000;
 /** Maximum outstanding tokens per client. The oldest is evicted first. */
 export const MAX_OPEN_CONFIRMATIONS = 32;
 
-interface Open {
-  readonly digest: string;
-  readonly untilMs: number;
-}
-
 /** The outstanding tokens of one client. */
 export class Confirmations {
   readonly #nowMs: () => number;
   /** By token, oldest first. */
-  readonly #open = new Map<string, Open>();
+  readonly #open = new Map<string, { digest: string; untilMs: number }>();
 
   /** `nowMs` only has to be monotonic. */
   constructor(nowMs: () => number) {

@@ -34,14 +34,8 @@ export interface McpTemplate extends Omit<McpResource, "uri"> {
   readonly uriTemplate: string;
 }
 
-interface Kind {
-  readonly name: string;
-  readonly address: RegExp;
-  readonly help: string;
-}
-
 /** The kinds of address, from one level to three. */
-const KINDS: readonly Kind[] = [
+const KINDS: readonly { name: string; address: RegExp; help: string }[] = [
   { name: "sector", address: /^sector-\d+$/, help: "A sector, such as sector-7" },
   {
     name: "cluster",

@@ -73,12 +73,6 @@ interface OperatorWatcher extends Pick<Mesh, "on"> {
   readonly threats: Pick<Threats, "sign" | "enrol" | "status">;
 }
 
-interface Repetition {
-  readonly entry: AuditEntry;
-  readonly untilMs: number;
-  count: number;
-}
-
 /** Authorizes, audits and counts commands and logins. */
 export class Authorizer {
   readonly options: AuthorizerOptions;
@@ -90,7 +84,7 @@ export class Authorizer {
   readonly refused: Map<RefusalReason, number> = new Map(
     Object.keys(REFUSAL_CODES).map((reason) => [reason as RefusalReason, 0]),
   );
-  readonly #repetitions = new Map<string, Repetition>();
+  readonly #repetitions = new Map<string, { entry: AuditEntry; untilMs: number; count: number }>();
   #watch: OperatorWatcher["threats"] | undefined;
   /** Origin for logins; set while the HTTP server listens. */
   loginOrigin: string | undefined;

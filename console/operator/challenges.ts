@@ -6,17 +6,11 @@ const MAX_OPEN = 1_024;
 /** Maximum per requester, so that one requester cannot evict the tokens of others. */
 const MAX_OF_ONE = 16;
 
-interface Open<T> {
-  readonly what: T;
-  readonly untilMs: number;
-  readonly by: string;
-}
-
 /** Outstanding tokens of one kind. Time is passed in, as ms of any monotonic clock. */
 export class Challenges<T> {
   readonly #goodMs: number;
   /** By token, oldest first. */
-  readonly #open = new Map<string, Open<T>>();
+  readonly #open = new Map<string, { what: T; untilMs: number; by: string }>();
 
   /** `goodMs` is the lifetime of a token. */
   constructor(goodMs: number) {

@@ -19,8 +19,6 @@ export const MAX_SESSIONS = 64;
 /** Number of ended sessions remembered, so that errors can say how they ended. */
 const REMEMBERED = 256;
 
-/** The authentication method of a session. */
-export type LoginWay = "authenticator" | "break-glass";
 /** How a session ended. */
 export type SessionEnd =
   | "idle"
@@ -38,7 +36,8 @@ export interface LoginSession {
   readonly id: string;
   readonly who: string;
   readonly role: Role;
-  readonly way: LoginWay;
+  /** The authentication method. */
+  readonly way: "authenticator" | "break-glass";
   /** Address of the browser. */
   readonly from: string;
   readonly beganMs: number;

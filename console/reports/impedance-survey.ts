@@ -15,19 +15,13 @@ export interface HighCluster {
   readonly expected: number;
 }
 
-/** An agent that has been far above its class's median for minutes. */
-export interface SlowAgent {
-  readonly agent: string;
-  readonly score: number;
-  readonly usual: number;
-}
-
 /** What was found, the worst first. */
 export interface ImpedanceSurvey {
   /** Number of agents surveyed: all, or those of evenly spaced sectors in a very large mesh. */
   readonly looked: number;
   readonly clusters: readonly HighCluster[];
-  readonly slow: readonly SlowAgent[];
+  /** Agents that have been far above their class's median for minutes. */
+  readonly slow: readonly { agent: string; score: number; usual: number }[];
 }
 
 /** Approximate maximum of agents per survey. */

@@ -3,6 +3,7 @@
  * quantiles over the operations. For several operations, a quantile over agents is the median of the per-operation
  * values.
  */
+
 import type { Verb } from "../../api/actor/message.ts";
 import type {
   CascadePhase,
@@ -16,6 +17,7 @@ import type {
   TierReceipt,
 } from "../../api/mesh/operation-api.ts";
 import { addSkipCounts } from "../../api/mesh/skip-counts.ts";
+import type { MomentQuantiles } from "../../api/services/live-api.ts";
 import type { QuorumDecision } from "../../coordination/planning/quorum.ts";
 
 /** Maximum conflicts, and refusals, listed in a document. All of them are counted. */
@@ -39,11 +41,7 @@ type Figures = Pick<CascadeResult, (typeof FIGURES)[number]>;
 type Counts = Readonly<Record<(typeof COUNTS)[number], number>>;
 
 /** Quantiles of |actual − planned| over agents, ms; NaN where there were none. */
-export interface ErrorQuantiles {
-  readonly p50: number;
-  readonly p90: number;
-  readonly p99: number;
-}
+export type ErrorQuantiles = MomentQuantiles;
 
 /** One phase of the last priority-first cascade. */
 export interface PhaseDocument extends Omit<CascadePhase, "result"> {
@@ -52,7 +50,9 @@ export interface PhaseDocument extends Omit<CascadePhase, "result"> {
 }
 
 /** What `scatter --json` and `cascade --json` print. */
-export interface OperationDocument extends Counts {
+export interface OperationDocument
+  extends Counts,
+    Pick<GatherResult, "coverage" | "skippedBy" | "responseRate" | "idleMs"> {
   readonly command: "scatter" | "cascade";
   readonly verb: Verb;
   /** Only for a cascade. */
@@ -67,11 +67,6 @@ export interface OperationDocument extends Counts {
   readonly operationId: string;
   /** The decision of the last operation that missed its quorum, or else of the last operation. */
   readonly quorum: QuorumDecision;
-  /** Agents that acted ÷ selected. */
-  readonly coverage: number;
-  readonly skippedBy: SkipCounts;
-  /** READY ÷ addressed. */
-  readonly responseRate: number;
   /**
    * Quantiles over operations of the time until the quorum was READY and T had come, or until the end if the quorum was
    * missed. Time after that is spent only on waiting for stragglers.
@@ -94,8 +89,6 @@ export interface OperationDocument extends Counts {
   readonly actWithin50: number;
   /** Share of the agents that were READY within the arrival window. */
   readonly arrivalWithinWindow: number;
-  /** Mean time that agents were READY before T, ms. */
-  readonly idleMs: number;
   /** From sending to READY, over agents. */
   readonly latencyMs: { readonly p50: number; readonly p95: number; readonly p99: number };
   /** Totals per tier of a cascade. `elapsedMs` is the median time until a tier's last confirmation. */

@@ -1,16 +1,11 @@
 /** Per-period values for the most recent minutes, hours or days. */
 import { instant, wholeNumber } from "./check.ts";
 
-interface Slot<T> {
-  readonly number: number;
-  readonly value: T;
-}
-
 /** A ring of equal periods, aligned to the epoch. A new period replaces the oldest. */
 export class TimeSlots<T> {
   readonly #spanMs: number;
   readonly #create: () => T;
-  readonly #slots: (Slot<T> | undefined)[];
+  readonly #slots: ({ number: number; value: T } | undefined)[];
 
   /** RangeError unless `spanMs` and `capacity` are whole numbers from 1. */
   constructor(spanMs: number, capacity: number, create: () => T) {

@@ -42,9 +42,6 @@ export const BREAKER_TIMES: BreakerTimes = Object.freeze({
   share: 0.1,
 });
 
-/** The action that is due for a breaker. */
-export type CircuitDue = "probe" | "close" | "nothing";
-
 /** One circuit breaker. Reads no clock: the caller passes times in ms, which must never decrease. */
 export class Circuit {
   readonly #times: BreakerTimes;
@@ -113,7 +110,7 @@ export class Circuit {
   }
 
   /** The action due now: send a probe ({@link beginProbe}), or {@link close} after a successful trial. */
-  due(nowMs: number): CircuitDue {
+  due(nowMs: number): "probe" | "close" | "nothing" {
     if (nowMs < this.dueMs) return "nothing";
     return this.#state === "OPEN" ? "probe" : "close";
   }

@@ -23,12 +23,11 @@ import type { LeaseChange } from "./leases/lease-change.ts";
 import type { LeaseRecord, LeaseWrite, NodeRecord } from "./leases/lease-records.ts";
 import { CONFIG_KEY, keyOf, NODE_PROTOCOL, nodeKey, ORCHESTRATOR } from "./leases/lease-records.ts";
 import { SectorLeases } from "./leases/sector-leases.ts";
-import { beginMesh, shapeOf } from "./mesh-start.ts";
+import { beginMesh, type MeshStartPorts, shapeOf } from "./mesh-start.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { NodePeers, type Peer } from "./node-peers.ts";
 import { nodesStatus } from "./nodes-status.ts";
 import { RegistryGossip } from "./registry-gossip.ts";
-import type { CutStart } from "./replication/cut-start.ts";
 import { SectorStates } from "./replication/sector-states.ts";
 import { SharedConfigStore } from "./replication/shared-config-store.ts";
 import { acquireSector } from "./replication/store-fences.ts";
@@ -57,7 +56,8 @@ const RETAIN_TRIES = 3;
 
 /** Dependencies of {@link membership}. */
 export interface MembershipPorts
-  extends NodeParts<"name" | "bus" | "endpoint" | "clock" | "later" | "soon" | "log"> {
+  extends NodeParts<"name" | "bus" | "endpoint" | "clock" | "later" | "soon" | "log">,
+    Pick<MeshStartPorts, "cut" | "isFresh" | "onLoss"> {
   readonly options: Required<
     Pick<NodeOptions, "leaseMs" | "expected" | "patienceMs" | "drainMs" | "frames">
   >;
@@ -65,8 +65,6 @@ export interface MembershipPorts
   readonly incarnation: string;
   /** This node's journal; undefined without a data directory. */
   readonly tail: JournalTail | undefined;
-  /** Reports an incident to operators. `subject` is a sector or `nodes`. */
-  readonly onLoss: (subject: string, text: string) => void;
   /** Called when the shared configuration changes. */
   readonly onConfig: (config: SharedConfig) => void;
   /** Called when this node stops or resumes serving. */
@@ -75,10 +73,6 @@ export interface MembershipPorts
   readonly onRejoined?: (formerKey: string) => void;
   /** Called regularly, with the lowest `protocol` among the live nodes. */
   readonly onPeerProtocol?: (lowest: number) => void;
-  /** The cut that the mesh starts from. */
-  readonly cut: CutStart | undefined;
-  /** Start fresh, ignoring the state of any earlier run. */
-  readonly isFresh: boolean;
 }
 
 /** This process's membership in a multi-node mesh. */

@@ -19,9 +19,11 @@ import { resetStore, type StoreFencePorts } from "./replication/store-fences.ts"
 const POLL_MS = 25;
 
 export interface MeshStartPorts extends StartPorts, StoreFencePorts {
+  /** The cut that the mesh starts from. */
   readonly cut: CutStart | undefined;
   /** Start fresh, ignoring the state of any earlier run. */
   readonly isFresh: boolean;
+  /** Reports an incident to operators. `subject` is a sector or `nodes`. */
   readonly onLoss: (subject: string, text: string) => void;
 }
 

@@ -10,13 +10,6 @@ const FULL_MS = 60_000;
 /** Size limit for a batch of sector updates, so that it does not delay other traffic, bytes. */
 const MESSAGE_BYTES = 65_536;
 
-/** The last published rows of a local sector. */
-interface Published {
-  readonly rows: SectorRows;
-  readonly atMs: number;
-  readonly fullMs: number;
-}
-
 /** The last accepted update for a remote sector. */
 interface Received extends Pick<LeaseHolder, "incarnation" | "epoch"> {
   readonly number: number;
@@ -38,7 +31,8 @@ export interface RegistryGossipPorts extends NodeParts<"name" | "bus" | "endpoin
 export class RegistryGossip {
   readonly #ports: RegistryGossipPorts;
   readonly #codec = new PayloadCodec();
-  readonly #published = new Map<number, Published>();
+  /** The last published rows of each local sector. */
+  readonly #published = new Map<number, { rows: SectorRows; atMs: number; fullMs: number }>();
   readonly #received = new Map<number, Received>();
   /** By sector: the number of the last update published. */
   readonly #numbers = new Map<number, number>();

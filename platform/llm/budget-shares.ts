@@ -19,9 +19,6 @@ const LOOK_MS = 50;
 /** After this many checks, idle reservations are returned and spending is reported. */
 const REST_LOOKS = 20;
 
-/** Access to the ledger that all nodes share. */
-export type LedgerNodes = Pick<Nodes, "keys" | "rewriteBudgets">;
-
 /** A node's part in the shared budgets. */
 export interface BudgetShares {
   /** Runs one check. Resolves when its result is in the ledger. */
@@ -35,7 +32,7 @@ export interface BudgetShares {
  */
 export function shareBudgets(
   budget: BudgetTree,
-  nodes: LedgerNodes,
+  nodes: Pick<Nodes, "keys" | "rewriteBudgets">,
   name: string,
   log: Log,
   isLasting = false,

@@ -11,7 +11,6 @@ import { type Fields, fieldsOf, textOf } from "./json-fields.ts";
  * - `rate-limited`: all callers should wait.
  * - `transient`: another attempt may succeed.
  */
-export type ErrorKind = "rejected" | "no-credit" | "refused" | "rate-limited" | "transient";
 
 /** Maximum characters of an error that are interpreted and quoted. */
 const MAX_TEXT = 2_000;
@@ -76,7 +75,7 @@ export class EndpointError extends Error {
   }
 
   /** What the error means at time `nowMs`. */
-  kind(nowMs: number): ErrorKind {
+  kind(nowMs: number): "rejected" | "no-credit" | "refused" | "rate-limited" | "transient" {
     const { status, text } = this;
     const hasWait = this.waitMs(nowMs) !== undefined;
     if (NO_CREDIT.test(text)) return "no-credit";

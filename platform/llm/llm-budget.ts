@@ -49,9 +49,6 @@ export interface Refusal {
   readonly left: Amount;
 }
 
-/** The result of a reservation: the call's slot on this thread, or a refusal. */
-export type Reserved = { readonly call: number } | { readonly refusal: Refusal };
-
 /** Bytes of shared memory for the budgets of a mesh. */
 export function budgetBytes(topology: Topology, threads: number): number {
   return (pursesOf(topology) * PURSE_WORDS + threads * CALLS * CALL_WORDS) * 8;
@@ -93,7 +90,7 @@ export class BudgetTree {
   }
 
   /** Reserves a call's maximum cost from the budgets of the agent's cluster, its sector and the mesh; all or none. */
-  reserve(agent: number, most: Amount): Reserved {
+  reserve(agent: number, most: Amount): { readonly call: number } | { readonly refusal: Refusal } {
     const call = this.#freeCall();
     if (call < 0) {
       const none = { nanoUsd: 0, tokens: 0 };

@@ -2,15 +2,10 @@ import { SectorShare } from "../../actors/operations/orchestrator/gather.ts";
 import type { Cut, CutGather, CutOperation } from "../../api/mesh/cut.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 
-/** An operation to resume, with the progress of its sectors. */
-export interface CarriedOperation {
-  readonly gather: CutGather;
-  readonly shares: ReadonlyMap<number, SectorShare>;
-}
-
 /** The operations that a mesh resumes when it starts from a cut. */
 export interface CarriedOperations {
-  readonly operations: readonly CarriedOperation[];
+  /** Each with the progress of its sectors. */
+  readonly operations: readonly { gather: CutGather; shares: ReadonlyMap<number, SectorShare> }[];
   /** The number of sector parts that are resent; each is accepted once more. */
   readonly parts: number;
 }

@@ -11,8 +11,6 @@ import {
   CUT_VERSION,
   type Cut,
   type CutCounts,
-  type CutDeadLetter,
-  type CutGather,
   type CutGuards,
   type CutMessage,
   type CutMessageKind,
@@ -20,7 +18,6 @@ import {
   type CutRegistry,
   type CutSnapshot,
 } from "../../api/mesh/cut.ts";
-import type { AvoidedRoute } from "../../api/mesh/operation-api.ts";
 import type { ArrivalShare } from "../../coordination/prediction/arrival-move.ts";
 import { mapWords, popCount } from "../../coordination/primitives/bitmap.ts";
 import {
@@ -73,11 +70,8 @@ const PASSING: ReadonlySet<string> = new Set([
 ]);
 
 /** The part of a cut that exists only in main's heap. */
-export interface MainState {
-  readonly routes: readonly AvoidedRoute[];
-  readonly gathers: readonly CutGather[];
+export interface MainState extends Pick<Cut, "routes" | "gathers" | "deadLetters"> {
   readonly guards: CutGuards;
-  readonly deadLetters?: readonly CutDeadLetter[];
 }
 
 /**

@@ -13,7 +13,6 @@ import type { Cut, CutDeadLetter, CutMessage } from "../../api/mesh/cut.ts";
 import type { MeshOptions } from "../../api/mesh/mesh-api.ts";
 import type { Incident } from "../../api/services/incident-api.ts";
 import type { Journal, JournalRestored, JournalStatus } from "../../api/services/journal-api.ts";
-import type { PredictorKind } from "../../coordination/prediction/prediction.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 import { createTopology, topologySize } from "../../coordination/topology/topology.ts";
 import { ringDoorbell } from "../../mailbox/doorbell.ts";
@@ -74,7 +73,7 @@ const RUNS = 2 ** 16;
 const JOURNALS = 2 ** 28;
 
 /** The mesh's settings that the journal depends on. */
-export interface JournalSettings {
+export interface JournalSettings extends Pick<MeshPlan, "predictor" | "maxPayloadBytes"> {
   readonly dataDir: string | undefined;
   /** Sets an existing journal aside instead of resuming from it. */
   readonly fresh: boolean;
@@ -83,8 +82,6 @@ export interface JournalSettings {
   /** URLs of the agents' modules, and each agent's index into them; without indices all run the first. */
   readonly modules: readonly string[];
   readonly moduleOf: Uint16Array | undefined;
-  readonly predictor: PredictorKind;
-  readonly maxPayloadBytes: number;
   readonly checkpointMs: number;
 }
 

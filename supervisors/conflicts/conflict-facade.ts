@@ -17,19 +17,15 @@ import { ConflictReviews } from "./conflict-reviews.ts";
 import { ConflictService } from "./conflict-service.ts";
 import { QuestionInbox } from "./human-inbox.ts";
 import { QuarantineStore } from "./quarantine-store.ts";
-import { openLog } from "./store/log-client.ts";
+import { type LogTask, openLog } from "./store/log-client.ts";
 import { MemoryLog } from "./store/memory-log.ts";
-import type { StorePlan } from "./store/store-plan.ts";
 import { runStrategy, type StrategyPorts } from "./strategies/conflict-resolver.ts";
 
 /** Time allowed for the final writes when the mesh stops, ms. */
 const CLOSE_MS = 5000;
 
 /** Dependencies of {@link ConflictFacade}. */
-export interface ConflictPorts extends Omit<StrategyPorts, "log"> {
-  readonly dataDir: string | undefined;
-  /** A database shared by several nodes, used instead of the data directory. */
-  readonly store?: StorePlan | undefined;
+export interface ConflictPorts extends Omit<StrategyPorts, "log">, LogTask {
   readonly nowMs: () => number;
   readonly later: Scheduler;
   /** Opens a custom log instead of the default one, which is in the data directory or else in memory. */

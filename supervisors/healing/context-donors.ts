@@ -3,8 +3,7 @@ import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { SharedContext } from "../../actors/thread/control-requests.ts";
 import { ACTIVE } from "../../coordination/registry/agent-state.ts";
 import { addressOf, clusterAddress, sectorAddress } from "../../coordination/topology/address.ts";
-import type { Topology } from "../../coordination/topology/topology.ts";
-import { clusterOf, sectorOf } from "../../coordination/topology/topology.ts";
+import { clusterOf, sectorOf, type Topology } from "../../coordination/topology/topology.ts";
 import type { NoContext } from "./repair-handler.ts";
 
 /** Donors to ask before giving up. */

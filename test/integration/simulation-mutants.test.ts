@@ -4,6 +4,7 @@ import { controlOf } from "../../mailbox/lanes.ts";
 import { CONTROL_PARKED } from "../../mailbox/layout.ts";
 import { REPORT_MAPS } from "../../mailbox/operation-frame.ts";
 import type { MainServices } from "../../runtime/main-services.ts";
+import { MemoryLog } from "../../supervisors/conflicts/store/memory-log.ts";
 import type { FaultProfile } from "../../testing/simulator/faults.ts";
 import type { Invariant } from "../../testing/simulator/oracle.ts";
 import type { Sabotage, SimulationOptions } from "../../testing/simulator/simulation.ts";
@@ -252,7 +253,7 @@ const MUTANTS: readonly Mutant[] = [
       disk: (log, disk) => {
         const { append } = log;
         log.append = (entries) => {
-          disk.wipe();
+          disk.file = new MemoryLog();
           return append(entries);
         };
       },

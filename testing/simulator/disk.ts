@@ -34,11 +34,6 @@ export class Disk {
     this.#fault = undefined;
   }
 
-  /** Loses all acknowledged writes, which no disk may do. For tests of the invariants. */
-  wipe(): void {
-    this.file = new MemoryLog();
-  }
-
   /** The log as the mesh sees it, with faults. */
   get log(): ConflictLog {
     return { ...promised(this.file), append: (entries, after) => this.#append(entries, after) };

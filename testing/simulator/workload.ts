@@ -1,12 +1,9 @@
 import type { CascadeResult, GatherResult, Operation } from "../../api/mesh/operation-api.ts";
 import type { MainServices } from "../../runtime/main-services.ts";
 import type { Accounts } from "./accounts.ts";
-import { Event, type EventTrace } from "./event-trace.ts";
+import { Event } from "./event-trace.ts";
 import { checkOperation } from "./operation-check.ts";
-import type { Oracle } from "./oracle.ts";
-import type { SeededRandom } from "./random.ts";
-import type { Threads } from "./threads.ts";
-import type { VirtualTime } from "./virtual-time.ts";
+import type { Threads, ThreadsPorts } from "./threads.ts";
 
 /** The load on a simulated mesh. Intervals are in ms; 0 means never. */
 export interface Load {
@@ -45,15 +42,11 @@ const WINDOW_MS = 500;
 const MAX_HOPS = 3;
 
 /** What a workload needs. */
-export interface WorkloadPorts {
+export interface WorkloadPorts extends Pick<ThreadsPorts, "time" | "chance" | "trace" | "oracle"> {
   /** Undefined for no requests at all. */
   readonly load: Load | undefined;
   readonly mainServices: MainServices;
-  readonly time: VirtualTime;
-  readonly chance: SeededRandom;
   readonly threads: Threads;
-  readonly trace: EventTrace;
-  readonly oracle: Oracle;
   readonly accounts: Accounts;
   readonly bookkeepers: readonly number[];
 }

@@ -29,7 +29,7 @@ import type { Gather, GatherCounts, SectorShare } from "./gather.ts";
 import { type Skip, skipPlan } from "./skips.ts";
 
 /** What a result needs in addition to the sectors' reports. */
-export interface OutcomeFacts extends AddressView {
+export interface OutcomeFacts extends AddressView, Pick<GatherResult, "elapsedMs" | "quorumMs"> {
   readonly windowMs: number;
   readonly thresholds: QuorumThresholds;
   /** Selected, and in no share of the operation. */
@@ -40,9 +40,6 @@ export interface OutcomeFacts extends AddressView {
   readonly skippedBy: SkipCounts;
   /** The wall clock minus the mesh clock, ms. */
   readonly wallOffsetMs: number;
-  readonly elapsedMs: number;
-  /** From the start until the quorum was known to be READY, ms; undefined when it never was. */
-  readonly quorumMs: number | undefined;
   readonly resume: (options: ResumeOptions | undefined) => Promise<GatherResult>;
 }
 

@@ -1,5 +1,5 @@
 import { PayloadTooLargeError } from "../../../api/actor/errors.ts";
-import type { CutClasses } from "../../../api/mesh/cut.ts";
+import type { CutGather } from "../../../api/mesh/cut.ts";
 import { HELD } from "../../../mailbox/journal-entry.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { wallOffsetMs } from "../../../platform/clock.ts";
@@ -9,21 +9,18 @@ import type { OperationPlan } from "./operation-plan.ts";
 import { laterClasses } from "./operation-times.ts";
 
 /** The journal record of an operation: what is needed to resume it after a crash of the process. */
-export interface JournaledOperation {
+export interface JournaledOperation extends Pick<CutGather, "windowMs" | "next"> {
   /** Number of its first attempt. */
   readonly operation: number;
   readonly messageId: string;
   readonly kind: "scatter-gather" | "cascade";
   readonly plan: Omit<OperationPlan, "at">;
-  readonly windowMs: number;
   /** T, ms of the mesh clock; 0 means as soon as possible. */
   readonly arrivalMs: number;
   /** No turn begins after it, ms of the mesh clock. */
   readonly deadlineMs: number;
   /** T follows the wall clock. */
   readonly isDate?: true;
-  /** For a priority-first cascade: the classes after this one. */
-  readonly next?: CutClasses;
   /** The target agents. */
   readonly agents: Int32Array;
 }

@@ -20,20 +20,17 @@ import type { Skip } from "./skips.ts";
 const LOOKING: ReadonlySet<Verb> = new Set(["observe", "orient"]);
 
 /** An operation with every default filled in. */
-export interface OperationPlan {
+export interface OperationPlan
+  extends Pick<OperationFacts, "verb" | "ttlMs" | "requiresCapabilities" | "trinaryExpectation"> {
   readonly payload: unknown;
-  readonly verb: Verb;
   readonly at: Arrival;
   readonly readyBy: number;
   readonly hold: boolean;
   readonly idempotent: boolean;
   readonly priority: 0 | 1 | 2 | 3;
-  readonly ttlMs: number;
   readonly weight: number;
-  readonly requiresCapabilities: readonly string[];
   readonly correlationId: string | undefined;
   readonly causationId: string | undefined;
-  readonly trinaryExpectation: 1 | 0 | -1;
 }
 
 /** The options of a scatter-gather that the runtime starts itself. */

@@ -16,7 +16,7 @@ import {
   type Registry,
 } from "../../../coordination/registry/registry.ts";
 import { isPerson, timingClass } from "../../../coordination/registry/timing-class.ts";
-import { sectorsOfShard } from "../../../coordination/topology/placement.ts";
+import { type IndexRange, sectorsOfShard } from "../../../coordination/topology/placement.ts";
 import type { MeshPlan, ThreadView } from "../../thread/memory.ts";
 import type { TimedAction } from "./timed-action.ts";
 
@@ -44,10 +44,8 @@ const SURE_SPREADS = 2;
 const NOISE_MS = 50;
 
 /** A thread's predictor, which covers the agents [from, to). */
-export interface OpenPredictor {
+export interface OpenPredictor extends IndexRange {
   readonly predictor: Predictor;
-  readonly from: number;
-  readonly to: number;
 }
 
 /** Opens a thread's general predictor. Any thread may read it; only the owning thread writes. */

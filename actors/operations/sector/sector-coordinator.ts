@@ -21,18 +21,16 @@ import {
   ROW_LEAD,
   ROW_READY_ERROR,
 } from "../../../mailbox/operation-frame.ts";
-import type { CellTable } from "../../cell-table.ts";
 import type { Hooks, OperationTurns, Probes } from "../../hooks.ts";
 import type { Outbox } from "../../sending/outbox.ts";
 import type { SendDeduplicator } from "../../sending/send-deduplicator.ts";
-import type { SharedPayloads } from "../../sending/shared-payloads.ts";
-import { HashMismatchError } from "../../sending/shared-payloads.ts";
+import { HashMismatchError, type SharedPayloads } from "../../sending/shared-payloads.ts";
 import { isTraced } from "../../sending/spans.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
 import type { TurnRunner } from "../../turns/turn-runner.ts";
 import { ActBatch } from "./act-batch.ts";
-import type { ArrivalPlanner } from "./arrival-planner.ts";
+import type { ArrivalPlanner, ArrivalPlannerParts } from "./arrival-planner.ts";
 import { Attempts } from "./attempts.ts";
 import type { DeviceOperations } from "./device-operations.ts";
 import { HedgedRequests } from "./hedged-requests.ts";
@@ -56,17 +54,12 @@ const MOVE_MS = 250;
 /** A release is scheduled under its slot times this, plus its agent's bit. */
 const BITS = 2 ** 24;
 
-type SectorCoordinatorHooks = Pick<Hooks, "conflicts" | "cycle" | "journal" | "roles">;
-
 /** The collaborators of {@link SectorCoordinator}. */
-export interface SectorCoordinatorParts {
-  readonly thread: ThreadContext;
-  readonly hooks: SectorCoordinatorHooks;
-  readonly cells: CellTable;
-  readonly payloads: SharedPayloads;
+export interface SectorCoordinatorParts
+  extends Pick<ArrivalPlannerParts, "thread" | "cells" | "payloads" | "turnRunner"> {
+  readonly hooks: Pick<Hooks, "conflicts" | "cycle" | "journal" | "roles">;
   readonly deduplicator: SendDeduplicator;
   readonly outbox: Outbox;
-  readonly turnRunner: TurnRunner;
   readonly arrivalPlanner: ArrivalPlanner;
   readonly probes: Probes;
 }
@@ -80,7 +73,7 @@ export interface SectorCoordinatorParts {
  */
 export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly #thread: ThreadContext;
-  readonly #hooks: SectorCoordinatorHooks;
+  readonly #hooks: SectorCoordinatorParts["hooks"];
   readonly #payloads: SharedPayloads;
   readonly #deduplicator: SendDeduplicator;
   readonly #outbox: Outbox;

@@ -10,11 +10,6 @@ import { escapeControls } from "../../terminal/text-width.ts";
 const MAX_OPERATIONS = 10_000;
 const DEFAULT = 50;
 
-/** What `history --json` prints. */
-interface Outcome {
-  readonly operations: readonly RecordedOperation[];
-}
-
 /** `history [--limit N]`. */
 export const historyCommand: MeshCommand = meshCommand({
   name: "history",
@@ -29,7 +24,7 @@ export const historyCommand: MeshCommand = meshCommand({
   },
   examples: ["history", "history --limit 500 --json"],
   changes: false,
-  run: async ({ mesh }, { limit }): Promise<Outcome> => ({
+  run: async ({ mesh }, { limit }): Promise<{ operations: readonly RecordedOperation[] }> => ({
     operations: await mesh.traces.history(limit),
   }),
   withoutMesh: (_dataDir, { limit = DEFAULT }, { readLog }) =>

@@ -20,12 +20,6 @@ interface WatchedCommand {
   readonly args: Record<string, unknown>;
 }
 
-interface WatchArguments {
-  readonly line: string;
-  readonly every?: number | undefined;
-  readonly times?: number | undefined;
-}
-
 /** `watch COMMAND …`. */
 export const watchCommand: MeshCommand = meshCommand({
   name: "watch",
@@ -73,7 +67,7 @@ function readOnlyCommand(commands: readonly Command[], line: string): WatchedCom
 async function showWatch(
   frontEnd: FrontEnd,
   line: MeshConnection,
-  args: WatchArguments,
+  args: { line: string; every?: number | undefined; times?: number | undefined },
 ): Promise<number> {
   const watched = readOnlyCommand(frontEnd.commands, args.line);
   const isScreen =

@@ -9,10 +9,6 @@ import { formatCount, HOUR_MS } from "../../terminal/format.ts";
 import type { Style } from "../../terminal/style.ts";
 import { escapeControls } from "../../terminal/text-width.ts";
 
-interface Reloaded {
-  readonly modules: readonly ReloadResult[];
-}
-
 /** `reload [agent.js] [--window 5s]`. */
 export const reloadCommand: MeshCommand = meshCommand({
   name: "reload",
@@ -37,7 +33,7 @@ export const reloadCommand: MeshCommand = meshCommand({
   examples: ["reload", "reload my-agent.js --window 10s"],
   changes: true,
   touches: () => null,
-  run: async ({ mesh }, { module, window }): Promise<Reloaded> => ({
+  run: async ({ mesh }, { module, window }): Promise<{ modules: readonly ReloadResult[] }> => ({
     modules: await mesh.reload(module, window === undefined ? {} : { windowMs: window }),
   }),
   render: ({ modules }, style) => modules.map((result) => renderReload(result, style)).join("\n"),

@@ -96,15 +96,8 @@ export function writeLine(number: number, hash: string, text: string): string {
   return `${number} ${hash} ${text}\n`;
 }
 
-/** A parsed entry line. */
-export interface AuditLine {
-  readonly number: number;
-  readonly hash: string;
-  readonly text: string;
-}
-
 /** Parses an entry line; undefined if it is malformed. */
-export function readLine(line: string): AuditLine | undefined {
+export function readLine(line: string): { number: number; hash: string; text: string } | undefined {
   const match = /^(\d{1,15}) ([0-9a-f]{64}) (.+)$/.exec(line);
   return match === null ? undefined : { number: Number(match[1]), hash: match[2], text: match[3] };
 }

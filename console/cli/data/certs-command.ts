@@ -22,11 +22,10 @@ import type { Style } from "../../terminal/style.ts";
 import { tableOf } from "../../terminal/table.ts";
 
 const ACTIONS = ["init", "list", "issue", "rotate"] as const;
-type Action = (typeof ACTIONS)[number];
 
 /** What `certs --json` prints. */
 interface Outcome {
-  readonly action: Action;
+  readonly action: (typeof ACTIONS)[number];
   readonly dryRun: boolean;
   readonly folder: string;
   /** Names of the certificates created or renewed, or that would be in a dry run. */

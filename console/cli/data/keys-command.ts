@@ -29,7 +29,6 @@ import { type Columns, tableOf } from "../../terminal/table.ts";
 import { keptReserve, type StartingSize } from "./reserve.ts";
 
 const ACTIONS = ["init", "list", "rotate", "revoke"] as const;
-type Action = (typeof ACTIONS)[number];
 /** Maximum identities listed individually. Above this, only counts are shown. */
 const MAX_LISTED = 1_000;
 
@@ -49,7 +48,7 @@ const COLUMNS: Columns<Listed> = {
 
 /** What `keys --json` prints. */
 interface Outcome extends Partial<OperationsMet> {
-  readonly action: Action;
+  readonly action: (typeof ACTIONS)[number];
   readonly dryRun: boolean;
   readonly folder: string;
   readonly scope: string;

@@ -7,17 +7,12 @@ import { clockTime, count } from "../words.ts";
 /** A sign as well as a colour, and a word for screen readers. */
 const SIGNS = { failure: "✕", warning: "▲", info: "●" } as const;
 
-interface Row {
-  readonly event: FeedEvent;
-  readonly item: HTMLElement;
-}
-
 /** Shows events. Rows are added and updated in place, so focus and scroll position survive. */
 export class EventsPanel {
   readonly #list = byId("events");
   readonly #filter = byId<HTMLSelectElement>("events-filter");
   /** By id, oldest first. */
-  readonly #rows = new Map<number, Row>();
+  readonly #rows = new Map<number, { event: FeedEvent; item: HTMLElement }>();
   readonly #open: (address: string) => void;
 
   /** `open` is called with the address that the user picks. */

@@ -23,7 +23,6 @@ import { untilAborted } from "../../../platform/until-aborted.ts";
 
 type A2aClient = InstanceType<A2aClientSdk["Client"]>;
 type SdkOptions = { fetchImpl: typeof fetch; legacyCompat: { enabled: boolean } };
-type Sent = Awaited<ReturnType<A2aClient["sendMessage"]>>;
 
 /** The current status of a message sent to a remote agent. */
 export type A2aHeard =
@@ -252,7 +251,7 @@ function messageOf({ key, message, metadata }: A2aRequest): SendMessageRequest {
   };
 }
 
-function heardOf(sent: Sent): A2aHeard {
+function heardOf(sent: Awaited<ReturnType<A2aClient["sendMessage"]>>): A2aHeard {
   const ended = (result: Result): A2aHeard => ({ kind: "result", result });
   if (!("status" in sent)) return ended(ready(valueIn(sent.parts)));
   const { id, status, artifacts } = sent;

@@ -41,11 +41,6 @@ export interface TurnEnd {
   readonly signal?: AbortSignal | undefined;
 }
 
-interface OpenTurn extends TurnEnd {
-  cleanUp(): void;
-  said: number;
-}
-
 /** Baseline memory of a Node process, MiB. */
 const BASE_MIB = 160;
 /** Maximum messages from the process in one turn; more count as a flood. */
@@ -64,7 +59,7 @@ export class IsolatedProcess {
   readonly #module: string;
   readonly #options: unknown;
   readonly #limits: IsolationLimits;
-  readonly #turns = new PendingRequests<OpenTurn>();
+  readonly #turns = new PendingRequests<TurnEnd & { cleanUp(): void; said: number }>();
   #child: ChildProcess | undefined;
   #writer: ((order: Order) => void) | undefined;
   #ready: Promise<void> | undefined;

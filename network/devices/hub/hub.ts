@@ -18,9 +18,8 @@ import { ConnectionTable } from "../../../named/remote/connection-table.ts";
 import { type DeviceRequest, OUTGOING_ITEMS } from "../../../named/remote/protocol.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
 import { pauseOn } from "../../../platform/promises.ts";
-import type { Scheduler } from "../../../platform/scheduler.ts";
 import { unavailable } from "../refusal.ts";
-import { type Callees, type DeviceCall, deviceCalls } from "./device-calls.ts";
+import { type DeviceCall, type DeviceCallsPorts, deviceCalls } from "./device-calls.ts";
 import { capabilityGrants, type Grant } from "./grants.ts";
 import { Link } from "./link.ts";
 import { Twins } from "./twins.ts";
@@ -35,15 +34,12 @@ const BIND_ATTEMPTS = 8;
 const BIND_BACK_OFF = { firstMs: 10, mostMs: 500 };
 
 /** The dependencies of {@link LocalDevices}. */
-export interface HubParts {
+export interface HubParts extends Pick<DeviceCallsPorts, "kinds" | "named" | "later"> {
   readonly thread: Pick<ThreadContext, "plan" | "view" | "ports">;
-  readonly kinds: ReadonlyMap<string, RemoteKind>;
   /** The named rows' shared memory. */
   readonly shared: SharedArrayBuffer;
   /** Main's capability tables. */
   readonly capabilities: readonly GrowingCapabilityTable[];
-  readonly named: Callees;
-  readonly later: Scheduler;
   readonly soon: (act: () => void) => void;
 }
 

@@ -1,11 +1,6 @@
-import type {
-  Delivery,
-  DeviceError,
-  DeviceLink,
-  DeviceSession,
-  RemoteKind,
-} from "../../../api/named/devices.ts";
+import type { Delivery, DeviceError, DeviceLink } from "../../../api/named/devices.ts";
 import type { DeviceCall } from "../hub/device-calls.ts";
+import type { LinkFacts } from "../hub/link.ts";
 import { SessionOutbox } from "../hub/session-outbox.ts";
 import type { RelayedSession, Uplink } from "./relayed-links.ts";
 
@@ -18,12 +13,9 @@ export interface Router {
 }
 
 /** Who a routed link is for. */
-export interface RoutedFacts {
-  readonly kind: RemoteKind;
+export interface RoutedFacts extends Pick<LinkFacts, "kind" | "capabilities" | "session"> {
   readonly key: string;
   readonly sector: number;
-  readonly capabilities: readonly string[];
-  readonly session: DeviceSession;
   /** When the device joined, ms of this node's clock. */
   readonly joinedMs: number;
 }

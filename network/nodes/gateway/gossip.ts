@@ -11,18 +11,14 @@ import { nameOf } from "../transport/node-message.ts";
 import type { ForwardedEvent, RecentNodeEvents } from "./recent-events.ts";
 
 /** One gossip message: a node's status, and what has happened there since the previous message. */
-interface GossipMessage {
-  readonly name: string;
+interface GossipMessage extends RemoteProcess {
   /** Identifies the process; different at each start. */
   readonly origin: string;
   /** The receiver must discard what it knew about this process, because the history restarts here. */
   readonly first: boolean;
   readonly counts: NodeCounts;
-  readonly incidents: readonly Incident[];
-  readonly letters: readonly DeadLetter[];
   /** Ids of recently replayed dead letters. */
   readonly replayed: readonly number[];
-  readonly letterCounts: LetterCounts;
   readonly kpis: KpiChanges;
   readonly events: readonly ForwardedEvent[];
 }

@@ -1,9 +1,6 @@
 import { GATEWAY_IDS } from "../../../actors/messaging/gateway.ts";
-import type { PayloadReader } from "../../../actors/messaging/payload-reader.ts";
 import type { PendingAsks } from "../../../actors/messaging/pending-asks.ts";
-import type { ReplyRouter } from "../../../actors/messaging/reply-router.ts";
-import type { Outbox } from "../../../actors/sending/outbox.ts";
-import type { ThreadContext } from "../../../actors/thread/context.ts";
+import type { ReplyRouter, ReplyRouterParts } from "../../../actors/messaging/reply-router.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import { sectorOf } from "../../../coordination/topology/topology.ts";
 import {
@@ -23,10 +20,8 @@ import type { PendingAcks } from "./pending-acks.ts";
 import type { SectorMap } from "./sector-map.ts";
 
 /** The collaborators of {@link RemoteReplies}. */
-export interface RemoteRepliesParts {
-  readonly thread: ThreadContext;
-  readonly payloadReader: PayloadReader;
-  readonly outbox: Outbox;
+export interface RemoteRepliesParts
+  extends Pick<ReplyRouterParts, "thread" | "payloadReader" | "outbox"> {
   readonly replyRouter: ReplyRouter;
   readonly asks: PendingAsks;
 }

@@ -10,6 +10,7 @@
  * If the bucket is lost, the highest epoch may be unknown. Epochs in a bucket therefore start above its creation time
  * in ms, which exceeds all epochs of the previous bucket. Holders rewrite their leases under such an epoch.
  */
+import type { NodeOptions } from "../../../api/mesh/node-api.ts";
 import type { LeaseChange } from "./lease-change.ts";
 import {
   isFresh,
@@ -29,17 +30,13 @@ import {
 import { LocalLease } from "./local-lease.ts";
 
 /** A node's identity and lease settings. */
-export interface LeaseOptions {
+export interface LeaseOptions extends Pick<NodeOptions, "expected" | "patienceMs"> {
   readonly name: string;
   /** Different at each start. A suffix is added each time the node is declared dead. */
   readonly incarnation: string;
   readonly sectors: number;
   /** Lease duration, ms. A node that has not renewed within it may be declared dead. */
   readonly leaseMs: number;
-  /** Expected number of nodes. Until they have joined, each takes only its share of new sectors. Default 1. */
-  readonly expected?: number;
-  /** How long to wait for the expected nodes, ms. Default 30,000. */
-  readonly patienceMs?: number;
   /** Whether a node's code has a feature that a sector needs. */
   readonly hasFeature?: (node: string, feature: string) => boolean;
 }
@@ -50,12 +47,6 @@ export interface SeenNode extends NodeRecord {
   /** When its record last changed, by this node's clock. */
   readonly changedMs: number;
   readonly sectors: number;
-}
-
-interface Seen {
-  record: NodeRecord;
-  revision: number;
-  changedMs: number;
 }
 
 interface LeaseEntry {
@@ -84,7 +75,7 @@ const WRITES = 64;
 /** One node's view of the leases. */
 export class SectorLeases {
   readonly #options: LeaseOptions;
-  readonly #nodes = new Map<string, Seen>();
+  readonly #nodes = new Map<string, { record: NodeRecord; revision: number; changedMs: number }>();
   readonly #untrusted = new Map<string, Stranger>();
   readonly #entries: LeaseEntry[];
   readonly #changes: LeaseChange[] = [];

@@ -68,12 +68,9 @@ export type ShareTuple = readonly [
 ];
 
 /** The parameters of an operation. Times are converted to the receiver's clock. */
-export interface SentPlan {
+export interface SentPlan extends OperationTimes {
   readonly root: number | null;
   readonly createdMs: number;
-  readonly arrivalMs: number;
-  readonly closeMs: number;
-  readonly deadlineMs: number;
   readonly readyBy: number;
   readonly priority: number;
   readonly flags: number;

@@ -13,14 +13,10 @@ export interface NodeRpcPorts {
   readonly send: (node: string, message: NodeMessage) => void;
 }
 
-interface Waiting extends Waiter {
-  readonly node: string;
-}
-
 /** RPC between nodes: one request to one node, and its response. */
 export class NodeRpc {
   readonly #ports: NodeRpcPorts;
-  readonly #waiting = new PendingRequests<Waiting>();
+  readonly #waiting = new PendingRequests<Waiter & { node: string }>();
   readonly #codec = PayloadCodec.forwarding();
   /** This node's handlers. */
   readonly handlers: Record<string, (...args: never[]) => unknown> = {};

@@ -32,12 +32,6 @@ interface VerifiedKey extends BelievedKey {
   readonly windows: Map<string, ReplayWindow>;
 }
 
-/** A record in the bucket that this node has signed. */
-interface SignedRecord {
-  readonly revision: number;
-  readonly certificate: Uint8Array;
-}
-
 /**
  * Authenticates the traffic between the nodes of one mesh. Signs everything it sends. Accepts only what is signed by a
  * key under the mesh's root, for that exact subject or key, and only once. Any client with access to the server can
@@ -50,7 +44,8 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
   const budget = new VerificationBudget(Number.POSITIVE_INFINITY);
   /** The last seen revision of each record. */
   const revisions = new Map<string, number>();
-  const signedRecords = new Map<string, SignedRecord>();
+  /** The records in the bucket that this node has signed. */
+  const signedRecords = new Map<string, { revision: number; certificate: Uint8Array }>();
   let recordListener: RecordListener | undefined;
   let lastNumber = 0;
 

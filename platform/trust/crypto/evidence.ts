@@ -131,17 +131,12 @@ export function verifyEvidence(given: unknown, check: EvidenceCheck): Proven | E
   };
 }
 
-interface Chains {
-  readonly session: TrustedChain;
-  readonly identity: TrustedChain | undefined;
-}
-
 function checkChains(
   evidence: Evidence,
   anchor: Certificate,
   { createdMs, sender }: Pick<Proven, "createdMs" | "sender">,
   { revoked: known = NOTHING_REVOKED }: EvidenceCheck,
-): Chains | EvidenceFault {
+): { session: TrustedChain; identity: TrustedChain | undefined } | EvidenceFault {
   const root = verifierOf(anchor.publicKey);
   if (root === undefined) return "session: weak-key";
   const list =

@@ -1,4 +1,5 @@
 import { MeshError } from "../../../api/actor/errors.ts";
+import type { Shape } from "../../../coordination/topology/shape.ts";
 import { CERTIFICATE_BYTES, type Certificate, readCertificate } from "../crypto/certificate.ts";
 
 /**
@@ -15,17 +16,11 @@ const HEAD_BYTES = 44;
 const MAGIC = 0x4d334b49;
 const VERSION = 1;
 
-/** The topology that the identities were issued for. */
-export interface IdentityShape {
-  readonly sectors: number;
-  readonly clustersPerSector: number;
-  readonly agentsPerCluster: number;
-}
-
 /** Certificates of one mesh. */
 export interface Identities {
   readonly meshId: Uint8Array;
-  readonly shape: IdentityShape;
+  /** The topology that the identities were issued for. */
+  readonly shape: Shape;
   nextSerial: number;
   root: Uint8Array;
   conductor: Uint8Array;
@@ -46,7 +41,7 @@ export function certificateOf(bytes: Uint8Array): Certificate {
 }
 
 /** Number of agents in a mesh of this shape. */
-export function agentsOf(shape: IdentityShape): number {
+export function agentsOf(shape: Shape): number {
   return shape.sectors * shape.clustersPerSector * shape.agentsPerCluster;
 }
 

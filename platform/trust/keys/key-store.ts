@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { KeyOrder } from "../../../api/services/trust-types.ts";
 import type { IndexRange } from "../../../coordination/topology/placement.ts";
+import type { Shape } from "../../../coordination/topology/shape.ts";
 import { systemClock } from "../../clock.ts";
 import { replaceFile } from "../../files/atomic-write.ts";
 import { whileLocked } from "../../files/directory-lock.ts";
@@ -31,7 +32,6 @@ import {
   agentsOf,
   certificateOf,
   type Identities,
-  type IdentityShape,
   readIdentities,
   writeIdentities,
 } from "./identity-file.ts";
@@ -97,7 +97,7 @@ export class KeyStore {
   /** Creates a mesh's identities. Throws MESH_KEYS if they already exist. */
   static async init(
     dataDir: string,
-    shape: IdentityShape,
+    shape: Shape,
     env: KeyEnvironment,
     progress?: KeyProgress,
   ): Promise<KeyStore> {
@@ -439,15 +439,15 @@ function refuseExisting({ identities, folder }: KeyPaths): void {
     );
 }
 
-function allOf(shape: IdentityShape): IndexRange {
+function allOf(shape: Shape): IndexRange {
   return { from: 0, to: agentsOf(shape) };
 }
 
 /** Most serials that a rotation can need: one for the conductor, each sector and each agent. */
-function serialsOf(shape: IdentityShape): number {
+function serialsOf(shape: Shape): number {
   return 1 + shape.sectors + agentsOf(shape);
 }
 
-function agentsPerSector({ clustersPerSector, agentsPerCluster }: IdentityShape): number {
+function agentsPerSector({ clustersPerSector, agentsPerCluster }: Shape): number {
   return clustersPerSector * agentsPerCluster;
 }

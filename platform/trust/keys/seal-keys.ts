@@ -1,11 +1,5 @@
 import { type MakeSealKey, type SealSecret, saltOf, sealKeyOf, unseal } from "./sealed-file.ts";
 
-interface Kept {
-  readonly salt: Uint8Array;
-  readonly passphrase: string;
-  readonly key: Uint8Array;
-}
-
 /** Like {@link unseal}. */
 export type Unseal = (sealed: Uint8Array, secret: SealSecret, purpose: string) => Uint8Array;
 
@@ -14,7 +8,7 @@ export type Unseal = (sealed: Uint8Array, secret: SealSecret, purpose: string) =
  * a second. A key is kept until its file is resealed, and is useless once the file has been moved away.
  */
 export function cachingUnseal(make: MakeSealKey = sealKeyOf): Unseal {
-  const byPurpose = new Map<string, Kept>();
+  const byPurpose = new Map<string, { salt: Uint8Array; passphrase: string; key: Uint8Array }>();
 
   function keyOf(purpose: string, secret: SealSecret, head: Uint8Array): Uint8Array {
     if ("key" in secret) return make(secret, head);

@@ -16,6 +16,7 @@ import type { StorePlan } from "./store-plan.ts";
 /** Input of the log thread: a data directory, or a shared store plus the directory for this node's local files. */
 export interface LogTask {
   readonly dataDir: string | undefined;
+  /** A database shared by several nodes, used instead of the data directory. */
   readonly store?: StorePlan | undefined;
 }
 

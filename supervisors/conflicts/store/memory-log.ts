@@ -44,10 +44,6 @@ const UNSIGNED = "this log is in memory: it is unsigned and has no head to compa
 /** The acts that end an inbox item. */
 const ENDS: ReadonlySet<InboxNote["act"]> = new Set(["approved", "denied", "closed"]);
 
-interface Kept extends ChainHead {
-  readonly text: string;
-}
-
 interface Known {
   readonly record: ConflictRecord;
   readonly resolutions: Resolution[];
@@ -56,7 +52,7 @@ interface Known {
 
 /** The in-memory conflict log of a mesh without a data directory. Bounded, and lost when the process ends. */
 export class MemoryLog implements ConflictFile {
-  #entries: Kept[] = [];
+  #entries: (ChainHead & { text: string })[] = [];
   #bytes = 0;
   /** The start of the chain after older entries were dropped. */
   #from: ChainHead = EMPTY_CHAIN;
