@@ -463,6 +463,6 @@ function faultAtEnd(parts: Parts): string | undefined {
   const custody = new code.Custody(parts.custody.slice(0));
   const { messages, checkpoints } = custody.recover(doubles[code.CONTROL_COMMITTED_F64]);
   if (messages.length > 0) return `${messages.length} messages are left in custody`;
-  const state = custody.words[checkpoints.get(AGENT) + code.SLOT_FRAME + code.FRAME_DATA];
+  const state = custody.words[checkpoints.get(AGENT) + code.SLOT_FRAME];
   return state === all ? undefined : `the snapshot says ${state} instead of ${all}`;
 }

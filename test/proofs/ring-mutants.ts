@@ -90,7 +90,7 @@ export const ringMutants: readonly Mutant[] = [
     edits: [
       {
         file: "mailbox/ring.js",
-        from: "this.words[word + FRAME_LENGTH] = padding * CELL_BYTES;",
+        from: "this.words[word + FRAME_LENGTH] = (this.#cells - at) * CELL_BYTES;",
         to: "",
       },
     ],

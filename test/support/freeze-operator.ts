@@ -39,7 +39,7 @@ function cutOf({ code, control, custody, stepper, originAt }: FreezeParts): {
     waiting |= bit;
   }
   const snapshot = checkpoints.get(0);
-  const at = code.SLOT_FRAME + code.FRAME_DATA;
+  const at = code.SLOT_FRAME;
   return { done: snapshot === undefined ? 0 : stepper.read(memory.words, snapshot + at), waiting };
 }
 
