@@ -241,7 +241,8 @@ describe("a module whose file has changed", () => {
     const hooks = `=> ({ sum: state.total }), cleanup: (_: State, { reason }: any) => void (${exit}),`;
     writeFileSync(file, text.replace("=> state.total,", hooks));
     const reloading = mesh.reload("counter.ts", { windowMs: 20_000 });
-    await until("the new version", async () => /^v2/.test(String(await call(mesh, LAST, {}))));
+    for (const agent of [ONE, LAST])
+      await until("the new version", async () => /^v2/.test(String(await call(mesh, agent, {}))));
     const back = new Set<string>();
     const off = mesh.on("workerBack", ({ worker }) => back.add(worker));
     mesh.tell(ONE, { add: 13 });
