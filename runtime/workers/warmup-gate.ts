@@ -19,7 +19,7 @@ export function createGate(): WarmUpGate {
   return new Int32Array(new SharedArrayBuffer(4));
 }
 
-/** Opens the gate for all threads, or with `isOpen` false closes it for good. */
+/** Opens the gate for all threads, or with `isOpen` false closes it permanently. */
 export function setGate(gate: WarmUpGate, isOpen: boolean): void {
   Atomics.store(gate, 0, isOpen ? 1 : 2);
   Atomics.notify(gate, 0);
