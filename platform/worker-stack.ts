@@ -94,8 +94,8 @@ function debugThread(
     };
     const timer = setTimeout(end, STACK_MS);
     session.on("NodeWorker.attachedToWorker", ({ params }) => {
-      // `workerId` numbers the attached workers; the real thread id is in the title.
-      if (params.workerInfo.title !== `[worker ${threadId}]`) return;
+      // `workerId` numbers the attached workers; the real thread id is in the title, before the thread's name.
+      if (!params.workerInfo.title.startsWith(`[worker ${threadId}]`)) return;
       sessionId = params.sessionId;
       for (const command of commands) tell(command);
     });

@@ -1,4 +1,5 @@
 // A quiz whose questions appear in all tabs at the same moment. It needs `npm install hono @hono/node-server`.
+import { once } from "node:events";
 import { serve } from "@hono/node-server";
 import { serveStatic } from "@hono/node-server/serve-static";
 import { Hono } from "hono";
@@ -11,6 +12,7 @@ const server = serve({
   hostname: "127.0.0.1",
   port: Number(process.env.PORT ?? 3000),
 });
+await once(server, "listening");
 await attachMesh(mesh, server, {
   // Players choose their own names. See ../chat for a login.
   authenticate: ({ token }) => token?.slice(0, 20),

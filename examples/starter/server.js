@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import { createServer } from "node:http";
 import { attachMesh, createMesh } from "mesh-30k";
@@ -14,9 +15,10 @@ for (const key of ["porch", "hall", "attic"]) await mesh.get("lamp", key).status
 const server = createServer(async (_request, response) => {
   response.setHeader("content-type", "text/html; charset=utf-8");
   response.end(await readFile(new URL("./index.html", import.meta.url)));
-}).listen(Number(process.env.PORT ?? 3000), "127.0.0.1");
+});
 // Every visitor may do what a kind's `allow` admits. Add `authenticate` before you serve other machines.
 await attachMesh(mesh, server, { errors: "refusals" });
+await once(server.listen(Number(process.env.PORT ?? 3000), "127.0.0.1"), "listening");
 
 for (const signal of ["SIGINT", "SIGTERM"])
   process.once(signal, () => mesh.stop().then(() => process.exit()));

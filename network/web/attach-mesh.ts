@@ -19,5 +19,8 @@ export async function attachMesh<User extends ClientUser = ClientUser>(
 ): Promise<MeshClients<User>> {
   // Imported lazily, so that a mesh without clients does not load their server.
   const { serveClients } = await import("./serve-clients.ts");
-  return serveClients(mesh, server, options) as MeshClients<User>;
+  const clients = serveClients(mesh, server, options) as MeshClients<User>;
+  // `listen(port, "127.0.0.1")` takes effect a few ticks later, and programs read `server.address()` right after this call.
+  await new Promise((resolve) => setImmediate(resolve));
+  return clients;
 }
