@@ -22,11 +22,18 @@
 export interface StoreOptions {
   /**
    * `postgres://user@host[:port]/database`, with `?sslmode=verify-full&sslrootcert=ca.pem` for TLS. The TLS
-   * parameters and their `PG*` variables mean what they mean to `psql`. Give the password in the URL, in `password`, or
-   * in the environment variable MESH_STORE_PASSWORD. The server may be behind PgBouncer in transaction mode.
+   * parameters and their `PG*` variables mean what they mean to `psql`. For a socket, write
+   * `postgres://user@/database?host=/directory`. The server may be behind PgBouncer in transaction mode.
    */
   readonly url: string;
-  readonly password?: string;
+  /**
+   * The password, or a function that returns it within 5 s. The function is called on the main thread for each new
+   * connection, so cache a result that is costly to get. Default: the password in `url`, else the file in
+   * MESH_STORE_PASSWORD_FILE, else MESH_STORE_PASSWORD.
+   */
+  readonly password?: string | (() => string | Promise<string>);
+  /** Instead of `password`: a file that has it, and is read for each new connection. A final line end is ignored. */
+  readonly passwordFile?: string;
   /**
    * Name of this node, which identifies its hash chain: 1 to 64 of `a-z A-Z 0-9 . _ -`. Default: a generated name that
    * is stored in the `dataDir`, or a new one at each start without a `dataDir`.

@@ -67,6 +67,7 @@ export interface Settings {
   readonly watch: boolean | undefined;
   readonly data: string;
   readonly store: string | undefined;
+  readonly storePasswordFile: string | undefined;
   readonly storeNode: string | undefined;
   readonly for: number | undefined;
   readonly repl: boolean;
@@ -213,6 +214,7 @@ export const SETTINGS: { readonly [Key in keyof Settings]: Setting } = Object.fr
     "postgres://user@host/database",
     text("the address of a database"),
   ),
+  storePasswordFile: file("file with the store's password, which is read for each new connection"),
   storeNode: setting(
     "name of this node in the store (default: --node, otherwise a name kept in the data directory)",
     "name",

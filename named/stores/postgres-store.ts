@@ -90,6 +90,11 @@ export class PostgresStore implements AgentStore, SharedStore {
     return store;
   }
 
+  get refusal(): string | undefined {
+    const { refusal } = this.#pool;
+    return refusal === undefined ? undefined : storeError(this.#options.plan, refusal).message;
+  }
+
   async load(names: readonly string[]): Promise<readonly (StoredAgent | undefined)[]> {
     const keys = names.map((name) => Buffer.from(name));
     const rows = new Map((await this.#read(SQL.load, keys)).map((row) => [textOf(row.name), row]));

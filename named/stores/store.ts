@@ -102,6 +102,8 @@ export interface AgentStore extends StoreAccess {
 
 /** What the nodes of a mesh need of the store that they share. */
 export interface SharedStore extends Pick<AgentStore, "dump"> {
+  /** Why the database refuses this node new connections or its statements; undefined while it does not. */
+  readonly refusal?: string | undefined;
   /**
    * Makes this node the only writer of a sector, and fences off the previous one. Resolves with false if another node
    * did so at the same time, or if this node's lease of the sector has run out.

@@ -3,7 +3,7 @@ import type { NodeEndpoint } from "./gateway/node-endpoint.ts";
 import type { SectorLeases } from "./leases/sector-leases.ts";
 import type { NodeParts } from "./node-parts.ts";
 
-/** How long a node is without its lease before it counts as an outage, ms. */
+/** How long a node is without its lease, or is refused by its store, before it counts as an outage, ms. */
 const LAPSE_MS = 1_000;
 /** How long other nodes must do better before a fault counts as this node's, ms. Nodes notice an outage at different times. */
 const GRACE_MS = 3_000;
@@ -25,6 +25,8 @@ export class Availability {
   readonly #leases: SectorLeases;
   /** Since when it has had no lease, and since when others seem to have theirs, ms. */
   #lapse: { readonly sinceMs: number; othersMs?: number; isLocal?: boolean } | undefined;
+  /** Since when the store has refused it, ms. */
+  #refusedSinceMs: number | undefined;
   #writesHeard: number | undefined;
   /** While it has no NATS, by name: when another node was first seen to have it, and that node's beat then. */
   readonly #connected = new Map<string, { readonly sinceMs: number; readonly beat: number }>();
@@ -40,11 +42,16 @@ export class Availability {
     const hasDatabase = bus.sharedStore === "postgres";
     // With JetStream, fixed agents continue without the store.
     if (!hasDatabase && endpoint.store === undefined) return;
-    const outage = (hasDatabase ? this.#checkNats(nowMs) : undefined) ?? this.#checkStore(nowMs);
+    const refusal = bus.refusal?.() ?? endpoint.store?.refusal;
+    this.#refusedSinceMs = refusal === undefined ? undefined : (this.#refusedSinceMs ?? nowMs);
+    const outage =
+      (hasDatabase ? this.#checkNats(nowMs) : undefined) ??
+      this.#checkStore(nowMs) ??
+      this.#checkRefusal(nowMs);
     if (outage?.of === this.outage?.of && outage?.isLocal === this.outage?.isLocal) return;
     this.outage = outage;
     if (outage === undefined) log.info({}, "this node serves again");
-    else log.warn({ ...outage }, "this node cannot serve");
+    else log.warn({ ...outage, error: refusal }, "this node cannot serve");
     onOutage?.(outage);
   }
 
@@ -66,6 +73,16 @@ export class Availability {
     if (!leases.hasResigned) return undefined;
     this.#lapse = undefined;
     return { of: "nats", isLocal: true };
+  }
+
+  /**
+   * The lease does not show a refusal, because its connection stays open when a password changes. The node keeps its
+   * sectors and clients: the other nodes usually share its login, and a handover needs the store.
+   */
+  #checkRefusal(nowMs: number): NodeOutage | undefined {
+    if (this.#refusedSinceMs === undefined) return undefined;
+    if (nowMs - this.#refusedSinceMs < LAPSE_MS && this.outage === undefined) return undefined;
+    return { of: "store", isLocal: false };
   }
 
   #checkStore(nowMs: number): NodeOutage | undefined {

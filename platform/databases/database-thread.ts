@@ -21,6 +21,8 @@ export interface DatabaseReply {
 /** Options of a {@link DatabaseThread}. */
 export interface DatabaseThreadOptions {
   readonly workerData: unknown;
+  /** The ports in `workerData`. */
+  readonly transferList?: TransferListItem[];
   /** Whether the process may exit while no call is pending. */
   readonly unrefWhenIdle?: boolean;
   /** Makes the error for the end of the thread, and for a failure that has no code. */
@@ -84,9 +86,10 @@ export class DatabaseThread extends DatabaseClient {
   readonly exited: Promise<void>;
 
   /** `entry` is the path of the thread's source file in the package. */
-  constructor(entry: string, { workerData, ...options }: DatabaseThreadOptions) {
+  constructor(entry: string, { workerData, transferList = [], ...options }: DatabaseThreadOptions) {
     const worker = new Worker(codeUrl(entry), {
       workerData,
+      transferList,
       execArgv: loaderFlags(),
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB },
     });

@@ -1,5 +1,6 @@
 import { Semaphore } from "../http/semaphore.ts";
-import { CONNECT_MS, isOfServer, PgClient, type PgConfig } from "./postgres.ts";
+import { CONNECT_MS, isOfServer, type PgClient, type PgConfig } from "./postgres.ts";
+import { PgRefusal } from "./postgres-refusal.ts";
 
 /** An unused connection is closed after this time, ms. */
 const IDLE_MS = 10_000;
@@ -9,7 +10,7 @@ const IDLE_MS = 10_000;
  * whereas the TLS modes `prefer` and `allow` need two.
  */
 export class PgPool {
-  readonly #config: PgConfig;
+  readonly #refusal: PgRefusal;
   /** Most recently used last, each with the timer that closes it. */
   readonly #idle = new Map<PgClient, NodeJS.Timeout>();
   readonly #running = new Set<Promise<unknown>>();
@@ -19,8 +20,13 @@ export class PgPool {
   #isClosed = false;
 
   constructor(config: PgConfig, connections: number) {
-    this.#config = config;
+    this.#refusal = new PgRefusal(config);
     this.#permits = new Semaphore(connections);
+  }
+
+  /** The error with which the last new connection, or a statement without a privilege, failed; undefined once that has ended. */
+  get refusal(): unknown {
+    return this.#refusal.error;
   }
 
   /** Lends a connection to `work`, and closes it if that rejects. Also rejects if none becomes free within 5 s. */
@@ -44,6 +50,7 @@ export class PgPool {
   /** Waits for the running work and closes the connections. */
   async end(): Promise<void> {
     this.#isClosed = true;
+    this.#refusal.close();
     await Promise.allSettled(this.#running);
     for (const client of this.#discarded) client.destroy();
     await Promise.all([...this.#idle.keys()].map((client) => this.#take(client).end()));
@@ -54,7 +61,7 @@ export class PgPool {
     const idle = [...this.#idle.keys()].findLast((client) => !client.isEnded);
     const client =
       idle === undefined
-        ? await PgClient.open(this.#config).catch((error) => {
+        ? await this.#refusal.open().catch((error) => {
             this.#permits.leave();
             throw error;
           })
@@ -65,6 +72,7 @@ export class PgPool {
       this.#permits.leave();
       return result;
     } catch (error) {
+      this.#refusal.noteFailure(error, client.failedStatement);
       // After a failover, the other connections are silent too.
       if (!isOfServer(error)) for (const other of this.#idle.keys()) this.#take(other).destroy();
       client.discard();

@@ -4,6 +4,7 @@
  * All follow one policy. The server ends a statement at its time limit. While one is quiet, a second connection asks
  * whether the server is working on it, and otherwise the connection counts as silent and is closed. A connection whose
  * statement the server cannot end, such as a commit that waits for a standby, stays open, so that no other replaces it.
+ * A large statement gets additional time for its upload.
  */
 
 import { createRequire } from "node:module";
@@ -12,7 +13,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { ConnectionOptions } from "node:tls";
 import { MeshError } from "../../api/actor/errors.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
+import { PASSWORD_UNREADABLE, type PasswordSource, readPassword } from "./postgres-password.ts";
 import { type PgTls, tlsAttempts } from "./postgres-tls.ts";
+import { setPassword } from "./postgres-url.ts";
 
 /** Time allowed for opening a connection, ms. */
 export const CONNECT_MS = 5_000;
@@ -23,16 +26,18 @@ const READ_ONLY = "25006";
 const GRACE_MS = 500;
 /** Silence before a statement's first check, and the time to the next if the server was working on it or not, ms. */
 const [QUIET_MS, WORKING_MS, MISSED_MS] = [1_000, 2_000, 500];
-/** The first check comes later by a statement's size at this rate, bytes per ms. */
-const SLOWEST_UPLOAD = 500;
+/** A statement may take as long to upload as at this rate, 256 kbit/s, in bytes per ms. */
+const SLOWEST_UPLOAD = 32;
 /** After this silence the server ends a direct session, and releases its locks, ms. */
 const SESSION_MS = 20_000;
 const FACTS = `
   SELECT pg_backend_pid() AS pid, current_setting('synchronous_commit') AS sync, current_setting('application_name') AS name,
     current_setting('server_version_num')::int AS version, current_setting('transaction_read_only') AS read_only`;
+/** A session that is active and reads from its client has the statement's text, and waits for its parameters. */
 const WORKING = `
-  SELECT pid, application_name AS name FROM pg_stat_activity
-  WHERE usename = session_user AND pid <> pg_backend_pid() AND wait_event_type IS DISTINCT FROM 'Client'`;
+  SELECT pid, application_name AS name, wait_event_type = 'Client' AS is_receiving FROM pg_stat_activity
+  WHERE usename = session_user AND pid <> pg_backend_pid()
+    AND (wait_event_type IS DISTINCT FROM 'Client' OR (state = 'active' AND wait_event = 'ClientRead'))`;
 
 /** By a config's `url`: the host that last took writes, and the running query for working sessions. */
 const lastUrls = new Map<string, string>();
@@ -41,6 +46,20 @@ const probes = new Map<string, Promise<readonly PgRow[]>>();
 /** A query parameter; a list becomes a PostgreSQL array. */
 export type PgValue = PgScalar | readonly PgScalar[];
 type PgScalar = string | number | Uint8Array | null;
+
+/** A statement and its parameters. */
+export interface PgStatement {
+  readonly text: string;
+  readonly values: readonly PgValue[] | undefined;
+}
+
+/** A statement that has been sent. */
+interface Progress {
+  isPending: boolean;
+  /** Whether a slow link may still be uploading it. */
+  mayBeUploading: boolean;
+  isOverdue: boolean;
+}
 
 /** A row by column name; `bigint` values are strings. */
 export type PgRow = Readonly<Record<string, unknown>>;
@@ -58,8 +77,10 @@ export interface PgFailure {
 
 /** Connection settings. */
 export interface PgConfig {
-  /** Includes the password, and no TLS parameter. */
+  /** Includes a fixed password, and no TLS parameter. */
   readonly url: string;
+  /** Called for each new connection. Its result replaces the URL's password. */
+  readonly password?: PasswordSource | undefined;
   /** The same for further hosts. The first host that takes writes is used. */
   readonly otherUrls?: readonly string[] | undefined;
   readonly tls: PgTls;
@@ -93,6 +114,8 @@ interface Driver {
 export class PgClient {
   /** Resolves when the connection has ended, for whatever reason. */
   readonly ended: Promise<void>;
+  /** The first statement that failed. */
+  failedStatement: PgStatement | undefined;
   readonly #driver: Driver;
   readonly #config: PgConfig;
   /** Whether a row of {@link WORKING} may be this connection's session; undefined if that cannot be told. */
@@ -122,10 +145,13 @@ export class PgClient {
   /** Connects. Rejects with MESH_NO_POSTGRES if `pg` is not installed, or else with a {@link PgFailure}. */
   static async open(config: PgConfig): Promise<PgClient> {
     const { url: key, otherUrls = [] } = config;
+    const password = config.password && (await readPassword(config.password));
     let failure: unknown;
     for (const url of new Set([lastUrls.get(key) ?? key, key, ...otherUrls])) {
       try {
-        const client = await PgClient.#openHost(config, url);
+        const login = new URL(url);
+        if (password !== undefined) setPassword(login, password);
+        const client = await PgClient.#openHost(config, login.href);
         if (otherUrls.length > 0) lastUrls.set(key, url);
         return client;
       } catch (error) {
@@ -160,7 +186,6 @@ export class PgClient {
       sslnegotiation: config.tls.isDirect ? "direct" : "postgres",
       application_name: config.name,
       connectionTimeoutMillis: CONNECT_MS,
-
       keepAlive: true,
       keepAliveInitialDelayMillis: KEEP_ALIVE_MS,
     });
@@ -219,33 +244,52 @@ export class PgClient {
 
   /** Runs one statement. Unless it fails with an error {@link isOfServer}, the connection must not be used again. */
   query(text: string, values?: readonly PgValue[]): Promise<PgResult> {
-    if (this.#isInTransaction || this.#localSettings === "") return this.#send(text, values);
-    return this.transaction(() => this.#send(text, values));
+    const send = (): Promise<PgResult> => this.#sendWithUploadTime(text, values);
+    return this.#isInTransaction || this.#localSettings === "" ? send() : this.transaction(send);
+  }
+
+  /** The server's limit runs from a statement's first byte, so it is raised for one whose upload could use it up. */
+  async #sendWithUploadTime(text: string, values?: readonly PgValue[]): Promise<PgResult> {
+    const { queryMs, avoidsTransactions } = this.#config;
+    const uploadMs = Math.floor(sizeOf(values ?? []) / SLOWEST_UPLOAD);
+    const send = (): Promise<PgResult> => this.#send(text, values, queryMs + GRACE_MS, uploadMs);
+    const hasServerLimit = !(this.#isPooled && avoidsTransactions);
+    if (!hasServerLimit || uploadMs < queryMs / 2) return send();
+    const scope = this.#isInTransaction ? "LOCAL" : "SESSION";
+    await this.#send(`SET ${scope} statement_timeout = ${queryMs + uploadMs}`);
+    try {
+      return await send();
+    } finally {
+      if (scope === "SESSION")
+        this.#send(`SET SESSION statement_timeout = ${queryMs}`).catch(() => this.discard());
+    }
   }
 
   #send(
     text: string,
     values?: readonly PgValue[],
     limitMs = this.#config.queryMs + GRACE_MS,
+    uploadMs = 0,
   ): Promise<PgResult> {
     return new Promise((resolve, reject) => {
-      const statement = { isPending: true, isOverdue: false };
+      const statement = { isPending: true, mayBeUploading: uploadMs > QUIET_MS, isOverdue: false };
       const fail = (): void => {
         statement.isOverdue = true;
         reject(new Error("timeout"));
       };
-      const limit = setTimeout(fail, limitMs);
+      const limit = setTimeout(fail, limitMs + uploadMs);
       const run = async (): Promise<void> => {
-        const { stream } = this.#driver.connection;
-        const { bytesWritten } = stream;
-        const answer = this.#driver.query(text, values);
-        const quietMs = QUIET_MS + ((stream.bytesWritten - bytesWritten) / SLOWEST_UPLOAD || 0);
-        const check = setTimeout(() => this.#watch(statement, fail), quietMs);
-        await answer.then(resolve, reject);
+        const check = setTimeout(() => this.#watch(statement, fail), QUIET_MS);
+        const upload = statement.mayBeUploading
+          ? setTimeout(() => Object.assign(statement, { mayBeUploading: false }), uploadMs)
+          : undefined;
+        await this.#driver.query(text, values).then(resolve, (error) => {
+          this.failedStatement ??= { text, values };
+          reject(error);
+        });
         statement.isPending = false;
         this.#unanswered--;
-        clearTimeout(limit);
-        clearTimeout(check);
+        for (const timer of [limit, check, upload]) clearTimeout(timer);
       };
       this.#unanswered++;
       this.#answered = this.#answered.then(run);
@@ -253,14 +297,11 @@ export class PgClient {
   }
 
   /** Closes the connection once the server has twice been found not to work on a statement that it does not answer. */
-  async #watch(
-    statement: { isPending: boolean; isOverdue: boolean },
-    fail: () => void,
-  ): Promise<void> {
+  async #watch(statement: Progress, fail: () => void): Promise<void> {
     const { stream } = this.#driver.connection;
     for (let misses = 0; misses < 2; ) {
       const { bytesRead } = stream;
-      const isWorking = (await this.#isWorking()) ?? !statement.isOverdue;
+      const isWorking = (await this.#isWorking(statement)) ?? !statement.isOverdue;
       await sleep(isWorking ? WORKING_MS : MISSED_MS, undefined, { ref: false });
       if (!statement.isPending) return;
       misses = isWorking || stream.bytesRead > bytesRead ? 0 : misses + 1;
@@ -270,13 +311,15 @@ export class PgClient {
   }
 
   /** Undefined if the server does not say. A thread's connections to one database share a probe. */
-  async #isWorking(): Promise<boolean | undefined> {
-    if (this.#isOwn === undefined) return undefined;
-    const { url, otherUrls, tls } = this.#config;
+  async #isWorking({ mayBeUploading }: Progress): Promise<boolean | undefined> {
+    const isOwn = this.#isOwn;
+    if (isOwn === undefined) return undefined;
+    const { url, otherUrls, password, tls } = this.#config;
     const ask = async (): Promise<readonly PgRow[]> => {
       const probe = await PgClient.open({
         url,
         otherUrls,
+        password,
         tls,
         name: "mesh-30k probe",
         queryMs: CONNECT_MS,
@@ -287,8 +330,10 @@ export class PgClient {
     };
     const sessions = getOrCreate(probes, url, () => ask().finally(() => probes.delete(url)));
     try {
-      return (await sessions).some(this.#isOwn);
+      return (await sessions).some((each) => isOwn(each) && (mayBeUploading || !each.is_receiving));
     } catch (error) {
+      // An upload that fills the link delays the probe too.
+      if (mayBeUploading && /timeout/.test((error as PgFailure).message)) return undefined;
       return isUnreachable(error) ? false : undefined;
     }
   }
@@ -329,6 +374,18 @@ export class PgClient {
   }
 }
 
+/** About the bytes that parameters take on the wire. Inside an array, bytes travel as hexadecimal text. */
+function sizeOf(values: readonly PgValue[], bytesPerByte = 1): number {
+  let bytes = 0;
+  for (const value of values) {
+    if (typeof value === "string") bytes += Buffer.byteLength(value);
+    else if (value instanceof Uint8Array) bytes += value.length * bytesPerByte;
+    else if (Array.isArray(value)) bytes += sizeOf(value, 2);
+    else bytes += 8;
+  }
+  return bytes;
+}
+
 /** Settings by which the server notices a client that is gone. */
 function sessionLimits(version: number): Record<string, number> {
   return {
@@ -350,6 +407,7 @@ export const NO_TLS: RegExp = /does not support SSL/;
 /** Whether no server accepts logins at that address, so that other TLS settings cannot help. */
 function isUnreachable(error: unknown): boolean {
   const { code = "", message } = error as PgFailure;
+  if (code === PASSWORD_UNREADABLE) return false;
   return (
     error instanceof MeshError ||
     /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(HOST|NET)UNREACH|ETIMEDOUT|57P03)$/.test(code) ||

@@ -51,7 +51,7 @@ const NAMES: Names<MeshOptions> = {
   predictor: true,
   restart: true,
   dataDir: true,
-  store: { url: true, password: true, node: true, connections: true },
+  store: { url: true, password: true, passwordFile: true, node: true, connections: true },
   fresh: true,
   dataWaitMs: true,
   checkpointMs: true,

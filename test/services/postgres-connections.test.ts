@@ -32,7 +32,7 @@ function configOf(name, queryMs, ...ports) {
 function poolOf(config) {
   const pool = new PgPool(config, 1);
   onTestFinished(() => pool.end());
-  return (text) => pool.use((client) => client.query(text));
+  return (text, values) => pool.use((client) => client.query(text, values));
 }
 
 async function newCable() {
@@ -56,6 +56,23 @@ test("a silent connection is replaced long before its limit, and a slow statemen
   const slow = poolOf(configOf("slow", NEVER_MS))("SELECT pg_sleep(3)");
   await expect(query("SELECT 1")).rejects.toThrow(/timeout/);
   await Promise.all([query("SELECT 1"), slow]);
+}, 60_000);
+
+test("an upload may take longer than the statement's limit, which then applies again", async () => {
+  const cable = await newCable();
+  const query = poolOf(configOf("upload", 2000, cable.port));
+  cable.throttle(250);
+  const { rows } = await query("SELECT length($1::bytea) AS n", [Buffer.alloc(2_000_000)]);
+  expect(rows).toEqual([{ n: 2_000_000 }]);
+  expect((await query("SHOW statement_timeout")).rows).toEqual([{ statement_timeout: "2s" }]);
+}, 120_000);
+
+test("a large statement on a silent connection does not get the time for its upload", async () => {
+  const cable = await newCable();
+  const query = poolOf(configOf("silent upload", NEVER_MS, cable.port));
+  await query("SELECT 1");
+  cable.blackHole();
+  await expect(query("SELECT $1::bytea", [Buffer.alloc(8_000_000)])).rejects.toThrow(/timeout/);
 }, 60_000);
 
 test("a commit that waits for a standby keeps its place in the pool", async () => {

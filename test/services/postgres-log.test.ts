@@ -418,7 +418,7 @@ describe("an unavailable store", () => {
   for (const [url, expected] of [
     ["mysql://u:secret1@h/d", /store: expected postgres:.*starts with mysql:/],
     ["not an address", /store: expected postgres:.*got "not an address"/],
-    ["postgres://u:secret1@h", /it has no database/],
+    ["postgres://:secret1@h", /it has no database/],
     ["postgres:///d", /it has no host/],
     ["postgres://u:sec:ret1@h:port/d", /store: expected postgres:.*h:port/],
   ] as const) {

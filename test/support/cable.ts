@@ -7,6 +7,7 @@ export class Cable {
   readonly #sockets = new Set<Socket>();
   readonly #delayMs: number;
   #isCut = false;
+  #uploadBytesPerMs: number | undefined;
   /** By direction, while it is stalled: the writes that wait. */
   readonly #stalled = new Map<"up" | "down", (() => void)[]>();
 
@@ -50,6 +51,10 @@ export class Cable {
     to.setNoDelay();
     from.on("data", (bytes) => {
       const write = (): unknown => to.write(bytes);
+      if (direction === "up" && this.#uploadBytesPerMs !== undefined) {
+        from.pause();
+        setTimeout(() => from.resume(), bytes.length / this.#uploadBytesPerMs);
+      }
       if (this.#stalled.get(direction)?.push(write) !== undefined) return;
       if (this.#delayMs === 0) write();
       else setTimeout(write, this.#delayMs);
@@ -59,6 +64,11 @@ export class Cable {
   /** Passes nothing to the server (`up`) or from it, without closing a connection, until `reconnect`. */
   stall(direction: "up" | "down"): void {
     this.#stalled.set(direction, []);
+  }
+
+  /** Limits each connection's rate to the server. */
+  throttle(bytesPerMs: number): void {
+    this.#uploadBytesPerMs = bytesPerMs;
   }
 
   cut(): void {

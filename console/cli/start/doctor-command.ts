@@ -1,5 +1,6 @@
 /** `doctor`: checks whether this machine can run a mesh. No running mesh is needed. */
 
+import { defined } from "../../../coordination/primitives/values.ts";
 import { MIN_NODE } from "../../../platform/node-version.ts";
 import { readStore } from "../../../supervisors/conflicts/store/store-plan.ts";
 import { type FrontEndCommand, frontEndCommand } from "../../command/command.ts";
@@ -92,7 +93,9 @@ async function servers(
   if (!url && !join) return [];
   const { checkNats, checkPostgres } = await import("./server-checks.ts");
   const { settings } = readConfig({ flags: join ? { join } : {}, env, cwd, file: undefined });
-  const plan = url ? readStore(url, env) : undefined;
+  const plan = url
+    ? readStore({ url, ...defined({ passwordFile: settings.storePasswordFile }) }, env)
+    : undefined;
   return [
     ...(plan ? [await checkPostgres(plan)] : []),
     ...(join ? [await checkNats(nodeOptions(settings, join), plan !== undefined, monitor)] : []),

@@ -31,7 +31,10 @@ export function meshOptions(settings: Settings, boot: Boot): MeshOptions {
     mailbox: mailbox as NonNullable<MeshOptions["mailbox"]>,
     dataDir: settings.data,
     ...(settings.store !== undefined && {
-      store: { url: settings.store, ...defined({ node: storeNode }) },
+      store: {
+        url: settings.store,
+        ...defined({ node: storeNode, passwordFile: settings.storePasswordFile }),
+      },
     }),
     log: settings.log,
     signal: boot.signal,

@@ -160,6 +160,11 @@ export function postgresRecords(
       return mayWait || !isDown;
     },
 
+    refusal(): string | undefined {
+      const refusal = records.refusal ?? logs.refusal;
+      return refusal === undefined ? undefined : storeError(plan, refusal).message;
+    },
+
     get writesHeard(): number {
       return writesHeard;
     },

@@ -28,6 +28,8 @@ export interface SharedRecords {
   readonly sharedStore: SharedStoreKind;
   /** While false, the node continues without the store. PostgreSQL never allows that: its log operations wait. */
   readonly isStoreUp: boolean;
+  /** Why the database refuses this node new connections or its statements; undefined while it does not. */
+  refusal?(): string | undefined;
   /** How often other nodes have announced a write. Absent if the store is in NATS itself. */
   readonly writesHeard?: number | undefined;
   /** Makes operations that wait out an outage fail instead, so that the node can stop. */

@@ -139,6 +139,10 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
       return bus.isStoreUp;
     },
 
+    refusal(): string | undefined {
+      return bus.refusal?.();
+    },
+
     get writesHeard(): number | undefined {
       return bus.writesHeard;
     },

@@ -1,3 +1,4 @@
+import type { MessagePort } from "node:worker_threads";
 import { MeshError } from "../../../api/actor/errors.ts";
 import {
   type Append,
@@ -6,6 +7,7 @@ import {
   promised,
 } from "../../../api/services/conflict-log.ts";
 import { DatabaseThread } from "../../../platform/databases/database-thread.ts";
+import { servePassword } from "../../../platform/databases/postgres-password.ts";
 import { hasSqlite } from "../../../platform/databases/sqlite.ts";
 import { neverLogged } from "../../../platform/files/data-paths.ts";
 import { withinMs } from "../../../platform/promises.ts";
@@ -18,6 +20,11 @@ export interface LogTask {
   readonly dataDir: string | undefined;
   /** A database shared by several nodes, used instead of the data directory. */
   readonly store?: StorePlan | undefined;
+}
+
+/** What the log thread receives. A function cannot be sent, so it asks for the store's password through a port. */
+export interface LogThreadData extends LogTask {
+  readonly passwordPort: MessagePort | undefined;
 }
 
 /** Facts about a log that has been opened. */
@@ -92,9 +99,12 @@ function hasNothingToCheck({ dataDir, store }: LogTask): boolean {
   );
 }
 
-function startThread(task: LogTask, listener: LogListener): DatabaseThread {
+function startThread({ dataDir, store }: LogTask, listener: LogListener): DatabaseThread {
+  const passwordPort = store?.password && servePassword(store.password);
+  const plain = store && { ...store, password: undefined };
   return new DatabaseThread("supervisors/conflicts/store/log-thread.ts", {
-    workerData: task,
+    workerData: { dataDir, store: plain, passwordPort } satisfies LogThreadData,
+    transferList: passwordPort ? [passwordPort] : [],
     unrefWhenIdle: true,
     toError: (cause) =>
       new MeshError("MESH_CONFLICT_LOG", `the conflict log cannot be reached: ${cause.message}`, {

@@ -6,12 +6,13 @@ import type {
   DatabaseReply,
   DatabaseRequest,
 } from "../../../platform/databases/database-thread.ts";
-import type { LogTask, OpenedLog } from "./log-client.ts";
+import { passwordFromPort } from "../../../platform/databases/postgres-password.ts";
+import type { LogThreadData, OpenedLog } from "./log-client.ts";
 import { SqliteLog } from "./sqlite-log.ts";
 
 const port = parentPort;
 if (port === null) throw new Error("log-thread.ts runs as a worker");
-const { dataDir, store } = workerData as LogTask;
+const { dataDir, store, passwordPort } = workerData as LogThreadData;
 
 let opening: ReturnType<typeof open> | undefined;
 
@@ -27,7 +28,8 @@ async function open(): Promise<OpenedLog & { readonly log: ConflictLog }> {
   }
   // On demand, so that a mesh without a shared store does not load it, nor TLS.
   const { PostgresLog } = await import("./postgres-log.ts");
-  const log = await PostgresLog.open({ store, dataDir, env }, (trouble) =>
+  const password = passwordPort && passwordFromPort(passwordPort);
+  const log = await PostgresLog.open({ store: { ...store, password }, dataDir, env }, (trouble) =>
     send({ value: trouble?.message }),
   );
   return { log, node: log.node };

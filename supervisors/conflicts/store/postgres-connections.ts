@@ -9,6 +9,7 @@ import {
   type PgRow,
   type PgValue,
 } from "../../../platform/databases/postgres.ts";
+import { PASSWORD_UNREADABLE } from "../../../platform/databases/postgres-password.ts";
 import { PgPool } from "../../../platform/databases/postgres-pool.ts";
 import { withinMs } from "../../../platform/promises.ts";
 import { lockNode, type NodeLock } from "./node-lock.ts";
@@ -180,11 +181,11 @@ export class PostgresConnections {
 
 /** The settings of a connection that the server lists under `name`. A query is abandoned after `queryMs`. */
 export function connectionConfig(
-  { url, otherUrls, tls }: StorePlan,
+  { url, otherUrls, password, tls }: StorePlan,
   name: string,
   queryMs: number,
 ): PgConfig {
-  return { url, otherUrls, tls, name: `mesh-30k ${name}`, queryMs };
+  return { url, otherUrls, password, tls, name: `mesh-30k ${name}`, queryMs };
 }
 
 /** Translates an error of the driver or the server into MESH_STORE. A MeshError is returned as it is. */
@@ -217,7 +218,10 @@ function errorTextFor({ code = "", message }: PgFailure, hasPassword: boolean): 
   const noPassword = `expected a password (${STORE_PASSWORD}), got none`;
   if (Object.hasOwn(ERROR_TEXTS, code)) return ERROR_TEXTS[code];
   switch (code) {
+    case PASSWORD_UNREADABLE:
+      return message;
     case "28000":
+      if (!/pg_hba|certificate/.test(message)) return `the server refused the login: ${message}`;
       return /client certificate/.test(message)
         ? "the server requires a client certificate: set sslcert and sslkey in the URL"
         : `the server's pg_hba.conf rejected the connection: ${message}`;

@@ -1,18 +1,30 @@
+import { resolve } from "node:path";
 import { checkWholeNumber, InvalidOptionError } from "../../../api/actor/errors.ts";
 import type { StoreOptions } from "../../../api/services/store-api.ts";
+import {
+  type PasswordSource,
+  passwordInFile,
+} from "../../../platform/databases/postgres-password.ts";
 import { type PgTls, takeTls } from "../../../platform/databases/postgres-tls.ts";
+import {
+  POSTGRES_URL,
+  readPostgresUrls,
+  setPassword,
+  withoutPassword,
+} from "../../../platform/databases/postgres-url.ts";
 
 /** The environment variable that supplies the store's password when the options do not. */
 export const STORE_PASSWORD = "MESH_STORE_PASSWORD";
-const EXPECTED = "postgres://user@host[:port]/database";
 const NODE_NAME = /^[a-zA-Z0-9._-]{1,64}$/;
 const CONNECTIONS = 4;
 const MAX_CONNECTIONS = 100;
 
-/** Validated store settings. Plain data, because it is sent to the conflict log's thread. */
+/** Validated store settings. Plain data apart from `password`, because it is sent to the conflict log's thread. */
 export interface StorePlan {
-  /** Includes the password, and no TLS parameter. */
+  /** Includes a fixed password, and no TLS parameter. */
   readonly url: string;
+  /** Reads a password that is not fixed. */
+  readonly password?: PasswordSource | undefined;
   /** The same for the further hosts of a URL that lists several. */
   readonly otherUrls: readonly string[];
   readonly tls: PgTls;
@@ -34,74 +46,47 @@ export function readStore(
   if (option === undefined) return undefined;
   const given = typeof option === "string" ? { url: option } : option;
   if (typeof given !== "object" || given === null)
-    throw new InvalidOptionError("store", given, `${EXPECTED}, or { url }`);
+    throw new InvalidOptionError("store", given, `${POSTGRES_URL}, or { url }`);
   const { node, connections = CONNECTIONS } = given;
-  const [url, ...others] = splitHosts(given.url).map((each) => readUrl(each, env));
+  const [url, ...others] = readPostgresUrls("store", given.url, env);
   if (node !== undefined && (typeof node !== "string" || !NODE_NAME.test(node)))
     throw new InvalidOptionError("store.node", node, "1 to 64 of a-z A-Z 0-9 . _ -");
   checkWholeNumber("store.connections", connections, 1, MAX_CONNECTIONS);
-  const password = given.password ?? (url.password === "" ? env[STORE_PASSWORD] : undefined);
-  if (password !== undefined && typeof password !== "string")
-    throw new InvalidOptionError("store.password", typeof password, "text");
-  for (const each of [url, ...others]) {
-    // A URL without a host has no place for a login.
-    if (password && each.host === "") each.searchParams.set("password", password);
-    else if (password) each.password = encodeURIComponent(password);
-  }
+  const isInUrl = url.password !== "" || url.searchParams.has("password");
+  const password = passwordOf(given) ?? (isInUrl ? undefined : passwordInEnvironment(env));
+  if (typeof password === "string" && password !== "")
+    for (const each of [url, ...others]) setPassword(each, password);
   const shown = withoutPassword(others.length > 0 ? given.url : url.href);
-  const [tls] = [url, ...others].map((each) => takeTls("store", each, env));
+  const settings = [url, ...others].map((each) => takeTls("store", each, env));
   return {
     url: url.href,
     otherUrls: others.map(({ href }) => href),
-    tls,
+    password: typeof password === "function" ? password : undefined,
+    // A socket needs no TLS, which must not turn it off for the other hosts.
+    tls: settings.find(({ mode }) => mode !== "disable") ?? settings[0],
     shown,
-    hasPassword: url.password !== "" || url.searchParams.has("password") || Boolean(env.PGPASSWORD),
+    hasPassword: isInUrl || Boolean(password || env.PGPASSWORD),
     node,
     connections,
   };
 }
 
-/** One URL for each host in libpq's lists: `//a:5432,b:5433/`, or `?host=a,b&port=5432,5433`. */
-function splitHosts(text: unknown): unknown[] {
-  const parts =
-    typeof text === "string" ? /^([a-z]+:\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/is.exec(text) : null;
-  if (parts === null) return [text];
-  const [, login, hosts, rest] = parts;
-  return hosts.split(",").flatMap((host): string | string[] => {
-    const one = login + host + rest;
-    const query = URL.canParse(one) ? new URL(one).searchParams : undefined;
-    const [names = [], ports = []] = ["host", "port"].map((name) => query?.get(name)?.split(","));
-    if (names.length < 2) return one;
-    return names.map((name, i) => {
-      const url = new URL(one);
-      url.searchParams.set("host", name);
-      if (ports.length > 1) url.searchParams.set("port", ports[i] ?? "");
-      return url.href;
-    });
-  });
-}
-
-function readUrl(text: unknown, env: Environment): URL {
-  if (typeof text !== "string" || !URL.canParse(text))
+function passwordOf({ password, passwordFile }: StoreOptions): string | PasswordSource | undefined {
+  if (!["undefined", "string", "function"].includes(typeof (password ?? undefined)))
+    throw new InvalidOptionError("store.password", typeof password, "text, or a function");
+  if (passwordFile === undefined) return password;
+  if (typeof passwordFile !== "string" || passwordFile === "")
+    throw new InvalidOptionError("store.passwordFile", passwordFile, "the path of a file");
+  if (password !== undefined)
     throw new InvalidOptionError(
-      "store",
-      typeof text === "string" ? withoutPassword(text) : text,
-      EXPECTED,
+      "store.passwordFile",
+      passwordFile,
+      "none, because store.password is set",
     );
-  const url = new URL(text);
-  const shown = withoutPassword(text);
-  if (url.protocol !== "postgres:" && url.protocol !== "postgresql:")
-    throw new InvalidOptionError("store", shown, `${EXPECTED} (it starts with ${url.protocol}//)`);
-  if (url.hostname === "" && !url.searchParams.has("host") && !env.PGHOST)
-    throw new InvalidOptionError("store", shown, `${EXPECTED} (it has no host)`);
-  if (url.pathname.length < 2 && !env.PGDATABASE)
-    throw new InvalidOptionError("store", shown, `${EXPECTED} (it has no database)`);
-  return url;
+  return passwordInFile(resolve(passwordFile));
 }
 
-/** Masks the password in a URL so that it can be printed. */
-export function withoutPassword(text: string): string {
-  return text
-    .replace(/^([a-z]+:\/\/[^:/?#]*):.*@/i, "$1:***@")
-    .replace(/([?&](?:ssl)?password=)[^&#]*/gi, "$1***");
+function passwordInEnvironment(env: Environment): string | PasswordSource | undefined {
+  const file = env.MESH_STORE_PASSWORD_FILE;
+  return file ? passwordInFile(resolve(file)) : env[STORE_PASSWORD];
 }
