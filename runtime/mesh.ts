@@ -353,6 +353,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
         await this.#aborts.settled();
       }
     }
+    this.nodes?.abandonMoves();
     this.#localDevices?.close();
     // Before the shards stop: a waiting message that found capacity now would be accepted but never handled.
     this.#mainServices.dispatcher.outbox.unsent.abandon();
@@ -368,11 +369,11 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     await this.named?.store.close();
     const unsaved = await this.journal?.stop(this.#mainServices.dispatcher.journal);
     await this.#stopListening?.();
-    await this.nodes?.close();
+    const abandoned = await this.nodes?.close().catch((error: unknown) => error);
     await this.#adapterServices.close();
     const unlogged = await this.#mainServices.conflicts.close();
     this.#mainServices.setState("stopped");
-    const failure = unsaved ?? unlogged;
+    const failure = unsaved ?? abandoned ?? unlogged;
     if (failure !== undefined) throw failure;
   }
 

@@ -491,7 +491,7 @@ export interface Mesh extends AsyncDisposable {
   /**
    * Drains within `deadlineMs` (default 10,000), then stops in reverse order of start. Rejects, after it has stopped,
    * when the disk did not take the latest changes (MESH_JOURNAL_DISK) or entries of the conflict log
-   * (MESH_CONFLICT_LOG).
+   * (MESH_CONFLICT_LOG), and when a node could not hand its sectors or its journal to the others (MESH_HANDOVER).
    *
    * From the call on, outside tells are `rejected` and asks reject with MeshStoppedError. `stopped` hooks get 2 s. At
    * the deadline running turns are cut off and sends that wait for space are `dropped`. A journaled operation that is

@@ -311,7 +311,9 @@ export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
   join(signal?: AbortSignal): Promise<void>;
   /** Hands its sectors over to other nodes, if there are any, within about `drainMs`. */
   leave(drainMs: number): Promise<void>;
-  /** Announces that this node is leaving, and disconnects. */
+  /** Call before the workers stop. Sectors that are still here continue on other nodes as after a crash. */
+  abandonMoves(): void;
+  /** Announces that this node is leaving, and disconnects. Then rejects with MESH_HANDOVER if the stop was not graceful. */
   close(): Promise<void>;
 }
 

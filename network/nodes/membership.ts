@@ -14,10 +14,10 @@ import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { supports } from "../../named/calls/code-features.ts";
 import { backOffMs } from "../../platform/back-off.ts";
-import { logFailure } from "../../platform/log-failure.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { JournalTail } from "../../storage/journal/journal-tail.ts";
 import { Availability } from "./availability.ts";
+import type { StateChunk } from "./gateway/sector-migration.ts";
 import { discoverNodes, refuseUntrusted } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
 import type { LeaseRecord, LeaseWrite, NodeRecord } from "./leases/lease-records.ts";
@@ -31,6 +31,7 @@ import { RegistryGossip } from "./registry-gossip.ts";
 import { SectorStates } from "./replication/sector-states.ts";
 import { SharedConfigStore } from "./replication/shared-config-store.ts";
 import { acquireSector } from "./replication/store-fences.ts";
+import { stopFailure } from "./stop-failure.ts";
 
 /** Checks of leases and links per lease period. */
 const CHECKS_PER_LEASE = 16;
@@ -84,7 +85,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
   /** By sector: how many times its lease was lost. */
   const leaseLossCounts = new Map<number, number>();
   /** Leases whose sectors have stopped here and await their release write, with the location of their agents' states. */
-  const released = new Map<number, number | undefined>();
+  const released = new Map<number, LeaseRecord["states"]>();
   /** Sectors whose handover failed: the number of attempts and the time of the next (Infinity during one). */
   const retainedSectors = new Map<number, { readonly tries: number; untilMs: number }>();
   /** Keys of nodes that are leaving gracefully. */
@@ -100,6 +101,14 @@ export function membership(ports: MembershipPorts): JoinedNode {
   let gossipAtMs = 0;
   let hasBegun = false;
   let stopped = false;
+  /** The deadline of this node's stop, ms. */
+  let leaveByMs = Number.POSITIVE_INFINITY;
+  /** The workers are stopping, so no sector can arrive or leave any more. */
+  let areMovesAbandoned = false;
+  /** Sectors that the stop should have handed over, and did not. */
+  let abandonedSectors = 0;
+  /** Whether the stop had time for a handover. */
+  let expectsHandover = false;
   let cancel = (): void => {};
   const { name, bus, endpoint, clock, later, log, options, tail, onLoss } = ports;
   const { sectors } = endpoint.topology;
@@ -114,7 +123,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
   });
   const parts = { ...ports, config, leases, store: endpoint.store, wait, write: writeLease };
   const availability = new Availability(ports, leases);
-  const sectorStates = new SectorStates({ ...parts, patienceMs: options.patienceMs });
+  const sectorStates = new SectorStates({ ...parts, patienceMs: options.patienceMs, report });
   const peers = new NodePeers({
     ...ports,
     frames: options.frames,
@@ -250,7 +259,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
           try {
             // Wait for the seal, so that the next holder does not find these agents stopped in the journal.
             await onDeclaredDead;
-            sectorStates.reconcile(leaseId, await endpoint.migration.giveUp(leaseId, 0));
+            sectorStates.reconcile(leaseId, await endpoint.migration.evict(leaseId));
           } finally {
             // Again, for the calls that began while its agents were still running here.
             endpoint.losses++;
@@ -272,20 +281,39 @@ export function membership(ports: MembershipPorts): JoinedNode {
   /** Returns a check that this node has held the sector without interruption since now. */
   function ownershipCheckOf(leaseId: number): () => boolean {
     const losses = leaseLossCounts.get(leaseId);
-    return () => !stopped && leases.holds(leaseId) && leaseLossCounts.get(leaseId) === losses;
+    return () =>
+      !areMovesAbandoned && leases.holds(leaseId) && leaseLossCounts.get(leaseId) === losses;
   }
 
   async function handOff(leaseId: number, holds: () => boolean): Promise<void> {
     if (!holds() || !(await mayHandOver(leaseId, holds))) return;
-    let left: number | undefined;
-    const chunks = await endpoint.migration.giveUp(leaseId, options.drainMs, async (states) => {
-      left = await sectorStates.leave(leaseId, states, holds);
-    });
+    // Keep half of a stop's remaining time for storing the states.
+    const drainMs = Math.min(options.drainMs, (leaveByMs - clock.nowMs()) / 2);
+    // A sector that never started here passes on the states that it came with.
+    let left = leases.statesOf(leaseId);
+    let chunks: readonly StateChunk[];
+    try {
+      chunks = await endpoint.migration.giveUp(leaseId, drainMs, async (states) => {
+        left = await sectorStates.leave(leaseId, states, holds);
+        if (!holds()) throw new Error("the lease has ended");
+      });
+    } catch (error) {
+      // A lost sector is evicted by its next move, which first waits until the journal's copy is sealed.
+      if (!holds()) return;
+      // Its agents have halted, and only the journal's copy is known to be complete.
+      report(
+        leaseId,
+        `its handover failed, so this node rejoins as after a crash: ${String(error)}`,
+      );
+      leases.startNewIncarnation();
+      changed();
+      return;
+    }
     endpoint.store?.release(leaseId);
     // The next holder continues operations from this node's last reports.
     if (endpoint.store !== undefined) await endpoint.operations.taken.reported;
     if (holds()) released.set(leaseId, left);
-    else if (!stopped) sectorStates.reconcile(leaseId, chunks);
+    else if (!areMovesAbandoned) sectorStates.reconcile(leaseId, chunks);
   }
 
   /** A sector whose states cannot be stored keeps running here, and the handover is retried later. */
@@ -339,7 +367,10 @@ export function membership(ports: MembershipPorts): JoinedNode {
         moving.add(sector);
         return act().finally(() => moving.delete(sector));
       })
-      .catch(logFailure(log, "error", "sector migration failed", { sector: sector + 1 }));
+      .catch((error) => {
+        if (areMovesAbandoned) return;
+        log.error({ sector: sector + 1, error: String(error) }, "sector migration failed");
+      });
     moves.set(sector, after);
     after.then(() => {
       if (moves.get(sector) === after) moves.delete(sector);
@@ -386,9 +417,16 @@ export function membership(ports: MembershipPorts): JoinedNode {
     const leave = async (leaseId: number): Promise<void> => {
       const isInTime = (): boolean => leases.holds(leaseId) && clock.nowMs() < endMs + STORE_MS;
       const states = await endpoint.migration.lastStates(leaseId);
-      released.set(leaseId, await sectorStates.leave(leaseId, states, isInTime));
+      const left = await sectorStates.leave(leaseId, states, isInTime);
+      if (isInTime()) released.set(leaseId, left);
+      else abandonedSectors++;
     };
-    await Promise.all(all.filter((leaseId) => endpoint.isHere(leaseId)).map(leave));
+    const abandon = (error: unknown): void => {
+      log.error({ error: String(error) }, "could not store the states of a frozen sector");
+      abandonedSectors++;
+    };
+    const here = all.filter((leaseId) => endpoint.isHere(leaseId));
+    await Promise.all(here.map((leaseId) => leave(leaseId).catch(abandon)));
     while (released.size > 0 && clock.nowMs() < endMs) await wait(10);
   }
 
@@ -445,8 +483,11 @@ export function membership(ports: MembershipPorts): JoinedNode {
     async leave(drainMs: number): Promise<void> {
       const endMs = clock.nowMs() + drainMs;
       const isAlone = leases.nodes.every((node) => node.name === name);
-      if (!bus.connected || isAlone) return;
+      if (isAlone) return;
+      expectsHandover = drainMs > 0 && config.current.frozen === null;
+      if (!bus.connected) return;
       if (config.current.frozen !== null) return leaveFrozen(endMs);
+      leaveByMs = endMs;
       leases.drain();
       poll();
       while (clock.nowMs() < endMs) {
@@ -460,9 +501,22 @@ export function membership(ports: MembershipPorts): JoinedNode {
         )
           return;
         // All nodes are stopping, so their journals keep the rest.
-        if (moves.size === 0 && !leases.hasSuccessor) return;
+        if (moves.size === 0 && !leases.hasSuccessor) {
+          expectsHandover = false;
+          return;
+        }
         await wait(10);
       }
+    },
+
+    abandonMoves(): void {
+      areMovesAbandoned = true;
+      endpoint.migration.abandon();
+      const kept = leases.held - [...released.keys()].filter((id) => id < sectors).length;
+      if (kept <= 0 || !leases.hasSuccessor) return;
+      if (expectsHandover) abandonedSectors = kept;
+      // Stopping workers refuse their waiting calls. Without those answers, the callers' nodes retry as after a crash.
+      if (tail !== undefined) peers.mute();
     },
 
     get isSending(): boolean {
@@ -480,12 +534,18 @@ export function membership(ports: MembershipPorts): JoinedNode {
 
     async close(): Promise<void> {
       stopped = true;
+      areMovesAbandoned = true;
       cancel();
       // A node that was refused has no record. The record under its name belongs to another node.
       const hasJoined = Number.isFinite(leases.validUntilMs);
-      await sectorStates.close();
+      const isCopied = await sectorStates.close();
       if (bus.isStoreUp && hasJoined) await bus.write(leases.leaveWrite());
       await bus.close();
+      const hasJournal = tail !== undefined;
+      const failure = hasJoined && stopFailure({ name, abandonedSectors, hasJournal, isCopied });
+      if (!failure) return;
+      log.error({ error: failure.message }, "this node did not stop gracefully");
+      throw failure;
     },
 
     runs(sector: number): boolean {

@@ -181,17 +181,28 @@ export class NodeLayer implements Nodes {
     return nodes.some(({ here, state }) => !here && state === "alive") ? 0 : held;
   }
 
+  /** Call before the workers stop; see {@link JoinedNode.abandonMoves}. */
+  abandonMoves(): void {
+    this.#nodes.member?.abandonMoves();
+  }
+
   /** Call before the journal closes, once nothing can be acknowledged any more. */
   stopWaiting(): void {
     this.#nodes.member?.stopWaiting();
   }
 
-  /** Call after the journal has closed: only then does it hold the final states that other nodes resume from. */
+  /**
+   * Call after the journal has closed: only then does it hold the final states that other nodes resume from. Rejects
+   * with MESH_HANDOVER, after closing, if the stop was not graceful.
+   */
   async close(): Promise<void> {
     const node = this.#nodes.member;
     this.#nodes.disconnect();
-    await node?.close();
-    this.#ports.endpoint.rpc.close();
+    try {
+      await node?.close();
+    } finally {
+      this.#ports.endpoint.rpc.close();
+    }
   }
 
   status(): NodesStatus {

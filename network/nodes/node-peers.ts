@@ -59,6 +59,7 @@ export class NodePeers {
   readonly #generations = new Map<string, number>();
   readonly #wanted = new Set<string>();
   #pumping = false;
+  #isMuted = false;
   readonly #pumpNow = (): void => this.#pump();
   /** Nodes with a delayed acknowledgement pending. */
   readonly #delayedAcks = new Set<string>();
@@ -100,6 +101,11 @@ export class NodePeers {
     this.#ports.onLinked(peer);
     this.#want(key);
     return peer;
+  }
+
+  /** Sends nothing from now on, so that the other nodes treat what is in flight as they would after a crash. */
+  mute(): void {
+    this.#isMuted = true;
   }
 
   dropPeer(key: string): void {
@@ -170,6 +176,7 @@ export class NodePeers {
   }
 
   #send({ name, incarnation, generation }: Peer, packet: Packet, isStreamed = false): void {
+    if (this.#isMuted) return;
     const { bus, name: self, incarnation: incarnationNow } = this.#ports;
     const payload = packet.kind === "frame" ? packet.frame.payload : NOTHING;
     const envelope: Envelope = [

@@ -49,7 +49,7 @@ test("detects a node that discards the messages it has sent", async () => {
 test("detects nodes that ignore being declared dead", async () => {
   const stubborn: NodeStormOptions["sabotage"] = ({ mainServices }) => {
     const { nodes } = mainServices;
-    if (nodes !== undefined) nodes.migration.giveUp = async () => [];
+    if (nodes !== undefined) nodes.migration.evict = async () => [];
   };
   expect((await storm(2, stubborn)).violation?.invariant).toBe("once");
 }, 60_000);

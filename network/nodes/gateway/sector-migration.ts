@@ -74,14 +74,24 @@ export interface SectorMigrationPorts {
 /**
  * Migrates sectors to and from this node while it runs.
  *
- * A turn that outlasts the drain is cut off, and its message is handled again on the new node.
+ * A turn that outlasts the drain is cut off, and its message is handled again on the new node. A step that fails
+ * rejects the whole migration: no later step may run on a part of the states.
  */
 export class SectorMigration {
   listener: SectorListener | undefined;
   readonly #ports: SectorMigrationPorts;
+  #isAbandoned = false;
 
   constructor(ports: SectorMigrationPorts) {
     this.#ports = ports;
+  }
+
+  /**
+   * Call before the workers stop, because their answers are incomplete from then on. Each migration in progress rejects
+   * with MeshStoppedError at its next request to a worker.
+   */
+  abandon(): void {
+    this.#isAbandoned = true;
   }
 
   /**
@@ -151,31 +161,62 @@ export class SectorMigration {
    * Drains a sector's agents for up to `drainMs`, then stops them. Unhandled messages, and all new ones from the start
    * of the call, are held for the next holder. Returns the agents' final states. `keep` receives them before the stop
    * is journaled, because other nodes may have to continue from the journal.
+   *
+   * Rejects if a state cannot be read or `keep` rejects. The journal then still has the states, and the sector runs no
+   * more until it has been {@link evict}ed.
    */
   async giveUp(
     sector: number,
     drainMs: number,
-    keep?: (states: readonly StateChunk[]) => Promise<void>,
+    keep: (states: readonly StateChunk[]) => Promise<void>,
   ): Promise<readonly StateChunk[]> {
-    const { map, rows, gateway, thread } = this.#ports;
+    this.#ports.thread.refreshClock();
+    if (!this.#ports.map.isHere(sector)) return [];
+    this.#beginDeparture(sector);
+    await this.#quiet(sector, drainMs);
+    const states = await this.#states(sector, true);
+    await keep(states);
+    return (await this.#endDeparture(sector)) ? states : [];
+  }
+
+  /**
+   * Stops the agents of a sector whose lease this node has lost. Returns their last states, which serve only to report
+   * conflicts: the next holder continues from the journal's copy.
+   */
+  async evict(sector: number): Promise<readonly StateChunk[]> {
+    const { map, rows, thread } = this.#ports;
     thread.refreshClock();
-    if (!map.isHere(sector)) return [];
+    if (map.isHere(sector)) this.#beginDeparture(sector);
+    if (!rows.leaving.has(sector)) return [];
+    const states = await this.#states(sector, true).catch((error) => {
+      if (error instanceof MeshStoppedError) throw error;
+      const fields = { sector: sector + 1, error: String(error) };
+      thread.ports.log.error(fields, "a lost sector's states cannot be checked for conflicts");
+      return [];
+    });
+    return (await this.#endDeparture(sector)) ? states : [];
+  }
+
+  /** From now on, the sector's new messages are held for its next holder. */
+  #beginDeparture(sector: number): void {
+    const { map, rows } = this.#ports;
     rows.leaving.add(sector);
     map.setHost(sector, { node: undefined, epoch: map.hostOf(sector).epoch });
     map.place(sector, false);
     this.listener?.onDeparture(sector);
-    await this.#quiet(sector, drainMs);
-    const states = await this.#states(sector, true);
-    await keep?.(states);
+  }
+
+  /** Removes the halted agents, and reroutes their messages. False if the sector has come back in the meantime. */
+  async #endDeparture(sector: number): Promise<boolean> {
+    const { map, rows, gateway, thread } = this.#ports;
     map.allowForwarding(sector, thread.ports.clock.nowMs());
     await this.#commandClusters(sector, "move-out", "none");
     rows.leaving.delete(sector);
-    // The sector has come back in the meantime.
-    if (map.isHere(sector)) return [];
+    if (map.isHere(sector)) return false;
     map.placeLeads(sector, false);
     rows.vacate(sector);
     gateway.moved(sector);
-    return states;
+    return true;
   }
 
   /** The final states of a sector's agents, in chunks that each fit into one message. The agents then run no turns. */
@@ -198,26 +239,21 @@ export class SectorMigration {
     return all.every(isEmptyChunk) ? [] : all;
   }
 
-  /** Splits the range in halves if it is too large for one message. Omits a final state that is too large alone. */
+  /** Splits the range in halves if the worker cannot answer for all of it, which is usually too large for one message. */
   async #statesOf(from: number, to: number, isLast: boolean): Promise<StateChunk[]> {
-    const { log } = this.#ports.thread.ports;
     try {
       const request = { verb: "states", from, to, isLast } as const;
       let answer: unknown;
       // No answer does not mean no states: the worker is busy, or is being replaced.
       for (let timeoutMs = REQUEST_MS; answer === undefined; timeoutMs = longer(timeoutMs))
         answer = await this.#askLead(from, request, timeoutMs);
-      const { states = [], names } = answer as Partial<StateChunk>;
+      const { states, names } = answer as StateChunk;
       return [{ from, to, states, ...(names && { names }) }];
     } catch (error) {
-      if (to - from > 1) {
-        const middle = (from + to) >>> 1;
-        const first = await this.#statesOf(from, middle, isLast);
-        return [...first, ...(await this.#statesOf(middle, to, isLast))];
-      }
-      if (!isLast) throw error;
-      log.warn({ agent: from, error: String(error) }, "could not migrate an agent's state");
-      return [];
+      if (error instanceof MeshStoppedError || to - from === 1) throw error;
+      const middle = (from + to) >>> 1;
+      const first = await this.#statesOf(from, middle, isLast);
+      return [...first, ...(await this.#statesOf(middle, to, isLast))];
     }
   }
 
@@ -259,6 +295,7 @@ export class SectorMigration {
     const { clock } = thread.ports;
     const endMs = clock.nowMs() + drainMs;
     for (let idleChecks = 0; idleChecks < IDLE_CHECKS && clock.nowMs() < endMs; ) {
+      if (this.#isAbandoned) return;
       idleChecks = this.#isIdle(sector) ? idleChecks + 1 : 0;
       await pauseOn(this.#ports.later, POLL_MS);
     }
@@ -291,17 +328,24 @@ export class SectorMigration {
     const move = async ({ from, to }: AgentRange): Promise<void> => {
       const request = { verb, from, to, states };
       for (let tries = 0; tries < TRIES; tries++) {
-        const answer = await this.#askLead(from, request, REQUEST_MS).catch(() => undefined);
-        if (answer !== undefined) return;
+        try {
+          if ((await this.#askLead(from, request, REQUEST_MS)) !== undefined) return;
+        } catch (error) {
+          // The worker has logged any other error.
+          if (error instanceof MeshStoppedError) throw error;
+        }
       }
     };
     await Promise.all(clustersOf(this.#ports.thread.view.topology, sector).map(move));
   }
 
-  #askLead(agent: number, request: Request, timeoutMs: number): Promise<unknown> {
+  async #askLead(agent: number, request: Request, timeoutMs: number): Promise<unknown> {
     const { topology } = this.#ports.thread.view;
     const lead = leadOf(topology, clusterOf(topology, agent));
-    return this.#ports.requests.ask(lead, request, timeoutMs);
+    if (this.#isAbandoned) throw new MeshStoppedError();
+    const answer = await this.#ports.requests.ask(lead, request, timeoutMs);
+    if (this.#isAbandoned) throw new MeshStoppedError();
+    return answer;
   }
 }
 

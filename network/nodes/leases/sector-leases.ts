@@ -514,11 +514,11 @@ export class SectorLeases {
       this.#lease.renewSoon();
       return;
     }
-    this.#startNewIncarnation();
+    this.startNewIncarnation();
   }
 
-  /** Starts a new incarnation, because this node was declared dead or another node uses its name. */
-  #startNewIncarnation(): void {
+  /** Loses all leases and starts a new incarnation, as when this node was declared dead or another node uses its name. */
+  startNewIncarnation(): void {
     const held = [...this.#entries.keys()].filter((leaseId) => this.holds(leaseId));
     this.incarnation = `${this.#options.incarnation}-${++this.#generation}`;
     this.#lease.end();

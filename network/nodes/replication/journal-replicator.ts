@@ -300,13 +300,17 @@ export class JournalReplicator {
     return this.#at?.segment === end.segment && this.#at.offset === end.offset;
   }
 
-  /** Call after the journal has closed. Copies the remainder, or with `forget` deletes the log as no longer needed. */
-  async close(forget: boolean): Promise<void> {
+  /**
+   * Call after the journal has closed. Copies the remainder, or with `forget` deletes the log as no longer needed.
+   * Resolves with false if the remainder could not be copied.
+   */
+  async close(forget: boolean): Promise<boolean> {
     if (!forget) await this.#finish();
     this.#isClosed = true;
     const { bus, tail } = this.#ports;
     tail.copied(false);
     if (forget && bus.isStoreUp) await this.#forget().catch(() => {});
+    return forget || this.#isAtEnd;
   }
 
   /** Deletes the whole log or nothing. Otherwise the next start would continue after an entry still in flight. */

@@ -9,14 +9,14 @@ const TOGETHER_MS = 10;
 const TRIES = 3;
 
 /**
- * Finds in this node's journal the durable messages that a sector whose agents are idle has finished. It finds none if
- * the journal cannot be read.
+ * Finds in this node's journal the durable messages that a sector whose agents are idle has finished. Rejects if the
+ * journal cannot be written or read, because with an incomplete list those messages would take effect twice.
  */
 export function localFinished(
-  parts: NodeParts<"tail" | "endpoint" | "later" | "log">,
+  parts: NodeParts<"tail" | "endpoint" | "later">,
 ): (sector: number) => Promise<MessageNames> {
   let reading: Promise<FinishedMessages> | undefined;
-  const { tail, endpoint, later, log } = parts;
+  const { tail, endpoint, later } = parts;
 
   function read(): Promise<FinishedMessages> {
     reading ??= pauseOn(later, TOGETHER_MS).then(() => {
@@ -32,10 +32,7 @@ export function localFinished(
         await endpoint.flushed();
         return (await read()).between(...targetsOf(endpoint.topology, sector));
       } catch (error) {
-        if (tries < TRIES) continue;
-        const found = { sector: sector + 1, error: String(error) };
-        log.warn(found, "could not determine which durable messages a sector has finished");
-        return [];
+        if (tries === TRIES) throw error;
       }
     }
   };

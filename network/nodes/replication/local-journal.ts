@@ -177,12 +177,13 @@ export class LocalJournal {
   }
 
   /**
-   * Call before a sector starts. Resolves when replication has caught up, after a timeout, or when the node no longer
-   * `holds` the sector.
+   * Call before a sector starts. Resolves when replication has caught up, or when the node no longer `holds` the
+   * sector. A mesh on JetStream continues without its copy, so there the wait also ends after a timeout.
    */
   async beforePromises(sector: number, holds: () => boolean): Promise<void> {
-    const { tail, clock } = this.#ports;
-    const endMs = clock.nowMs() + TIMEOUT_MS;
+    const { tail, clock, bus } = this.#ports;
+    const endMs =
+      bus.sharedStore === "postgres" ? Number.POSITIVE_INFINITY : clock.nowMs() + TIMEOUT_MS;
     const mustWait = (): boolean =>
       this.#fenced.isPending || (!this.copy.isCaughtUp && clock.nowMs() < endMs);
     while (holds() && mustWait()) await pauseOn(this.#ports.later, POLL_MS);
@@ -287,12 +288,26 @@ export class LocalJournal {
     this.#continuedElsewhere = [];
   }
 
-  /** Deletes the log if this node holds no sectors and no messages for other nodes. */
-  async close(): Promise<void> {
+  /**
+   * Deletes the log if this node has no sectors and no unfinished messages. Otherwise completes the copy, and resolves
+   * with false if that fails.
+   */
+  async close(): Promise<boolean> {
     const { leases, endpoint } = this.#ports;
     this.#isClosed = true;
-    const isOver = leases.held === 0 && endpoint.gateway.held === 0;
+    const isOver = leases.held === 0 && endpoint.gateway.held === 0 && !this.#mayHaveMessages();
+    // If this fails, the successor node finds nothing to finish.
     if (isOver) await this.#register.leave(this.copy.name).catch(() => {});
-    await this.copy.close(isOver);
+    return this.copy.close(isOver);
+  }
+
+  /** Asks the journal, because the messages of a sector that has just left may not have reached the gateway. */
+  #mayHaveMessages(): boolean {
+    try {
+      return new OrphanedJournal(this.#ports.tail.files).messages.length > 0;
+    } catch {
+      // Keep the copy of a journal that cannot be read.
+      return true;
+    }
   }
 }

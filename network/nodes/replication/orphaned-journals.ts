@@ -34,8 +34,8 @@ interface Foreseen {
 }
 
 interface OrphanedJournalsPorts extends NodeParts<"bus" | "clock" | "later"> {
-  /** Whether the log's open messages still need a successor node. */
-  readonly needsSuccessor: (log: string) => boolean;
+  /** Whether the log has the only copy of a sector's states, or open messages that need a successor node. */
+  readonly isNeeded: (log: string) => boolean;
 }
 
 /** Reads the replicated journals of lost nodes. */
@@ -108,7 +108,7 @@ export class OrphanedJournals {
 
   #forgetLater(log: string, seal: LogRecord): void {
     this.#later(LEFT_MS, () => {
-      if (this.#ports.needsSuccessor(log)) this.#forgetLater(log, seal);
+      if (this.#ports.isNeeded(log)) this.#forgetLater(log, seal);
       else this.#forget(log, seal).catch(() => {});
     });
   }

@@ -1,3 +1,4 @@
+import { MeshError } from "../../../api/actor/errors.ts";
 import { coordinatorOf, type Topology } from "../../../coordination/topology/topology.ts";
 import { OrphanedJournal } from "../../../storage/journal/orphaned-journal.ts";
 import { clustersOf, type StateChunk } from "../gateway/sector-migration.ts";
@@ -9,7 +10,9 @@ import { type Handoff, type HandoffState, isEmpty } from "./handoff-state.ts";
 
 /** Polling interval for a record, ms. */
 const POLL_MS = 10;
-/** Timeout for writing one record, ms. */
+/** Retry delay for storing a sector's states, ms. */
+const RETRY_MS = 250;
+/** Timeout for writing one record, or one sector's states, ms. */
 const TIMEOUT_MS = 10_000;
 
 interface SectorReturnPorts
@@ -71,7 +74,17 @@ async function initialize(
   { handoff, leases, clock, wait, write }: SectorReturnPorts,
 ): Promise<void> {
   const hasAny = !isEmpty(contents);
-  if (hasAny) await handoff.leave(sector, epoch, contents);
+  const storeUntilMs = clock.nowMs() + TIMEOUT_MS;
+  // A record must not name a handoff that the server lacks, or the sector would start without its states.
+  while (hasAny && !(await handoff.leave(sector, epoch, contents))) {
+    if (clock.nowMs() > storeUntilMs)
+      throw new MeshError(
+        "MESH_JOIN",
+        `nodes.join: the shared store has lost the states of sector-${sector + 1}, and does not accept them from this ` +
+          "node's disk; check that the store is writable and has room, then start this node again",
+      );
+    await wait(RETRY_MS);
+  }
   const endMs = clock.nowMs() + TIMEOUT_MS;
   while (isOlder(sector, epoch, leases) && clock.nowMs() < endMs) {
     const record = leases.initialize(sector, hasAny ? epoch : undefined);

@@ -1,7 +1,6 @@
 import { logFailure } from "../../../platform/log-failure.ts";
 import { pauseOn } from "../../../platform/promises.ts";
 import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
-import { JournalCorruptError } from "../../../storage/journal/journal-segments.ts";
 import type { JournalTail } from "../../../storage/journal/journal-tail.ts";
 import { OrphanedJournal } from "../../../storage/journal/orphaned-journal.ts";
 import { type DurablePast, NO_PAST } from "../gateway/inbound-durable.ts";
@@ -39,6 +38,8 @@ export interface SectorStatesPorts
   readonly tail: JournalTail | undefined;
   /** The cut that the mesh starts from. */
   readonly cut: CutStart | undefined;
+  /** Reports an incident of a sector to operators. */
+  readonly report: (sector: number, text: string) => void;
 }
 
 /** The data that a sector starts with on this node. */
@@ -72,10 +73,13 @@ export class SectorStates {
 
   constructor(ports: SectorStatesPorts) {
     this.#ports = ports;
-    const { bus, tail, config } = ports;
-    const needsSuccessor = (log: string): boolean => config.current.journals?.[log] !== undefined;
+    const { bus, tail, config, leases, endpoint } = ports;
+    const sectors = Array.from({ length: endpoint.topology.sectors }, (_, sector) => sector);
+    const isNeeded = (log: string): boolean =>
+      config.current.journals?.[log] !== undefined ||
+      sectors.some((sector) => leases.statesOf(sector) === log);
     this.#handoff = new HandoffState(bus);
-    this.#orphans = new OrphanedJournals({ ...ports, needsSuccessor });
+    this.#orphans = new OrphanedJournals({ ...ports, isNeeded });
     this.journal =
       tail &&
       new LocalJournal({
@@ -135,12 +139,14 @@ export class SectorStates {
 
   /**
    * The states that a sector's agents start with: `local` if this node's journal has them, `cut` if the cut does. Empty
-   * if they stay missing or corrupt past the timeout. Waits indefinitely for a failing server.
+   * only if the server keeps answering that it does not have them, and no node restores them in time. After any other
+   * failure the states still exist, so the sector waits for as long as this node `holds` it.
    */
   async fetch(sector: number, holds: () => boolean): Promise<Found> {
-    const { leases, clock, log } = this.#ports;
+    const { leases, clock, log, report } = this.#ports;
     // The nodes that have the states may still be starting.
     let endMs = Math.max(clock.nowMs() + TIMEOUT_MS, this.#awaitPeersUntilMs);
+    let reportAtMs = endMs;
     while (holds() && !this.#isClosed) {
       const states = leases.statesOf(sector);
       try {
@@ -164,12 +170,16 @@ export class SectorStates {
         return await this.#inherit(sector, states);
       } catch (error) {
         const fields = { sector: sector + 1, states, error: String(error) };
-        const isGone = error instanceof StatesMissingError || error instanceof JournalCorruptError;
-        if (!isGone || !this.#ports.bus.isStoreUp)
+        if (!(error instanceof StatesMissingError) || !this.#ports.bus.isStoreUp)
           endMs = Math.max(endMs, clock.nowMs() + TIMEOUT_MS);
         if (clock.nowMs() > endMs) {
           log.error(fields, `${STATE_LOST}: its states could not be fetched`);
+          report(sector, "its agents start without state: the shared store has lost their states");
           return found([]);
+        }
+        if (clock.nowMs() > reportAtMs) {
+          reportAtMs = Number.POSITIVE_INFINITY;
+          report(sector, `it cannot start until its states can be read: ${String(error)}`);
         }
         log.warn(fields, "could not fetch a sector's states yet");
         await pauseOn(this.#ports.later, AGAIN_MS);
@@ -226,17 +236,30 @@ export class SectorStates {
 
   /** Points the sector's record at this node's journal, once the states are in it. False if the sector was lost. */
   async settle(sector: number, holds: () => boolean): Promise<boolean> {
-    const { endpoint, leases, log } = this.#ports;
-    // The sector starts anyway. If this node is lost too, its agents restart without state.
-    const onFailure = logFailure(log, "error", "could not journal a sector's states", {
-      sector: sector + 1,
-    });
-    await endpoint.flushed().catch(onFailure);
+    const { leases } = this.#ports;
+    await this.#untilJournaled(sector, holds);
     await this.journal?.beforePromises(sector, () => holds() && !this.#isClosed);
     if (!holds()) return false;
     this.#left.delete(sector);
     await this.#logSaveFailure(this.#disk?.set(sector, { epoch: leases.epochOf(sector) }));
     return this.#recordStates(sector, () => this.#copy?.name, holds);
+  }
+
+  /** Resolves when this node's disk has the sector's states, or when the node no longer `holds` the sector. */
+  async #untilJournaled(sector: number, holds: () => boolean): Promise<void> {
+    const { endpoint, later, report } = this.#ports;
+    for (let tries = 1; holds(); tries++) {
+      try {
+        return await endpoint.flushed();
+      } catch (error) {
+        if (tries === 1 && holds())
+          report(
+            sector,
+            `it cannot start until this node can journal its states: ${String(error)}`,
+          );
+        await pauseOn(later, AGAIN_MS);
+      }
+    }
   }
 
   /** Writes the location of a sector's states to its record. Resolves with false if `isWanted` turns false first. */
@@ -281,16 +304,21 @@ export class SectorStates {
   }
 
   /**
-   * Tests whether a running sector can be handed over, by storing its current states. Rejects if they cannot be read.
+   * Tests whether a running sector can be handed over, by storing its current states. Rejects if they cannot be read,
+   * or the journal cannot be written.
    */
   async canLeave(sector: number): Promise<boolean> {
     const { endpoint, leases, clock } = this.#ports;
+    await endpoint.flushed();
     const trial = { chunks: await endpoint.migration.currentStates(sector), finished: [] };
     if (isEmpty(trial)) return true;
     return clock.nowMs() < leases.validUntilMs && this.#handoff.leave(sector, TRIAL_EPOCH, trial);
   }
 
-  /** Stores the states of a released sector for its next holder. Resolves with the handoff's epoch, if there is one. */
+  /**
+   * Stores the states of a released sector for its next holder. Resolves with the handoff's epoch, if there is one.
+   * The result means nothing once the node no longer `holds` the sector. Rejects if the journal cannot be read.
+   */
   async leave(
     sector: number,
     chunks: readonly StateChunk[],
@@ -342,13 +370,14 @@ export class SectorStates {
     await saved?.catch(logFailure(log, "error", "could not record this node's sectors on disk"));
   }
 
-  async close(): Promise<void> {
+  /** Resolves with false if other nodes need this node's journal, and its copy is incomplete. */
+  async close(): Promise<boolean> {
     this.#isClosed = true;
     this.#orphans.close();
     // Save handoffs that no node has taken over, or the server would have the only copy.
     for (const [sector, entry] of this.#left) this.#logSaveFailure(this.#disk?.set(sector, entry));
     await this.#logSaveFailure(this.#disk?.saved());
-    await this.journal?.close();
+    return (await this.journal?.close()) ?? true;
   }
 }
 
