@@ -24,7 +24,7 @@ import { afterMicrotasks } from "../platform/scheduler.ts";
 import { runAdmin } from "./admin/run-admin.ts";
 import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
-import type { FeatureRequest } from "./calls/code-features.ts";
+import type { FeatureRequest, FeatureStatus } from "./calls/code-features.ts";
 import { type FetchResult, resultFetcher } from "./calls/large-results.ts";
 import { oneWaySender } from "./calls/one-way-calls.ts";
 import { Verb } from "./calls/protocol.ts";
@@ -100,7 +100,7 @@ export class NamedClient implements NamedAgents {
   readonly #serveGroup = groupServer((call) => this.#runGroup(call));
   #kinds: readonly KindOutline[] = [];
   #stubs: Stubs | undefined;
-  #onFeature: (request: FeatureRequest) => boolean = () => false;
+  #onFeature: (request: FeatureRequest) => FeatureStatus = () => "unknown";
 
   constructor(options: NamedClientOptions) {
     const { main, store, confirm = (result) => result, soon = afterMicrotasks } = options;
@@ -275,8 +275,8 @@ export class NamedClient implements NamedAgents {
     thread.nudge();
   }
 
-  /** On several nodes: `handler` says whether a call that this node's code cannot run should wait. */
-  onMissingFeature(handler: (request: FeatureRequest) => boolean): void {
+  /** On several nodes: `handler` says whether another node can run a call that this node's code cannot. */
+  onMissingFeature(handler: (request: FeatureRequest) => FeatureStatus): void {
     this.#onFeature = handler;
   }
 

@@ -39,7 +39,7 @@ export async function allowedKeys(
 }
 
 async function askWorkers(
-  { thread: { view, plan, codec }, requests }: NamedMain,
+  { thread: { view, plan, codec, ports }, requests }: NamedMain,
   question: Pick<CheckAccessRequest, "kind" | "user" | "request">,
   keys: Iterable<string>,
 ): Promise<Map<string, string>> {
@@ -50,16 +50,20 @@ async function askWorkers(
     bySector[sectorOfName(`${question.kind}:${key}`, topology.sectors)].push(key);
   const allowed = new Map<string, string>();
   const ask = async (all: readonly string[], sector: number): Promise<void> => {
+    let progressMs = ports.clock.nowMs();
     for (let from = 0; from < all.length; ) {
       const batch = all.slice(from, from + WORKER_BATCH);
       batch.length = fittingNames(batch, roomBytes);
       const request = { verb: "check-access", ...question, sector, keys: batch } as const;
       const reply = await requests.ask(coordinatorOf(topology, sector), request, CALL_TIMEOUT_MS);
-      if (reply === undefined) {
+      // A sector that is moving answers for no key, and is asked again.
+      const { verdicts = [] } = (reply ?? {}) as Partial<AllowedKeys>;
+      if (verdicts.length > 0) progressMs = ports.clock.nowMs();
+      if (reply === undefined || ports.clock.nowMs() - progressMs >= CALL_TIMEOUT_MS) {
         const text = `sector-${sector} did not check the permissions of ${question.kind} in time; retry when its worker or node is back`;
         throw new MeshError("MESH_SECTOR_SILENT", text);
       }
-      for (const fields of (reply as AllowedKeys).verdicts) {
+      for (const fields of verdicts) {
         if (fields !== null) allowed.set(all[from], fields);
         from++;
       }

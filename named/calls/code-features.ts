@@ -1,20 +1,43 @@
-/** What a call needs of a node's code, as text: `kind`, `kind.action`, or `kind@version` for a stored state. */
+/**
+ * A feature is something that a node's code must have to run a call, as text: `kind`, `kind.action`, `kind@version`
+ * for a stored state, or `#runtime@format` for the runtime's own stored data. Nodes of every release compare features
+ * with the kinds that each node publishes, so the runtime is listed there like a kind.
+ */
 import type { NodeCode } from "../../api/mesh/node-api.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
 
-/** A worker's report that it cannot run a call. The answer is whether the call should wait for another node. */
+/** The runtime's entry among a node's kinds. No kind can have this name. */
+const RUNTIME = "#runtime";
+/**
+ * Raise this whenever a release stores something for named agents that the previous release cannot continue in the
+ * same way. Releases up to 0.3.0 publish no such number.
+ */
+const RUNTIME_FORMAT = 1;
+
+/** The feature that stored data needs if this release does not know its format. */
+export const NEWER_RUNTIME: string = `${RUNTIME}@${RUNTIME_FORMAT + 1}`;
+
+/** A worker's report that it cannot run a call. Main answers with a {@link FeatureStatus}. */
 export interface FeatureRequest {
   readonly type: "missing feature";
   readonly sector: number;
   readonly feature: string;
 }
 
-/** A stored state has a higher version than its kind. */
+/**
+ * - `available`: another node has the feature, had it recently, or has not published its kinds yet.
+ * - `awaited`: no node has it, but a stored state proves that such code exists.
+ * - `unknown`: no node has it.
+ */
+export type FeatureStatus = "available" | "awaited" | "unknown";
+
+/** Stored data was written by newer code: a higher version of its kind, or a later release of the runtime. */
 export class NewerStateError extends Error {
   readonly feature: string;
 
-  constructor(message: string, kind: string, version: number) {
+  constructor(message: string, feature: string) {
     super(message);
-    this.feature = `${kind}@${version}`;
+    this.feature = feature;
   }
 }
 
@@ -23,17 +46,37 @@ export function actionFeature(kind: string, action: unknown): string {
   return `${kind}.${typeof action === "string" ? action : ""}`;
 }
 
-/** Whether the feature is the version of a state. */
+/** The feature that a stored state of this version needs. */
+export function versionFeature(kind: string, version: number): string {
+  return `${kind}@${version}`;
+}
+
+/** Whether the feature is the version of stored data. */
 export function isVersion(feature: string): boolean {
   return /^[^.]*@/.test(feature);
 }
 
-/** Whether a node's code has the feature. */
-export function supports(code: NodeCode | undefined, feature: string): boolean {
+/** What a node with these kinds publishes. */
+export function publishedKinds(kinds: readonly KindOutline[]): NodeCode["kinds"] {
+  return Object.fromEntries([
+    ...kinds.map(({ name, version, actions }) => [name, [version, ...Object.keys(actions)]]),
+    [RUNTIME, [RUNTIME_FORMAT]],
+  ]);
+}
+
+/** The features that a node needs in order to read all that a node with these kinds may store. */
+export function storedFeatures(kinds: NodeCode["kinds"]): string[] {
+  return Object.entries(kinds)
+    .filter(([kind, [version]]) => kind === RUNTIME || version > 1)
+    .map(([kind, [version]]) => versionFeature(kind, version));
+}
+
+/** Whether a node with these kinds has the feature. False if its kinds are not known. */
+export function supports(kinds: NodeCode["kinds"] | undefined, feature: string): boolean {
   const [kind] = feature.split(/[.@]/, 1);
-  if (code === undefined || !Object.hasOwn(code.kinds, kind)) return false;
+  if (kinds === undefined || !Object.hasOwn(kinds, kind)) return false;
   const rest = feature.slice(kind.length + 1);
   return isVersion(feature)
-    ? code.kinds[kind][0] >= Number(rest)
-    : feature === kind || code.kinds[kind].includes(rest);
+    ? kinds[kind][0] >= Number(rest)
+    : feature === kind || kinds[kind].includes(rest);
 }

@@ -3,7 +3,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { answerBatch, type BatchedRequest } from "../../platform/batch-queue.ts";
 import type { Activation } from "../activation.ts";
-import { NewerStateError } from "../calls/code-features.ts";
+import { NewerStateError, versionFeature } from "../calls/code-features.ts";
 import type { KindEntry } from "../catalog.ts";
 import { hasLongSchedule, readSchedule } from "../schedules/schedule-rows.ts";
 import {
@@ -176,8 +176,7 @@ export function currentState(
   if (head.version > version)
     throw new NewerStateError(
       `${versions}; run the release that wrote it`,
-      kindOfName(head.name),
-      head.version,
+      versionFeature(kindOfName(head.name), head.version),
     );
   if (definition.migrate === undefined) throw new Error(`${versions} but no migrate`);
   const state = definition.migrate(stored, head.version);

@@ -2,14 +2,23 @@
 
 import type { AllowedKeys, CheckAccessRequest } from "../../actors/thread/control-requests.ts";
 import { RuleScope } from "../access/rule.ts";
+import { NewerStateError } from "../calls/code-features.ts";
 import { fittingNames } from "../calls/name-batches.ts";
 import type { KindEntry } from "../catalog.ts";
 import { currentState } from "../loading/loader.ts";
 import { completed } from "../loading/whole-record.ts";
 import { readHead } from "../state/record.ts";
+import { pause } from "../thread.ts";
+import { requestFeature } from "../turns/upgrade-waits.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
-/** Checks as many keys as one reply can answer. Rejects with the store's error, and if the sector is not here. */
+/** Delay of a reply that makes main ask again, ms. */
+const AGAIN_MS = 100;
+
+/**
+ * Checks as many keys as one reply can answer. That is none while the sector moves, or has to move because a state
+ * needs newer code. Rejects with the store's error.
+ */
 export async function checkKeys(
   parts: WorkerParts,
   kind: KindEntry,
@@ -17,6 +26,9 @@ export async function checkKeys(
 ): Promise<AllowedKeys> {
   const { thread, codec, directory } = parts;
   const names = keys.map((key) => `${kind.name}:${key}`);
+  let missing: string | undefined;
+  const askAgain = (): Promise<AllowedKeys> =>
+    pause(thread, AGAIN_MS).then(() => ({ verdicts: [] }));
   const verdictOf = (i: number, stored?: () => Buffer): string | null | undefined => {
     const active = directory.find(names[i]);
     if (active?.isLoaded ? !active.exists : !stored) return active?.isLoaded ? null : undefined;
@@ -29,12 +41,13 @@ export async function checkKeys(
       return kind.definition.allow === undefined || scope.allows(user, request)
         ? (fields ?? "")
         : null;
-    } catch {
+    } catch (error) {
+      if (error instanceof NewerStateError) missing = error.feature;
       // A state that cannot be read admits no user. A call of that agent reports why.
       return null;
     }
   };
-  if (!directory.isOpen(sector)) throw new Error("the sector is moving; retry");
+  if (!directory.isOpen(sector)) return askAgain();
   // The loaded agents first, because they may be unloaded while the store answers.
   const loaded = names.map((_, i) => verdictOf(i));
   const records = await recordsOf(
@@ -44,6 +57,8 @@ export async function checkKeys(
   const verdicts = loaded.map((verdict, i) =>
     verdict === undefined ? (verdictOf(i, records.get(names[i])) ?? null) : verdict,
   );
+  if (missing !== undefined && (await requestFeature(parts, sector, missing)) === "available")
+    return askAgain();
   const texts = verdicts.map((fields) => fields ?? "");
   return { verdicts: verdicts.slice(0, fittingNames(texts, thread.plan.maxPayloadBytes)) };
 }

@@ -156,31 +156,33 @@ export class ActionRunner implements TurnSteps {
   #unloadable(activation: Activation, call: Call, cell: AgentCell, error: unknown): TurnResult {
     // The store has not said whether it exists, and a later call to all of its kind must not create it.
     if (activation.snapshot === undefined) this.#outcomes.setListed(activation, false);
-    if (++this.#failedLoads <= LOGGED_LOADS)
-      this.#outcomes.log(
-        activation,
-        withoutHeader(call),
-        error,
-        "a named agent could not be loaded",
-      );
-    this.#outcomes.observeError(activation, actionOf(withoutHeader(call)), cell, error);
-    const fail = (): TurnResult => this.#outcomes.errorOutcome(cell, error);
+    const fail = (): TurnResult => {
+      if (++this.#failedLoads <= LOGGED_LOADS)
+        this.#outcomes.log(
+          activation,
+          withoutHeader(call),
+          error,
+          "a named agent could not be loaded",
+        );
+      this.#outcomes.observeError(activation, actionOf(withoutHeader(call)), cell, error);
+      return this.#outcomes.errorOutcome(cell, error);
+    };
     const { cause } = error as Error;
     return cause instanceof NewerStateError
       ? this.#afterUpgrade(cell, cause.feature, fail)
       : fail();
   }
 
-  /** Continues with `fail`, unless another node can run the call. A call without a caller then waits to move there. */
+  /** Continues with `fail`, unless another node can run the call. The call then waits to move there. */
   #afterUpgrade(cell: AgentCell, feature: string, fail: () => TurnResult): TurnEnd {
-    const mayWait = this.#outcomes.frameKind(cell) === FrameKind.TELL;
-    return this.#outcomes.after(cell, this.#awaitUpgrade(cell, feature, mayWait), fail, fail);
+    const hasCaller = this.#outcomes.frameKind(cell) !== FrameKind.TELL;
+    return this.#outcomes.after(cell, this.#awaitUpgrade(cell, feature, hasCaller), fail, fail);
   }
 
-  #unknownAction(transaction: Transaction, action: unknown, message: Call): TurnEnd {
+  rejectUnknown(transaction: Transaction, action: unknown, message: Call, error: Error): TurnEnd {
     const { kind, cell } = transaction;
     return this.#afterUpgrade(cell, actionFeature(kind.name, action), () =>
-      this.#outcomes.fail(transaction, message, unknownAction(kind.outline, action)),
+      this.#outcomes.fail(transaction, message, error),
     );
   }
 
@@ -366,7 +368,10 @@ export class ActionRunner implements TurnSteps {
     try {
       let action =
         kind.actions.get(actionOf(call) as string) ?? this.#builtIn(transaction, actionOf(call));
-      if (action === undefined) return this.#unknownAction(transaction, actionOf(call), message);
+      if (action === undefined) {
+        const error = unknownAction(kind.outline, actionOf(call));
+        return this.rejectUnknown(transaction, actionOf(call), message, error);
+      }
       if (kind.reads?.has(actionOf(call) as string)) action = this.#readOnly(transaction, action);
       else if (typeof transaction.header === "object")
         action = this.#once(transaction, transaction.header, action);

@@ -112,7 +112,11 @@ export class StreamHost {
     const streams = this.#open.get(activation) ?? new Map<string, Stream>();
     if (start === undefined) {
       const text = `${kind.name} has no generator action ${JSON.stringify(action)}`;
-      return steps.reject(transaction, call, new MeshError("MESH_UNKNOWN_ACTION", text));
+      const error = new MeshError("MESH_UNKNOWN_ACTION", text);
+      // An action that exists here, but is no generator, is the caller's mistake.
+      return kind.actions.has(action)
+        ? steps.reject(transaction, call, error)
+        : steps.rejectUnknown(transaction, action, call, error);
     }
     if (streams.size >= MAX_STREAMS) {
       const text = `${activation.name} has ${MAX_STREAMS} open streams; finish or abort some`;

@@ -21,4 +21,6 @@ export interface TurnSteps {
   runStep(transaction: Transaction, call: Call, step: () => unknown): TurnResult;
   /** Gives the caller an error. */
   reject(transaction: Transaction, call: Call, error: unknown): TurnResult;
+  /** The same for an action that this node's code lacks, unless the call can wait for a node that has the action. */
+  rejectUnknown(transaction: Transaction, action: unknown, message: Call, error: Error): TurnResult;
 }

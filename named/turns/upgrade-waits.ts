@@ -1,37 +1,73 @@
+/** During a rolling upgrade, work that this node's code cannot do waits until its sector has moved to a node that can. */
 import type { AgentCell } from "../../actors/cell.ts";
 import { sectorOf } from "../../coordination/topology/topology.ts";
-import type { FeatureRequest } from "../calls/code-features.ts";
+import type { FeatureStatus } from "../calls/code-features.ts";
 import { pause } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
 /** Interval between reports of a sector that is still waiting, ms. */
 const REPORT_MS = 1000;
 
-/** Holds calls that this node's code cannot run during a rolling upgrade. They move with their sector, unfinished. */
-export function upgradeWaits({
-  thread,
-  callMain,
-}: WorkerParts): (cell: AgentCell, feature: string, mayWait: boolean) => Promise<void> {
-  /** The calls of one sector that need the same feature share a report. */
-  const reports = new Map<string, Promise<boolean>>();
+type Parts = Pick<WorkerParts, "thread" | "callMain">;
 
-  async function sendReport(request: FeatureRequest): Promise<boolean> {
-    if ((await callMain(request).catch(() => true)) !== true) return false;
-    await pause(thread, REPORT_MS);
-    return true;
+/** One report of a missing feature to main. */
+interface Report {
+  readonly status: Promise<FeatureStatus>;
+  /** Resolves when the next report is due. */
+  readonly expired: Promise<void>;
+}
+
+/** Asks for the sector to move to a node that has the feature. Never rejects. */
+export async function requestFeature(
+  { thread, callMain }: Parts,
+  sector: number,
+  feature: string,
+): Promise<FeatureStatus> {
+  if (!thread.plan.hasNodes) return "unknown";
+  try {
+    return (await callMain({ type: "missing feature", sector, feature })) as FeatureStatus;
+  } catch {
+    // Main is stopping, so the work continues on another node or at the next start.
+    return "available";
+  }
+}
+
+/**
+ * Returns a function that holds a turn whose call needs a feature. The call then moves with its sector, unfinished. The
+ * function resolves when the agent has left, when the call's deadline has passed, or when waiting cannot help. Only a
+ * call without a caller waits for code that no node has yet.
+ */
+export function upgradeWaits(
+  parts: Parts,
+): (cell: AgentCell, feature: string, hasCaller: boolean) => Promise<void> {
+  const { thread } = parts;
+  /** The calls of one sector that need the same feature share a report for each interval. */
+  const reports = new Map<string, Report>();
+
+  function reportOf(sector: number, feature: string): Report {
+    const key = `${sector} ${feature}`;
+    let report = reports.get(key);
+    if (report === undefined) {
+      const status = requestFeature(parts, sector, feature);
+      const expired = status.then(async (found) => {
+        if (found !== "unknown") await pause(thread, REPORT_MS);
+        reports.delete(key);
+      });
+      report = { status, expired };
+      reports.set(key, report);
+    }
+    return report;
   }
 
-  /** Asks for the sector to move. With `mayWait`, resolves only when the agent has left, or no node has the feature. */
-  return async function wait(cell, feature, mayWait) {
+  return async function wait(cell, feature, hasCaller) {
     const sector = sectorOf(thread.view.topology, cell.self);
-    for (let isWanted = thread.plan.hasNodes; isWanted && cell.alive; ) {
-      const key = `${sector} ${feature}`;
-      const report =
-        reports.get(key) ??
-        sendReport({ type: "missing feature", sector, feature }).finally(() => reports.delete(key));
-      reports.set(key, report);
-      if (mayWait) cell.waitsFor(`a node whose kinds have ${feature}`);
-      isWanted = mayWait && (await report);
+    const endMs = hasCaller ? cell.deadlineMs : Number.POSITIVE_INFINITY;
+    while (cell.alive && thread.ports.clock.nowMs() < endMs) {
+      const { status, expired } = reportOf(sector, feature);
+      const found = await status;
+      if (found === "unknown" || (found === "awaited" && hasCaller) || !cell.alive) return;
+      cell.waitsFor(`a node whose kinds have ${feature}`);
+      await expired;
     }
   };
 }

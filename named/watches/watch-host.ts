@@ -4,15 +4,18 @@ import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { actionOf, argumentsOf, type Call } from "../../api/named/call.ts";
 import type { CallOrigin } from "../../api/named/client-port.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import { withDeadline } from "../../platform/promises.ts";
 import { admits } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
+import { actionFeature } from "../calls/code-features.ts";
 import { ENVELOPE_BYTES, type LargeResults } from "../calls/large-results.ts";
 import { unknownAction } from "../calls/stubs.ts";
 import type { KindEntry } from "../catalog.ts";
 import type { EventHost } from "../events/event-host.ts";
 import { CommittedContext, runRead } from "../reads/read-context.ts";
 import { committed, pause, thawed } from "../thread.ts";
+import { requestFeature } from "../turns/upgrade-waits.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import {
   READ_MS,
@@ -92,8 +95,8 @@ export class WatchHost {
     const { agent } = request;
     // Not within the cycle that has brought the request.
     await thawed(thread);
-    if (!directory.isOpen(sectorOfName(agent, thread.view.topology.sectors)))
-      throw new Error("the sector is moving");
+    const sector = sectorOfName(agent, thread.view.topology.sectors);
+    if (!directory.isOpen(sector)) throw new Error("the sector is moving");
     const watches = this.#register(request);
     if (watches === undefined) return { status: "forgotten" };
     const isTroubled = (): boolean => [...watches.views.values()].some((view) => view.isTroubled);
@@ -102,6 +105,12 @@ export class WatchHost {
       !(watches.hasChanged || watches.hasNewWatchers || isTroubled())
     )
       return { status: "unchanged" };
+    const missing = this.#missingRead(agent, watches);
+    if (
+      missing !== undefined &&
+      (await requestFeature(this.#parts, sector, missing)) === "available"
+    )
+      throw new Error("the sector is moving to a node that has the watched read");
     const activation = directory.find(agent);
     if (activation === undefined || !this.#parts.isReady(activation)) return { status: "unloaded" };
     const report = await this.#evaluate(watches, activation);
@@ -113,6 +122,16 @@ export class WatchHost {
     const bytes = this.#parts.codec.copyOf(report, "result");
     const fits = bytes.length <= thread.plan.maxPayloadBytes - ENVELOPE_BYTES;
     return { status: "changed", report: fits ? bytes : results.keep(bytes) };
+  }
+
+  /** The feature of a newly watched read that this node's code lacks, if there is one. */
+  #missingRead(agent: string, { watchers, hasNewWatchers }: HubWatches): string | undefined {
+    const kind = hasNewWatchers ? this.#parts.catalog.find(kindOfName(agent)) : undefined;
+    if (kind === undefined) return undefined;
+    for (const { call } of watchers.values())
+      if (!kind.actions.has(actionOf(call) as string))
+        return actionFeature(kind.name, actionOf(call));
+    return undefined;
   }
 
   /** Sends the hubs after a sector that leaves, and forgets its watches. */
@@ -223,7 +242,6 @@ export class WatchHost {
       new MeshError("MESH_TIMEOUT", `a watched read of ${activation.name} took over ${READ_MS} ms`);
     try {
       const read = reads?.get(actionOf(call) as string);
-      // During an upgrade, another node may have it.
       if (read === undefined) throw unknownAction(outline, actionOf(call));
       const result = runRead(read, ctx, codec.clone(argumentsOf(call)) as unknown[]);
       if (!isThenable(result)) return { result };

@@ -5,6 +5,7 @@
 
 import type {
   JoinedNode,
+  NodeCode,
   NodeOptions,
   NodeOutage,
   NodesStatus,
@@ -12,7 +13,7 @@ import type {
 } from "../../api/mesh/node-api.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
-import { supports } from "../../named/calls/code-features.ts";
+import { NEWER_RUNTIME } from "../../named/calls/code-features.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { JournalTail } from "../../storage/journal/journal-tail.ts";
@@ -31,6 +32,7 @@ import { RegistryGossip } from "./registry-gossip.ts";
 import { SectorStates } from "./replication/sector-states.ts";
 import { SharedConfigStore } from "./replication/shared-config-store.ts";
 import { acquireSector } from "./replication/store-fences.ts";
+import { codeView, hasNewerRecords } from "./rolling-upgrade.ts";
 import { stopFailure } from "./stop-failure.ts";
 
 /** Checks of leases and links per lease period. */
@@ -66,6 +68,10 @@ export interface MembershipPorts
   readonly incarnation: string;
   /** This node's journal; undefined without a data directory. */
   readonly tail: JournalTail | undefined;
+  /** This node's kinds, as it publishes them. Undefined in a mesh without named agents. */
+  readonly kinds?: (() => NodeCode["kinds"]) | undefined;
+  /** Publishes them. Called before this node announces itself, so that the others know at once what it can run. */
+  readonly publishKinds?: () => Promise<void> | undefined;
   /** Called when the shared configuration changes. */
   readonly onConfig: (config: SharedConfig) => void;
   /** Called when this node stops or resumes serving. */
@@ -119,7 +125,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     name,
     incarnation: ports.incarnation,
     sectors,
-    hasFeature: (node, feature) => supports(config.current.code?.[node], feature),
+    code: ports.kinds && codeView(name, ports.kinds, () => config.current),
   });
   const parts = { ...ports, config, leases, store: endpoint.store, wait, write: writeLease };
   const availability = new Availability(ports, leases);
@@ -343,6 +349,11 @@ export function membership(ports: MembershipPorts): JoinedNode {
 
   async function takeOver(leaseId: number, epoch: number, holds: () => boolean): Promise<void> {
     const { states, past } = await sectorStates.fetch(leaseId, holds);
+    if (holds() && hasNewerRecords(endpoint.topology, states)) {
+      report(leaseId, "it waits for a node of the later release that wrote its states");
+      leases.require(leaseId, NEWER_RUNTIME);
+      return;
+    }
     await acquireSector(parts, leaseId, holds);
     if (!holds()) return;
     const settle = (): Promise<boolean> => sectorStates.settle(leaseId, holds);
@@ -465,6 +476,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
       });
       await discoverNodes(leases, clock, wait);
       await beginMesh({ ...parts, size: shapeOf(endpoint.topology) });
+      await ports.publishKinds?.();
       await sectorStates.restoreFromDisk();
       // Before sending anything, find out which journal entries other nodes have taken over.
       await sectorStates.journal?.copy.open();

@@ -4,6 +4,7 @@ import type { Cut } from "../../api/mesh/cut.ts";
 import type { NodeOptions, Nodes, NodesStatus, SharedConfig } from "../../api/mesh/node-api.ts";
 import { NO_PEERS, type Peers } from "../../api/mesh/peers.ts";
 import type { DeviceHub } from "../../api/named/devices.ts";
+import { publishedKinds } from "../../named/calls/code-features.ts";
 import type { NamedClient } from "../../named/client.ts";
 import { systemSeed } from "../../platform/clock.ts";
 import { logFailure } from "../../platform/log-failure.ts";
@@ -98,6 +99,8 @@ export class NodeLayer implements Nodes {
       later: systemLater,
       onConfig: (config: SharedConfig) => this.#applyConfig(config),
       cut: local.sharedCut && cutStartOf(local.sharedCut),
+      kinds: named && (() => publishedKinds(named.kinds)),
+      publishKinds: () => this.#publishKinds?.(),
       onOutage: (outage) => local.events.emit("outage", outage),
       onRejoined: (formerKey) => {
         named?.events.hub.onRejoined(formerKey);

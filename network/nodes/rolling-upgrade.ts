@@ -1,13 +1,61 @@
+/** What nodes with different code know about each other during a rolling upgrade. */
 import type { Clock } from "../../api/actor/ports.ts";
-import type { JoinedNode, NodeCode } from "../../api/mesh/node-api.ts";
-import { type FeatureRequest, isVersion, supports } from "../../named/calls/code-features.ts";
+import type { JoinedNode, NodeCode, SharedConfig } from "../../api/mesh/node-api.ts";
+import { isNamedRow, type Topology } from "../../coordination/topology/topology.ts";
+import {
+  type FeatureRequest,
+  type FeatureStatus,
+  isVersion,
+  publishedKinds,
+  storedFeatures,
+  supports,
+} from "../../named/calls/code-features.ts";
 import type { NamedClient } from "../../named/client.ts";
+import { isNewerFormat } from "../../named/state/record.ts";
+import type { SectorStart } from "./gateway/sector-migration.ts";
+import { keyOf } from "./leases/lease-records.ts";
+import type { CodeView } from "./leases/sector-needs.ts";
 import { nameOf } from "./transport/node-message.ts";
 
 /** How long calls wait for the kinds and actions of a node that has left, ms. */
 const ABSENT_MS = 600_000;
 /** How long they wait for a node that has joined to publish its kinds, ms. */
 const JOINING_MS = 60_000;
+
+/** The code of all nodes, as the node `self` sees it. `ownKinds` must not change once it is called. */
+export function codeView(
+  self: string,
+  ownKinds: () => NodeCode["kinds"],
+  config: () => SharedConfig,
+): CodeView {
+  let kinds: NodeCode["kinds"] | undefined;
+  let features: readonly string[] | undefined;
+  return {
+    hasFeature({ name, incarnation }, feature): boolean {
+      kinds ??= ownKinds();
+      if (name === self) return supports(kinds, feature);
+      const code = config().code?.[name];
+      // An entry with another key is from an earlier run of that node, which may have had other code.
+      return code?.key === keyOf({ node: name, incarnation }) && supports(code.kinds, feature);
+    },
+
+    storedFeatures(): readonly string[] {
+      features ??= storedFeatures(ownKinds());
+      return features;
+    },
+  };
+}
+
+/** Whether a sector's states include a named agent's record in a format of a later release. */
+export function hasNewerRecords(topology: Topology, start: SectorStart): boolean {
+  if (typeof start === "string") return false;
+  return start.some(({ states }) =>
+    states.some(
+      ([row, state]) =>
+        isNamedRow(topology, row) && state instanceof Uint8Array && isNewerFormat(state),
+    ),
+  );
+}
 
 /**
  * Moves a sector whose calls need the kinds of another node. Returns a function that publishes the kinds that this node
@@ -23,13 +71,13 @@ export function rollingUpgrade(
   let isWriting = false;
   named.onMissingFeature(onMissing);
 
-  function onMissing({ sector, feature }: FeatureRequest): boolean {
+  function onMissing({ sector, feature }: FeatureRequest): FeatureStatus {
     const { code = {} } = node.config;
+    const isListed = Object.values(code).some(({ kinds }) => supports(kinds, feature));
     // A state proves that such code exists, and nothing else can run the agent.
-    if (!isVersion(feature) && !Object.values(code).some((each) => supports(each, feature)))
-      return compare().unlisted.some((key) => ageMs(key) < JOINING_MS);
-    node.require(sector, feature);
-    return true;
+    if (isListed || isVersion(feature)) node.require(sector, feature);
+    if (isListed || compare().unlisted.some((key) => ageMs(key) < JOINING_MS)) return "available";
+    return isVersion(feature) ? "awaited" : "unknown";
   }
 
   function compare(): { absent: string[]; unlisted: string[] } {
@@ -52,15 +100,14 @@ export function rollingUpgrade(
     const { absent } = compare();
     const expired = absent.filter((each) => ageMs(each) > ABSENT_MS);
     if (isWriting || (config.code?.[nameOf(key)]?.key === key && expired.length === 0)) return;
-    const kinds: NodeCode["kinds"] = Object.fromEntries(
-      named.kinds.map(({ name, version, actions }) => [name, [version, ...Object.keys(actions)]]),
-    );
+    const kinds = publishedKinds(named.kinds);
     isWriting = true;
     await node
       .updateConfig(({ code = {} }) => {
         const kept = Object.entries(code).filter(([, each]) => !expired.includes(each.key));
         return { code: { ...Object.fromEntries(kept), [nameOf(key)]: { key, kinds } } };
       })
+      // The next call tries again.
       .catch(() => {});
     isWriting = false;
   };

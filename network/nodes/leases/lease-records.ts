@@ -44,7 +44,7 @@ export interface LeaseRecord {
    * the sector, and updates it before the agents start.
    */
   readonly states?: string | number;
-  /** A feature of the kinds that a holder has lacked (`named/calls/code-features.ts`). Nodes that have it are preferred. */
+  /** A feature that the sector's agents may need, and that some node has lacked. See `sector-needs.ts`. */
   readonly needs?: string;
 }
 

@@ -28,6 +28,7 @@ import {
   recordOf,
 } from "./lease-records.ts";
 import { LocalLease } from "./local-lease.ts";
+import { ableNodes, type CodeView, strictestFeature } from "./sector-needs.ts";
 
 /** A node's identity and lease settings. */
 export interface LeaseOptions extends Pick<NodeOptions, "expected" | "patienceMs"> {
@@ -37,8 +38,8 @@ export interface LeaseOptions extends Pick<NodeOptions, "expected" | "patienceMs
   readonly sectors: number;
   /** Lease duration, ms. A node that has not renewed within it may be declared dead. */
   readonly leaseMs: number;
-  /** Whether a node's code has a feature that a sector needs. */
-  readonly hasFeature?: (node: string, feature: string) => boolean;
+  /** Undefined in a mesh without named agents. */
+  readonly code?: CodeView | undefined;
 }
 
 /** A node as this one sees it. */
@@ -290,9 +291,14 @@ export class SectorLeases {
   /** Those of the nodes `up` that have what a sector needs; all of them if none has. */
   #candidates(leaseId: number, up: readonly SeenNode[]): readonly SeenNode[] {
     const { record, needs = record?.needs } = this.#entries[leaseId];
-    if (needs === undefined) return up;
-    const able = up.filter(({ name }) => this.#options.hasFeature?.(name, needs));
-    return able.length > 0 ? able : up;
+    return ableNodes(this.#options.code, up, needs);
+  }
+
+  /** The feature that a lease should name while this node holds it. */
+  #needsOf(leaseId: number, nodes: readonly SeenNode[]): string | undefined {
+    const { record, needs } = this.#entries[leaseId];
+    if (leaseId === this.#options.sectors) return undefined;
+    return needs ?? strictestFeature(this.#options.code, nodes, record?.needs);
   }
 
   /** Cancels the handover of a lease for now. It is chosen again if this node still has too many. */
@@ -383,14 +389,16 @@ export class SectorLeases {
     return writes;
   }
 
-  /** Rewrites the records of held leases that the bucket has lost. */
+  /** Rewrites the records of held leases that the bucket has lost, or that should name another feature. */
   #assertions(): LeaseWrite[] {
     const writes: LeaseWrite[] = [];
+    const { nodes } = this;
     for (let leaseId = 0; leaseId < this.#entries.length && this.#writing < WRITES; leaseId++) {
-      const entry = this.#entries[leaseId];
-      const isThere = entry.revision > 0 && Number.isNaN(entry.foreignMs);
-      if (!isThere && !entry.writing && this.holds(leaseId))
-        writes.push(this.#write(leaseId, entry.record as LeaseRecord));
+      const { record, revision, foreignMs, writing } = this.#entries[leaseId];
+      if (record === undefined || writing || !this.holds(leaseId)) continue;
+      const isThere = revision > 0 && Number.isNaN(foreignMs);
+      if (!isThere || record.needs !== this.#needsOf(leaseId, nodes))
+        writes.push(this.#write(leaseId, record));
     }
     return writes;
   }
@@ -459,7 +467,7 @@ export class SectorLeases {
     this.#writing++;
     const key = leaseKey(leaseId, this.#options.sectors);
     const epoch = Math.max(record.epoch, this.#bucketMs + 1);
-    const { needs = entry.record?.needs } = entry;
+    const needs = this.#needsOf(leaseId, this.nodes);
     return { key, value: { ...record, epoch, ...(needs && { needs }) }, revision: entry.revision };
   }
 
