@@ -5,6 +5,7 @@ import type { RunningStep } from "../api/named/steps.ts";
 import type { KindEntry } from "./catalog.ts";
 import type { Subscribers } from "./events/subscribers.ts";
 import type { TicketBook } from "./idempotency/ticket-book.ts";
+import type { MemoryBudget } from "./loading/memory-budget.ts";
 import type { KeptRuns } from "./runs/kept-runs.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "./schedules/schedule-table.ts";
 import { hasSchedule, readHead, scheduleIn, stateAt } from "./state/record.ts";
@@ -17,6 +18,9 @@ import type { PendingRows } from "./tables/pending-rows.ts";
 /** Marks a state that has not been decoded from the record. A state may be any value, undefined included. */
 const UNDECODED = Symbol("undecoded");
 
+/** Between actions, a state with a longer record is kept only as bytes, or within the limit of the `TreeCache`. */
+const MAX_COPIED_BYTES = 16 * 1024;
+
 /** What `inspect` prints for an agent whose state is still in the store. */
 export const NOT_LOADED = "(not loaded)";
 
@@ -25,6 +29,13 @@ interface Awaiting {
   readonly isOver: boolean;
   readonly cell: { readonly alive: boolean };
   readonly run: { readonly running: ReadonlySet<RunningStep> } | undefined;
+}
+
+/** What the activations of one worker share. */
+export interface ActivationParts {
+  readonly codec: StateCodec;
+  readonly trees: TreeCache;
+  readonly memory: MemoryBudget;
 }
 
 /** A named agent in memory: the runtime's state of its row, from its first call until it is unloaded or restarted. */
@@ -37,7 +48,7 @@ export class Activation {
   /** Undefined if the module no longer exports it; the agent is then only saved and unloaded. */
   readonly kind: KindEntry | undefined;
   readonly #codec: StateCodec;
-  readonly #trees: TreeCache;
+  readonly #parts: ActivationParts;
   /** The fields below are valid. Until then the agent's latest record is its snapshot, or else in the store. */
   isLoaded = false;
   /** The record as of the last action, with its body; undefined for an agent that is new or destroyed. */
@@ -94,7 +105,7 @@ export class Activation {
     row: number,
     name: string,
     kind: KindEntry | undefined,
-    { codec, trees }: { readonly codec: StateCodec; readonly trees: TreeCache },
+    parts: ActivationParts,
     nowMs: number,
   ) {
     this.row = row;
@@ -102,9 +113,10 @@ export class Activation {
     this.key = keyOfName(name);
     this.hash = hashOf(name) | 0;
     this.kind = kind;
-    this.#codec = codec;
-    this.#trees = trees;
+    this.#codec = parts.codec;
+    this.#parts = parts;
     this.usedMs = nowMs;
+    parts.memory.noteAgent();
   }
 
   /** False for an agent that has only been read, which has no record after a restart either. */
@@ -158,7 +170,7 @@ export class Activation {
     const { record, revision, storedRevision } = this;
     this.tracked = new TrackedState(
       this.#codec,
-      this.#trees,
+      this.#parts.trees,
       record as Buffer,
       revision,
       storedRevision,
@@ -178,7 +190,8 @@ export class Activation {
   detachState(isPending: boolean): void {
     const state = this.#state;
     if (typeof state !== "object" || state === null) return;
-    const copy = this.tracked === undefined ? copyFlat(state) : undefined;
+    const mayCopy = isPending || (this.record as Buffer).length <= MAX_COPIED_BYTES;
+    const copy = mayCopy && this.tracked === undefined ? copyFlat(state) : undefined;
     if (copy !== undefined) this.#state = copy;
     else if (isPending) this.#state = this.#codec.clone(state);
     else this.rollBack();
@@ -212,6 +225,7 @@ export class Activation {
 
   /** Replaces the record. The live state is kept: see {@link rollBack}. */
   setRecord(record: Buffer | undefined, tracked?: TrackedState): void {
+    this.#parts.memory.noteGrowth((record?.length ?? 0) - (this.record?.length ?? 0));
     this.record = record;
     this.tracked = tracked;
     this.#schedule = undefined;

@@ -22,13 +22,11 @@ import { Count, SLOT_FRAME } from "../mailbox/layout.ts";
 import { EMPTY } from "../mailbox/mailboxes.ts";
 import { isOverflowed, type MessageEntry } from "../mailbox/overflow-store.ts";
 import { FULL } from "../mailbox/ring.ts";
-import { Activation } from "./activation.ts";
+import { Activation, type ActivationParts } from "./activation.ts";
 import { errorReply, isNameAt, peekHash, peekName, quickHashOf } from "./calls/calls.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Profiles } from "./loading/profiles.ts";
 import { readHead } from "./state/record.ts";
-import type { StateCodec } from "./state/state-codec.ts";
-import type { TreeCache } from "./state/tree-cache.ts";
 import type { NamedThread } from "./thread.ts";
 
 /** Share of a sector's rows in its reserve. */
@@ -51,12 +49,10 @@ export interface SectorRows {
 }
 
 /** The dependencies of {@link Directory}. */
-export interface DirectoryParts {
+export interface DirectoryParts extends ActivationParts {
   readonly thread: NamedThread;
   readonly catalog: Catalog;
   readonly table: NameTable;
-  readonly codec: StateCodec;
-  readonly trees: TreeCache;
   readonly profiles: Profiles;
   /** Offers a call that may not have to wait for its busy agent; true if it needs no turn. */
   readonly offer: (slot: number, activation: Activation) => boolean;

@@ -16,6 +16,7 @@ import { thrownMessage } from "../api/actor/error-details.ts";
 import { MeshError } from "../api/actor/errors.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology/topology.ts";
+import { activeAgentBytes } from "../platform/heap.ts";
 import type { Activation } from "./activation.ts";
 import { detailsOf } from "./admin/agent-details.ts";
 import { LargeResults } from "./calls/large-results.ts";
@@ -30,6 +31,7 @@ import type { WorkerReport } from "./kind-activity.ts";
 import type { ThreadModel } from "./llm/thread-model.ts";
 import { LoadHooks } from "./loading/load-hooks.ts";
 import { Loader } from "./loading/loader.ts";
+import { MemoryBudget } from "./loading/memory-budget.ts";
 import { Profiles } from "./loading/profiles.ts";
 import { Unloader } from "./loading/unloader.ts";
 import type { MainRequest } from "./main-requests.ts";
@@ -97,15 +99,16 @@ function assemble(
   const table = new NameTable(options.table, view.topology);
   table.publish(outline);
   const profiles = new Profiles(plan, view);
+  const memory = new MemoryBudget(activeAgentBytes(plan.threads - 1), () => unloader.shed());
   const directory: Directory = new Directory({
-    ...{ thread, catalog, table, codec, profiles, trees: new TreeCache(thread.context) },
+    ...{ thread, catalog, table, codec, profiles, memory, trees: new TreeCache(thread.context) },
     onDemand: (isWaiting) => unloader.watch(isWaiting),
     onEnd: (activation) => loadHooks.unload(activation),
     offer: (slot, activation) => reads.take(slot, activation),
   });
   const base: WorkerParts = { thread, codec, store, catalog, table, directory, callMain };
   const loadHooks = new LoadHooks(base);
-  const loader = new Loader(base, profiles);
+  const loader = new Loader(base, profiles, memory);
   const wakeups = new Wakeups(base);
   const contentsOf = storedContents(base);
   const onSaved = (saved: readonly Activation[]): void => unloader.onSaved(saved);
@@ -145,7 +148,7 @@ function assemble(
     leases.has(activation) ||
     devices?.isOnline(activation) === true ||
     thread.sectorCoordinator.isAddressed(activation.row);
-  const unloader = new Unloader({ ...base, writeBehind, wakeups, isNeeded });
+  const unloader = new Unloader({ ...base, writeBehind, wakeups, memory, isNeeded });
   const devices =
     remoteKinds.length > 0 ? deviceHost({ ...base, unloader, shared: options.table }) : undefined;
   return {

@@ -1,5 +1,6 @@
 /** Sizes and shrinks the JavaScript heaps of worker threads. */
 import { totalmem } from "node:os";
+import { getHeapStatistics } from "node:v8";
 
 const MIB = 1024 * 1024;
 /**
@@ -19,6 +20,21 @@ const RESERVED_MIB = 768;
 export function memoryLimitBytes(): number {
   // Without a limit, Node reports nothing, 0, or more than the total.
   return Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem());
+}
+
+/** What a mesh takes without any agent, MiB. */
+const MESH_MIB = 160;
+/** Active agents get this share of the rest. Messages, garbage and the application need the remainder. */
+const AGENTS_SHARE = 1 / 4;
+const MIN_AGENTS_MIB = 16;
+
+/** The memory that the active named agents of this worker may take, bytes. About half of that is in its heap. */
+export function activeAgentBytes(
+  workers: number,
+  memoryBytes: number = memoryLimitBytes(),
+): number {
+  const allBytes = Math.max(MIN_AGENTS_MIB * MIB, (memoryBytes - MESH_MIB * MIB) * AGENTS_SHARE);
+  return Math.min(allBytes / workers, getHeapStatistics().heap_size_limit);
 }
 
 /** The limit of each worker's young generation, MiB: 96 or 24, halved until all of them suit the machine, to 12 at least. */

@@ -2,6 +2,7 @@ import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { answerBatch, type BatchedRequest } from "../../platform/batch-queue.ts";
+import { Semaphore } from "../../platform/http/semaphore.ts";
 import type { Activation } from "../activation.ts";
 import { NewerStateError, versionFeature } from "../calls/code-features.ts";
 import type { KindEntry } from "../catalog.ts";
@@ -20,6 +21,7 @@ import { NameFilter } from "../stores/name-filter.ts";
 import type { StoredAgent } from "../stores/store.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 import type { WorkerParts } from "../worker-parts.ts";
+import type { MemoryBudget } from "./memory-budget.ts";
 import type { Profiles } from "./profiles.ts";
 import { completed } from "./whole-record.ts";
 
@@ -27,6 +29,8 @@ import { completed } from "./whole-record.ts";
 const MISSES_FOR_FILTER = 256;
 /** Agents in one request to the store. */
 const BATCH = 512;
+/** Large states that are read at a time, so that a burst of calls loads them no faster than others are unloaded. */
+const BODY_READS = 16;
 const NOTHING = new Uint8Array(0);
 
 /** Gives activations their records: from the row's snapshot, the store, a migration, or the kind's `state`. */
@@ -34,11 +38,14 @@ export class Loader {
   readonly #parts: WorkerParts;
   readonly #codec: StateCodec;
   readonly #profiles: Profiles;
+  readonly #memory: MemoryBudget;
+  readonly #bodyReads = new Semaphore(BODY_READS);
   readonly #wanted: BatchedRequest<string, StoredAgent | undefined>[] = [];
   #filter: NameFilter | undefined;
   #misses = 0;
 
-  constructor(parts: WorkerParts, profiles: Profiles) {
+  constructor(parts: WorkerParts, profiles: Profiles, memory: MemoryBudget) {
+    this.#memory = memory;
     this.#parts = parts;
     this.#codec = parts.codec;
     this.#profiles = profiles;
@@ -58,6 +65,7 @@ export class Loader {
   loadNew(activation: Activation): boolean {
     if (activation.snapshot !== undefined || this.#filter?.mayHave(activation.hash) !== false)
       return false;
+    if (this.#memory.backlog !== undefined) return false;
     activation.dueMs = Number.POSITIVE_INFINITY;
     activation.isLoaded = true;
     return true;
@@ -73,6 +81,7 @@ export class Loader {
       const text = `${name} could not be loaded from the store: ${thrownMessage(cause, 500)}`;
       throw new MeshError("MESH_STORE", text, { cause });
     };
+    if (this.#memory.backlog !== undefined) await this.#memory.backlog;
     const isStored = activation.snapshot === undefined;
     if (isStored) {
       const stored = await this.#fetch(name).catch(failed);
@@ -87,7 +96,7 @@ export class Loader {
     const { snapshot } = activation;
     const head = snapshot && readHead(snapshot);
     if (snapshot !== undefined && head?.isDestroyed === false) {
-      const whole = await completed(this.#parts, snapshot).catch(failed);
+      const whole = await this.#completed(snapshot, head).catch(failed);
       const record = readable(name, whole);
       if (readable(name, () => hasLongSchedule(this.#codec, record)))
         activation.longSchedule = await readSchedule(this.#parts, record);
@@ -96,6 +105,14 @@ export class Loader {
       if (isStored) activation.rows?.trim(head.revision);
     }
     activation.isLoaded = true;
+  }
+
+  #completed(snapshot: Buffer, { isBodyInStore }: RecordHead): Promise<() => Buffer> {
+    if (!isBodyInStore && !isPatched(snapshot)) return completed(this.#parts, snapshot);
+    return this.#bodyReads
+      .enter()
+      .then(() => completed(this.#parts, snapshot))
+      .finally(() => this.#bodyReads.leave());
   }
 
   /** Gives a new or destroyed agent its first state. Throws what `state` throws. */

@@ -7,6 +7,7 @@ import { HORIZON_MS, type Wakeups } from "../schedules/wakeups.ts";
 import type { NamedThread } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
+import type { MemoryBudget } from "./memory-budget.ts";
 
 /** One timer visits all agents, a few times per idle period: a timer for each would keep the thread awake. */
 const SWEEPS_PER_IDLE = 4;
@@ -15,7 +16,9 @@ const MIN_SWEEP_MS = 5;
 const EVICT_MS = 1;
 /** Share of a full sector that is unloaded beyond the need, so that each new agent does not cost a scan and a write. */
 const SPARE_SHARE = 1 / 32;
-const Timer = { SWEEP: 0, EVICT: 1 } as const;
+/** Delay between attempts to free memory while the budget is exceeded, ms. */
+const SHED_RETRY_MS = 250;
+const Timer = { SWEEP: 0, EVICT: 1, SHED: 2, SHED_RETRY: 3 } as const;
 
 /** What a sector keeps between evictions, so that only one in many scans and sorts its rows. */
 interface Evictions {
@@ -31,16 +34,20 @@ interface Evictions {
 export interface UnloaderParts extends WorkerParts {
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
+  readonly memory: MemoryBudget;
   /** Whether a stream, an operation or a device needs the agent to stay in its row. */
   readonly isNeeded: (activation: Activation) => boolean;
 }
 
-/** Makes the rows a cache: unloads idle agents, and the least recently used ones when a sector has no free row. */
+/**
+ * Makes the rows a cache: unloads idle agents, and the least recently used ones when a sector has no free row or the
+ * worker's memory budget is spent.
+ */
 export class Unloader implements TimerTarget {
   readonly #parts: UnloaderParts;
   readonly #thread: NamedThread;
   readonly #sweepMs: number;
-  readonly #isScheduled = [false, false];
+  readonly #isScheduled = Object.values(Timer).map(() => false);
   /** By sector. */
   readonly #evictions: (Evictions | undefined)[] = [];
 
@@ -57,6 +64,11 @@ export class Unloader implements TimerTarget {
     if (isWaiting) this.#schedule(Timer.EVICT, EVICT_MS);
   }
 
+  /** Unloads agents soon, if they exceed the memory budget. */
+  shed(): void {
+    this.#schedule(Timer.SHED, 0);
+  }
+
   #schedule(timer: number, delayMs: number): void {
     if (this.#isScheduled[timer]) return;
     this.#isScheduled[timer] = true;
@@ -67,6 +79,7 @@ export class Unloader implements TimerTarget {
     const { directory } = this.#parts;
     this.#isScheduled[timer] = false;
     if (timer === Timer.SWEEP) this.#sweep(nowMs);
+    else if (timer !== Timer.EVICT) this.#shedNow();
     let isWaiting = false;
     for (const rows of directory.sectors) {
       if (rows.waiting.size > rows.free.length) this.#evict(rows, rows.waiting.size);
@@ -78,7 +91,7 @@ export class Unloader implements TimerTarget {
 
   /** Unloads the agents that were only waiting to be saved. */
   onSaved(saved: readonly Activation[]): void {
-    const { directory, writeBehind } = this.#parts;
+    const { directory, writeBehind, memory } = this.#parts;
     for (const activation of saved) {
       this.#evictionsOf(sectorOf(this.#thread.view.topology, activation.row)).leaving.delete(
         activation,
@@ -87,6 +100,7 @@ export class Unloader implements TimerTarget {
       activation.isLeaving = false;
       if (this.#isIdle(activation) && !writeBehind.isBehind(activation)) this.#unload(activation);
     }
+    if (memory.backlog !== undefined) this.shed();
     for (const rows of directory.sectors) directory.admit(rows);
     this.#thread.context.nudge();
   }
@@ -99,6 +113,15 @@ export class Unloader implements TimerTarget {
         this.#release(activation);
       else wakeups.armIfUnset(activation);
     }
+  }
+
+  #shedNow(): void {
+    const { directory, memory } = this.#parts;
+    const surplus = memory.surplusOf(directory.activations, (activation) =>
+      this.#isIdle(activation),
+    );
+    for (const activation of surplus) this.#release(activation);
+    if (memory.isExceeded) this.#schedule(Timer.SHED_RETRY, SHED_RETRY_MS);
   }
 
   /** Frees a row for an agent that has no waiting call. That takes until later if its occupant has to be saved. */

@@ -112,21 +112,26 @@ export class ActionOutcomes {
       transaction.answer = this.resultOutcome(transaction, result);
       const commit = this.#parts.committer.commit(transaction);
       if (activation.record === undefined) this.setListed(activation, false);
-      else if (transaction.hasState && !transaction.isDestroying)
+      else if (transaction.hasState && !transaction.isDestroying) {
+        this.#inspectState(transaction);
         this.#detachState(transaction, commit instanceof PendingCommit);
+      }
       return commit instanceof PendingCommit ? this.#commitLater(commit, message) : commit;
     } catch (error) {
       return this.fail(transaction, message, error);
     }
   }
 
+  #inspectState({ activation, kind }: Transaction): void {
+    const text = this.#parts.inspectState?.(activation.name, kind.name, activation.state);
+    if (text !== undefined)
+      this.#thread.supervisor.reportIncident({ agent: activation.row, text, decision: "watch" });
+  }
+
   /** A generator or a prepared `act` continues with its references to the state. Any other action has lost them. */
-  #detachState({ activation, kind }: Transaction, isPending: boolean): void {
-    const { streams, inspectState } = this.#parts;
-    const { sectorCoordinator, supervisor } = this.#thread;
-    const problem = inspectState?.(activation.name, kind.name, activation.state);
-    if (problem !== undefined)
-      supervisor.reportIncident({ agent: activation.row, text: problem, decision: "watch" });
+  #detachState({ activation }: Transaction, isPending: boolean): void {
+    const { streams } = this.#parts;
+    const { sectorCoordinator } = this.#thread;
     activation.isPrepared &&= sectorCoordinator.isAddressed(activation.row);
     if (!activation.isPrepared && !streams.usesState(activation)) activation.detachState(isPending);
   }
@@ -141,8 +146,12 @@ export class ActionOutcomes {
     const attempt = (saved: PendingCommit): boolean => {
       const next = cell.alive ? committer.retry(saved) : undefined;
       const fault = this.#thread.journal?.fault;
-      if (!(next instanceof PendingCommit)) end.settleWith(() => next);
-      else if (next !== saved) save(next);
+      if (!(next instanceof PendingCommit)) {
+        // The record has the state now, so a large one need not stay in the heap.
+        if (next !== undefined && transaction.hasState && !transaction.isDestroying)
+          this.#detachState(transaction, false);
+        end.settleWith(() => next);
+      } else if (next !== saved) save(next);
       else if (fault !== undefined && !waitsOutOutages(this.#thread, cell)) fail(fault);
       else return false;
       return true;

@@ -8,23 +8,23 @@ export class Semaphore {
   }
 
   /** Acquires a permit. Rejects with the abort reason if `signal` aborts while waiting. */
-  enter(signal: AbortSignal): Promise<void> {
+  enter(signal?: AbortSignal): Promise<void> {
     if (this.#free > 0) {
       this.#free--;
       return Promise.resolve();
     }
     return new Promise((resolve, reject) => {
       const goIn = (): void => {
-        signal.removeEventListener("abort", giveUp);
+        signal?.removeEventListener("abort", giveUp);
         resolve();
       };
       const giveUp = (): void => {
         this.#waiting.delete(goIn);
-        reject(signal.reason);
+        reject(signal?.reason);
       };
       this.#waiting.add(goIn);
-      if (signal.aborted) giveUp();
-      else signal.addEventListener("abort", giveUp, { once: true });
+      if (signal?.aborted) giveUp();
+      else signal?.addEventListener("abort", giveUp, { once: true });
     });
   }
 
