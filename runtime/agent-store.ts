@@ -8,7 +8,7 @@ import { openSqliteStore } from "../named/stores/sqlite-store.ts";
 import type { AgentStore } from "../named/stores/store.ts";
 import { replaceFile } from "../platform/files/atomic-write.ts";
 import { JOURNAL_DIRECTORY } from "../storage/journal/journal-files.ts";
-import { sizeOfJournal } from "../storage/journal/journal-size.ts";
+import { readSizeOfJournal } from "../storage/journal/journal-size.ts";
 import type { StorePlan } from "../supervisors/conflicts/store/store-plan.ts";
 import type { Settings } from "./config/options.ts";
 
@@ -41,7 +41,7 @@ export async function openStore(
     if (existsSync(shared)) throw otherStore(dataDir, "several nodes, in PostgreSQL");
     const isEmpty = (statSync(sqlite, { throwIfNoEntry: false })?.size ?? 0) <= EMPTY_BYTES;
     // The store is created before the journal's first entry, so a journal with named rows has had one.
-    const mayCreate = isEmpty && !sizeOfJournal(dataDir)?.named;
+    const mayCreate = isEmpty && !readSizeOfJournal(dataDir)?.named;
     return withAgentsOf(from, await openSqliteStore(sqlite, mayCreate));
   }
   if (existsSync(sqlite)) throw otherStore(dataDir, "a single node, in SQLite");

@@ -41,7 +41,9 @@ export function frozenFile(dataDir: string, takenMs: number): string {
 
 /** Throws CutError if the path holds anything other than a frozen mesh, since writing would destroy it. */
 export async function assertReplaceable(path: string): Promise<void> {
-  const found = await stat(path).catch(() => undefined);
+  const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT" && error.code !== "ENOTDIR") throw error;
+  });
   if (found === undefined || (found.isFile() && found.size === 0)) return;
   const isOurs = found.isFile() && isCut(await beginningOf(path));
   if (!isOurs)

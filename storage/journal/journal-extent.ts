@@ -3,19 +3,11 @@
  * write, so only a separate record can tell the two apart.
  */
 
-import {
-  closeSync,
-  constants,
-  fdatasyncSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  writeSync,
-} from "node:fs";
+import { closeSync, constants, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
-import { attempt, parseJson } from "../../coordination/primitives/values.ts";
-import { syncDirectory } from "../../platform/files/atomic-write.ts";
+import { errorText, parseJson } from "../../coordination/primitives/values.ts";
+import { readIfPresent, syncDirectory } from "../../platform/files/atomic-write.ts";
 import { JOURNAL_DIRECTORY } from "./journal-files.ts";
 import { type ReadJournal, segmentName } from "./journal-segments.ts";
 
@@ -93,9 +85,19 @@ export class ExtentFile {
       throw truncated(directory, loss, read.segments.length > 0 ? this.#path : undefined);
   }
 
-  /** Undefined when there is no record, or a full disk left it incomplete. */
+  /** Undefined when there is no record, or a full disk left it incomplete. Throws if it cannot be read. */
   #read(): (JournalExtent & { readonly id: number }) | undefined {
-    const text = attempt(() => readFileSync(this.#path, "utf8"), "");
+    let text: string;
+    try {
+      text = readIfPresent(this.#path) ?? "";
+    } catch (cause) {
+      throw new MeshError(
+        "MESH_JOURNAL_CORRUPT",
+        `journal: ${this.#path} cannot be read (${errorText(cause)}); nothing was changed. ` +
+          "Make it readable, or delete it to start without checking the journal for lost data",
+        { cause },
+      );
+    }
     const { id, first, last, bytes } = Object(parseJson(text));
     const isWhole = [id, first, last, bytes].every(Number.isSafeInteger);
     return isWhole ? { id, first, last, bytes } : undefined;

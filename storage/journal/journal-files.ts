@@ -11,7 +11,6 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { attempt } from "../../coordination/primitives/values.ts";
 import { replaceFile, syncDirectory } from "../../platform/files/atomic-write.ts";
 
 /** The journal's subdirectory in a data directory. */
@@ -47,7 +46,7 @@ export interface JournalFiles extends JournalReader {
 
 /** The additional operations that a multi-node mesh needs on the same directory. */
 export interface JournalFolder extends JournalFiles {
-  /** At most `length` bytes of a file, from `offset`; undefined when the file cannot be opened. */
+  /** At most `length` bytes of a file, from `offset`; undefined if the file does not exist. Throws other errors. */
   part(name: string, offset: number, length: number): Uint8Array | undefined;
   /** Replaces a file atomically. Returns when the new bytes are on disk. */
   replace(name: string, bytes: Uint8Array): void;
@@ -76,8 +75,13 @@ function readWhole(path: string): Uint8Array {
 }
 
 function readPart(path: string, offset: number, length: number): Uint8Array | undefined {
-  const file = attempt(() => openSync(path, "r"));
-  if (file === undefined) return undefined;
+  let file: number;
+  try {
+    file = openSync(path, "r");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
+    throw error;
+  }
   try {
     const bytes = new Uint8Array(length);
     return bytes.subarray(0, readSync(file, bytes, 0, length, offset));

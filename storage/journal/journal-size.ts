@@ -16,9 +16,14 @@ import { segmentName, segmentNumbers } from "./journal-segments.ts";
  * are reported later, when the mesh opens the journal.
  */
 export function sizeOfJournal(dataDir: string): TopologySize | undefined {
+  return attempt(() => readSizeOfJournal(dataDir));
+}
+
+/** Like {@link sizeOfJournal}, but throws if the size cannot be read. */
+export function readSizeOfJournal(dataDir: string): TopologySize | undefined {
   const directory = join(dataDir, JOURNAL_DIRECTORY);
   if (!existsSync(directory)) return undefined;
-  return attempt(() => new PopulationFile(directory).size ?? sizeInSegments(directory));
+  return new PopulationFile(directory).size ?? sizeInSegments(directory);
 }
 
 /** For a mesh without a population file, which had no growth reserve and never changed size. */

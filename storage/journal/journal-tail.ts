@@ -4,6 +4,7 @@ import {
   JOURNAL_COPIED,
   JOURNAL_RETAINS,
 } from "../../mailbox/layout.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
 import type { JournalFolder, JournalReader } from "./journal-files.ts";
 import { segmentName, segmentNumbers } from "./journal-segments.ts";
 import type { JournalWritten } from "./journal-worker.ts";
@@ -18,6 +19,8 @@ export interface JournalPart extends JournalPlace {
 
 /** A marker file that exists while the journal is ahead of its replicas. It holds the replicated position, if known. */
 const ALONE = "alone";
+/** The pause before a marker that could not be written is tried again, ms. */
+const RETRY_MS = 250;
 
 /**
  * Exposes the growing journal for replication to other machines: the bytes on disk, from any position. While
@@ -41,8 +44,18 @@ export class JournalTail {
   #end: JournalWritten;
   #isAwaited = false;
   #isMarked: boolean;
+  readonly #later: Scheduler | undefined;
+  #cancelRetry: (() => void) | undefined;
 
-  constructor(name: string, files: JournalFolder, control: Int32Array, end: JournalPlace) {
+  /** Without `later`, a marker that could not be written is retried only by the next {@link copied}. */
+  constructor(
+    name: string,
+    files: JournalFolder,
+    control: Int32Array,
+    end: JournalPlace,
+    later?: Scheduler,
+  ) {
+    this.#later = later;
     this.name = name;
     this.files = files;
     this.#control = control;
@@ -95,8 +108,15 @@ export class JournalTail {
 
   /** Marks everything up to `end` as copied and wakes the writer. With `isAwaited`, later batches wait for a copy. */
   copied(isAwaited: boolean): void {
-    // Write the marker before acknowledging anything that only this disk has.
+    this.#cancelRetry?.();
+    this.#cancelRetry = undefined;
     if (isAwaited === this.#isMarked) this.#mark(!isAwaited);
+    // Without the marker, the next start would discard what only this disk has. So nothing more is acknowledged.
+    if (!isAwaited && !this.#isMarked) {
+      this.holdBack();
+      this.#cancelRetry = this.#later?.(RETRY_MS, () => this.copied(false));
+      return;
+    }
     const { segment, offset, batches } = this.#end;
     Atomics.store(this.#control, JOURNAL_COPIED, isAwaited ? batches : EVERYTHING);
     if (!this.#isAwaited) this.#unawaited = Atomics.load(this.#control, JOURNAL_BATCHES);
@@ -123,7 +143,7 @@ export class JournalTail {
       else this.files.remove(ALONE);
       this.#isMarked = isAlone;
     } catch {
-      // A disk that fails here fails journal writes too, and the journal reports that.
+      // `#isMarked` still says what is on disk, and the next call of `copied` tries again.
     }
   }
 

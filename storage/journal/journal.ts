@@ -31,7 +31,7 @@ import { systemClock } from "../../platform/clock.ts";
 import { type FolderLock, lockFolder } from "../../platform/files/directory-lock.ts";
 import { createScratchFile } from "../../platform/files/scratch-file.ts";
 import { codeUrl, loaderFlags } from "../../platform/package-files.ts";
-import { realPause } from "../../platform/scheduler.ts";
+import { realPause, type Scheduler, systemLater } from "../../platform/scheduler.ts";
 import { PopulationFile } from "../../supervisors/scaling/population-file.ts";
 import { topologyFrom } from "../freeze/cut-topology.ts";
 import { JournalAlarm } from "./journal-alarm.ts";
@@ -191,7 +191,9 @@ export class MeshJournal implements Journal {
     const last = this.#recovered.read.segments.at(-1);
     const end = { segment: last?.number ?? 0, offset: last?.bytes ?? 0 };
     const files = openJournalFiles(this.#directory);
-    return new JournalTail(id.toString(36), files, this.#control, end);
+    const whileOpen: Scheduler = (delayMs, act) =>
+      systemLater(delayMs, () => this.#isOver || act());
+    return new JournalTail(id.toString(36), files, this.#control, end, whileOpen);
   }
 
   /** Starts the writer. Resolves when the entries inherited from another mesh's cut are on disk. */

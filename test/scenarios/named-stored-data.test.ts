@@ -73,6 +73,12 @@ test("a journal whose store is missing or empty does not start, until the store 
         message: expect.stringMatching(/agents\.sqlite: it is missing or empty.*--fresh/),
       });
   }
+  // Nor must a start that cannot tell whether the journal had a store.
+  const population = join(dataDir, "journal", "population.json");
+  writeFileSync(population, "{");
+  await expect(start()).rejects.toThrow();
+  rmSync(population);
+  await expect(start()).rejects.toMatchObject({ code: "MESH_JOURNAL_CORRUPT" });
   writeFileSync(file, bytes);
   {
     await using mesh = await start();
