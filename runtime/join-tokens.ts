@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { MeshError } from "../api/actor/errors.ts";
 import type { RemoteKind } from "../api/named/devices.ts";
 import { makeFile } from "../platform/files/atomic-write.ts";
+import { decodeTextFile } from "../platform/files/text-file.ts";
 import type { RemoteKindPlan } from "./config/remote-kinds.ts";
 
 const TOKEN_BYTES = 24;
@@ -32,7 +33,7 @@ function newToken(): string {
 
 function storedToken(path: string): string {
   if (!existsSync(path)) makeFile(path, Buffer.from(`${newToken()}\n`));
-  const token = readFileSync(path, "utf8").trim();
+  const token = decodeTextFile(readFileSync(path), path).trim();
   if (token !== "") return token;
   throw new MeshError("MESH_JOIN_TOKEN", `${path} is empty; delete it to get a new join token`);
 }

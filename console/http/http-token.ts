@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isDiskFull } from "../../platform/files/disk-full.ts";
 import { exposedMode, privateFileFix } from "../../platform/files/private-file.ts";
+import { decodeTextFile, TextEncodingError } from "../../platform/files/text-file.ts";
 import { ConsoleError, codeOf, errorMessageOf } from "../terminal/exit.ts";
 
 const TOKEN_BYTES = 32;
@@ -38,7 +39,7 @@ export function tokenFromFile(path: string, option = "http-token-file"): string 
     return token;
   }
   try {
-    const token = readFileSync(file, "utf8").trim();
+    const token = decodeTextFile(readFileSync(file), path).trim();
     // Stat the open file, not the path, which may have been replaced.
     const mode = exposedMode(file, path)?.toString(8);
     if (mode !== undefined)
@@ -49,6 +50,8 @@ export function tokenFromFile(path: string, option = "http-token-file"): string 
       return token;
     const expected = `a token of ${MIN_LENGTH} to ${MAX_LENGTH} letters, digits and -._~+/=`;
     throw invalid(`expected ${expected} in ${path}, got ${token.length} characters`);
+  } catch (error) {
+    throw error instanceof TextEncodingError ? invalid(error.message) : error;
   } finally {
     closeSync(file);
   }

@@ -32,10 +32,10 @@ export async function readPassword(source: PasswordSource): Promise<string> {
   }
 }
 
-/** The text of a file, without the line end that an editor or `echo` adds. */
+/** The text of a file, without final line ends and blank lines. A space may belong to the password. */
 export function passwordInFile(path: string): PasswordSource {
   return async () => {
-    const password = decodeTextFile(await readFile(path), path).replace(/[\r\n]+$/, "");
+    const password = decodeTextFile(await readFile(path), path).replace(/[\r\n]\s*$/, "");
     if (password === "") throw new Error(`${path} is empty`);
     return password;
   };

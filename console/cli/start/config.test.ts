@@ -18,7 +18,7 @@ beforeAll(() => {
 interface Sources {
   readonly flags?: Record<string, unknown>;
   readonly env?: Record<string, string>;
-  readonly yaml?: string;
+  readonly yaml?: string | Buffer;
 }
 
 function read({ flags = {}, env = {}, yaml }: Sources) {
@@ -40,6 +40,64 @@ function problemsOf(sources: Sources): readonly string[] {
 test("a file may have CR line ends", () => {
   const [problem] = problemsOf({ yaml: "workers: 1\ragents: many\r" });
   assert.match(problem, /^agents: .*"many".*:2/);
+});
+
+test.each([
+  ...["00712345", "1.10", "1e3", "0x1F", "0o17", "+49", "-0", "12345678901234567890", "12e34567"],
+  ...["true", "False", ".inf", ".NaN", "2024-01-31", "1_000", "12:30", "no"],
+])("the text %s stays as typed, also for a child process and in options", (typed) => {
+  for (const directive of ["", "%YAML 1.1\n---\n"]) {
+    const { settings, variables } = read({
+      yaml: `${directive}join-password: &same ${typed}\njoin-user: *same
+remote-kinds:\n  token:\n    join-token: ${typed}\n    max-devices: 5\n    mqtt:\n      password: *same`,
+    });
+    assert.deepInclude(settings, { joinPassword: typed, joinUser: typed });
+    assert.equal(variables.MESH_JOIN_PASSWORD, typed);
+    assert.deepEqual(settings.remoteKinds, {
+      token: { joinToken: typed, maxDevices: 5, mqtt: { password: typed } },
+    });
+  }
+});
+
+test("in an agent's own options, a number stays a number unless that loses digits", () => {
+  const options = "{ 007: 1.50, token: 5, on: true, zip: 01067, id: 12345678901234567890 }";
+  const { agent } = read({ yaml: `agent: { module: agent.js, options: ${options} }` }).settings;
+  assert.deepEqual(agent.options, {
+    "007": 1.5,
+    token: 5,
+    on: true,
+    zip: "01067",
+    id: "12345678901234567890",
+  });
+});
+
+test("a setting that is a number takes YAML's spellings, but none that may mean thousands", () => {
+  const { settings, variables } = read({ yaml: "total: 1e3\nworkers: #4\nseed:\n#unused" });
+  assert.deepEqual([settings.total, variables.MESH_TOTAL], [1000, "1000"]);
+  assert.match(problemsOf({ yaml: "total: 30.000" })[0], /^total: .*got 30\.000 /);
+});
+
+test.each(["!hunter2", "!x hunter2", "&hunter2", "#hunter2", '"C:\\temp\\new"'])(
+  "%s, of which YAML would lose characters, is refused with a hint",
+  (typed) => {
+    const [problem] = problemsOf({ yaml: `node: a\njoin-password: ${typed}\n` });
+    assert.match(problem, /^join-password: YAML reads .*:2\); put the value in single quotes$/);
+    assert.notInclude(problem, "hunter2");
+    assert.equal(read({ yaml: `join-password: '${typed}'` }).settings.joinPassword, typed);
+  },
+);
+
+test("a file in UTF-16 is read, and one in Windows-1252 is refused with the fix", () => {
+  const text = "node: a\r\njoin-password: Grüße\r\n";
+  const { settings } = read({ yaml: Buffer.from(`\ufeff${text}`, "utf16le") });
+  assert.equal(settings.joinPassword, "Grüße");
+  const [problem] = problemsOf({ yaml: Buffer.from(text, "latin1") });
+  assert.match(problem, /line 2, but perhaps Windows-1252.*save it as UTF-8$/);
+});
+
+test("a tab for indentation is named", () => {
+  const [problem] = problemsOf({ yaml: "remote-kinds:\n\tplug:\n\t\ttwin: a\n" });
+  assert.match(problem, /spaces for indentation, got a tab .*:2/);
 });
 
 test("a no-break space in a file is named", () => {

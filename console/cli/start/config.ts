@@ -3,8 +3,7 @@
  * each with its key, value, expected form and source.
  */
 
-import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { createRequire } from "node:module";
+import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { didYouMean } from "../../../coordination/nearest.ts";
@@ -21,8 +20,9 @@ import {
   variableOf,
 } from "../../command/settings.ts";
 import type { Variables } from "../../process/start-variables.ts";
-import { ConfigError, codeOf, errorMessageOf } from "../../terminal/exit.ts";
+import { ConfigError, errorMessageOf } from "../../terminal/exit.ts";
 import { formatNumber } from "../../terminal/format.ts";
+import { readConfigFile } from "./config-file.ts";
 
 /** The inputs to {@link readConfig}. */
 export interface ConfigSources {
@@ -46,6 +46,8 @@ export interface Config {
 
 interface Written {
   readonly value: unknown;
+  /** The characters in the file, if YAML has made a number or a boolean of them. */
+  readonly typed?: string | undefined;
   readonly source: string;
   /** Directory against which a relative path is resolved. */
   readonly base: string;
@@ -78,7 +80,7 @@ export function readConfig(from: ConfigSources): Config {
     if (written === undefined) continue;
     // Pass paths in resolved form, and other values as written so that durations keep their unit.
     const { path } = SETTINGS[key];
-    variables[variableOf(key)] = asText(path === undefined ? written.value : settings[key]);
+    variables[variableOf(key)] = asText(path === undefined ? inputOf(key, written) : settings[key]);
   }
   if (settings.agent === undefined) checkTraces(settings.traces, sources.traces, problems);
   settings.data = resolve(from.cwd, String(settings.data));
@@ -128,13 +130,22 @@ function namesOf(key: keyof Settings): readonly string[] {
   return alias === undefined ? [key] : [key, alias];
 }
 
+/** What a setting's schema reads. A file's value means what it would as a flag, so a duration needs its unit there too. */
+function inputOf(key: keyof Settings, { value, typed }: Written): unknown {
+  // YAML has further spellings of a number, such as 1e3. In 30.000 the point may separate thousands.
+  const isOtherSpelling =
+    typed !== undefined &&
+    !SETTINGS[key].schema.safeParse(typed).success &&
+    !/\.\d{3}$/.test(typed);
+  if (typed !== undefined && !isOtherSpelling) return typed;
+  return typeof value === "number" ? String(value) : value;
+}
+
 function check(key: keyof Settings, written: Written, problems: string[]): unknown {
   const { schema, path, isSecret } = SETTINGS[key];
-  // Turn YAML numbers back into text, so that a duration without a unit is rejected.
-  const { value } = written;
-  const read = schema.safeParse(typeof value === "number" ? String(value) : value);
+  const read = schema.safeParse(inputOf(key, written));
   if (!read.success) {
-    const shown = isSecret ? { ...written, value: "***" } : written;
+    const shown = isSecret ? { ...written, value: "***", typed: undefined } : written;
     problems.push(problem(key, read.error.issues[0].message, shown));
     return undefined;
   }
@@ -185,7 +196,7 @@ function checkTraces(folder: unknown, source: string, problems: string[]): void 
 }
 
 function problem(key: string, expected: string, written: Written, more = ""): string {
-  return `${flagOf(key)}: ${expected}, got ${rejectedValue(written.value)} (${written.source})${more}`;
+  return `${flagOf(key)}: ${expected}, got ${written.typed ?? rejectedValue(written.value)} (${written.source})${more}`;
 }
 
 /** A mesh of kinds alone gets its shape from `maxActive`, so the settings of a fixed topology would have no effect. */
@@ -254,57 +265,17 @@ function checkSize({ settings, sources, problems }: Draft): void {
 
 function readFile(full: string, path: string, problems: string[]): Map<string, Written> {
   const entries = new Map<string, Written>();
-  const refuse = (expected: string, got: string): typeof entries => {
-    problems.push(`config: expected ${expected}, got ${got}`);
-    return entries;
-  };
-  let source: string;
-  try {
-    source = readFileSync(full, "utf8");
-  } catch (error) {
-    const why = codeOf(error) === "ENOENT" ? "it does not exist" : errorMessageOf(error);
-    return refuse("a readable YAML file", `${briefly(path)}: ${why}`);
-  }
-  // YAML counts a lone CR as a line end, and the library does not.
-  source = source.replace(/\r(?!\n)/g, "\n");
-  const pasted = source
-    .split("\n")
-    .findIndex((line) => /^ *(?:[\w-]+: *|- *)?[\u00a0\u202f]/.test(line));
-  if (pasted >= 0)
-    return refuse("a plain space", `a no-break space (${path}:${pasted + 1}); retype it`);
-  // Loaded lazily: the import takes as long as a whole short command.
-  const yaml = createRequire(import.meta.url)("yaml") as typeof import("yaml");
-  const { isMap, isScalar } = yaml;
-  const lines = new yaml.LineCounter();
-  const document = yaml.parseDocument(source, { lineCounter: lines });
-  for (const error of document.errors) {
-    // The library appends a source excerpt on further lines.
-    const [message] = error.message.split("\n");
-    refuse("YAML", `${briefly(path)}: ${message.replace(/:$/, "")}`);
-  }
-  if (document.errors.length > 0 || document.contents === null) return entries;
-  if (!isMap(document.contents))
-    return refuse("keys and values", `${briefly(path)}: it is not a YAML mapping`);
   const known = KEYS.flatMap(namesOf).map(flagOf);
-  for (const pair of document.contents.items) {
-    const name = isScalar(pair.key) ? String(pair.key.value) : String(pair.key);
+  for (const { key: name, value, typed, place } of readConfigFile(full, path, problems)) {
     // Its value is that of createMesh's option, so it may have that name too.
     const key = name === "remoteKinds" ? flagOf(name) : name;
-    const place = `${path}:${pair.key === null ? 1 : lines.linePos(pair.key.range[0]).line}`;
-    let value: unknown = null;
-    try {
-      value = pair.value?.toJS(document) ?? null;
-    } catch (error) {
-      // An alias bomb or an undefined alias.
-      problems.push(`${key}: expected a value, got ${errorMessageOf(error)} (${place})`);
-    }
     if (!known.includes(key)) {
       const all = `expected one of ${known.join(", ")}`;
       const hint = didYouMean(key, known) || `; ${all}`;
       problems.push(`${key}: unknown key, got ${key}: ${briefly(value)} (${place})${hint}`);
     } else if (value !== null) {
       // A key without a value, such as `workers:`, is ignored.
-      entries.set(key, { value, source: place, base: dirname(full) });
+      entries.set(key, { value, typed, source: place, base: dirname(full) });
     }
   }
   return entries;

@@ -1,0 +1,167 @@
+/** Reads the YAML file of `--config`, so that every value arrives as it was typed. */
+
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import type * as Yaml from "yaml";
+import { decodeTextFile, TextEncodingError } from "../../../platform/files/text-file.ts";
+import { briefly } from "../../command/command.ts";
+import { codeOf, errorMessageOf } from "../../terminal/exit.ts";
+
+/** One key of the file. */
+export interface FileEntry {
+  readonly key: string;
+  /** As YAML reads it, apart from the texts in a list or mapping. Null if the key has no value. */
+  readonly value: unknown;
+  /** The characters of a value that YAML reads as a number or as a boolean, such as `007`. */
+  readonly typed: string | undefined;
+  /** `mesh.yaml:3`. */
+  readonly place: string;
+}
+
+/** The options of agents, models and remote kinds that are texts, or lists or mappings of texts. */
+const TEXT_OPTIONS: ReadonlySet<string> = new Set([
+  ...["url", "user", "username", "password", "token", "secret", "apiKey", "joinToken", "headers"],
+  ...[
+    "model",
+    "system",
+    "skill",
+    "kind",
+    "module",
+    "env",
+    "prefix",
+    "twin",
+    "capabilities",
+    "calls",
+  ],
+  ...["atMostOnce", "baseTopic", "fullTopic", "topic", "online", "command", "reply", "telemetry"],
+]);
+/** Options whose content is the user's own, so that a name says nothing about a type. */
+const FREE_OPTIONS: ReadonlySet<string> = new Set(["options", "request"]);
+/** In double quotes, the `\t` of `"C:\temp"` is a tab. */
+const QUOTED_WINDOWS_PATH = /^"(?:[a-z]:|\.\.?)\\[^\\]/i;
+
+/** What is known of a value's type. */
+type Expected = "text" | "option" | "anything";
+
+/** The entries of the file at `full`, which messages call `path`. Adds what is wrong with it to `problems`. */
+export function readConfigFile(full: string, path: string, problems: string[]): FileEntry[] {
+  const refuse = (expected: string, got: string): FileEntry[] => {
+    problems.push(`config: expected ${expected}, got ${got}`);
+    return [];
+  };
+  let source: string;
+  try {
+    // YAML counts a lone CR as a line end, and the library does not.
+    source = decodeTextFile(readFileSync(full), "it").replace(/\r(?!\n)/g, "\n");
+  } catch (error) {
+    const why = codeOf(error) === "ENOENT" ? "it does not exist" : errorMessageOf(error);
+    const expected =
+      error instanceof TextEncodingError ? "UTF-8 or UTF-16" : "a readable YAML file";
+    return refuse(expected, `${briefly(path)}: ${why}`);
+  }
+  const pasted = source
+    .split("\n")
+    .findIndex((line) => /^ *(?:[\w-]+: *|- *)?[\u00a0\u202f]/.test(line));
+  if (pasted >= 0)
+    return refuse("a plain space", `a no-break space (${path}:${pasted + 1}); retype it`);
+
+  const yaml = loadYaml();
+  const lines = new yaml.LineCounter();
+  const placeOf = (offset = 0): string => `${path}:${lines.linePos(offset).line}`;
+  const document = yaml.parseDocument(source, { lineCounter: lines });
+  // The library's own message for a tab often names another line and another cause.
+  const tab = document.errors.length > 0 ? /^ *\t/m.exec(source) : null;
+  if (tab !== null) return refuse("spaces for indentation", `a tab (${placeOf(tab.index)})`);
+  for (const error of document.errors) {
+    // The library appends a source excerpt on further lines.
+    const [message] = error.message.split("\n");
+    refuse("YAML", `${briefly(path)}: ${message.replace(/:$/, "")}`);
+  }
+  if (document.errors.length > 0 || document.contents === null) return [];
+  if (!yaml.isMap(document.contents))
+    return refuse("keys and values", `${briefly(path)}: it is not a YAML mapping`);
+
+  yaml.visit(document, {
+    Pair(_, { key, value }) {
+      if (!yaml.isScalar(value)) return;
+      const misreading = misreadingOf(String(key), value, source);
+      if (misreading === undefined) return;
+      const place = placeOf(value.range?.[0]);
+      problems.push(`${key}: ${misreading} (${place}); put the value in single quotes`);
+    },
+  });
+  return document.contents.items.map((pair): FileEntry => {
+    const key = yaml.isScalar(pair.key) ? String(pair.key.value) : String(pair.key);
+    const place = placeOf(pair.key?.range[0]);
+    try {
+      // This throws for an alias bomb or an undefined alias.
+      const value: unknown = pair.value?.toJS(document) ?? null;
+      const node = yaml.isAlias(pair.value) ? pair.value.resolve(document) : pair.value;
+      if (yaml.isScalar(node)) return { key, value, typed: typedOf(node), place };
+      return { key, value: readNode(node, "option", document), typed: undefined, place };
+    } catch (error) {
+      problems.push(`${key}: expected a value, got ${errorMessageOf(error)} (${place})`);
+      return { key, value: null, typed: undefined, place };
+    }
+  });
+}
+
+/** Why YAML would drop or change characters of a value. It never quotes the value, which may be a password. */
+function misreadingOf(key: string, scalar: Yaml.Scalar, source: string): string | undefined {
+  const { tag, anchor, value, range } = scalar;
+  if (tag?.startsWith("!")) return "YAML reads a leading ! as a tag";
+  if (QUOTED_WINDOWS_PATH.test(source.slice(range?.[0], range?.[1])))
+    return "YAML reads a backslash in double quotes as an escape";
+  if (value !== null || scalar.source !== "") return undefined;
+  if (anchor !== undefined) return "YAML reads a leading & as an anchor";
+  // Elsewhere, `workers: #4` is a value that was commented out.
+  const isSecret = /(password|secret|token|api-?key)$/i.test(key);
+  return isSecret && /^[ \t]*#[^\s]/.test(source.slice(range?.[0]))
+    ? "YAML reads a leading # as a comment"
+    : undefined;
+}
+
+function typedOf({ value, source, tag }: Yaml.Scalar): string | undefined {
+  return value === null || typeof value === "string" || tag !== undefined ? undefined : source;
+}
+
+function readNode(given: unknown, expected: Expected, document: Yaml.Document): unknown {
+  const yaml = loadYaml();
+  const node = yaml.isAlias(given) ? given.resolve(document) : given;
+  if (yaml.isSeq(node)) return node.items.map((item) => readNode(item, expected, document));
+  if (yaml.isScalar(node)) {
+    const typed = typedOf(node);
+    const isText = typed !== undefined && (expected === "text" || losesDigits(typed, node.value));
+    return isText ? typed : node.value;
+  }
+  if (!yaml.isMap(node)) return null;
+  const members: Record<string, unknown>[] = node.items.map(({ key, value }) => {
+    const name = String(readNode(key, "text", document) ?? "");
+    // YAML 1.1 merges another mapping under this key.
+    if (name === "<<" && document.directives?.yaml.version === "1.1")
+      return Object.assign({}, ...[readNode(value, expected, document)].flat().reverse());
+    return { [name]: readNode(value, expectedUnder(name, value, expected), document) };
+  });
+  return Object.fromEntries(members.flatMap((member) => Object.entries(member)));
+}
+
+function expectedUnder(key: string, value: unknown, parent: Expected): Expected {
+  if (parent !== "option") return parent;
+  if (FREE_OPTIONS.has(key)) return "anything";
+  const name = key.replaceAll(/-([a-z])/g, (_, letter: string) => letter.toUpperCase());
+  // Any other mapping has options, as a remote kind that is called `token` does.
+  const mayBeText = name === "headers" || !loadYaml().isMap(value);
+  return mayBeText && TEXT_OPTIONS.has(name) ? "text" : "option";
+}
+
+/** Whether a number cannot hold what was typed: a leading zero, or more digits than it has. */
+function losesDigits(typed: string, value: unknown): boolean {
+  if (/^[-+]?0\d+$/.test(typed)) return true;
+  if (/^[-+]?\d+$/.test(typed)) return !Number.isSafeInteger(value);
+  return /^\d/.test(typed) && value === Number.POSITIVE_INFINITY;
+}
+
+/** On demand: the import takes as long as a whole short command. */
+function loadYaml(): typeof Yaml {
+  return createRequire(import.meta.url)("yaml");
+}
