@@ -9,6 +9,8 @@ import type { Answer, Exchange, Firmware, Reply } from "./firmware.ts";
 import { encodePayload } from "./payloads.ts";
 
 const REPLY_TIMEOUT_MS = 10_000;
+/** The wait for an answer before a firmware may follow up on a command, ms. */
+const SILENCE_MS = 1500;
 /** The delay is learned from this many recent replies. */
 const SAMPLES = 9;
 /** A slower reply has waited for the device's work or for a lost packet, and says nothing about the delay, ms. */
@@ -37,6 +39,8 @@ interface Command extends MqttCommand {
   before?: unknown;
   /** Of its first reply that measures the network. */
   roundTripMs?: number;
+  /** Its reply may now answer the follow-up, and so measures nothing. */
+  isFollowedUp?: boolean;
   /** The last message that was not taken for its reply. */
   ignored?: unknown;
   cancelTimer?: () => void;
@@ -174,7 +178,8 @@ export class MqttDevice implements DeviceSession {
   #take(command: Command, { value, error, waitMs = 0, isPrompt }: Answer): boolean {
     const { clock, later, options } = this.#ports;
     const elapsedMs = clock.nowMs() - (command.sentMs as number);
-    if (isPrompt && elapsedMs <= MAX_ROUND_TRIP_MS) command.roundTripMs ??= elapsedMs;
+    if (isPrompt && !command.isFollowedUp && elapsedMs <= MAX_ROUND_TRIP_MS)
+      command.roundTripMs ??= elapsedMs;
     if (error !== undefined) {
       const text = `${command.exchange.topic} was rejected: ${error.slice(0, 500)}`;
       this.#fail(command, "MESH_COMMAND_REJECTED", text);
@@ -188,22 +193,36 @@ export class MqttDevice implements DeviceSession {
   }
 
   #publishInTime(command: Command): void {
-    const { clock, later, options, publish } = this.#ports;
+    const { clock, later, publish } = this.#ports;
     const nowMs = clock.nowMs();
     const { atMs = nowMs, untilMs = nowMs } = command.delivery;
     const waitMs = Math.min(atMs - this.#delayMs - nowMs, MAX_TIMER_MS);
     if (waitMs >= 1) command.cancelTimer = later(waitMs, () => this.#publishInTime(command));
     else if (nowMs > untilMs) this.#fail(command, "MESH_EXPIRED", "the message has expired");
     else {
-      const { replyTimeoutMs = REPLY_TIMEOUT_MS } = options;
       const { topic, silentMs } = command.exchange;
       command.sentMs = nowMs;
       command.before = this.#previous;
       publish(topic, command.payload);
       if (silentMs !== undefined) this.#take(command, { waitMs: silentMs });
-      else
-        command.cancelTimer = later(replyTimeoutMs, () => this.#timeOut(command, replyTimeoutMs));
+      else this.#awaitReply(command);
     }
+  }
+
+  #awaitReply(command: Command): void {
+    const { later, options, publish } = this.#ports;
+    const { replyTimeoutMs = REPLY_TIMEOUT_MS, match } = options;
+    const silenceMs = Math.min(SILENCE_MS, replyTimeoutMs / 2);
+    command.cancelTimer = later(silenceMs, () => {
+      const next = match === undefined ? command.exchange.onSilence?.(this.#previous) : undefined;
+      if (next !== undefined && "value" in next) return this.#answer(command, next.value);
+      command.cancelTimer = later(replyTimeoutMs - silenceMs, () =>
+        this.#timeOut(command, replyTimeoutMs),
+      );
+      if (next === undefined) return;
+      command.isFollowedUp = true;
+      publish(next.topic, next.payload);
+    });
   }
 
   #timeOut(command: Command, afterMs: number): void {

@@ -4,6 +4,7 @@ import { customTopics } from "./custom-topics.ts";
 import { firmwareOf } from "./options.ts";
 import { followRenames } from "./renames.ts";
 import { tasmota } from "./tasmota.ts";
+import { typeOf } from "./zigbee-exposes.ts";
 import { zigbee2mqtt } from "./zigbee2mqtt.ts";
 
 /** `prompt` and `late` end the command, and only the first measures the network. `maybe` waits for a better answer. */
@@ -33,6 +34,16 @@ test.each([
   ["Template", "", [{ Button1: {} }, ["STATUS2", {}], { NAME: "Plug" }], "no no maybe"],
   ["Backlog", "Power ON; Dimmer 5; Delay 99; Power OFF", [ON, { Dimmer: 5 }], "no late"],
   ["Backlog", "Power ON; Powr", [ON, { Command: "Unknown" }], "no error"],
+  ["Backlog", "Backlog Power ON; Reset 1", [ON], "late"],
+  ["TimedPower", 500, [OFF, ON], "no prompt"],
+  ["TimedPower2", "500, off", [{ POWER2: "ON" }, OFF, { POWER2: "OFF" }], "no no prompt"],
+  ["TimedPower", undefined, [ON, { TimedPower: "Empty" }], "no prompt"],
+  ["Json", { Power: ["ON", 0], Dimmer: 5 }, [ON, { POWER2: "OFF" }, { Dimmer: 5 }], "no no late"],
+  ["Json", "nonsense", [{ Json: "Empty" }], "prompt"],
+  ["ShutterClose", undefined, [ON, { Shutter1: {} }], "no maybe"],
+  ["ShutterPosition2", 50, [{ Shutter1: {} }, { Shutter2: {} }], "no maybe"],
+  ["ShutterOpen1", "", [{ Shutter1: {} }, { ShutterOpen1: "Locked" }], "maybe error"],
+  ["Restart", 99, [], "silent"],
   ["Backlog2", "Power ON", [], "silent"],
 ])("Tasmota's %s %s", (action, argument, messages, expected) => {
   const replies = messages.map((each) => {
@@ -65,11 +76,29 @@ test.each([
   ],
   [{ position: 90 }, { position: 0 }, [{}, { position: 90 }], "no late"],
   ["CLOSE", { state: "OPEN", position: 90 }, [{}, { position: 80 }], "no late"],
+  ["CLOSE", undefined, [{ position: 50 }, { position: 0 }], "no late"],
+  ["OPEN", undefined, [{ state: "closing" }, { state: "opening" }], "no late"],
+  [{ state_left: "OPEN" }, { position_left: 0 }, [{}, { position_left: 9 }], "no late"],
+  [{ fan_mode: "on" }, { fan_mode: "off" }, [{}, { fan_mode: "low" }], "no late"],
   [{ state: "STOP" }, undefined, [], "silent"],
   [{ effect: "blink" }, BULB, [], "silent"],
 ])("Zigbee2MQTT's set(%j)", (argument, before, changes, expected) => {
   const replies = changes.map((change) => ({ value: { ...before, ...change } }));
   expect(verdictsOf(zigbee2mqtt({}), "set", argument, replies, before)).toBe(expected);
+});
+
+const having = (type, property) => ({ type, features: [{ type: "binary", property }] });
+
+test.each([
+  ["climate", [having("switch", "window_detection"), { type: "climate" }]],
+  ["climate", [having("switch", "state"), { type: "light" }, { type: "climate" }]],
+  ["cover", [having("switch", "state_l1"), { type: "cover" }]],
+  ["fan", [having("switch", "state"), { type: "fan" }]],
+  ["switch", [having("lock", "child_lock"), having("switch", "state"), { type: "light" }]],
+  ["switch", [{ type: "binary", property: "state", access: 7, value_on: "ON" }]],
+  ["sensor", [{ type: "binary", property: "state", access: 1, value_on: "ON" }]],
+])("a Zigbee device is a %s if it exposes %j", (type, exposes) => {
+  expect(typeOf(exposes)).toBe(type);
 });
 
 test.each([

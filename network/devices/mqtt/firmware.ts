@@ -49,9 +49,16 @@ export interface Exchange {
   read(reply: Reply, before: unknown): Answer | undefined;
   /** For a command that the firmware does not answer: the time to wait for an error, ms. */
   readonly silentMs?: number | undefined;
+  /** For a device that may have nothing to report: what to do if no answer has come soon. `latest` is its last message. */
+  onSilence?(latest: unknown): FollowUp | undefined;
   /** See {@link Home.reject}. */
   readonly fields?: readonly string[];
 }
+
+/** The answer to take, or a message that makes the device report. */
+export type FollowUp =
+  | { readonly value: unknown }
+  | { readonly topic: string; readonly payload: string };
 
 /** The topics and payloads of one kind's devices. */
 export interface Firmware {

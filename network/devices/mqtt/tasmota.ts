@@ -1,6 +1,6 @@
 /** Tasmota, after `CommandHandler` in its support_command.ino and `MqttConnected` in xdrv_02_9_mqtt.ino. */
 import type { MqttCommand } from "../../../api/named/mqtt.ts";
-import { isPlainObject } from "../../../coordination/primitives/values.ts";
+import { isPlainObject, parseJson } from "../../../coordination/primitives/values.ts";
 import type { Answer, Exchange, Firmware, Home } from "./firmware.ts";
 import { decodePayload, encodePayload } from "./payloads.ts";
 import { TopicTemplate } from "./topic.ts";
@@ -11,10 +11,16 @@ const SUBSCRIBE_MS = 1500;
 const GAP_MS = 250;
 /** Commands without an answer. A leading `_` suppresses that of any command. */
 const SILENT = /^(_.*|PUBLISH\d?|BACKLOG[23])$/;
+/** Commands that move a shutter. Recent versions answer them only with its position, as `Shutter1`. */
+const MOVES_SHUTTER =
+  /^SHUTTER(STOP)?(OPEN|CLOSE|POSITION|TOGGLE|TOGGLEDIR|CHANGE|TILT|TILTCHANGE)$/;
+/** Values with which a command refuses under its own name. */
+const REFUSALS: readonly unknown[] = ["Error", "Failed"];
 /** Fields that it also publishes unasked. */
 const EVENT = /^(POWER|Button|Switch|Shutter)\d*$/;
 
 type Fields = Record<string, unknown>;
+type Command = readonly [name: string, argument: string];
 /** Reads a JSON object on `stat/…/<level>`. The level is RESULT, or with SetOption4 the command's name. */
 type Reader = (fields: Fields, level: string) => Answer | undefined;
 
@@ -49,9 +55,7 @@ export function tasmota(home: Home, fullTopic = "%prefix%/%topic%/"): Firmware {
 
     exchange({ key, action, argument }: MqttCommand): Exchange {
       const name = action.toUpperCase();
-      const read = SILENT.test(name)
-        ? undefined
-        : readerOf(name, `${encodePayload(argument)}`.trim());
+      const read = readerOf(name, `${encodePayload(argument)}`.trim());
       return {
         topic: cmndTopic.fill(key, action),
         silentMs: read === undefined ? GAP_MS : undefined,
@@ -67,8 +71,13 @@ export function tasmota(home: Home, fullTopic = "%prefix%/%topic%/"): Firmware {
 
 /** Undefined if no answer will come soon. */
 function readerOf(name: string, argument: string): Reader | undefined {
-  if (/^BACKLOG\d?$/.test(name) && argument !== "") return backlogReader(argument);
+  if (SILENT.test(name) || (name === "RESTART" && argument === "99")) return undefined;
   const [, stem, index] = /^(.*?)(\d*)$/s.exec(name) as string[];
+  if (stem === "BACKLOG" && argument !== "") return backlogReader(commandsOfBacklog(argument));
+  const json = stem === "JSON" ? parseJson(argument) : undefined;
+  if (isPlainObject(json)) return backlogReader(commandsOfJson(json));
+  if (stem === "TIMEDPOWER" && argument !== "")
+    return readerOf(`POWER${index}`, argument.split(",")[1]?.trim() ?? "ON");
   const all: Fields = {};
   const more = (fields: Fields): Answer => ({
     value: Object.assign(all, fields),
@@ -92,23 +101,48 @@ function readerOf(name: string, argument: string): Reader | undefined {
     const own = index === "" || index === "1" ? [stem, `${stem}1`] : [name];
     const field = names.find((each) => own.includes(each.toUpperCase()));
     if (field === undefined) {
+      if (MOVES_SHUTTER.test(stem) && names.some((each) => isShutter(each, index)))
+        return more(fields);
       // Some answer under other names, as `Template` does. It runs commands in order, so that is the next message.
       const isEvent = names.length === 1 && EVENT.test(names[0]);
       return isEvent || stem === "POWER" ? undefined : more(fields);
     }
-    if (fields[field] === "Error" || fields[field] === "Failed")
+    if (
+      REFUSALS.includes(fields[field]) ||
+      (stem.startsWith("SHUTTER") && fields[field] === "Locked")
+    )
       return { error: JSON.stringify(fields) };
     return stem === "POWER" && isOpposite(argument, fields[field]) ? undefined : answer;
   };
 }
 
-/** `Backlog` has no answer, but each of its commands has. Those after a `Delay` are not awaited. */
-function backlogReader(argument: string): Reader | undefined {
+/** Without an index, the argument may name the shutter. */
+function isShutter(field: string, index: string): boolean {
+  return index === "" ? /^Shutter\d+$/.test(field) : field === `Shutter${index}`;
+}
+
+function commandsOfBacklog(text: string): Command[] {
+  const found = text.matchAll(/(?:backlog\s+)*(\w+)((?:[^;{]|\{[^}]*\})*)/gi);
+  return Array.from(found, ([, name, argument]) => [name, argument]);
+}
+
+/** `Json` runs its members as a backlog, and the items of a list under the indexes from 1. */
+function commandsOfJson(members: Fields): Command[] {
+  return Object.entries(members).flatMap(([name, value]): Command[] =>
+    Array.isArray(value)
+      ? value.map((item, i) => [`${name}${i + 1}`, `${encodePayload(item)}`])
+      : [[name, `${encodePayload(value)}`]],
+  );
+}
+
+/** A backlog has no answer, but each of its commands has. It skips `Reset`. Commands after a `Delay` are not awaited. */
+function backlogReader(commands: readonly Command[]): Reader | undefined {
   const readers: Reader[] = [];
-  for (const [, word, rest] of argument.matchAll(/(\w+)((?:[^;{]|\{[^}]*\})*)/g)) {
+  for (const [word, argument] of commands) {
     const name = word.toUpperCase();
     if (name === "DELAY" || name === "IF") break;
-    const read = SILENT.test(name) || name === "NODELAY" ? undefined : readerOf(name, rest.trim());
+    const read =
+      name === "NODELAY" || name === "RESET" ? undefined : readerOf(name, argument.trim());
     if (read !== undefined) readers.push(read);
   }
   if (readers.length === 0) return undefined;

@@ -6,23 +6,24 @@ import type { MqttCommand } from "../../../api/named/mqtt.ts";
 import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
 import { isPlainObject } from "../../../coordination/primitives/values.ts";
 import { DEFAULT_MAX_DEVICES } from "../limits.ts";
-import type { Answer, Exchange, Firmware, Home } from "./firmware.ts";
+import type { Answer, Exchange, Firmware, FollowUp, Home } from "./firmware.ts";
 import { decodePayload, fieldsOf, isAsAsked } from "./payloads.ts";
+import { type Expose, fieldToGet, isWriteOnly, positionOf, typeOf } from "./zigbee-exposes.ts";
 
 /** It says `online` seconds before it handles commands. By then it publishes each device's availability or state, ms. */
 const START_MS = 5000;
 /** The wait for a clearer answer, if a message confirms some or none of a command's fields, ms. */
 const [PARTLY_MS, UNCONFIRMED_MS] = [250, 1500];
 const MAX_LIST_BYTES = 16 * 2 ** 20;
-/** What a device mainly is, among the things that it exposes. */
-const TYPES = ["light", "switch", "cover", "lock", "climate", "fan"];
 /** Fields of a command that never appear in the state. */
 const WRITE_ONLY = /^(transition|on_time|off_wait_time|effect|identify|scene_.*|.*_move(_onoff)?)$/;
 /** Fields that a device has reached when it acknowledges them. A lock or a blind reports when it has moved. */
 const INSTANT = /^(state|brightness|color|color_temp)(_\w+)?$/;
+/** The states of a blind or a lock. */
+const MECHANICAL = /^(OPEN|CLOSE|(UN)?LOCK)$/i;
 /** A failure is only logged. */
 const FAILURE =
-  /(?:Publish '\w+' '(\w+)' to|No converter available for '(\w+)' on) '(.+?)'(?: failed)?: /s;
+  /(?:Publish '(\w+)' '(\w+)' to|No converter available for '(\w+)' on) '(.+?)'(?: failed)?: /s;
 
 type Fields = Record<string, unknown>;
 
@@ -36,7 +37,7 @@ interface Listed {
   readonly definition?: {
     readonly model?: string;
     readonly vendor?: string;
-    readonly exposes?: readonly { type: string; property?: string; access?: number }[];
+    readonly exposes?: readonly Expose[];
   } | null;
 }
 
@@ -110,7 +111,10 @@ export function zigbee2mqtt(home: Home, baseTopic = "zigbee2mqtt"): Firmware {
       else if (path === "bridge/logging") {
         const { level, message } = Object(decodePayload(payload));
         const found = level === "error" && FAILURE.exec(message);
-        if (found) home.reject(found[3], found[1] ?? found[2], message);
+        if (!found) return;
+        const [, action, failed, unknown, name] = found;
+        // A `get` that followed up on a `set` says nothing about that `set`.
+        home.reject(name, action === "get" ? `get ${failed}` : (failed ?? unknown), message);
       }
     },
 
@@ -129,21 +133,25 @@ export function zigbee2mqtt(home: Home, baseTopic = "zigbee2mqtt"): Firmware {
       const fields = Object.keys(asked);
       if (fields.length === 0)
         throw new InvalidOptionError("argument", argument, 'an object such as { state: "ON" }');
-      const exposes = byName?.get(key)?.definition?.exposes;
-      // The lowest bit of `access` says that the state has the field.
+      const exposes = byName?.get(key)?.definition?.exposes ?? [];
       const isPublished = (field: string): boolean =>
-        !WRITE_ONLY.test(field) &&
-        !isAsAsked(asked[field], "STOP") &&
-        !exposes?.some(({ property, access = 1 }) => property === field && access % 2 === 0);
+        !WRITE_ONLY.test(field) && !isAsAsked(asked[field], "STOP") && !isWriteOnly(exposes, field);
       const awaited = fields.filter(isPublished);
       return {
         topic: `${base}${key}/${action}`,
-        fields,
+        fields: action === "get" ? fields.flatMap((field) => [field, `get ${field}`]) : fields,
         silentMs: awaited.length === 0 ? PARTLY_MS : undefined,
         read({ value }, before) {
           if (!isPlainObject(value)) return undefined;
           if (action === "set") return answerOfSet(asked, awaited, value, Object(before));
           return fields.some((field) => field in value) ? { value } : undefined;
+        },
+        onSilence(latest): FollowUp | undefined {
+          if (action !== "set") return undefined;
+          if (isThereAlready(asked, awaited, Object(latest))) return { value: latest };
+          const query = awaited.flatMap((field) => fieldToGet(exposes, field) ?? []);
+          const payload = JSON.stringify(Object.fromEntries(query.map((field) => [field, ""])));
+          return query.length > 0 ? { topic: `${base}${key}/get`, payload } : undefined;
         },
       };
     },
@@ -159,11 +167,31 @@ function saysOnline(payload: Buffer): boolean {
 function tagsOf({ ieee_address, id, definition }: Listed): Tags {
   if (ieee_address === undefined) return { id: `group-${id}`, type: "group" };
   if (!definition) return { id: ieee_address, type: "unknown" };
-  const type = definition.exposes?.find((each) => TYPES.includes(each.type))?.type ?? "sensor";
+  const type = typeOf(definition.exposes ?? []);
   const [model, vendor] = [definition.model, definition.vendor].map((text) =>
     `${text ?? ""}`.slice(0, 200),
   );
   return { id: ieee_address, type, model, vendor };
+}
+
+/**
+ * For many commands the bridge publishes nothing of its own, and a device reports only changes. It does confirm those
+ * of a light or a relay, so their silence means that the command was lost.
+ */
+function isThereAlready(asked: Fields, awaited: readonly string[], state: Fields): boolean {
+  const isConfirmed = (field: string): boolean =>
+    INSTANT.test(field) && !MECHANICAL.test(`${asked[field]}`);
+  const isReached = (field: string): boolean =>
+    field in state ? isAsAsked(state[field], asked[field]) : isAtEnd(field, asked[field], state);
+  return !awaited.some(isConfirmed) && awaited.every(isReached);
+}
+
+/** Some blinds publish only their position: 100 when they are open, and 0 when they are closed. */
+function isAtEnd(field: string, wanted: unknown, state: Fields): boolean {
+  const position = state[positionOf(field)];
+  return isAsAsked(wanted, "OPEN")
+    ? position === 100
+    : isAsAsked(wanted, "CLOSE") && position === 0;
 }
 
 /** Every message repeats the device's whole state, so only the values tell an answer from a routine report. */
@@ -179,14 +207,20 @@ function answerOfSet(
   for (const name of awaited) {
     const field = name.replace(/_(step|percent)(_onoff)?$/, "");
     const wanted = asked[name];
-    if ((state[field] ?? null) === null) continue;
+    const isMissing = (state[field] ?? null) === null;
+    const isMoving =
+      (/^(state|position)(_|$)/.test(field) && hasChanged(positionOf(field))) ||
+      (isMissing && isAtEnd(field, wanted, state)) ||
+      /^(open opening|close closing)$/i.test(`${wanted} ${state[field]}`);
+    if (isMissing && !isMoving) continue;
     // The bridge converts or limits these, so the result is unknown.
     const isConverted =
       field !== name ||
       /^color(_temp)?$/.test(field) ||
+      // A fan's mode `on` stands for one of its speeds.
+      (/^(fan_)?mode$/.test(field) && wanted === "on" && state[field] !== "off") ||
       (isAsAsked(wanted, "TOGGLE") && (!(field in before) || hasChanged(field))) ||
       typeof wanted !== typeof state[field];
-    const isMoving = /^(state|position)$/.test(field) && hasChanged("position");
     const isExact = field === name && isAsAsked(state[field], wanted);
     // A device may round a number, and a light that goes off keeps its brightness.
     const isAdjusted =
@@ -196,7 +230,7 @@ function answerOfSet(
     else if (!isConverted && !isAdjusted) return undefined;
     present++;
     isNew ||= !(field in before) || hasChanged(field);
-    isInstant &&= INSTANT.test(field) && !/^(OPEN|CLOSE|(UN)?LOCK)$/.test(`${state[field]}`);
+    isInstant &&= INSTANT.test(field) && !isMoving && !MECHANICAL.test(`${state[field]}`);
   }
   if (present === 0) return undefined;
   if (confirmed === awaited.length) return { value: state, isPrompt: isNew && isInstant };
