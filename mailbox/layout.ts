@@ -91,6 +91,8 @@ export const CONTROL_SINCE_F64 = 21;
  * so their reader sees a value at least as high as their timestamps.
  */
 export const CONTROL_LAMPORT_F64 = 24;
+/** Index + 1 of the agent whose continuation runs now, while suspects of a death are traced; otherwise 0. */
+export const CONTROL_TRACED = 50;
 /** The thread's `threadId`; 0 until it starts. */
 export const CONTROL_THREAD_ID = 47;
 /** What main asks of the thread: a {@link Command}. */

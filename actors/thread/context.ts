@@ -13,6 +13,7 @@ import { Mailboxes } from "../../mailbox/mailboxes.ts";
 import { FULL } from "../../mailbox/ring.ts";
 import { RunQueue } from "../../mailbox/run-queue.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
+import type { ContinuationTracer } from "../../platform/continuation-tracer.ts";
 import { ThreadTrust } from "../../platform/trust/lanes/thread-trust.ts";
 import type { Session } from "../../platform/trust/lanes/trust-plan.ts";
 import type { MainSink } from "./main-sink.ts";
@@ -56,6 +57,8 @@ export interface ThreadPorts {
   readonly warn?: ((text: string) => void) | undefined;
   /** Calls `then` when no promise can continue without the event loop. Without it, the next cycle counts as that. */
   readonly afterMicrotasks?: ((then: () => void) => void) | undefined;
+  /** Finds out which suspended turn kills the thread. Without it, all of them are suspects. */
+  readonly traceContinuations?: ContinuationTracer | undefined;
   /** Called at each failpoint; a throw ends the cycle at that point. Only the simulator sets it. */
   readonly failpoint?: (point: Failpoint) => void;
 }

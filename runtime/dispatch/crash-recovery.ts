@@ -7,6 +7,7 @@ import * as Frame from "../../mailbox/frame-fields.ts";
 import {
   CONTROL_CURRENT_SLOT,
   CONTROL_CYCLES,
+  CONTROL_TRACED,
   Count,
   SLOT_DEATHS,
   SLOT_FRAME,
@@ -17,6 +18,7 @@ import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts
 import { FULL } from "../../mailbox/ring.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { replaySuspects } from "./suspect-replay.ts";
+import { traceSuspects } from "./suspect-tracing.ts";
 
 /** Only the last frame taken can be ahead of its lane's position, and taking it adds few messages after it. */
 const NEWEST_MESSAGES = 4096;
@@ -52,9 +54,10 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   const { messages, outgoing } = view.overflow.recover(committed, found);
   takeOverLanes(dispatcher, messages);
   countAccepted(dispatcher, messages);
+  const traced = Atomics.exchange(view.control, CONTROL_TRACED, 0);
   const suspects = death.blameless
     ? new Set<number>()
-    : findSuspects(dispatcher, found.messages, death.current);
+    : findSuspects(dispatcher, found.messages, death.current, traced);
   const poison = poisonAmong(dispatcher, suspects);
   dispatcher.resourceSnapshots.adopt(found.belongings);
   dispatcher.deduplicator.keep(found.messages);
@@ -62,7 +65,12 @@ export function recoverThread(dispatcher: Dispatcher, death: Death): ThreadRecov
   dispatcher.outbox.unsent.adopt(outgoing);
   checkpoints.adopt(statesOfTheLiving(dispatcher, found.checkpoints));
   return {
-    redeliver: () => redeliver(dispatcher, messages, suspects, poison, death.current - 1),
+    redeliver() {
+      const { words } = view.custody;
+      const earlier = found.messages.filter((slot) => words[slot + SLOT_DEATHS] > 0);
+      redeliver(dispatcher, messages, suspects, poison, death.current - 1);
+      if (death.current === 0 && earlier.length > 0) traceSuspects(dispatcher, earlier);
+    },
   };
 }
 
@@ -131,28 +139,33 @@ function countAccepted(dispatcher: Dispatcher, messages: readonly number[]): voi
 }
 
 /**
- * The message whose turn, or a consequence of it, was running when the thread died; if none was, the messages of all
- * suspended turns. Each one's death count rises now, whether or not this thread lives to deliver it.
+ * The message whose turn, or a consequence of it, was running when the thread died. If none was, it is the suspended
+ * turn of the `traced` agent, which clears the other suspended turns, or else all of them. Each one's death count rises
+ * now, whether or not this thread lives to deliver it.
  */
 function findSuspects(
   dispatcher: Dispatcher,
   messages: readonly number[],
   current: number,
+  traced: number,
 ): ReadonlySet<number> {
-  const { view } = dispatcher;
-  const { words, doubles } = view.custody;
-  const running = view.control[CONTROL_CURRENT_SLOT];
-  const suspects = new Set<number>();
-  for (const slot of messages) {
-    const agent = Frame.target(words, slot + SLOT_FRAME);
-    const sequence = Frame.sequence(doubles, slot + SLOT_FRAME) % 2 ** 32;
-    const suspended =
-      view.registry.currentSinceMs[agent] > 0 && view.registry.currentMessage[agent] === sequence;
-    if (current === 0 ? !suspended : slot !== running) continue;
-    suspects.add(slot);
-    words[slot + SLOT_DEATHS]++;
+  const { custody, registry, control } = dispatcher.view;
+  const { words } = custody;
+  const isSuspended = (slot: number): boolean => {
+    const agent = custody.targetOf(slot);
+    const sequence = custody.sequenceOf(slot) % 2 ** 32;
+    return registry.currentSinceMs[agent] > 0 && registry.currentMessage[agent] === sequence;
+  };
+  let suspects = messages.filter((slot) =>
+    current === 0 ? isSuspended(slot) : slot === control[CONTROL_CURRENT_SLOT],
+  );
+  const executing = suspects.find((slot) => current === 0 && custody.targetOf(slot) === traced - 1);
+  if (executing !== undefined) {
+    for (const slot of suspects) if (slot !== executing) words[slot + SLOT_DEATHS] = 0;
+    suspects = [executing];
   }
-  return suspects;
+  for (const slot of suspects) words[slot + SLOT_DEATHS]++;
+  return new Set(suspects);
 }
 
 /**

@@ -15,6 +15,7 @@ import {
   Command,
 } from "../../mailbox/layout.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
+import { traceContinuations } from "../../platform/continuation-tracer.ts";
 import { shrinkHeap } from "../../platform/heap.ts";
 import { createLog, type LogOptions } from "../../platform/logging/log.ts";
 import { openTelemetry } from "../../platform/logging/telemetry.ts";
@@ -159,6 +160,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
     warn,
     overhear: isLoud ? overhear : undefined,
     afterMicrotasks,
+    traceContinuations,
   };
   const dispatcher = new Dispatcher(plan, view, ports);
   catchStrayErrors((error, skipped) => dispatcher.supervisionTree.reportStrayError(error, skipped));

@@ -14,6 +14,7 @@ import { CONTROL_EPOCH } from "../../mailbox/layout.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import type { Ring } from "../../mailbox/ring.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
+import { traceContinuations } from "../../platform/continuation-tracer.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { barePlan } from "../config/bare-plan.ts";
 import { Dispatcher } from "../dispatch/dispatcher.ts";
@@ -149,6 +150,7 @@ export class WarmUpMesh {
       warn() {},
       overhear: undefined,
       afterMicrotasks,
+      traceContinuations,
     };
     this.#shard = new Dispatcher(this.#plan, view, ports);
     for (const wheel of [this.#shard.thread.wheel, this.#shard.thread.releases]) age(wheel);

@@ -13,6 +13,7 @@ import {
   ThreadState,
 } from "../../mailbox/layout.ts";
 import { seededRandom } from "../../platform/clock.ts";
+import { type ContinuationTracer, traceContinuations } from "../../platform/continuation-tracer.ts";
 import type { Death } from "../../runtime/dispatch/crash-recovery.ts";
 import { Dispatcher } from "../../runtime/dispatch/dispatcher.ts";
 import { bootShard, stopShard } from "../../runtime/workers/shard-boot.ts";
@@ -79,6 +80,8 @@ class SimulatedThread {
   absentMs: number | undefined;
   /** True if it was killed deliberately. */
   blameless = false;
+  /** Ends its trace of continuations, which a real thread's death would. */
+  endTrace: (() => void) | undefined;
   /** Events that arrived while it was stalled. */
   readonly missed: (() => void)[] = [];
 
@@ -216,6 +219,7 @@ export class Threads implements WorkerHost {
     this.#isHalted = true;
     for (const thread of this.#threads.slice(1)) {
       if (thread.dispatcher !== undefined) silence(thread.dispatcher);
+      thread.endTrace?.();
       thread.dispatcher = undefined;
     }
   }
@@ -341,6 +345,7 @@ export class Threads implements WorkerHost {
     thread.stalledUntilMs = 0;
     thread.missed.length = 0;
     thread.lostMs = time.currentMs;
+    thread.endTrace?.();
     silence(dispatcher);
     this.#ports.onDeath(index);
     thread.restarts++;
@@ -362,11 +367,17 @@ export class Threads implements WorkerHost {
     Atomics.store(control, CONTROL_BOOTED, 0);
     const death: Death = { blameless: thread.blameless, current };
     thread.blameless = false;
+    const trackedTrace: ContinuationTracer = (ownerNow, onSwitch) => {
+      thread.endTrace = traceContinuations(ownerNow, onSwitch);
+      return thread.endTrace;
+    };
     const dispatcher = new Dispatcher(plan, viewMemory(plan, index, epoch), {
       clock: time,
       random: seededRandom(plan.seed + index * 7919 + epoch * 104_729),
       log,
       failpoint: (point) => this.#pass(thread, dispatcher, point),
+      // The simulator's own agents never kill a thread after an `await`, and a trace would slow all simulated threads.
+      traceContinuations: plan.topology.named ? trackedTrace : undefined,
     });
     thread.dispatcher = dispatcher;
     thread.booting = true;

@@ -1,0 +1,26 @@
+import { createHook, executionAsyncResource } from "node:async_hooks";
+
+/** Starts a trace, and returns the function that ends it. See {@link traceContinuations}. */
+export type ContinuationTracer = (
+  ownerNow: () => number,
+  onSwitch: (owner: number) => void,
+) => () => void;
+
+/**
+ * Follows whose code runs after an `await` or in a callback. A promise, timer or socket belongs to `ownerNow()` at its
+ * creation, or if that is 0, to the owner of the code that creates it. `onSwitch` gets the owner before each callback,
+ * and 0 after it. It slows every promise of the thread, so end it soon.
+ */
+export const traceContinuations: ContinuationTracer = (ownerNow, onSwitch) => {
+  const owners = new WeakMap<object, number>();
+  const runningOwner = (): number => owners.get(executionAsyncResource()) ?? 0;
+  const hook = createHook({
+    init(_id, _type, _trigger, resource) {
+      const owner = ownerNow() || runningOwner();
+      if (owner !== 0) owners.set(resource, owner);
+    },
+    before: () => onSwitch(runningOwner()),
+    after: () => onSwitch(0),
+  }).enable();
+  return () => void hook.disable();
+};
