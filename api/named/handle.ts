@@ -58,6 +58,7 @@ export type ArgumentsOf<Action> = Action extends (ctx: never, ...args: infer Arg
     : Action extends
           | { prepare(ctx: never, ...args: infer Args): unknown }
           | { read(ctx: never, ...args: infer Args): unknown }
+          | { run(ctx: never, ...args: infer Args): unknown }
       ? Args
       : never;
 
