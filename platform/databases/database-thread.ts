@@ -2,6 +2,7 @@ import { type MessagePort, type TransferListItem, Worker } from "node:worker_thr
 import { MeshError } from "../../api/actor/errors.ts";
 import { codeUrl, loaderFlags } from "../package-files.ts";
 import { PendingRequests } from "../pending-requests.ts";
+import { prepareSqliteThread } from "./sqlite.ts";
 
 /** A method call for a database's thread. */
 export interface DatabaseRequest<Method extends string = string> {
@@ -87,6 +88,7 @@ export class DatabaseThread extends DatabaseClient {
 
   /** `entry` is the path of the thread's source file in the package. */
   constructor(entry: string, { workerData, transferList = [], ...options }: DatabaseThreadOptions) {
+    prepareSqliteThread();
     const worker = new Worker(codeUrl(entry), {
       workerData,
       transferList,

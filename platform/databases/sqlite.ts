@@ -4,6 +4,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { isNodeAtLeast } from "../node-version.ts";
+import { gated, installExitGate } from "./exit-gate.ts";
 
 /** A prepared statement with positional parameters. */
 export interface SqliteStatement {
@@ -32,8 +33,31 @@ export function openSqlite(
 ): SqliteDatabase {
   const { readOnly = false } = options;
   const own = ownSqlite();
-  if (own !== undefined) return new own.DatabaseSync(path, { readOnly });
-  return new (packagedSqlite())(path, { readonly: readOnly });
+  const db = own ? new own.DatabaseSync(path, { readOnly }) : openPackaged(path, readOnly);
+  // On macOS, a plain fsync leaves the data in the drive's cache. Other systems ignore this.
+  db.exec("PRAGMA fullfsync = ON");
+  return db;
+}
+
+function openPackaged(path: string, readonly: boolean): SqliteDatabase {
+  const db = gated(() => new (packagedSqlite())(path, { readonly }));
+  return {
+    exec: (sql) => gated(() => db.exec(sql)),
+    prepare(sql) {
+      const statement = gated(() => db.prepare(sql));
+      return {
+        run: (...parameters) => gated(() => statement.run(...parameters)),
+        get: (...parameters) => gated(() => statement.get(...parameters)),
+        all: (...parameters) => gated(() => statement.all(...parameters)),
+      };
+    },
+    close: () => gated(() => db.close()),
+  };
+}
+
+/** Call it before starting a thread that may open a database, so that the process can exit while that thread works. */
+export function prepareSqliteThread(): void {
+  if (!isNodeAtLeast(OWN_FROM)) installExitGate();
 }
 
 /** Like {@link openSqlite}, but only its owner can read a new file. SQLite would make it world-readable. */

@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 import { MeshError } from "../../../api/actor/errors.ts";
+import { prepareSqliteThread } from "../../../platform/databases/sqlite.ts";
 import { logFiles } from "../../../platform/files/data-paths.ts";
 import { codeUrl, loaderFlags } from "../../../platform/package-files.ts";
 
@@ -20,6 +21,7 @@ export async function copyLog(dataDir: string, into: string): Promise<number | u
   if (!existsSync(logFiles(dataDir).log)) return undefined;
   const url = codeUrl("supervisors/conflicts/store/log-copy-thread.ts");
   const workerData: CopyTask = { dataDir, into };
+  prepareSqliteThread();
   const worker = new Worker(url, { workerData, execArgv: loaderFlags() });
   return new Promise((resolve, reject) => {
     const fail = (fault: string): void =>
