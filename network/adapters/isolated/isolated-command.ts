@@ -27,7 +27,7 @@ export function isolatedCommand(module: string, reach: Reach, heapMb: number): s
   const host = fileURLToPath(codeUrl("network/adapters/isolated/isolated-host.ts"));
   const view = viewOf(module, reach.read, reach.dataDir);
   const flags = [`--max-old-space-size=${heapMb}`, "--no-warnings", "--no-addons"];
-  const rules = runsFromSource() ? ["--import", "tsx"] : permission(view);
+  const rules = runsFromSource() ? ["--import", "tsx"] : permission(view, reach.network);
   const node = [process.execPath, ...flags, ...resolvingFlags(process.execArgv), ...rules, host];
   const why = whyNoNamespaces();
   if (why !== undefined) checkWithout(reach, view, why);
@@ -54,11 +54,14 @@ function checkWithout({ allowWithoutNamespaces }: Reach, { hidden }: View, why: 
 }
 
 /** Permission flags: the process may read the visible paths, but may not write files or spawn processes. */
-function permission({ shown }: View): string[] {
+function permission({ shown }: View, network: boolean): string[] {
   const name = process.allowedNodeEnvironmentFlags.has("--permission")
     ? "--permission"
     : "--experimental-permission";
   const isFolder = (path: string): boolean =>
     statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
-  return [name, ...shown.map((path) => `--allow-fs-read=${path}${isFolder(path) ? "/*" : ""}`)];
+  const reads = shown.map((path) => `--allow-fs-read=${path}${isFolder(path) ? "/*" : ""}`);
+  // Since Node 25 the model also closes the network.
+  const opensNetwork = network && process.allowedNodeEnvironmentFlags.has("--allow-net");
+  return [name, ...reads, ...(opensNetwork ? ["--allow-net"] : [])];
 }
