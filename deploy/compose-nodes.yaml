@@ -6,7 +6,7 @@ name: mesh-30k-nodes
 x-node: &node
   build: { context: .., dockerfile: deploy/Dockerfile }
   init: true
-  restart: on-failure
+  restart: unless-stopped
   stop_grace_period: 30s
   depends_on:
     postgres: { condition: service_healthy }

@@ -11,7 +11,7 @@ name: mesh-30k
 x-mesh: &mesh
   image: mesh-30k
   init: true
-  restart: on-failure
+  restart: unless-stopped
   stop_grace_period: 30s
   depends_on:
     postgres:

@@ -283,6 +283,12 @@ describe("the compose file", () => {
     }
   });
 
+  test("every service returns after a reboot, which on-failure does not do", () => {
+    for (const file of ["deploy/compose.yaml", "deploy/compose-nodes.yaml"])
+      for (const [name, { restart }] of Object.entries<Any>(yaml(file)[0].services))
+        assert.equal(restart, "unless-stopped", `${file}: ${name}`);
+  });
+
   testWith("openssl")("gets everything it requires from the guide's commands", async () => {
     const cwd = mkdtempSync(join(folder, "typed-"));
     cpSync(join(ROOT, "deploy"), join(cwd, "deploy"), { recursive: true });
