@@ -10,7 +10,7 @@ import { Deferred, withDeadline } from "../../platform/promises.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import type { MeshConnection, Size } from "../command/mesh-connection.ts";
 import type { Role } from "../operator/role.ts";
-import { pidPath, socketPath } from "../process/socket-path.ts";
+import { pidPath, socketAddress, socketPath } from "../process/socket-path.ts";
 import { ConsoleError, NoMeshError, RemoteError } from "../terminal/exit.ts";
 import { LineReader } from "../terminal/lines.ts";
 import { MAX_RESPONSE_BYTES, PROTOCOL, type Request, type Response } from "./protocol.ts";
@@ -23,7 +23,7 @@ interface Pending extends Waiter {
   readonly onProgress?: ((progress: string) => void) | undefined;
 }
 
-/** A mesh connection over a Unix socket. */
+/** A mesh connection over a Unix socket or a named pipe. */
 export class ControlClient implements MeshConnection {
   readonly #socket: Socket;
   readonly #gone = new AbortController();
@@ -40,11 +40,10 @@ export class ControlClient implements MeshConnection {
   /** Connects to the mesh of a data directory. Rejects with NoMeshError if none is listening. */
   static async connect(data: string, env: NodeJS.ProcessEnv): Promise<ControlClient> {
     const path = socketPath(data, env);
-    const socket = connect(path);
-    const client = new ControlClient(socket);
-    await once(socket, "connect").catch((error) => {
+    const socket = await connectTo(path).catch((error) => {
       throw unreachable(error, data, path);
     });
+    const client = new ControlClient(socket);
     await client.#greeting(data);
     return client;
   }
@@ -159,6 +158,12 @@ export class ControlClient implements MeshConnection {
     if (!this.gone.aborted) this.#socket.write(`${JSON.stringify(request)}\n`);
     else if ("id" in request) this.#pending.take(request.id)?.reject(this.gone.reason);
   }
+}
+
+async function connectTo(path: string): Promise<Socket> {
+  const socket = connect(socketAddress(path));
+  await once(socket, "connect");
+  return socket;
 }
 
 function unreachable(error: NodeJS.ErrnoException, data: string, path: string): Error {

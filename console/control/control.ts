@@ -3,6 +3,7 @@
  * is treated as the owner, because Node does not expose peer credentials. The socket only reads shared memory and
  * forwards messages, so it responds even while every shard is blocked.
  */
+import { once } from "node:events";
 import { chmodSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type Server, type Socket } from "node:net";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
@@ -11,7 +12,7 @@ import { lockFolder } from "../../platform/files/directory-lock.ts";
 import type { Command } from "../command/command.ts";
 import type { Size } from "../command/mesh-connection.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
-import { makeFolders, pidPath, socketPath } from "../process/socket-path.ts";
+import { hasPipes, makeFolders, newPipeName, pidPath, socketPath } from "../process/socket-path.ts";
 import { ConsoleError, errorMessageOf, NoMeshError } from "../terminal/exit.ts";
 import { ControlClient } from "./control-client.ts";
 import { serveConnection } from "./control-connection.ts";
@@ -50,6 +51,8 @@ export async function openControl(options: ControlOptions): Promise<Control> {
   makeFolders(data, path);
   const closers = new Set<() => void>();
   const server = createServer((socket) => accept(socket, closers, options));
+  // A connection that cannot be accepted must not end the mesh.
+  server.on("error", () => {});
   // Without the lock, two concurrent starts could both find the socket stale and remove each other's new one.
   const lockPath = `${path}.lock`;
   const lock = await whenFree(() => lockFolder(lockPath), "MESH_DATA_IN_USE", LOCK_WAIT_MS).catch(
@@ -62,7 +65,10 @@ export async function openControl(options: ControlOptions): Promise<Control> {
   try {
     await refuseLiving(data, env);
     rmSync(path, { force: true });
-    await listen(server, path);
+    await (hasPipes() ? listenOnPipe : listenOnSocket)(server, path).catch((error) => {
+      server.close();
+      throw new ConsoleError("CONSOLE_SOCKET", `control socket ${path}: ${errorMessageOf(error)}`);
+    });
   } finally {
     lock.release();
   }
@@ -78,6 +84,8 @@ export async function openControl(options: ControlOptions): Promise<Control> {
     path,
     close: async () => {
       rmSync(pidPath(data), { force: true });
+      // Node removes only a socket's file.
+      if (hasPipes()) rmSync(path, { force: true });
       for (const close of closers) close();
       await new Promise<void>((resolve) => server.close(() => resolve()));
     },
@@ -98,24 +106,23 @@ async function refuseLiving(data: string, env: NodeJS.ProcessEnv): Promise<void>
   );
 }
 
-function listen(server: Server, path: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once("error", (error) => {
-      reject(
-        new ConsoleError("CONSOLE_SOCKET", `control socket ${path}: ${errorMessageOf(error)}`),
-      );
-    });
-    // `listen` creates the socket file synchronously. The umask keeps it private from the first moment.
-    const mask = process.umask(0o177);
-    try {
-      server.listen(path, () => {
-        chmodSync(path, 0o600);
-        resolve();
-      });
-    } finally {
-      process.umask(mask);
-    }
-  });
+async function listenOnSocket(server: Server, path: string): Promise<void> {
+  // `listen` creates the socket file synchronously. The umask keeps it private from the first moment.
+  const mask = process.umask(0o177);
+  try {
+    server.listen(path);
+  } finally {
+    process.umask(mask);
+  }
+  await once(server, "listening");
+  chmodSync(path, 0o600);
+}
+
+/** By default, Windows lets only a pipe's owner and the administrators write to it. */
+async function listenOnPipe(server: Server, path: string): Promise<void> {
+  const name = newPipeName();
+  await once(server.listen(name), "listening");
+  writeFileSync(path, name, { mode: 0o600 });
 }
 
 function accept(socket: Socket, closers: Set<() => void>, options: ControlOptions): void {

@@ -1,6 +1,6 @@
 /** Locates a data directory's control socket and keeps the directory private to its owner. */
-import { createHash } from "node:crypto";
-import { chmodSync, lstatSync, mkdirSync, readdirSync, statSync } from "node:fs";
+import { createHash, randomUUID } from "node:crypto";
+import { chmodSync, lstatSync, mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isGroupDirectory } from "../../platform/files/private-file.ts";
@@ -16,7 +16,7 @@ const OWNER_ONLY = 0o700;
  */
 export function socketPath(data: string, env: NodeJS.ProcessEnv): string {
   const path = join(data, "mesh.sock");
-  if (Buffer.byteLength(path) <= MAX_SOCKET_BYTES) return path;
+  if (hasPipes() || Buffer.byteLength(path) <= MAX_SOCKET_BYTES) return path;
   const name = createHash("sha256").update(data).digest("hex").slice(0, 16);
   const short = join(runtimeFolder(env), `${name}.sock`);
   if (Buffer.byteLength(short) <= MAX_SOCKET_BYTES) return short;
@@ -24,6 +24,24 @@ export function socketPath(data: string, env: NodeJS.ProcessEnv): string {
     "CONSOLE_SOCKET_PATH",
     `no path for the control socket is short enough (${MAX_SOCKET_BYTES} bytes): neither ${path} nor ${short}`,
   );
+}
+
+/** Whether the control socket is a named pipe, as on Windows. The file at its path then contains the pipe's name. */
+export function hasPipes(): boolean {
+  return process.platform === "win32";
+}
+
+/** A name for a new pipe. All users share one namespace, so a predictable name could be taken by another first. */
+export function newPipeName(): string {
+  return `\\\\.\\pipe\\mesh-30k-${randomUUID()}`;
+}
+
+/** What a client connects to for a socket path. Throws ENOENT if there is no file with a pipe's name. */
+export function socketAddress(path: string): string {
+  if (!hasPipes()) return path;
+  const name = readFileSync(path, "utf8");
+  // A crash may have left the file empty. No one listens on a new name.
+  return name.startsWith("\\\\.\\pipe\\") ? name : newPipeName();
 }
 
 /** Path of the mesh's pid file in a data directory. */

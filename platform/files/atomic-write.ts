@@ -10,6 +10,7 @@ import {
   unlinkSync,
   writeSync,
 } from "node:fs";
+import { open } from "node:fs/promises";
 import { dirname } from "node:path";
 
 /**
@@ -56,13 +57,34 @@ function writePart(path: string, bytes: Uint8Array): string {
 
 /** Syncs a directory, which makes the names of new files durable. */
 export function syncDirectory(path: string): void {
-  // Windows cannot sync a directory, and devices that keep their keys with these functions may run on it.
-  if (process.platform === "win32") return;
-  const folder = openSync(path, "r");
+  if (!isWindows()) syncOpened(openSync(path, "r"));
+}
+
+/** Syncs a file that is not open. */
+export function syncFile(path: string): void {
+  syncOpened(openSync(path, syncFlags()));
+}
+
+/** Like {@link syncDirectory}, but does not block the thread. */
+export async function flushDirectory(path: string): Promise<void> {
+  if (!isWindows()) await flushFile(path);
+}
+
+/** Like {@link syncFile}, but does not block the thread. */
+export async function flushFile(path: string): Promise<void> {
+  const file = await open(path, syncFlags());
+  await file.sync().finally(() => file.close());
+}
+
+/** Windows syncs only what is open for writing, and so no directory. */
+const isWindows = (): boolean => process.platform === "win32";
+const syncFlags = (): string => (isWindows() ? "r+" : "r");
+
+function syncOpened(file: number): void {
   try {
-    fsyncSync(folder);
+    fsyncSync(file);
   } finally {
-    closeSync(folder);
+    closeSync(file);
   }
 }
 

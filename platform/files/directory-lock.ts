@@ -42,7 +42,7 @@ export function lockFolder(path: string): FolderLock {
     if (file !== undefined) return hold(key, file);
     const holder = awaitHolder(path);
     if (holder === undefined && !existsSync(path)) continue;
-    if (holder !== undefined && isHolderAlive(holder)) throw inUse(path, holder.pid);
+    if (holder !== undefined && isHolderAlive(holder, path)) throw inUse(path, holder.pid);
     takeAway(path, holder);
   }
   throw inUse(path, 0);

@@ -1,11 +1,21 @@
 /** Whether the process that wrote a lock file still runs. Process ids are reused, so the id alone proves nothing. */
 
 import { execFileSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync, type Stats, statSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  type Stats,
+  statSync,
+} from "node:fs";
 import { attempt } from "../../coordination/primitives/values.ts";
 
 /** Tolerance, ms: `ps` reports start times in seconds, and some file systems round modification times down to 2 s. */
 const CLOCK_SLACK_MS = 2_000;
+/** libuv's flag on Windows for opening a file without sharing it. */
+const UV_FS_O_EXLOCK = 0x1000_0000;
 
 /** A lock file as it was read. Its text is `pid startTicks bootId`; only Linux has the last two. */
 export interface LockHolder {
@@ -28,8 +38,8 @@ export function parseLock(text: string, file: Stats): LockHolder {
   return { text, pid: Number(pid), startTicks, bootId, file };
 }
 
-/** True when the process that wrote the lock is still running. */
-export function isHolderAlive(holder: LockHolder): boolean {
+/** True when the process that wrote the lock at `path` is still running. */
+export function isHolderAlive(holder: LockHolder, path: string): boolean {
   const { pid, file } = holder;
   if (!Number.isSafeInteger(pid) || pid <= 0) return false;
   try {
@@ -39,6 +49,7 @@ export function isHolderAlive(holder: LockHolder): boolean {
     // The id now belongs to another user, whose process cannot have written a file that we own.
     if (file.uid === process.geteuid?.()) return false;
   }
+  if (process.platform === "win32") return isOpenOnWindows(path);
   if (!existsSync("/proc/self/stat"))
     return pid !== process.pid && !startedAfter(pid, file.mtimeMs);
   if (holder.bootId !== "" && holder.bootId !== bootId()) return false;
@@ -68,6 +79,16 @@ function hasOpen(pid: number, { dev, ino }: Stats): boolean {
     const open = attempt(() => statSync(`/proc/${pid}/fd/${descriptor}`));
     return open?.dev === dev && open.ino === ino;
   });
+}
+
+/** Whether any process has the file open, as a lock's holder does. Windows then refuses to open it without sharing. */
+function isOpenOnWindows(path: string): boolean {
+  try {
+    closeSync(openSync(path, UV_FS_O_EXLOCK));
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== "ENOENT";
+  }
 }
 
 /** Where there is no /proc: a process that started after the lock was written did not write it. */

@@ -1,8 +1,9 @@
 import { readFileSync } from "node:fs";
-import { open, rename, writeFile } from "node:fs/promises";
+import { rename, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRecord, parseJson } from "../../coordination/primitives/values.ts";
+import { flushDirectory } from "../files/atomic-write.ts";
 import { SerialTasks } from "../promises.ts";
 import { limitedPurses } from "./budget-shares.ts";
 import { fieldsOf } from "./json-fields.ts";
@@ -55,8 +56,7 @@ export function openSpendingFile(
     if (text === written) return;
     await writeFile(`${path}.new`, text, { mode: 0o600, flush: true });
     await rename(`${path}.new`, path);
-    const directory = await open(dirname(path));
-    await directory.sync().finally(() => directory.close());
+    await flushDirectory(dirname(path));
     written = text;
   }
 

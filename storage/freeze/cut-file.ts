@@ -4,6 +4,7 @@ import { open, readdir, rename, stat, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { type Cut, CutError } from "../../api/mesh/cut.ts";
+import { flushDirectory } from "../../platform/files/atomic-write.ts";
 import {
   closeChunks,
   fileChunks,
@@ -95,8 +96,7 @@ export async function writeCut(
     throw error;
   }
   // The rename is durable only once the directory is synced.
-  const parent = await open(directory, "r");
-  await parent.sync().finally(() => parent.close());
+  await flushDirectory(directory);
   return bytes;
 }
 

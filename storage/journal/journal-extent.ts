@@ -7,7 +7,7 @@ import { closeSync, constants, fdatasyncSync, openSync, rmSync, writeSync } from
 import { dirname, join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
 import { errorText, parseJson } from "../../coordination/primitives/values.ts";
-import { readIfPresent, syncDirectory } from "../../platform/files/atomic-write.ts";
+import { readIfPresent, syncDirectory, syncFile } from "../../platform/files/atomic-write.ts";
 import { JOURNAL_DIRECTORY } from "./journal-files.ts";
 import { type ReadJournal, segmentName } from "./journal-segments.ts";
 
@@ -44,7 +44,7 @@ export class ExtentFile {
   write(id: number, extent: JournalExtent): boolean {
     try {
       // After a crash the system may still hold the end of the newest segment in memory only.
-      if (extent.last > 0) syncDirectory(join(this.#directory, segmentName(extent.last)));
+      if (extent.last > 0) syncFile(join(this.#directory, segmentName(extent.last)));
       const text = `${JSON.stringify({ id, ...extent }).padEnd(FILE_BYTES - 1)}\n`;
       const file = openSync(this.#path, constants.O_WRONLY | constants.O_CREAT, 0o600);
       try {

@@ -10,17 +10,7 @@
 
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
-import {
-  copyFile,
-  mkdir,
-  open,
-  readdir,
-  readFile,
-  rename,
-  rm,
-  stat,
-  writeFile,
-} from "node:fs/promises";
+import { copyFile, mkdir, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import {
   type Cut,
@@ -31,6 +21,7 @@ import {
 import { VACANT_SLOT } from "../../../coordination/registry/agent-state.ts";
 import { createTopology, isNamedRow } from "../../../coordination/topology/topology.ts";
 import { countNamedInSteps } from "../../../named/stores/cut-counts.ts";
+import { flushDirectory, flushFile } from "../../../platform/files/atomic-write.ts";
 import { closeChunks } from "../../../platform/files/file-chunks.ts";
 import { makeFolder } from "../../../platform/files/make-directory.ts";
 import type { KeyEnvironment } from "../../../platform/trust/keys/key-files.ts";
@@ -123,11 +114,12 @@ export async function writeBackup(
     await writeFile(join(part, MANIFEST), `${JSON.stringify(sealed, undefined, 2)}\n`, {
       mode: 0o600,
     });
-    for (const file of [...manifest.files.map((each) => each.name), MANIFEST, "."])
-      await toDisk(join(part, file));
+    for (const file of [...manifest.files.map((each) => each.name), MANIFEST])
+      await flushFile(join(part, file));
+    await flushDirectory(part);
     await verifyBackup(part);
     await rename(part, path);
-    await toDisk(folder);
+    await flushDirectory(folder);
     return { ...manifest, path };
   } catch (error) {
     await rm(part, { recursive: true, force: true });
@@ -200,13 +192,13 @@ export async function restoreBackup(
       const place = name === STATE ? frozenFile(part, backup.takenMs) : join(part, name);
       await makeFolder(dirname(place), 0o700);
       await copyFile(join(from, name), place);
-      await toDisk(place);
+      await flushFile(place);
     }
     adoptLog(part, env);
-    await toDisk(part);
+    await flushDirectory(part);
     // `rename` replaces an empty directory and fails on any other.
     await rename(part, data);
-    await toDisk(dirname(data));
+    await flushDirectory(dirname(data));
   } catch (error) {
     await rm(part, { recursive: true, force: true });
     throw error;
@@ -254,11 +246,6 @@ async function fileAt(path: string): Promise<Omit<BackupFile, "name">> {
     bytes += piece.length;
   }
   return { bytes, sha256: hash.digest("hex") };
-}
-
-async function toDisk(path: string): Promise<void> {
-  await using file = await open(path, "r");
-  await file.sync();
 }
 
 /** Reserves an unused backup name by creating its temporary `.part` directory. */
