@@ -14,6 +14,7 @@ import type { TLSSocket } from "node:tls";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import { JOIN_PATH } from "../api/protocol/frames.ts";
 import { systemClock } from "../platform/clock.ts";
+import { guardOpenFiles } from "../platform/files/open-files.ts";
 import { A2aHttp, type A2aPlace, a2aPlaceOf } from "./a2a/a2a-http.ts";
 import { argumentsSchema, type Command, type MeshCommand } from "./command/command.ts";
 import { meshCommandNamed } from "./command/line.ts";
@@ -146,6 +147,7 @@ export class HttpServer {
         this.#join = new JoinRoute(endpoint);
         if (tls !== undefined) this.#useCertificate(this.#certificate ?? tls);
         this.#server.maxConnections += endpoint.status().maxConnections;
+        guardOpenFiles(this.#server);
       },
       // The caller that starts the mesh reports the failure.
       () => {},

@@ -3,7 +3,7 @@ import type { Devices } from "../../api/named/device-access.ts";
 import type { DeviceHub } from "../../api/named/devices.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import type { Enrolment } from "../../named/groups/kind-selections.ts";
-import { openFileLimit } from "../../platform/files/open-files.ts";
+import { connectionLimit } from "../../platform/files/open-files.ts";
 import { JoinEndpoint } from "./endpoint.ts";
 import { cachedEnrolments, type EnrolmentsPorts } from "./enrolments.ts";
 import type { LocalDevices } from "./hub/hub.ts";
@@ -12,8 +12,6 @@ import { KeyRegistry } from "./key-registry.ts";
 import { MqttBridge } from "./mqtt/bridge.ts";
 
 const MAX_CONNECTIONS = 100_000;
-/** Share of the process's file descriptors that devices may take. The journal and the console need the rest. */
-const SHARE_OF_FILES = 0.85;
 
 /** The dependencies of {@link DeviceDirectory}. */
 export interface DevicesPorts extends Omit<EnrolmentsPorts, "keys"> {
@@ -47,7 +45,7 @@ export class DeviceDirectory {
   /** Adds the keys and a join endpoint to a hub. */
   openDevices(hub: DeviceHub, log: Log): Devices & { readonly endpoint: JoinEndpoint } {
     const keys = this.#keys;
-    const maxConnections = Math.min(MAX_CONNECTIONS, Math.floor(openFileLimit() * SHARE_OF_FILES));
+    const maxConnections = Math.min(MAX_CONNECTIONS, connectionLimit());
     const endpoint = new JoinEndpoint({ ...this.#ports, hub, keys, maxConnections, log });
     const listMqtt: Devices["listMqtt"] = async () =>
       [...this.#bridges.values()].flatMap(({ enrolment }) => enrolment.listMqtt?.() ?? []);

@@ -70,6 +70,8 @@ export interface AccessPorts {
   readonly named: NamedAgents;
   readonly clock: Clock;
   readonly later: Scheduler;
+  /** The connections that the process has open files for. Default: no limit. */
+  readonly maxSockets?: number;
 }
 
 /** The application's policy, applied to one mesh. */
@@ -91,7 +93,7 @@ export class Access implements AccessPorts {
   #warnedMs = Number.NEGATIVE_INFINITY;
 
   /** Throws InvalidOptionError. */
-  constructor({ named, clock, later }: AccessPorts, policy: ClientPolicy<unknown>) {
+  constructor({ named, clock, later, maxSockets }: AccessPorts, policy: ClientPolicy<unknown>) {
     checkOptions(policy, POLICY_RULES);
     if (policy.allow === undefined && !named.kinds.some(({ hasRule }) => hasRule))
       throw new InvalidOptionError("allow", undefined, "a function, because no kind has an allow");
@@ -99,7 +101,7 @@ export class Access implements AccessPorts {
     this.clock = clock;
     this.later = later;
     this.timeoutMs = Math.max(...named.kinds.map((kind) => kind.timeoutMs ?? CALL_TIMEOUT_MS));
-    this.limits = readLimits(policy.limits ?? {}, this.timeoutMs);
+    this.limits = readLimits(policy.limits ?? {}, this.timeoutMs, maxSockets);
     this.graceMs = policy.graceMs ?? GRACE_MS;
     this.#policy = policy;
     this.errors = new ErrorAudience(

@@ -41,7 +41,10 @@ export interface ClientRequest<User = ClientUser> {
 
 /** Limits on clients. They apply to each connection, unless they name the server or a user. */
 export interface ClientLimits {
-  /** The server's open WebSockets, and separately running POST requests (MESH_BUSY). Default 100,000. */
+  /**
+   * The server's open WebSockets, and separately running POST requests (MESH_BUSY). Default 100,000. It is lowered to
+   * what the process's limit of open files allows.
+   */
   readonly maxConnections: number;
   /** One message or POST body (MESH_PAYLOAD_TOO_LARGE). Default 1 MiB. */
   readonly maxMessageBytes: number;

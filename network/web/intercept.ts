@@ -33,13 +33,50 @@ export function intercept(server: Server, routes: Interceptor): () => void {
   };
   server.close = closer;
   server.on("upgrade", onOtherUpgrade);
+  const stopChoosing = chooseUpgrades(server, () => interceptor);
   // An HTTP/2 server emits requests only once it has had a listener for them.
   if (server.listenerCount("stream") === 0) server.on("request", ignore).off("request", ignore);
   return () => {
     interceptor = undefined;
     server.off("upgrade", onOtherUpgrade);
+    stopChoosing();
     if (server.emit === wrapper) server.emit = emit;
     if (server.close === closer) server.close = close;
+  };
+}
+
+/** Node 22.21, 24.9 and later ask this whether a request's offer to upgrade is taken. */
+interface UpgradingServer extends Server {
+  shouldUpgradeCallback?: (request: IncomingMessage) => boolean;
+}
+
+/**
+ * Leaves an offer that no one takes an ordinary request. Since Node 26 that is the only way: the body of an upgrade is
+ * no longer on its socket, so {@link decline} could not parse it again. Returns a function that ends this.
+ */
+function chooseUpgrades(
+  server: UpgradingServer,
+  current: () => Interceptor | undefined,
+): () => void {
+  const { shouldUpgradeCallback } = server;
+  if (shouldUpgradeCallback === undefined) return ignore;
+  const wrapper = (request: IncomingMessage): boolean => {
+    const interceptor = current();
+    if (interceptor === undefined) return shouldUpgradeCallback.call(server, request);
+    if (interceptor.upgrade(request)) return true;
+    if (interceptor.request(request)) return false;
+    // Node's own callback counts the listeners, and ours must not count.
+    server.off("upgrade", onOtherUpgrade);
+    try {
+      return shouldUpgradeCallback.call(server, request);
+    } finally {
+      server.on("upgrade", onOtherUpgrade);
+    }
+  };
+  server.shouldUpgradeCallback = wrapper;
+  return () => {
+    if (server.shouldUpgradeCallback === wrapper)
+      server.shouldUpgradeCallback = shouldUpgradeCallback;
   };
 }
 

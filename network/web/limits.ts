@@ -26,8 +26,15 @@ const DEFAULTS: ClientLimits = {
   maxPriority: 1,
 };
 
-/** Fills in the defaults. `timeoutMs` is the mesh's default for calls. Throws InvalidOptionError. */
-export function readLimits(given: Partial<ClientLimits>, timeoutMs: number): ClientLimits {
+/**
+ * Fills in the defaults. `timeoutMs` is the mesh's default for calls, and `maxSockets` the connections that the process
+ * has open files for. Throws InvalidOptionError.
+ */
+export function readLimits(
+  given: Partial<ClientLimits>,
+  timeoutMs: number,
+  maxSockets: number = MAX_LIMIT,
+): ClientLimits {
   const limits = { ...DEFAULTS, maxTimeoutMs: Math.max(DEFAULTS.maxTimeoutMs, timeoutMs) };
   for (const [name, value] of Object.entries(given)) {
     if (!Object.hasOwn(DEFAULTS, name))
@@ -37,6 +44,7 @@ export function readLimits(given: Partial<ClientLimits>, timeoutMs: number): Cli
       throw new InvalidOptionError(`limits.${name}`, value, `a whole number, 1 to ${MAX_LIMIT}`);
     limits[name as keyof ClientLimits] = value;
   }
+  limits.maxConnections = Math.min(limits.maxConnections, maxSockets);
   return { ...limits, maxQueuedCalls: given.maxQueuedCalls ?? 2 * limits.maxCalls };
 }
 

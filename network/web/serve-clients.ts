@@ -1,3 +1,4 @@
+import { Server as HttpServer } from "node:http";
 import { Server } from "node:net";
 import { InvalidOptionError, MeshStoppedError } from "../../api/actor/errors.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
@@ -5,6 +6,7 @@ import type { NodeOutage } from "../../api/mesh/node-api.ts";
 import { CLIENT_PATH } from "../../api/protocol/client-frames.ts";
 import { checkOptions } from "../../client/options.ts";
 import { systemClock } from "../../platform/clock.ts";
+import { connectionLimit, guardOpenFiles } from "../../platform/files/open-files.ts";
 import { systemLater } from "../../platform/scheduler.ts";
 import { Access, POLICY_RULES } from "./access.ts";
 import type { AttachOptions, MeshClients } from "./api.ts";
@@ -35,6 +37,10 @@ export const ATTACH_RULES: typeof POLICY_RULES = {
   ],
 };
 
+/** Bun's HTTP server does not extend `net.Server`. */
+const isServer = (value: unknown): value is Server =>
+  value instanceof Server || value instanceof HttpServer;
+
 const isOver = (state: string): boolean => state === "stopping" || state === "stopped";
 
 /** What clients are told while other nodes can serve them, and this one cannot. */
@@ -51,7 +57,7 @@ export function serveClients(
 ): MeshClients<unknown> {
   const named = mesh?.named;
   if (named === undefined) throw new InvalidOptionError("mesh", mesh, "a mesh that has kinds");
-  if (!(server instanceof Server))
+  if (!isServer(server))
     throw new InvalidOptionError(
       "server",
       typeof server,
@@ -61,7 +67,8 @@ export function serveClients(
   const { state, nodes } = mesh.status();
   if (isOver(state)) throw new MeshStoppedError();
   const { path = CLIENT_PATH, origins = [], allowHeaders = [], ...policy } = options;
-  const access = new Access({ named, clock: systemClock, later: systemLater }, policy);
+  const ports = { named, clock: systemClock, later: systemLater, maxSockets: connectionLimit() };
+  const access = new Access(ports, policy);
   const endpoint = new ClientEndpoint(access, setImmediate);
   const sockets = new WebSocketRoute(endpoint);
   const answerPost = postRoute(access, allowHeaders);
@@ -72,6 +79,7 @@ export function serveClients(
     if (refusal !== undefined) endpoint.closeConnections(refusal);
   });
 
+  const stopGuarding = guardOpenFiles(server);
   const release = intercept(server, {
     request(request) {
       const { method, url = "" } = request;
@@ -97,6 +105,7 @@ export function serveClients(
   const close = (): Promise<void> => {
     if (closing !== undefined) return closing;
     release();
+    stopGuarding();
     stopWatching();
     stopFollowing();
     closing = sockets.close();

@@ -223,6 +223,32 @@ describe("the server", () => {
     ]);
   });
 
+  test.each(["/own", "/mesh/room/a/echo"])(
+    "a POST to %s that offers HTTP/2 keeps a body that comes later",
+    async (path) => {
+      const { port, server } = await serve(mesh);
+      server
+        .removeAllListeners("request")
+        .on("request", async (asked, response) => response.end(await text(asked)));
+      const headers = {
+        connection: "upgrade",
+        upgrade: "h2c",
+        authorization: "Bearer ada",
+        "content-length": 3,
+      };
+      const sent = request(`http://127.0.0.1:${port}${path}`, {
+        method: "POST",
+        headers,
+        agent: false,
+      });
+      sent.flushHeaders();
+      const [socket] = await once(server, "connection");
+      await expect.poll(() => socket.bytesRead, { timeout: 30_000 }).toBeGreaterThan(0);
+      const [response] = await once(sent.end("[7]"), "response");
+      expect(await text(response)).toBe(path === "/own" ? "[7]" : "7");
+    },
+  );
+
   test("leaves other routes and upgrades to the application", async () => {
     const { url, server, connect, clients } = await serve(mesh);
     const headers = { connection: "upgrade", upgrade: "h2c", authorization: "Bearer ada" };

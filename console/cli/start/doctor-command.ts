@@ -120,8 +120,6 @@ function node({ node: version }: Machine): Check {
 }
 
 function files({ openFiles }: Machine): Check {
-  if (openFiles === undefined)
-    return checkLine("open files", "warn", "unknown", "check it with: ulimit -n");
   const grade = openFiles < MIN_FILES ? "fail" : openFiles < FEW_FILES ? "warn" : "ok";
   const found = Number.isFinite(openFiles) ? formatNumber(openFiles) : "unlimited";
   return checkLine("open files", grade, found, "raise it before starting: ulimit -n 4096");

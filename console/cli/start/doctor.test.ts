@@ -45,7 +45,6 @@ describe("each problem is reported with its fix", () => {
     ["node", { node: "20.9.0" }, "fail", /Node 20\.19/],
     ["open files", { openFiles: 1_000 }, "warn", /ulimit -n 4096/],
     ["open files", { openFiles: 64 }, "fail", /ulimit -n 4096/],
-    ["open files", { openFiles: undefined }, "warn", /ulimit/],
     ["clock", { clockStepMs: 15 }, "warn", /clock source/],
     ["clock", { clockStepMs: Number.POSITIVE_INFINITY }, "warn", /clock source/],
     ["threads", { sharedMemory: false }, "fail", /flags/],

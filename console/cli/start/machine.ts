@@ -1,5 +1,4 @@
 /** Collects the raw facts about the machine that `doctor` grades. */
-import { execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import {
   accessSync,
@@ -14,9 +13,9 @@ import { createRequire } from "node:module";
 import { createServer } from "node:net";
 import { availableParallelism, freemem } from "node:os";
 import { dirname, join } from "node:path";
-import { promisify } from "node:util";
 import { attempt } from "../../../coordination/primitives/values.ts";
 import { systemClock } from "../../../platform/clock.ts";
+import { openFileLimit } from "../../../platform/files/open-files.ts";
 import { memoryLimitBytes } from "../../../platform/heap.ts";
 import type { FrontEnd } from "../../command/front-end.ts";
 import { socketPath } from "../../process/socket-path.ts";
@@ -30,8 +29,8 @@ export interface Machine {
   readonly freeBytes: number;
   /** `20.20.2` */
   readonly node: string;
-  /** The open file limit; undefined if there is no shell to query it. */
-  readonly openFiles: number | undefined;
+  /** The open file limit; Infinity if there is none. */
+  readonly openFiles: number;
   /** Smallest observed step of the mesh clock, ms. */
   readonly clockStepMs: number;
   readonly sharedMemory: boolean;
@@ -70,7 +69,7 @@ export async function inspectMachine(
     memoryBytes: memoryLimitBytes(),
     freeBytes: freemem(),
     node: process.versions.node,
-    openFiles: await openFiles(),
+    openFiles: openFileLimit(),
     clockStepMs: clockStepMs(),
     sharedMemory: typeof SharedArrayBuffer === "function",
     waitAsync: typeof (Atomics as { waitAsync?: unknown }).waitAsync === "function",
@@ -80,18 +79,6 @@ export async function inspectMachine(
     port: { number: port, trouble: await portError(port) },
     socket: socketOf(data, frontEnd.env),
   };
-}
-
-async function openFiles(): Promise<number | undefined> {
-  try {
-    const { stdout } = await promisify(execFile)("/bin/sh", ["-c", "ulimit -n"], {
-      timeout: 5_000,
-    });
-    const said = stdout.trim();
-    return said === "unlimited" ? Number.POSITIVE_INFINITY : Number.parseInt(said, 10) || undefined;
-  } catch {
-    return undefined;
-  }
 }
 
 /** Measures the clock's resolution by reading it until it has advanced several times. */
