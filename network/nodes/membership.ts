@@ -14,11 +14,10 @@ import type {
 import { addressOf } from "../../coordination/topology/address.ts";
 import { coordinatorOf } from "../../coordination/topology/topology.ts";
 import { NEWER_RUNTIME } from "../../named/calls/code-features.ts";
-import { backOffMs } from "../../platform/back-off.ts";
 import { pauseOn } from "../../platform/promises.ts";
 import type { JournalTail } from "../../storage/journal/journal-tail.ts";
 import { Availability } from "./availability.ts";
-import type { StateChunk } from "./gateway/sector-migration.ts";
+import type { HandoverPhase } from "./gateway/sector-migration.ts";
 import { discoverNodes, refuseUntrusted } from "./leases/join-checks.ts";
 import type { LeaseChange } from "./leases/lease-change.ts";
 import type { LeaseRecord, LeaseWrite, NodeRecord } from "./leases/lease-records.ts";
@@ -33,6 +32,7 @@ import { SectorStates } from "./replication/sector-states.ts";
 import { SharedConfigStore } from "./replication/shared-config-store.ts";
 import { acquireSector } from "./replication/store-fences.ts";
 import { codeView, hasNewerRecords } from "./rolling-upgrade.ts";
+import { SectorHandovers } from "./sector-handovers.ts";
 import { stopFailure } from "./stop-failure.ts";
 
 /** Checks of leases and links per lease period. */
@@ -51,11 +51,6 @@ const FIRST_ROWS_MS = 100;
 const JOIN_MS = 60_000;
 /** How often a node with a sector to move checks whether the mesh has thawed, ms. */
 const FROZEN_MS = 50;
-/** Extra time past the drain deadline for a node to store its states when it leaves a frozen mesh, ms. */
-const STORE_MS = 5_000;
-/** First and maximum retry delay after a failed handover, ms, and the consecutive failures that raise an incident. */
-const RETAIN_BACK_OFF = { firstMs: 250, mostMs: 30_000 };
-const RETAIN_TRIES = 3;
 
 /** Dependencies of {@link membership}. */
 export interface MembershipPorts
@@ -90,10 +85,6 @@ export function membership(ports: MembershipPorts): JoinedNode {
   const moving = new Set<number>();
   /** By sector: how many times its lease was lost. */
   const leaseLossCounts = new Map<number, number>();
-  /** Leases whose sectors have stopped here and await their release write, with the location of their agents' states. */
-  const released = new Map<number, LeaseRecord["states"]>();
-  /** Sectors whose handover failed: the number of attempts and the time of the next (Infinity during one). */
-  const retainedSectors = new Map<number, { readonly tries: number; untilMs: number }>();
   /** Keys of nodes that are leaving gracefully. */
   const leaving = new Set<string>();
   /** By name: when a node was lost. */
@@ -107,14 +98,12 @@ export function membership(ports: MembershipPorts): JoinedNode {
   let gossipAtMs = 0;
   let hasBegun = false;
   let stopped = false;
-  /** The deadline of this node's stop, ms. */
-  let leaveByMs = Number.POSITIVE_INFINITY;
   /** The workers are stopping, so no sector can arrive or leave any more. */
   let areMovesAbandoned = false;
-  /** Sectors that the stop should have handed over, and did not. */
-  let abandonedSectors = 0;
-  /** Whether the stop had time for a handover. */
+  /** Whether the stop should hand the sectors over: it has time for that, and they do not stay in a frozen journal. */
   let expectsHandover = false;
+  /** The handovers that the stop should have finished, and did not. */
+  let abandoned: readonly HandoverPhase[] = [];
   let cancel = (): void => {};
   const { name, bus, endpoint, clock, later, log, options, tail, onLoss } = ports;
   const { sectors } = endpoint.topology;
@@ -130,6 +119,12 @@ export function membership(ports: MembershipPorts): JoinedNode {
   const parts = { ...ports, config, leases, store: endpoint.store, wait, write: writeLease };
   const availability = new Availability(ports, leases);
   const sectorStates = new SectorStates({ ...parts, patienceMs: options.patienceMs, report });
+  const handovers = new SectorHandovers({
+    ...parts,
+    sectorStates,
+    drainMs: options.drainMs,
+    report,
+  });
   const peers = new NodePeers({
     ...ports,
     frames: options.frames,
@@ -166,18 +161,10 @@ export function membership(ports: MembershipPorts): JoinedNode {
 
   function poll(): void {
     const nowMs = clock.nowMs();
-    for (const [leaseId, retained] of retainedSectors) {
-      if (nowMs < retained.untilMs) continue;
-      retained.untilMs = Number.POSITIVE_INFINITY;
-      leases.retain(leaseId);
-    }
+    handovers.retryDue(nowMs);
     availability.poll(nowMs);
     for (const write of leases.tick(nowMs)) writeLease(write);
-    for (const [leaseId, states] of [...released]) {
-      const write = leases.release(leaseId, states);
-      if (write !== undefined) writeLease(write);
-      else if (!leases.holds(leaseId)) released.delete(leaseId);
-    }
+    handovers.writeReleases();
     changed();
     sectorStates.poll();
     openLink();
@@ -226,7 +213,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     }
     const { leaseId } = change;
     if (leaseId === sectors) {
-      if (change.kind === "to-give-up") released.set(leaseId, undefined);
+      if (change.kind === "to-give-up") handovers.releaseRole(leaseId);
       return;
     }
     if (change.kind === "lost")
@@ -247,15 +234,14 @@ export function membership(ports: MembershipPorts): JoinedNode {
         });
         break;
       case "to-give-up":
-        enqueueMove(leaseId, () => handOff(leaseId, holds));
+        enqueueMove(leaseId, () => handovers.handOver(leaseId, holds));
         break;
       case "lost": {
         report(
           leaseId,
           "its lease went to another node: this node's work in it since then is void",
         );
-        released.delete(leaseId);
-        retainedSectors.delete(leaseId);
+        handovers.onLost(leaseId);
         sectorStates.outdated.add(leaseId);
         sectorStates.journal?.onLeaseLost();
         endpoint.losses++;
@@ -289,58 +275,6 @@ export function membership(ports: MembershipPorts): JoinedNode {
     const losses = leaseLossCounts.get(leaseId);
     return () =>
       !areMovesAbandoned && leases.holds(leaseId) && leaseLossCounts.get(leaseId) === losses;
-  }
-
-  async function handOff(leaseId: number, holds: () => boolean): Promise<void> {
-    if (!holds() || !(await mayHandOver(leaseId, holds))) return;
-    // Keep half of a stop's remaining time for storing the states.
-    const drainMs = Math.min(options.drainMs, (leaveByMs - clock.nowMs()) / 2);
-    // A sector that never started here passes on the states that it came with.
-    let left = leases.statesOf(leaseId);
-    let chunks: readonly StateChunk[];
-    try {
-      chunks = await endpoint.migration.giveUp(leaseId, drainMs, async (states) => {
-        left = await sectorStates.leave(leaseId, states, holds);
-        if (!holds()) throw new Error("the lease has ended");
-      });
-    } catch (error) {
-      // A lost sector is evicted by its next move, which first waits until the journal's copy is sealed.
-      if (!holds()) return;
-      // Its agents have halted, and only the journal's copy is known to be complete.
-      report(
-        leaseId,
-        `its handover failed, so this node rejoins as after a crash: ${String(error)}`,
-      );
-      leases.startNewIncarnation();
-      changed();
-      return;
-    }
-    endpoint.store?.release(leaseId);
-    // The next holder continues operations from this node's last reports.
-    if (endpoint.store !== undefined) await endpoint.operations.taken.reported;
-    if (holds()) released.set(leaseId, left);
-    else if (!areMovesAbandoned) sectorStates.reconcile(leaseId, chunks);
-  }
-
-  /** A sector whose states cannot be stored keeps running here, and the handover is retried later. */
-  async function mayHandOver(leaseId: number, holds: () => boolean): Promise<boolean> {
-    let why =
-      bus.sharedStore === "postgres"
-        ? "the database does not store its states"
-        : "the NATS server does not store its states; check the limits of JetStream";
-    const canLeave = await sectorStates.canLeave(leaseId).catch((error) => {
-      why = `its states cannot be read: ${String(error)}`;
-    });
-    if (!holds()) return false;
-    if (canLeave === true) {
-      retainedSectors.delete(leaseId);
-      return true;
-    }
-    const tries = (retainedSectors.get(leaseId)?.tries ?? 0) + 1;
-    const waitMs = backOffMs(RETAIN_BACK_OFF, tries);
-    retainedSectors.set(leaseId, { tries, untilMs: clock.nowMs() + waitMs });
-    if (tries === RETAIN_TRIES) report(leaseId, `it stays on this node: ${why}`);
-    return false;
   }
 
   function report(sector: number, text: string): void {
@@ -421,26 +355,6 @@ export function membership(ports: MembershipPorts): JoinedNode {
     rowsAtMs = Math.min(rowsAtMs, clock.nowMs() + FIRST_ROWS_MS);
   }
 
-  /** A frozen mesh cannot drain. Other nodes get the states from this node's journal, or from handoffs stored now. */
-  async function leaveFrozen(endMs: number): Promise<void> {
-    if (tail !== undefined) return;
-    const all = Array.from({ length: sectors }, (_, leaseId) => leaseId);
-    const leave = async (leaseId: number): Promise<void> => {
-      const isInTime = (): boolean => leases.holds(leaseId) && clock.nowMs() < endMs + STORE_MS;
-      const states = await endpoint.migration.lastStates(leaseId);
-      const left = await sectorStates.leave(leaseId, states, isInTime);
-      if (isInTime()) released.set(leaseId, left);
-      else abandonedSectors++;
-    };
-    const abandon = (error: unknown): void => {
-      log.error({ error: String(error) }, "could not store the states of a frozen sector");
-      abandonedSectors++;
-    };
-    const here = all.filter((leaseId) => endpoint.isHere(leaseId));
-    await Promise.all(here.map((leaseId) => leave(leaseId).catch(abandon)));
-    while (released.size > 0 && clock.nowMs() < endMs) await wait(10);
-  }
-
   function ownKey(): string {
     return keyOf({ node: name, incarnation: leases.incarnation });
   }
@@ -496,10 +410,13 @@ export function membership(ports: MembershipPorts): JoinedNode {
       const endMs = clock.nowMs() + drainMs;
       const isAlone = leases.nodes.every((node) => node.name === name);
       if (isAlone) return;
-      expectsHandover = drainMs > 0 && config.current.frozen === null;
+      const isFrozen = config.current.frozen !== null;
+      // A frozen mesh cannot drain. Other nodes get the states from this node's journal, if it has one.
+      if (isFrozen && tail !== undefined) return;
+      expectsHandover = drainMs > 0 || isFrozen;
       if (!bus.connected) return;
-      if (config.current.frozen !== null) return leaveFrozen(endMs);
-      leaveByMs = endMs;
+      if (isFrozen) return handovers.handOverFrozen(endMs);
+      handovers.deadlineMs = endMs;
       leases.drain();
       poll();
       while (clock.nowMs() < endMs) {
@@ -524,9 +441,9 @@ export function membership(ports: MembershipPorts): JoinedNode {
     abandonMoves(): void {
       areMovesAbandoned = true;
       endpoint.migration.abandon();
-      const kept = leases.held - [...released.keys()].filter((id) => id < sectors).length;
-      if (kept <= 0 || !leases.hasSuccessor) return;
-      if (expectsHandover) abandonedSectors = kept;
+      const unfinished = handovers.unfinished();
+      if (unfinished.length === 0 || !leases.hasSuccessor) return;
+      if (expectsHandover) abandoned = unfinished;
       // Stopping workers refuse their waiting calls. Without those answers, the callers' nodes retry as after a crash.
       if (tail !== undefined) peers.mute();
     },
@@ -554,7 +471,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
       if (bus.isStoreUp && hasJoined) await bus.write(leases.leaveWrite());
       await bus.close();
       const hasJournal = tail !== undefined;
-      const failure = hasJoined && stopFailure({ name, abandonedSectors, hasJournal, isCopied });
+      const failure = hasJoined && stopFailure({ name, abandoned, hasJournal, isCopied });
       if (!failure) return;
       log.error({ error: failure.message }, "this node did not stop gracefully");
       throw failure;

@@ -1,11 +1,12 @@
 import { MeshError } from "../../api/actor/errors.ts";
+import type { HandoverPhase } from "./gateway/sector-migration.ts";
 
 /** What a node's stop has left undone. */
 export interface StopOutcome {
   /** The node's name. */
   readonly name: string;
-  /** Sectors that another node could have taken, but whose handover did not finish. */
-  readonly abandonedSectors: number;
+  /** For each sector that another node could have taken, but did not get: the phase in which its handover ended. */
+  readonly abandoned: readonly HandoverPhase[];
   /** Whether the node has a data directory. */
   readonly hasJournal: boolean;
   /** Whether the shared store has all of the journal that other nodes need. */
@@ -14,20 +15,23 @@ export interface StopOutcome {
 
 /** The MESH_HANDOVER error of a stop that was not graceful, which says where the states are. Undefined if it was. */
 export function stopFailure(outcome: StopOutcome): MeshError | undefined {
-  const { name, abandonedSectors, hasJournal, isCopied } = outcome;
-  if (!isCopied)
-    return new MeshError(
-      "MESH_HANDOVER",
-      `node ${name} stopped before the shared store had the end of its journal; other nodes continue as after a ` +
-        "crash. Check the shared store, and start this node again with the same data directory",
-    );
-  if (abandonedSectors === 0) return undefined;
+  const { name, abandoned, hasJournal, isCopied } = outcome;
+  if (abandoned.length === 0 && isCopied) return undefined;
+  const phases = [...new Set(abandoned)].map(
+    (phase) => `${abandoned.filter((each) => each === phase).length} ${phase}`,
+  );
+  const undone = [
+    ...(abandoned.length > 0 ? [`${abandoned.length} of its sectors (${phases.join(", ")})`] : []),
+    ...(isCopied ? [] : ["the end of its journal"]),
+  ];
   const consequence = hasJournal
-    ? "other nodes take them from its journal's copy, as after a crash"
-    : "without a data directory, their agents start again with init";
+    ? "Other nodes continue from its journal's copy, as after a crash"
+    : "Without a data directory, those agents start again with init";
+  const fix = isCopied
+    ? "Check that NATS and the shared store answer, or give the stop more time (--drain, deadlineMs)"
+    : "Check the shared store, and start this node again with the same data directory";
   return new MeshError(
     "MESH_HANDOVER",
-    `node ${name} stopped before it had handed over ${abandonedSectors} of its sectors; ${consequence}. Check that ` +
-      "NATS and the shared store answer, or give the stop more time (--drain, deadlineMs)",
+    `node ${name} stopped before it had handed over ${undone.join(" and ")}. ${consequence}. ${fix}`,
   );
 }

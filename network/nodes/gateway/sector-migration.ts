@@ -49,6 +49,24 @@ export interface Tenure {
   settle(): Promise<boolean>;
 }
 
+/** How far the handover of a sector has come, in the words of the error that reports it. */
+export type HandoverPhase =
+  | "not begun"
+  | "testing the store"
+  | "draining"
+  | "reading states"
+  | "storing states"
+  | "stopping agents";
+
+/** How a sector leaves this node. */
+export interface Departure {
+  /** Maximum time for its agents to finish their messages, ms. */
+  readonly drainMs: number;
+  /** Stores their final states. It runs before the stop is journaled, because until then the journal must have them. */
+  keep(states: readonly StateChunk[]): Promise<void>;
+  onPhase(phase: HandoverPhase): void;
+}
+
 /** Observes sectors that arrive on this node or leave it. */
 export interface SectorListener {
   /**
@@ -158,24 +176,23 @@ export class SectorMigration {
   }
 
   /**
-   * Drains a sector's agents for up to `drainMs`, then stops them. Unhandled messages, and all new ones from the start
-   * of the call, are held for the next holder. Returns the agents' final states. `keep` receives them before the stop
-   * is journaled, because other nodes may have to continue from the journal.
+   * Drains a sector's agents, then stops them. Unhandled messages, and all new ones from the start of the call, are
+   * held for the next holder. Returns the agents' final states.
    *
    * Rejects if a state cannot be read or `keep` rejects. The journal then still has the states, and the sector runs no
    * more until it has been {@link evict}ed.
    */
-  async giveUp(
-    sector: number,
-    drainMs: number,
-    keep: (states: readonly StateChunk[]) => Promise<void>,
-  ): Promise<readonly StateChunk[]> {
+  async giveUp(sector: number, departure: Departure): Promise<readonly StateChunk[]> {
     this.#ports.thread.refreshClock();
     if (!this.#ports.map.isHere(sector)) return [];
     this.#beginDeparture(sector);
-    await this.#quiet(sector, drainMs);
+    departure.onPhase("draining");
+    await this.#quiet(sector, departure.drainMs);
+    departure.onPhase("reading states");
     const states = await this.#states(sector, true);
-    await keep(states);
+    departure.onPhase("storing states");
+    await departure.keep(states);
+    departure.onPhase("stopping agents");
     return (await this.#endDeparture(sector)) ? states : [];
   }
 
