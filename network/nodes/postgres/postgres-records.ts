@@ -10,6 +10,7 @@ import {
 import type { StorePlan } from "../../../supervisors/conflicts/store/store-plan.ts";
 import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import type { LogEntry, Messaging, RecordListener, SharedRecords } from "../transport/node-bus.ts";
+import { postgresHandoffs } from "./postgres-handoffs.ts";
 import { SQL } from "./schema.ts";
 
 /** The subject on which a node says that it has written records. Others then read at once, and know that the database is up. */
@@ -153,6 +154,7 @@ export function postgresRecords(
   }
 
   return {
+    ...postgresHandoffs((text, values) => query(logs, text, values)),
     last,
     sharedStore: "postgres",
 
@@ -188,17 +190,6 @@ export function postgresRecords(
         void sync();
       });
       timer = setInterval(() => void sync(), POLL_MS).unref();
-    },
-
-    keep(name: string, bytes: Uint8Array): Promise<boolean> {
-      return query(logs, SQL.keep, [name, bytes]).then(
-        () => true,
-        () => false,
-      );
-    },
-
-    async kept(name: string): Promise<Uint8Array | undefined> {
-      return (await query(logs, SQL.kept, [name]))[0]?.bytes as Uint8Array | undefined;
     },
 
     /** The retry of an append that had committed is a conflict, after which the caller reads the log's end. */

@@ -87,10 +87,12 @@ export const SQL: Readonly<Record<Statement, string>> = {
     SELECT m.created_ms, m.revision AS latest, r.key, r.revision, r.value
     FROM ${NODES}.meshes m LEFT JOIN ${NODES}.records r ON r.mesh = m.name AND r.revision > $2
     WHERE m.name = $1 ORDER BY r.revision, r.key`,
+  /** The values come as one binary parameter with their offsets, because an array of them would travel as hex text. */
   keep: `
-    INSERT INTO ${NODES}.handoffs SELECT $1, $2, $3 WHERE ${DURABLY}
+    INSERT INTO ${NODES}.handoffs SELECT $1, name, substring($5::bytea FROM start + 1 FOR length)
+    FROM unnest($2::text[], $3::int[], $4::int[]) AS part (name, start, length) WHERE ${DURABLY}
     ON CONFLICT (mesh, name) DO UPDATE SET bytes = excluded.bytes`,
-  kept: `SELECT bytes FROM ${NODES}.handoffs WHERE mesh = $1 AND name = $2`,
+  kept: `SELECT name, bytes FROM ${NODES}.handoffs WHERE mesh = $1 AND name = ANY ($2::text[])`,
   /** Of a batch and a takeover's seal that follow the same entry, the primary key admits one. */
   append: `
     INSERT INTO ${NODES}.log_entries SELECT $1, $2, last + 1, ${NOW_MS}, $3 FROM (SELECT ${LAST} AS last OFFSET 0) log

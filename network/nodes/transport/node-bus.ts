@@ -39,7 +39,7 @@ export interface SharedRecords {
   watch(listener: RecordListener): Promise<void>;
   /** Stores a value under a name for any node to read. Resolves with false on failure. */
   keep(name: string, bytes: Uint8Array): Promise<boolean>;
-  /** The value stored under a name; undefined if there is none or it is unavailable. */
+  /** The value stored under a name; undefined if there is none. Rejects if the store is unavailable. */
   kept(name: string): Promise<Uint8Array | undefined>;
   /**
    * Appends an entry if the log's last entry is number `after`. Pass 0 for an empty log, or undefined to append
