@@ -4,11 +4,12 @@ import { kindOfName } from "../../api/named/name.ts";
 import { answerBatch, type BatchedRequest } from "../../platform/batch-queue.ts";
 import { Semaphore } from "../../platform/http/semaphore.ts";
 import type { Activation } from "../activation.ts";
-import { NewerStateError, versionFeature } from "../calls/code-features.ts";
+import { NEWER_RUNTIME, NewerStateError, versionFeature } from "../calls/code-features.ts";
 import type { KindEntry } from "../catalog.ts";
 import { hasLongSchedule, readSchedule } from "../schedules/schedule-rows.ts";
 import {
   createRecord,
+  isNewerFormat,
   isPatched,
   ownCopy,
   type RecordHead,
@@ -129,6 +130,10 @@ export class Loader {
   }
 
   #adopt(activation: Activation, snapshot: Uint8Array): RecordHead {
+    if (isNewerFormat(snapshot)) {
+      const text = `the record has format ${snapshot[0]}, which only a later release of mesh-30k reads`;
+      throw new NewerStateError(text, NEWER_RUNTIME);
+    }
     const head = readHead(snapshot);
     activation.snapshot = ownCopy(snapshot);
     activation.revision = head.revision;

@@ -4,12 +4,12 @@ import type { AllowedKeys, CheckAccessRequest } from "../../actors/thread/contro
 import { RuleScope } from "../access/rule.ts";
 import { NewerStateError } from "../calls/code-features.ts";
 import { fittingNames } from "../calls/name-batches.ts";
+import { requestFeature } from "../calls/request-feature.ts";
 import type { KindEntry } from "../catalog.ts";
 import { currentState } from "../loading/loader.ts";
 import { completed } from "../loading/whole-record.ts";
 import { readHead } from "../state/record.ts";
 import { pause } from "../thread.ts";
-import { requestFeature } from "../turns/upgrade-waits.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
 /** Delay of a reply that makes main ask again, ms. */

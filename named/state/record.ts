@@ -14,8 +14,6 @@
  *
  * Formats 3 and 4 are those two with patches in place of the state (`patches.ts`). The store never has them.
  */
-import { NEWER_RUNTIME, NewerStateError } from "../calls/code-features.ts";
-
 const FORMAT = 1;
 /** What rows and patches add to the format's number. */
 const [WITH_ROWS, PATCHED] = [1, 2];
@@ -66,13 +64,13 @@ export function isNewerFormat(record: Uint8Array): boolean {
   return record[0] > LAST_FORMAT;
 }
 
-/** Reads a header. Throws if the bytes are not a record of this format: NewerStateError for a later format. */
+/** Reads a header. Throws if the bytes are not a record of this format. */
 export function readHead(bytes: Uint8Array): RecordHead {
   const record = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (!isKnownFormat(record)) {
-    const text = `the record has format ${record[0]}, and this release reads up to ${LAST_FORMAT}`;
-    throw isNewerFormat(record) ? new NewerStateError(text, NEWER_RUNTIME) : new Error(text);
-  }
+  if (!isKnownFormat(record))
+    throw new Error(
+      `the record has format ${record[0]}, and this release reads up to ${LAST_FORMAT}`,
+    );
   const bodyAt = HEADER_BYTES + record.readUInt16LE(NAME_BYTES_AT);
   return {
     name: record.toString("utf8", HEADER_BYTES, bodyAt),

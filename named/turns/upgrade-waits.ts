@@ -2,13 +2,12 @@
 import type { AgentCell } from "../../actors/cell.ts";
 import { sectorOf } from "../../coordination/topology/topology.ts";
 import type { FeatureStatus } from "../calls/code-features.ts";
+import { requestFeature } from "../calls/request-feature.ts";
 import { pause } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
 /** Interval between reports of a sector that is still waiting, ms. */
 const REPORT_MS = 1000;
-
-type Parts = Pick<WorkerParts, "thread" | "callMain">;
 
 /** One report of a missing feature to main. */
 interface Report {
@@ -17,28 +16,13 @@ interface Report {
   readonly expired: Promise<void>;
 }
 
-/** Asks for the sector to move to a node that has the feature. Never rejects. */
-export async function requestFeature(
-  { thread, callMain }: Parts,
-  sector: number,
-  feature: string,
-): Promise<FeatureStatus> {
-  if (!thread.plan.hasNodes) return "unknown";
-  try {
-    return (await callMain({ type: "missing feature", sector, feature })) as FeatureStatus;
-  } catch {
-    // Main is stopping, so the work continues on another node or at the next start.
-    return "available";
-  }
-}
-
 /**
  * Returns a function that holds a turn whose call needs a feature. The call then moves with its sector, unfinished. The
  * function resolves when the agent has left, when the call's deadline has passed, or when waiting cannot help. Only a
  * call without a caller waits for code that no node has yet.
  */
 export function upgradeWaits(
-  parts: Parts,
+  parts: Pick<WorkerParts, "thread" | "callMain">,
 ): (cell: AgentCell, feature: string, hasCaller: boolean) => Promise<void> {
   const { thread } = parts;
   /** The calls of one sector that need the same feature share a report for each interval. */

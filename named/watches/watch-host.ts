@@ -10,12 +10,12 @@ import { admits } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import { actionFeature } from "../calls/code-features.ts";
 import { ENVELOPE_BYTES, type LargeResults } from "../calls/large-results.ts";
+import { requestFeature } from "../calls/request-feature.ts";
 import { unknownAction } from "../calls/stubs.ts";
 import type { KindEntry } from "../catalog.ts";
 import type { EventHost } from "../events/event-host.ts";
 import { CommittedContext, runRead } from "../reads/read-context.ts";
 import { committed, pause, thawed } from "../thread.ts";
-import { requestFeature } from "../turns/upgrade-waits.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import {
   READ_MS,

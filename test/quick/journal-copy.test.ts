@@ -80,7 +80,7 @@ function orphansOf(isOwed = (): boolean => false): OrphanedJournals {
     bus: line,
     clock: time,
     later: time.later,
-    needsSuccessor: isOwed,
+    isNeeded: isOwed,
   });
 }
 

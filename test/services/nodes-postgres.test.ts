@@ -196,7 +196,9 @@ test(
       .get("account", "k0")
       .add(1)
       .catch(({ code }) => code);
-    await mesh.stop({ deadlineMs: 200 }).finally(() => postgres.run());
+    await expect(mesh.stop({ deadlineMs: 200 }).finally(() => postgres.run())).rejects.toThrow(
+      /before it had handed over the end of its journal/,
+    );
     expect(await cutOff).toBe("MESH_STOPPED");
   },
   LONG_MS,

@@ -1,4 +1,4 @@
-import { assert, test } from "vitest";
+import { assert, expect, test } from "vitest";
 import type { ControlSender } from "../../../actors/messaging/control-sender.ts";
 import type { Request } from "../../../actors/thread/control-requests.ts";
 import { MeshStoppedError } from "../../../api/actor/errors.ts";
@@ -72,7 +72,8 @@ test("a sector does not start if the mesh stops while its states are loading", a
   assert.isFalse(isHere);
 });
 
-test("messages queued for an individually frozen agent do not block the rest of its sector", async () => {
+/** A migration of a sector that runs here, whose worker answers with `answer`. */
+async function departing(answer: (request: Request, moves: SectorMigration) => unknown) {
   const { main } = await twoThreads({});
   const map = new SectorMap(main.view, main.plan.threads);
   const rows = new RemoteRows(main.plan, main.view, map, () => {});
@@ -90,17 +91,56 @@ test("messages queued for an individually frozen agent do not block the rest of 
     rows,
     { wanted() {}, onAcksPending() {} },
   );
-  const requests = { ask: async () => ({}) } as unknown as ControlSender;
-  let looks = 0;
+  const seen = { verbs: [], kept: [], looks: 0 };
+  const ask = async (_lead: number, request: Request): Promise<unknown> => {
+    seen.verbs.push(request.verb);
+    return answer(request, moves);
+  };
   const later = (_ms: number, act: () => void): (() => void) => {
-    looks++;
+    seen.looks++;
     act();
     return () => {};
   };
+  const requests = { ask } as unknown as ControlSender;
   const moves = new SectorMigration({ thread: main.thread, requests, later, map, rows, gateway });
   map.place(SECTOR, true);
+  const giveUp = (keep = async (states) => void seen.kept.push(states)) =>
+    moves.giveUp(SECTOR, { drainMs: 60_000, keep, onPhase() {} });
+  return { main, moves, seen, giveUp };
+}
+
+test("messages queued for an individually frozen agent do not block the rest of its sector", async () => {
+  const { main, seen, giveUp } = await departing(() => ({ states: [] }));
   main.view.registry.queueDepth[4] = 1;
   main.view.routes.marks[4] = RouteMark.FROZEN;
-  await moves.giveUp(SECTOR, 100);
-  assert.equal(looks, 2);
+  await giveUp();
+  assert.equal(seen.looks, 2);
+});
+
+test.each([
+  ["the mesh stops", () => Promise.reject(new MeshStoppedError())],
+  [
+    "one state cannot be read",
+    ({ from, to }) => (from <= 5 && 5 < to ? Promise.reject(new Error("bad")) : { states: [] }),
+  ],
+  [
+    "a worker answers while it stops",
+    (_, moves) => {
+      moves.abandon();
+      return { states: [] };
+    },
+  ],
+])("a handover stores nothing and stops no agent if %s", async (_, answer) => {
+  const { seen, giveUp } = await departing(answer);
+  await expect(giveUp()).rejects.toThrow();
+  assert.deepEqual(seen.kept, []);
+  assert.notInclude(seen.verbs, "move-out");
+});
+
+test("a sector whose states could not be stored keeps its agents, until it is evicted", async () => {
+  const { moves, seen, giveUp } = await departing(({ from }) => ({ states: [[from, "state"]] }));
+  await expect(giveUp(() => Promise.reject(new Error("no lease")))).rejects.toThrow("no lease");
+  assert.notInclude(seen.verbs, "move-out");
+  assert.lengthOf(await moves.evict(SECTOR), 2);
+  assert.include(seen.verbs, "move-out");
 });

@@ -74,10 +74,11 @@ export class SectorStates {
   constructor(ports: SectorStatesPorts) {
     this.#ports = ports;
     const { bus, tail, config, leases, endpoint } = ports;
-    const sectors = Array.from({ length: endpoint.topology.sectors }, (_, sector) => sector);
-    const isNeeded = (log: string): boolean =>
-      config.current.journals?.[log] !== undefined ||
-      sectors.some((sector) => leases.statesOf(sector) === log);
+    const isNeeded = (log: string): boolean => {
+      for (let sector = 0; sector < endpoint.topology.sectors; sector++)
+        if (leases.statesOf(sector) === log) return true;
+      return config.current.journals?.[log] !== undefined;
+    };
     this.#handoff = new HandoffState(bus);
     this.#orphans = new OrphanedJournals({ ...ports, isNeeded });
     this.journal =
