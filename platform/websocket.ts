@@ -2,6 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type ServerOptions, WebSocket, WebSocketServer } from "ws";
+import { MeshError } from "../api/actor/errors.ts";
 
 export { WebSocket, WebSocketServer };
 
@@ -85,6 +86,12 @@ export class SocketServer<Socket extends ServedSocket> {
     socketClass: new (...args: never[]) => Socket,
     limits: ServerOptions & { readonly maxPendingAutoPongs?: number },
   ) {
+    // Bun replaces `ws` with its own, whose earlier versions do not run on the application's socket.
+    if (!("setSocket" in WebSocket.prototype))
+      throw new MeshError(
+        "MESH_UNSUPPORTED",
+        "this runtime's ws cannot serve a mesh; upgrade to Bun 1.4.5 or later",
+      );
     this.#server = new WebSocketServer({
       noServer: true,
       WebSocket: socketClass as unknown as typeof WebSocket,

@@ -6,6 +6,7 @@ import {
   workerData,
 } from "node:worker_threads";
 import { MeshError } from "../../api/actor/errors.ts";
+import { closePort } from "../../platform/databases/close-port.ts";
 import type { DatabaseReply, DatabaseRequest } from "../../platform/databases/database-thread.ts";
 import { SqliteAgents, type SqliteFile } from "./sqlite-database.ts";
 import { sqliteError } from "./sqlite-errors.ts";
@@ -38,7 +39,7 @@ async function serve(port: MessagePort, { id, method, args }: Request): Promise<
   if (method === "save") shrinking ??= setImmediate(shrink);
   if (method !== "close") return;
   clearImmediate(shrinking);
-  for (const each of ports) each.close();
+  for (const each of ports) closePort(each);
 }
 
 /** One step at a time, so that requests come in between. */

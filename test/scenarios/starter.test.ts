@@ -4,9 +4,13 @@ import { expect, test } from "vitest";
 import { startServer } from "../support/pages.ts";
 import { projectWith, ROOT } from "../support/project.ts";
 
-test("the starter serves its page and its agents, and stops at a signal", async () => {
+test("the starter passes its tests, serves its page and its agents, and stops at a signal", async () => {
   const { directory, node } = projectWith({});
   expect(await node(join(ROOT, "runtime/index.js"), "init")).toMatchObject({ code: 0 });
+  expect(await node("--test")).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/pass [1-9]/),
+  });
   const { port, stop } = await startServer(["server.js"], directory);
   const url = `http://127.0.0.1:${port}`;
   expect(await (await fetch(url)).text()).toContain("<script");

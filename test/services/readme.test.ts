@@ -8,15 +8,18 @@ import { blocksOf } from "../support/snippets.ts";
 const fileOf = (name: string): string =>
   blocksOf("README.md").find(({ text }) => text.split("\n")[0].includes(name))?.text ?? "";
 const PRINT_PORT = 'console.log("Open http://127.0.0.1:" + server.address().port + "/");';
+const STOP = 'process.once("SIGTERM", () => mesh.stop().then(() => process.exit()));';
 
-testWith("chromium")("the README's lamps follow their agents, and all turn green", async () => {
+/** The lamps follow their agents, all turn green, and they are still green after a restart. */
+async function playLamps(program: string, ...flags: string[]): Promise<void> {
   const { directory } = projectWith({
     "kinds.js": fileOf("kinds.js"),
     "index.html": fileOf("index.html"),
-    "server.js": fileOf("server.js").replace("3000", "0") + PRINT_PORT,
+    "server.js": fileOf("server.js").replace("3000", "0") + STOP + PRINT_PORT,
   });
-  const [{ port }, open] = await Promise.all([startServer(["server.js"], directory), browse()]);
-  const pages = [await open(port), await open(port, "hall")];
+  const serve = () => startServer([...flags, "server.js"], directory, 0, program);
+  const [{ port, stop }, open] = await Promise.all([serve(), browse()]);
+  let pages = [await open(port), await open(port, "hall")];
   const colors = () =>
     Promise.all(pages.map((page) => page.evaluate("document.body.style.background")));
   const shown = (color: string) => expect.poll(colors, { timeout: 40_000 }).toEqual([color, color]);
@@ -25,4 +28,14 @@ testWith("chromium")("the README's lamps follow their agents, and all turn green
   await shown("gold");
   await pages[0].click("#all");
   await shown("green");
-});
+  expect(await stop()).toBe(0);
+  const next = await serve();
+  pages = [await open(next.port), await open(next.port, "hall")];
+  await shown("green");
+}
+
+testWith("chromium")("the README's example runs on Node", () => playLamps(process.execPath));
+testWith("chromium", "bun")("the README's example runs on Bun", () => playLamps("bun"));
+testWith("chromium", "deno")("the README's example runs on Deno", () =>
+  playLamps("deno", "run", "-A"),
+);

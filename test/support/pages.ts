@@ -7,9 +7,9 @@ import { openBrowser } from "../../bench/harness/browser.ts";
 export const textOf = (page, selector) =>
   expect.poll(() => page.textContent(selector), { timeout: 40_000 });
 
-/** Runs `node` with these arguments, and resolves when it has printed its URL. `stop` resolves with its exit code. */
-export async function startServer(args, cwd, PORT = 0) {
-  const child = spawn(process.execPath, args, { cwd, env: { ...process.env, PORT } });
+/** Runs `program` with these arguments, and resolves when it has printed its URL. `stop` resolves with its exit code. */
+export async function startServer(args, cwd, PORT = 0, program = process.execPath) {
+  const child = spawn(program, args, { cwd, env: { ...process.env, PORT } });
   const ended = once(child, "close");
   const end = async (signal) => child.kill(signal) && (await ended)[0];
   let [said, talk] = ["", ""];

@@ -8,8 +8,10 @@ import { pgbouncerProgram } from "./pgbouncer.ts";
 import { postgresDirectory } from "./postgres-server.ts";
 
 export type ProgramName =
+  | "bun"
   | "chromium"
   | "curl"
+  | "deno"
   | "mosquitto"
   | "nats-server"
   | "openssl"
@@ -19,10 +21,10 @@ export type ProgramName =
   | "python3-websockets"
   | "systemd-analyze";
 
-function onPath(program: string, debianPackage: string): () => void {
+function onPath(program: string, name: string, installer = "apt-get install"): () => void {
   return () => {
     if (spawnSync(program, ["--help"]).error !== undefined)
-      throw new Error(`no ${program}: apt-get install ${debianPackage}`);
+      throw new Error(`no ${program}: ${installer} ${name}`);
   };
 }
 
@@ -41,8 +43,10 @@ export function devicePython(): string {
 
 /** Each throws an error that names the package to install when its program is missing. */
 const FINDERS: Readonly<Record<ProgramName, () => unknown>> = {
+  bun: onPath("bun", "bun", "npm install --global"),
   chromium: findChromium,
   curl: onPath("curl", "curl"),
+  deno: onPath("deno", "deno", "npm install --global"),
   mosquitto: onPath(MOSQUITTO, "mosquitto"),
   "nats-server": natsProgram,
   openssl: onPath("openssl", "openssl"),

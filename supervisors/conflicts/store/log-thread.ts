@@ -2,6 +2,7 @@
 
 import { parentPort, workerData } from "node:worker_threads";
 import { type ConflictLog, promised } from "../../../api/services/conflict-log.ts";
+import { closePort } from "../../../platform/databases/close-port.ts";
 import type {
   DatabaseReply,
   DatabaseRequest,
@@ -47,7 +48,7 @@ port.on("message", async ({ id, method, args }: DatabaseRequest<keyof ConflictLo
       error: String(message),
       code: typeof code === "string" ? code : "MESH_CONFLICT_LOG",
     });
-    if (method === "open") port.close();
+    if (method === "open") closePort(port);
   }
-  if (method === "close") port.close();
+  if (method === "close") closePort(port);
 });
