@@ -49,6 +49,7 @@ class Node {
     expected: number,
     run = 1,
     leaseMs = LEASE_MS,
+    code = undefined,
   ) {
     this.#offsetMs = offsetMs;
     this.leases = new SectorLeases({
@@ -58,6 +59,7 @@ class Node {
       leaseMs,
       expected,
       patienceMs: 3_000,
+      code,
     });
   }
 
@@ -393,5 +395,38 @@ describe("sector leases", () => {
       ),
       { seed, numRuns: 60, endOnFailure: true },
     );
+  });
+});
+
+describe("nodes with different code", () => {
+  /** A node whose name starts with "new" has version 2 of a kind. */
+  function nodeOf(name: string): Node {
+    return new Node(name, 6, 0, 1, 1, LEASE_MS, {
+      hasFeature: (node) => node.name.startsWith("new"),
+      storedFeatures: () => (name.startsWith("new") ? ["account@2"] : []),
+    });
+  }
+  const heldBy = (nodes: Node[]): number[] => nodes.map(({ leases }) => leases.held);
+
+  test("sectors move to newer code, and do not move back while a node has it", () => {
+    const bucket = new Bucket();
+    const nodes = ["old", "new-1", "new-2"].map(nodeOf);
+    run(nodes.slice(0, 1), bucket, 0, 1_000);
+    run(nodes, bucket, 1_000, 4_000);
+    assert.deepEqual(heldBy(nodes), [2, 2, 2]);
+    nodes[2].gone = true;
+    run(nodes, bucket, 4_000, 8_000);
+    assert.deepEqual(heldBy(nodes.slice(0, 2)), [2, 4]);
+  });
+
+  test("an old node that joins gets no sector, until the last newer node leaves", () => {
+    const bucket = new Bucket();
+    const nodes = ["new", "old"].map(nodeOf);
+    run(nodes.slice(0, 1), bucket, 0, 1_000);
+    run(nodes, bucket, 1_000, 4_000);
+    assert.deepEqual(heldBy(nodes), [6, 0]);
+    nodes[0].leases.drain();
+    run(nodes, bucket, 4_000, 6_000);
+    assert.deepEqual(heldBy(nodes), [0, 6]);
   });
 });

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import fc from "fast-check";
-import { assert, beforeEach, describe, test } from "vitest";
+import { assert, beforeEach, describe, expect, test } from "vitest";
 import { NodeTrust } from "../../../platform/trust/authority/node-trust.ts";
 import { RevokedRows } from "../../../platform/trust/authority/revoked-rows.ts";
 import {
@@ -313,4 +313,16 @@ test("a log yields the entries that nodes wrote, in position, whatever outsiders
   // Entries that are no longer needed are trimmed from the start.
   await a.bus.forget("j", two.number);
   assert.deepEqual(await textsAt(b), ["two", "three", "end"]);
+});
+
+test("stored states that cannot be verified during a flood of forgeries do not count as missing", async () => {
+  const [writer, reader, forger] = [new Node(), new Node(), new Node(passingRoot())];
+  await writer.bus.keep("1", Uint8Array.of(7));
+  await writer.bus.append("log", Uint8Array.of(8), 0);
+  for (let i = 0; i < 40; i++) forger.send("forged");
+  await expect(reader.bus.kept("1")).rejects.toThrow("cannot be checked now");
+  await expect(reader.bus.entries("log")).rejects.toThrow("cannot be checked now");
+  reader.nowMs += 1000;
+  assert.deepEqual([...(await reader.bus.kept("1"))], [7]);
+  assert.lengthOf(await reader.bus.entries("log"), 1);
 });

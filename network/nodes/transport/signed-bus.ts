@@ -64,7 +64,7 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
     const accepted: LogEntry[] = [];
     let before: number | undefined;
     for (const entry of await bus.entries(log, from)) {
-      const message = open(entry.bytes, logName(log), true);
+      const message = openStored(entry.bytes, logName(log));
       const follows =
         message?.number === ANYWHERE || before === undefined || message?.number === before;
       before = entry.number;
@@ -81,10 +81,18 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
   }
 
   /** Checks, in order: format, certificates, expiry, replay, signature. */
-  function open(sealed: Uint8Array, about: string, lasting: boolean): SignedMessage | undefined {
+  function open(
+    sealed: Uint8Array,
+    about: string,
+    lasting: boolean,
+    isStored = false,
+  ): SignedMessage | undefined {
     const message = readWord(sealed, about);
     if (message === undefined) return refuse("form", about);
     const key = verifyCertificates(message.certificates, lasting, clock.nowMs());
+    // A stored value that could not be checked is not a forged one, and must not count as missing.
+    if (key === "throttled" && isStored)
+      throw new Error(`${about} cannot be checked now, because too many signatures have failed`);
     if (typeof key === "string") return refuse(key, about);
     const window = lasting ? undefined : (key.windows.get(about) ?? new ReplayWindow());
     if (window?.has(message.number)) return refuse("replay", about);
@@ -95,6 +103,11 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
     }
     trust.count("verified");
     return message;
+  }
+
+  /** Opens a log entry or a handoff. Throws if that has to be retried later. */
+  function openStored(sealed: Uint8Array, about: string): SignedMessage | undefined {
+    return open(sealed, about, true, true);
   }
 
   function verifyCertificates(
@@ -221,7 +234,7 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
       const sealed = await bus.kept(name);
       // A deleted value is empty.
       if (sealed === undefined || sealed.length === 0) return undefined;
-      return open(sealed, keptName(name), true)?.bytes;
+      return openStored(sealed, keptName(name))?.bytes;
     },
 
     append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten> {
