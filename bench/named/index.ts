@@ -12,6 +12,7 @@ import { askProcess } from "../harness/processes.ts";
 import type { BacklogAnswer } from "./backlog-process.ts";
 import type { BulkAnswer, BulkQuestion } from "./bulk-process.ts";
 import type { EveryAnswer, EveryQuestion } from "./every-process.ts";
+import type { PeakQuestion } from "./peak-process.ts";
 import type { StartAnswer, StartQuestion } from "./start-process.ts";
 import type { StoredAnswer } from "./stored-process.ts";
 import { TABLES } from "./tables.ts";
@@ -27,6 +28,7 @@ const TICKING: EveryQuestion = {
 const LATER_MS = parameter("named.start later ms", { smoke: 10, full: 8_000 });
 const STORED = parameter("named.stored agents", { smoke: 2_000, full: 1_000_000 });
 const ACTIVE = parameter("named.stored active", { smoke: 50, full: 30_000 });
+const PEAK_AGENTS = parameter("named.peak agents", { smoke: 100, full: 60_000 });
 const BACKLOG_CALLS = parameter("named.backlog calls", { smoke: 4_000, full: 1_000_000 });
 const BACKLOG_MIB = parameter("named.backlog-bytes MiB", { smoke: 8, full: 1_024 });
 const BACKUP_AGENTS = parameter("named.backup agents", { smoke: 500, full: 200_000 });
@@ -86,6 +88,28 @@ function stored(agents: number): Contestant {
     });
     measured("start", startMs);
     measured("rss", rssBytes / 2 ** 20);
+  };
+}
+
+function peakBench(
+  name: string,
+  what: string,
+  load: Omit<PeakQuestion, "dataDir" | "hasClient">,
+): Bench {
+  const peak =
+    (hasClient: boolean): Contestant =>
+    async (measured) => {
+      const bytes = await withDirectory((dataDir) =>
+        askProcess<number>("named/peak-process", { ...load, dataDir, hasClient }),
+      );
+      measured("peak", bytes / 2 ** 20);
+    };
+  return {
+    name,
+    question: `How much memory does a mesh take at most while a client ${what}?`,
+    metrics: { peak: { unit: "MiB", better: "less" } },
+    ours: peak(true),
+    peers: { "called from its own process": peak(false) },
   };
 }
 
@@ -153,6 +177,16 @@ export const NAMED: readonly Bench[] = [
     ours: stored(STORED),
     peers: { "a tenth as many stored": stored(STORED / 10) },
   },
+  peakBench("named.peak", "creates twice maxActive small agents", {
+    agents: PEAK_AGENTS,
+    length: 16,
+    rounds: 1,
+  }),
+  peakBench("named.peak-busy", "keeps changing active agents of 1 kB", {
+    agents: ACTIVE,
+    length: 960,
+    rounds: 4,
+  }),
   bulkBench("backup", "a backup of many stored agents", BACKUP_AGENTS),
   bulkBench("destroy", "the destruction of a large table", DESTROYED_ROWS),
   backlogBench("named.backlog", "small one-way calls", BACKLOG_CALLS, 16),

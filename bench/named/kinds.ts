@@ -19,6 +19,23 @@ export const counter: Kind<Count, { add(ctx: KindContext<Count>, amount: number)
     },
   });
 
+interface Note {
+  text: string;
+}
+
+/** A state of any length. */
+export const note: Kind<Note, { write(ctx: KindContext<Note>, text: string): number }> = defineKind(
+  {
+    state: () => ({ text: "" }),
+    actions: {
+      write(ctx: KindContext<Note>, text: string) {
+        ctx.state.text = text;
+        return text.length;
+      },
+    },
+  },
+);
+
 interface Unit {
   name: string;
   x: number;
