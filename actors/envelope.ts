@@ -4,6 +4,7 @@ import { FrameFlag, FrameKind, frameFlags, frameKind, framePriority } from "../m
 import * as Frame from "../mailbox/frame-fields.ts";
 import { SLOT_FRAME } from "../mailbox/layout.ts";
 import { firstNameAt } from "../mailbox/origin-id.ts";
+import type { FrameMemory } from "../mailbox/ring.ts";
 import type { AgentCell } from "./cell.ts";
 import type { Hooks } from "./hooks.ts";
 import type { CapabilityGuard } from "./messaging/capability-guard.ts";
@@ -14,7 +15,16 @@ import { causationIdOf, isOutside, messageIdOf } from "./thread/message-id.ts";
 
 /** The `originId` of the tell or ask in `slot`. */
 export function originIdAt({ custody, topology }: ThreadView, slot: number): string {
-  const [source, sequence, createdMs] = firstNameAt(custody, slot + SLOT_FRAME);
+  return originIdIn(topology, custody, slot + SLOT_FRAME);
+}
+
+/** The same for the frame at `word` of any memory. */
+export function originIdIn(
+  topology: ThreadView["topology"],
+  memory: FrameMemory,
+  word: number,
+): string {
+  const [source, sequence, createdMs] = firstNameAt(memory, word);
   return `${messageIdOf(topology, source, sequence)} ${createdMs}`;
 }
 

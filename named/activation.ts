@@ -136,8 +136,14 @@ export class Activation {
 
   /** Whether a call has created it. One that failed leaves a `record`, but has not. */
   get exists(): boolean {
-    if (this.record === undefined) return false;
+    if (this.record === undefined || this.isAbsent) return false;
     return this.snapshot === undefined ? this.isUnsaved : !readHead(this.snapshot).isDestroyed;
+  }
+
+  /** Whether it has a record only to keep runs: a first one that has failed, or one that has destroyed it. */
+  get isAbsent(): boolean {
+    if (this.rows === undefined || this.record === undefined || !this.hasSchedule) return false;
+    return this.schedule.absentAt === this.revision;
   }
 
   /** The live state, which the running action may have changed. Needs a `record`. */

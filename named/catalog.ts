@@ -43,8 +43,8 @@ export interface KindEntry {
   readonly streams: ReadonlyMap<string, ActionFunction>;
   /** Undefined if it has no `read` action. They take a `ReadContext`. */
   readonly reads: ReadonlyMap<string, ActionFunction> | undefined;
-  /** The actions that cancel an open run; undefined if there is none. */
-  readonly interrupts: ReadonlySet<string> | undefined;
+  /** The actions that cancel an open run, each with a function that throws for an invalid input; undefined if there is none. */
+  readonly interrupts: ReadonlyMap<string, (input: unknown) => unknown> | undefined;
   /** It has `onLoad` or `onUnload`. */
   readonly hasLoadHooks: boolean;
   readonly phases: ReadonlyMap<string, Phases>;
@@ -107,7 +107,7 @@ function entryOf(
   const given = definition.actions as Record<string, ActionFunction | ActionObject>;
   const actions = new Map<string, ActionFunction>();
   const streams = new Map<string, ActionFunction>();
-  const interrupts = new Set<string>();
+  const interrupts = new Map<string, (input: unknown) => unknown>();
   const reads = new Map<string, ActionFunction>();
   const phases = new Map<string, Phases>();
   const events = Object.keys(definition.events ?? {});
@@ -139,8 +139,12 @@ function entryOf(
       validated: input !== undefined,
       ...(act && { prepares: true }),
       ...(parts.read && { reads: true }),
+      ...(parts.interrupts && { interrupts: true }),
     };
-    if (parts.interrupts === true) interrupts.add(action);
+    if (parts.interrupts === true) {
+      const check = input && withValidation(label, input, () => {});
+      interrupts.set(action, (given) => check?.(undefined as never, given));
+    }
     if (parts.read !== undefined) reads.set(action, run);
     if (stream) {
       streams.set(action, run);

@@ -157,6 +157,7 @@ export class NamedClient implements NamedAgents {
       complete: (answer, call) =>
         options.confirm ? undefined : completeAnswer(answers, answer, call),
       isStopping: () => !main.isRunning,
+      expedite: (target, call, priority) => main.dispatcher.outbox.expedite(target, call, priority),
       ask: (target, call, options) => {
         const telemetry = threadTelemetry();
         return telemetry === undefined
@@ -280,8 +281,12 @@ export class NamedClient implements NamedAgents {
     this.#onFeature = handler;
   }
 
-  /** Ends this process's subscriptions and watches. Call it while the mesh still takes calls. */
+  /** Ends this process's subscriptions and watches, and suspends its waiting runs. Call it while the mesh still takes calls. */
   beginStop(): void {
+    const { requests } = this.#parts.main;
+    // A worker that misses this only delays the stop.
+    for (const target of this.#workerTargets().values())
+      requests.ask(target, { verb: "stop-named" }, DETAILS_MS).catch(() => {});
     this.events.local.closeAll();
     this.events.hub.close();
     this.events.order.flush();

@@ -26,6 +26,7 @@ import { Activation, type ActivationParts } from "./activation.ts";
 import { errorReply, isNameAt, peekHash, peekName, quickHashOf } from "./calls/calls.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Profiles } from "./loading/profiles.ts";
+import { REQUEST_PRIORITY } from "./runs/child-protocol.ts";
 import { readHead } from "./state/record.ts";
 import type { NamedThread } from "./thread.ts";
 
@@ -39,13 +40,15 @@ export interface SectorRows {
   /** Calls that wait for a free row: by name, oldest first. The coordinator's queue depth counts them. */
   readonly waiting: Map<string, MessageEntry[]>;
   /**
-   * Free rows that only agents in `awaited` may take, at most `reserveSize`. Otherwise a burst of callers could fill
-   * the sector, and all wait for agents that find no row.
+   * Free rows for the agents in `awaited`, at most `reserveSize`. Otherwise a burst of callers could fill the sector,
+   * and all wait for agents that find no row. Those in `asked` may take half.
    */
   readonly reserve: number[];
   readonly reserveSize: number;
   /** The waiting names that another agent awaits. */
   readonly awaited: Set<string>;
+  /** Those that a caller outside the mesh awaits, which need not wait behind a flood of one-way calls. */
+  readonly asked: Set<string>;
 }
 
 /** The dependencies of {@link Directory}. */
@@ -56,6 +59,8 @@ export interface DirectoryParts extends ActivationParts {
   readonly profiles: Profiles;
   /** Offers a call that may not have to wait for its busy agent; true if it needs no turn. */
   readonly offer: (slot: number, activation: Activation) => boolean;
+  /** Whether a call that closes a cycle of waits is answered anyway, or another call of the cycle times out. */
+  readonly mayCloseCycle: (slot: number, activation: Activation) => boolean;
   /** Called when an activation has lost its row, or is replaced. */
   readonly onEnd: (activation: Activation) => void;
   /** Called when an agent has got a row, and when a call has to wait for one. */
@@ -165,6 +170,7 @@ export class Directory {
       reserve,
       reserveSize,
       awaited: new Set(),
+      asked: new Set(),
     });
     this.#deliverEarly();
   }
@@ -299,12 +305,13 @@ export class Directory {
     return true;
   }
 
-  #waitForRow({ sector, waiting, awaited }: SectorRows, name: string, slot: number): void {
+  #waitForRow({ sector, waiting, awaited, asked }: SectorRows, name: string, slot: number): void {
     const { view, inbox } = this.#thread;
     const { words } = view.custody;
     const source = Frame.source(words, slot + SLOT_FRAME);
     // Only an agent's ask has an edge in the wait graph, which has to follow it to its row.
     const isAwaited = Frame.hash(words, slot + SLOT_FRAME) > 0;
+    if (!isAwaited && view.custody.kindOf(slot) === FrameKind.ASK) asked.add(name);
     const entry = isAwaited || inbox.overflow.mayStay(slot) ? slot : inbox.overflow.put(slot);
     if (entry !== slot)
       chargeProducer(this.#thread.context, source, coordinatorOf(view.topology, sector), 0);
@@ -361,8 +368,10 @@ export class Directory {
     const asker = this.#retarget(slot, row);
     const { kind, awaiting } = activation;
     const mayPass = kind?.reads ?? kind?.interrupts ?? kind?.outline.events ?? awaiting;
-    if (mayPass !== undefined && this.#parts.offer(slot, activation)) return;
-    if (asker >= 0 && view.waits.findCycle(asker, row) !== undefined)
+    const mayActEarly = mayPass !== undefined || Frame.priority(words, at) >= REQUEST_PRIORITY;
+    if (mayActEarly && this.#parts.offer(slot, activation)) return;
+    const closesCycle = asker >= 0 && view.waits.findCycle(asker, row) !== undefined;
+    if (closesCycle && !this.#parts.mayCloseCycle(slot, activation))
       this.#refuseCycle(slot, { asker, target: row, edge: Frame.hash(words, at) - 1 });
     inbox.deliver(slot);
   }
@@ -446,14 +455,19 @@ export class Directory {
     this.#parts.onEnd(activation);
   }
 
-  /** Gives a sector's free rows to the calls that have waited longest, those of other agents first. */
+  /** Gives a sector's free rows to the calls that have waited longest, those of other agents first and one-way calls last. */
   admit(rows: SectorRows): void {
     if (this.#thread.lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
     // The last states of a sector that is leaving may have been read already.
     if (!this.#isHere(rows.sector)) return;
-    const { free, reserve, awaited, waiting } = rows;
+    const { free, reserve, reserveSize, awaited, asked, waiting } = rows;
     for (const name of awaited) {
       if (free.length + reserve.length === 0) return;
+      this.#admitOne(rows, name, free.length > 0 ? free : reserve);
+    }
+    for (const name of asked) {
+      const mayUseReserve = waiting.size > asked.size && 2 * (reserve.length - 1) >= reserveSize;
+      if (free.length === 0 && !mayUseReserve) return;
       this.#admitOne(rows, name, free.length > 0 ? free : reserve);
     }
     for (const name of waiting.keys()) {
@@ -462,10 +476,11 @@ export class Directory {
     }
   }
 
-  #admitOne({ sector, waiting, awaited }: SectorRows, name: string, free: number[]): void {
+  #admitOne({ sector, waiting, awaited, asked }: SectorRows, name: string, free: number[]): void {
     const entries = waiting.get(name) ?? [];
     waiting.delete(name);
     awaited.delete(name);
+    asked.delete(name);
     this.#countWaiting(sector, -entries.length);
     const activation = this.#activate(name, free);
     for (const entry of entries) {

@@ -41,9 +41,11 @@ import { checkKeys } from "./queries/key-checks.ts";
 import { ConcurrentReads } from "./reads/concurrent-reads.ts";
 import { deviceHost } from "./remote/device-host.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
+import { EarlyCalls } from "./runs/early-calls.ts";
 import { Interrupts } from "./runs/interrupts.ts";
 import type { Run } from "./runs/run.ts";
 import { StoredErrors } from "./runs/stored-errors.ts";
+import { Suspensions } from "./runs/suspensions.ts";
 import { Wakeups } from "./schedules/wakeups.ts";
 import { StateCodec } from "./state/state-codec.ts";
 import { TreeCache } from "./state/tree-cache.ts";
@@ -102,7 +104,11 @@ function assemble(
   const memory = new MemoryBudget(activeAgentBytes(plan.threads - 1), () => unloader.shed());
   const directory: Directory = new Directory({
     ...{ thread, catalog, table, codec, profiles, memory, trees: new TreeCache(thread.context) },
-    onDemand: (isWaiting) => unloader.watch(isWaiting),
+    onDemand(isWaiting) {
+      unloader.watch(isWaiting);
+      if (isWaiting) suspensions.suspendAll();
+    },
+    mayCloseCycle: (slot, activation) => earlyCalls.isFromParent(slot, activation),
     onEnd: (activation) => loadHooks.unload(activation),
     offer: (slot, activation) => reads.take(slot, activation),
   });
@@ -128,9 +134,17 @@ function assemble(
   });
   const onChange = (agent: string): void => watches.onCommit(agent);
   const committer = new Committer({ ...base, writeBehind, wakeups, events, onChange });
-  const interrupts = new Interrupts(base);
+  const interrupts = new Interrupts({
+    ...base,
+    interruptStream: (...args) => streams.interrupt(...args),
+  });
+  const earlyCalls: EarlyCalls = new EarlyCalls({ ...base, interrupts, results });
+  const suspensions: Suspensions = new Suspensions({
+    ...base,
+    hasStreams: (activation) => streams.has(activation),
+  });
   const subscriptions = new SubscriptionActions({ ...base, committer }, events);
-  const reads = new ConcurrentReads({ ...base, committer, interrupts, results, subscriptions });
+  const reads = new ConcurrentReads({ ...base, committer, earlyCalls, results, subscriptions });
   const errors = new StoredErrors(codec, options.kinds, (className) =>
     ports.log.warn(
       { className },
@@ -138,9 +152,10 @@ function assemble(
     ),
   );
   const stubs = new Stubs(outline, view.topology, table);
-  const onRun = (run: Run): void => interrupts.onRun(run);
-  const contextParts = { ...base, stubs, events, committer, model, errors, onRun, newId };
-  const streams = new StreamHost(contextParts);
+  const onRun = (run: Run): void => earlyCalls.onRun(run);
+  const runParts = { ...base, committer, errors, onRun, interrupts, suspensions };
+  const contextParts = { ...runParts, stubs, events, model, newId };
+  const streams: StreamHost = new StreamHost(contextParts);
   const leases = new KindLeases(thread, table);
   // An operation addresses rows, so an agent that changed its row meanwhile could run it twice.
   const isNeeded = (activation: Activation): boolean =>
@@ -154,7 +169,7 @@ function assemble(
   return {
     ...contextParts,
     ...{ loader, loadHooks, reads, wakeups, streams, devices, results, subscriptions },
-    ...{ inspectState, unloader, writeBehind, indexes, leases, watches },
+    ...{ inspectState, unloader, writeBehind, indexes, leases, watches, earlyCalls },
   };
 }
 
@@ -303,6 +318,10 @@ export class NamedHost implements NamedRouter {
         .map(([action, each]) => each.report(action)),
     );
     return { kinds };
+  }
+
+  beginStop(): void {
+    this.#parts.suspensions.beginStop();
   }
 
   async flush(isFinal: boolean): Promise<void> {

@@ -20,13 +20,14 @@ export interface NamedMain {
   readonly ingress: {
     scatterGather(operation: Operation, options?: ScatterOptions): Promise<GatherResult>;
     delegate(task: unknown, options?: TaskOptions): Promise<DelegationResult<unknown>>;
+    choose(task: unknown, options: TaskOptions): Promise<number>;
     ask(target: number, message: unknown, options?: AskOptions): Promise<unknown>;
   };
   readonly listeners: Pick<MeshListeners, "on">;
   readonly isRunning: boolean;
   readonly orchestrator: Pick<Orchestrator, "forecast">;
   readonly requests: Pick<ControlSender, "ask">;
-  readonly dispatcher: { readonly outbox: Pick<Outbox, "unsent">; cycle(): boolean };
+  readonly dispatcher: { readonly outbox: Pick<Outbox, "unsent" | "expedite">; cycle(): boolean };
   tell(target: number, message: unknown, options?: TellOptions): Receipt;
 }
 

@@ -2,7 +2,7 @@ import { thrownMessage } from "../api/actor/error-details.ts";
 import type { KindEntry } from "./catalog.ts";
 import { currentState } from "./loading/loader.ts";
 import { completed } from "./loading/whole-record.ts";
-import { encodeFields, type KindIndex, RUNS_FIELD } from "./queries/fields.ts";
+import { encodeFields, type KindIndex, RUNS_FIELD, SIGNATURE } from "./queries/fields.ts";
 import type { ScheduleTable } from "./schedules/schedule-table.ts";
 import { hasSchedule, readHead, rowsIn, scheduleIn, withRows } from "./state/record.ts";
 import { KEEP_ROWS } from "./stores/row-writes.ts";
@@ -35,7 +35,7 @@ export function storedContents(parts: WorkerParts): ContentsOf {
 
   return async function contentsOf(agent, kind) {
     const bytes = agent.record as Uint8Array;
-    const { isBodyInStore, name } = readHead(bytes);
+    const { isBodyInStore, name, revision } = readHead(bytes);
     const complete = await completed(parts, bytes);
     let whole: Buffer;
     try {
@@ -48,7 +48,12 @@ export function storedContents(parts: WorkerParts): ContentsOf {
     const record = isBodyInStore ? bytes : rows ? withRows(whole, KEEP_ROWS) : whole;
     let fields = kind?.fields && fieldsOf(name, whole, kind, kind.fields);
     const schedule = rows && hasSchedule(whole) && codec.decode(scheduleIn(whole));
-    if (schedule && (schedule as ScheduleTable).hasRuns)
+    const { hasRuns, absentAt } = (schedule || {}) as Partial<ScheduleTable>;
+    if (absentAt === revision) {
+      // It keeps the signature, by which a start sees that the index is complete.
+      const signed = kind?.fields && { [SIGNATURE]: kind.fields.signature };
+      fields = JSON.stringify({ ...signed, [RUNS_FIELD]: false });
+    } else if (hasRuns)
       fields = JSON.stringify({ ...JSON.parse(fields ?? "{}"), [RUNS_FIELD]: true });
     return { ...agent, record, rows, fields };
   };

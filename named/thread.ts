@@ -9,6 +9,7 @@ import type { ReplyRouter } from "../actors/messaging/reply-router.ts";
 import type { ArrivalPlanner } from "../actors/operations/sector/arrival-planner.ts";
 import type { SectorCoordinator } from "../actors/operations/sector/sector-coordinator.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
+import type { SharedPayloads } from "../actors/sending/shared-payloads.ts";
 import type { Spans } from "../actors/sending/spans.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
 import type { TurnRunner } from "../actors/turns/turn-runner.ts";
@@ -29,6 +30,7 @@ export interface ThreadParts {
   readonly inbox: Inbox;
   readonly spans: Spans;
   readonly payloadReader: PayloadReader;
+  readonly payloads: SharedPayloads;
   readonly checkpoints: Checkpoints;
   readonly outbox: Outbox;
   readonly replyRouter: ReplyRouter;
@@ -98,6 +100,16 @@ export function thawed(thread: NamedThread): Promise<void> {
 /** The delay before a store operation is tried again, ms, after `failures` failures in a row. */
 export function retryDelayMs(failures: number): number {
   return backOffMs({ firstMs: 50, mostMs: 5000 }, failures + 1);
+}
+
+/** Like {@link committed}, but leaves the commit to the next cycle, so that many callers share it. */
+export function committedSoon({ journal, context }: NamedThread): Promise<void> {
+  return new Promise((resolve, reject) => {
+    if (journal === undefined) resolve();
+    else journal.onDisk(resolve, reject);
+    context.touch();
+    context.nudge();
+  });
 }
 
 /** Resolves when nothing that this thread has done so far can be undone by a crash. Call it between cycles. */

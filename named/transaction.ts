@@ -34,6 +34,9 @@ const MAX_ROW_BYTES = 16 * 1024 * 1024;
 export interface RunHandle {
   readonly running: ReadonlySet<RunningStep>;
   readonly hasEffects: boolean;
+  readonly isCancellationDelivered: boolean;
+  /** Told of the action's changes, to find those that are made inside steps. */
+  readonly changes: { onChange(): void; onStateAccess(): void } | undefined;
   /** Its caller has sent the call again, after it had failed. */
   readonly isRepeat: boolean;
   readonly stored: { readonly call: { readonly originId: string } } | undefined;
@@ -56,6 +59,8 @@ export class Transaction {
   tracked: TrackedState | undefined = undefined;
   stateChange: StateChange | undefined = undefined;
   isDestroying = false;
+  /** It destroys the agent, but leaves a record that does not create it, with its `rowWrites` and `newSchedule`. */
+  leavesAbsentRecord = false;
   /** Undefined while it is the committed one. */
   newSchedule: ScheduleTable | undefined = undefined;
   /** Set by the commit: the calls of {@link newSchedule} are stored as rows. */
@@ -71,6 +76,10 @@ export class Transaction {
   operation: Call | undefined = undefined;
   /** Its caller is a run, and has to learn that it changed nothing. */
   isUnchangedCall = false;
+  /** Set while its action awaits something. */
+  deadline: { endTurn(reason: unknown): void } | undefined = undefined;
+  /** Only for a kind with its own `deadlineMs`: when that ends, ms since the epoch. */
+  deadlineAtMs: number | undefined = undefined;
   /** Its kind's deadline has passed. */
   isPastDeadline = false;
   /** The commits that have been begun while its action awaits, which are made one at a time. */
@@ -120,6 +129,7 @@ export class Transaction {
   }
 
   set schedule(table: ScheduleTable) {
+    this.run?.changes?.onChange();
     this.newSchedule = table;
   }
 
@@ -211,8 +221,9 @@ export class Transaction {
     return !this.isDestroying && change === undefined && !this.hasChangedState(codec);
   }
 
-  /** Whether it {@link isUnchanged}, and has awaited nothing that may have changed anything else. */
+  /** Whether it {@link isUnchanged}, and its call has awaited or interrupted nothing that may have changed anything else. */
   hasOnlyRead(codec: StateCodec): boolean {
+    if (this.kind.interrupts?.has(this.action)) return false;
     return this.openWaits === 0 && this.run?.hasEffects !== true && this.isUnchanged(codec);
   }
 
@@ -237,6 +248,7 @@ export class Transaction {
       const text = `an action of ${this.activation.name} may make ${limit}; continue in a scheduled call`;
       throw new MeshError("MESH_SEND_LIMIT", text);
     }
+    this.run?.changes?.onChange();
     this.#sendBytes += send.bytes;
     if (this.sends === undefined) this.sends = [send];
     else this.sends.push(send);
@@ -251,6 +263,7 @@ export class Transaction {
       const text = `an action of ${this.activation.name} may write ${MAX_ROW_BYTES} bytes to its tables; continue in a scheduled call`;
       throw new MeshError("MESH_TABLE_LIMIT", text);
     }
+    this.run?.changes?.onChange();
     this.#rowBytes = bytes;
     this.rowWriteCount++;
     this.rowWrites = writes.set(key, value);

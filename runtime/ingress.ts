@@ -22,6 +22,8 @@ export interface Ingress
     Pick<ActorAccess, "ask"> {
   scatterGather(operation: Operation, options?: ScatterOptions): Promise<GatherResult>;
   delegate<V>(task: unknown, options?: TaskOptions): Promise<DelegationResult<V>>;
+  /** The row of the agent that `delegate` would give the task to. The caller sends it. */
+  choose(task: unknown, options: TaskOptions): Promise<number>;
 }
 
 /** The operating mode decides whether, when and how the work starts. */
@@ -140,6 +142,11 @@ export function openIngress(main: MainServices): Ingress {
       return runAdmitted("mesh delegate", request, () =>
         delegations.delegate(task, modes.withScaledTimeout(options, DELEGATE_MS)),
       );
+    },
+
+    choose(task, options) {
+      const request = { ...requestOf("delegate", options, options.to, []), agents: () => 1 };
+      return runAdmitted("mesh delegate", request, async () => delegations.choose(task, options));
     },
 
     pipeline(message, stages, options) {

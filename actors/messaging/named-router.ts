@@ -27,6 +27,8 @@ export interface NamedRouter {
   details(name: string): Promise<object>;
   /** The reply to a `count-calls` request. */
   countCalls(): object;
+  /** The mesh has begun to stop: runs that only wait are suspended, and no run gets an error of the stop. */
+  beginStop(): void;
   /** Resolves when the store has this thread's agents. With `isFinal`, scheduled calls stop first. */
   flush(isFinal: boolean): Promise<void>;
   /** Addresses a call that leaves this thread by name again, because its agent's row is not the same elsewhere. */

@@ -205,6 +205,15 @@ export class Outbox {
     return sequence;
   }
 
+  /**
+   * Lets a call from outside that has just been sent pass its agent's full mailbox, into the overflow. The calls that wait
+   * ahead of it go too, so their order stays.
+   */
+  expedite(target: number, call: unknown, priority: number = DEFAULT_PRIORITY): void {
+    const nameHash = nameHashOf(this.#thread.view.topology, target, call);
+    this.#backlog.expedite(queueOf(target, priority, nameHash));
+  }
+
   /** Sends a liveness probe through an agent's mailbox; the answer settles this thread's ask `id`. */
   probe(target: number, id: number, deadlineMs: number): void {
     const { orchestrator } = this.#thread.view.topology;

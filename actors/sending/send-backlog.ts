@@ -135,6 +135,13 @@ export class SendBacklog {
     return sequence <= queue.overdueSequence;
   }
 
+  /** Lets all that waits in a queue pass its full mailbox. */
+  expedite(key: number): void {
+    const queue = this.#queues.get(key);
+    const last = queue?.entries.at(queue.entries.length - 1);
+    if (queue !== undefined && last !== undefined) queue.overdueSequence = last.header.sequence;
+  }
+
   /** Short payloads share a block of memory: allocating and freeing one for each costs more than sending it. */
   copyOf(payload: Uint8Array, length: number): Uint8Array {
     if (length <= IN_HEAP_BYTES || length > BLOCK_BYTES / 4) return payload.slice(0, length);

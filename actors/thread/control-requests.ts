@@ -139,6 +139,7 @@ export interface ListUnreachedRequest {
 export type Request =
   | { readonly verb: "watch" | "unwatch"; readonly watcher: number; readonly watched: number }
   | { readonly verb: "inspect" }
+  | { readonly verb: "stop-named" }
   | { readonly verb: "flush-named"; readonly isFinal: boolean }
   | ListNamedRequest
   | SyncIndexRequest

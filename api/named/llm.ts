@@ -64,6 +64,8 @@ export type LlmEvent =
       readonly content: string;
       readonly isError: boolean;
     }
+  /** Only in a run, after the replay of an answer that was cut off: drop its text so far, because it begins again. */
+  | { readonly type: "restart" }
   /** The text so far did not fit `output`, and the model answers again. */
   | { readonly type: "invalid-output"; readonly problem: string };
 

@@ -15,6 +15,8 @@ export interface ActionOutline {
   readonly prepares?: true;
   /** It is a `read` action. */
   readonly reads?: true;
+  /** It has `interrupts`. */
+  readonly interrupts?: true;
 }
 
 /** A kind and its actions. */

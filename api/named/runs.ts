@@ -24,6 +24,8 @@ export interface RunSummary {
   readonly error?: string;
   /** It has been cancelled, and has not finished compensating. */
   readonly isCancelled?: true;
+  /** Set while an open run is suspended: when it continues at the latest, ms since the epoch. */
+  readonly wakeMs?: number;
   /** When its history may be deleted, ms since the epoch; absent if it waits for an operator. */
   readonly expiresMs?: number;
 }
@@ -31,7 +33,7 @@ export interface RunSummary {
 /** One thing that a run has awaited. */
 export interface RunEntry {
   readonly type: RunEntryType;
-  /** A step's or tool's name, or `kind:key.action`. */
+  /** A step's or tool's name, `kind:key.action`, or the action that has cancelled the run. */
   readonly name: string;
   /** 0, or the number of steps and tools that it is inside of. */
   readonly depth: number;

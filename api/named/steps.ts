@@ -4,7 +4,7 @@ export interface StepContext {
   readonly id: string;
   /** Aborts at `timeoutMs`, when its run is cancelled, and when the attempt is over. */
   readonly signal: AbortSignal;
-  /** From 1. It begins again after a crash. */
+  /** From 1. After a crash, the count continues from the last back-off of a second or more. */
   readonly attempt: number;
 }
 
@@ -20,6 +20,8 @@ export interface StepOptions {
   readonly timeoutMs?: number;
   /** Whether an error is worth another attempt. Default: every error is. */
   readonly retryIf?: (error: unknown) => boolean;
+  /** With false, a cancellation or deadline waits until the step has ended, and hits what the run awaits next. Default true. */
+  readonly cancellable?: boolean;
 }
 
 /** A step that is running. */

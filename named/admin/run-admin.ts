@@ -24,7 +24,7 @@ const TEXT = 200;
 
 /** The dependencies of {@link runAdmin}. */
 export interface RunAdminParts extends MainParts {
-  readonly caller: Pick<Caller, "oneWay">;
+  readonly caller: Pick<Caller, "oneWay" | "expedite">;
   /** Resolves when the store has the runs of every worker. */
   sync(): Promise<void>;
 }
@@ -98,7 +98,10 @@ export function runAdmin(parts: RunAdminParts): Runs {
 
   async function send(agent: string, { id, failures }: RunRecord, action: string): Promise<void> {
     const target = coordinatorOfName(main.thread.view.topology, agent);
-    await caller.oneWay(target, callOf(agent, { run: id, failures }, action, []), { priority: 2 });
+    const call = callOf(agent, { run: id, failures }, action, []);
+    const sent = caller.oneWay(target, call, { priority: 2 });
+    caller.expedite?.(target, call, 2);
+    await sent;
   }
 
   return {
@@ -119,11 +122,14 @@ export function runAdmin(parts: RunAdminParts): Runs {
     },
 
     async show(agent: string, id: string): Promise<RunDetails> {
-      const { record, call, entries } = await rowsOf(agent).load(await find(agent, id));
+      const { record, call, entries: all } = await rowsOf(agent).load(await find(agent, id));
       // It has ended meanwhile.
       if (call === undefined) throw notFound(agent, id);
+      const byPosition = new Map(all.map((entry) => [entry.position, entry]));
       const depthOf = ({ parent }: Entry): number =>
-        parent < 0 ? 0 : 1 + depthOf(entries[parent]);
+        byPosition.has(parent) ? 1 + depthOf(byPosition.get(parent) as Entry) : 0;
+      // The entries inside a model's answer are its events.
+      const entries = all.filter(({ parent }) => byPosition.get(parent)?.type !== "model");
       const { address } = fieldsOf(call.header);
       return {
         ...summaryOf(agent, record),
@@ -157,11 +163,12 @@ function notFound(agent: string, id: unknown): MeshError {
 }
 
 function summaryOf(agent: string, record: RunRecord): RunSummary {
-  const { id, action, startedMs, failures, error, isCancelled, expiresMs } = record;
+  const { id, action, startedMs, failures, error, isCancelled, expiresMs, wakeMs } = record;
   return {
     ...{ agent, id, action, status: record.status as RunSummary["status"], startedMs, failures },
     ...(error !== undefined && { error }),
     ...(isCancelled && { isCancelled }),
+    ...(wakeMs !== undefined && { wakeMs }),
     ...(expiresMs !== undefined && { expiresMs }),
   };
 }

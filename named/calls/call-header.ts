@@ -22,6 +22,14 @@ export interface HeaderFields extends CallOrigin {
   /** The call continues the stored run with this id, if that has had this many `failures`. */
   readonly run?: string;
   readonly failures?: number;
+  /** The id of the run that awaits this call, or asks about its child: see `runs/child-protocol.ts`. */
+  readonly parentRun?: string;
+  /** The parent's timeout, which the child's deadline does not cut short, ms. */
+  readonly timeoutMs?: number;
+  /** The parent has had no answer to an earlier copy, so a failed child gives its error instead of another attempt. */
+  readonly isJoin?: boolean;
+  /** A child of the run `run` has ended. */
+  readonly isChildNotice?: boolean;
 }
 
 /** Between agents it is just the caller's address, which keeps the call a small value. */

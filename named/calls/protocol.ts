@@ -27,7 +27,7 @@ export const Verb = {
 /** How one step of a generator ended. */
 export const Step = { YIELDED: 0, RETURNED: 1, CANCELLED: 2 } as const;
 
-/** The reply to one step of a stream. */
+/** The reply to one step of a stream. A cancelled one has the value true if an `interrupts` action has cancelled it. */
 export type StreamReply = readonly [step: number, value?: unknown];
 
 /** Refusal of an operation by an agent that got its row after the selection: the selected one was unloaded. */

@@ -70,6 +70,8 @@ export async function* readStream(
         call,
       ) as StreamReply;
       if (step === Step.CANCELLED) {
+        if (value === true)
+          throw new MeshError("MESH_CANCELLED", `${action} of ${name} was cancelled`);
         const text = `${name} yielded no value of ${action} within ${options.timeoutMs} ms (timeoutMs)`;
         throw new MeshError("MESH_TIMEOUT", text);
       }

@@ -37,6 +37,8 @@ export type GetOptions = CallOptions | OneWayOptions;
 export interface Caller {
   ask(target: number, call: Call, options: AskOptions): Promise<Answer>;
   oneWay(target: number, call: Call, options: Omit<OneWayOptions, "oneWay">): unknown;
+  /** Called for an interrupting call that has just been sent, which must not wait for its agent's backlog to shrink. */
+  expedite?(target: number, call: Call, priority: number | undefined): void;
   /** Whether the caller's own mesh has begun to stop. */
   isStopping?(): boolean;
   /** Resolves with the whole answer when it is the caller's turn to get it; undefined if it can have it as it is. */
@@ -61,7 +63,7 @@ const OPTIONS: readonly string[] = [
 /** Losses of a node that one repeatable call outlasts. */
 const UNCERTAIN_RETRIES = 3;
 
-type StubOptions = StreamOptions & { readonly oneWay?: boolean };
+type StubOptions = StreamOptions & { readonly oneWay?: boolean; readonly hasOwnTimeout?: boolean };
 
 class Stub {
   readonly #caller: Caller;
@@ -103,7 +105,14 @@ class Stub {
         const call: Call = [this.#name, action, ...args];
         return readStream(this.#caller, this.#target, call, this.#header, this.#options);
       }
-      const method = actions[action].stream ? stream : value;
+      function interrupt(this: Stub, ...args: unknown[]): unknown {
+        const call = callOf(this.#name, this.#header, action, args);
+        const result = this.#send(call);
+        this.#caller.expedite?.(this.#target, call, this.#options.priority);
+        return result;
+      }
+      const plain = actions[action].interrupts ? interrupt : value;
+      const method = actions[action].stream ? stream : plain;
       Object.defineProperty(AgentHandle.prototype, action, { value: method, configurable: true });
     }
     const { toJSON } = AgentHandle.prototype as { toJSON?: (...args: unknown[]) => unknown };
@@ -186,7 +195,8 @@ function withDefaults(options: GetOptions | undefined, defaults: StubOptions): S
       throw new InvalidOptionError("options", field, `one of ${OPTIONS.join(", ")}`);
   const { timeoutMs = defaults.timeoutMs as number, oneWay = false } = options as CallOptions;
   if (typeof oneWay !== "boolean") throw new InvalidOptionError("oneWay", oneWay, "true or false");
-  return oneWay ? options : { ...defaults, ...options, timeoutMs };
+  const hasOwnTimeout = (options as CallOptions).timeoutMs !== undefined;
+  return oneWay ? options : { ...defaults, ...options, timeoutMs, hasOwnTimeout };
 }
 
 interface StubKind {

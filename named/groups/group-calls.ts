@@ -45,6 +45,10 @@ export interface GroupCall {
   /** The user that calls. */
   readonly origin?: GroupOrigin;
   readonly tick?: TickCall;
+  /** From a run: the idempotency key that each agent gets. */
+  readonly key?: string;
+  /** From a run's `delegate`: the result is the name of the best agent, which is not called. */
+  readonly onlyChooses?: boolean;
 }
 
 /** `mesh.delegate` on behalf of an agent. */
@@ -55,10 +59,14 @@ export interface TaskCall {
 }
 
 /** The header that each agent gets with the call. */
-export function groupHeader({ origin, caller }: GroupCall): CallHeader | undefined {
-  if (origin === undefined) return caller;
-  const { admits: _, ...fields } = origin;
-  return caller === undefined ? fields : { ...fields, address: caller };
+export function groupHeader({ origin, caller, key }: GroupCall): CallHeader | undefined {
+  if (origin === undefined && key === undefined) return caller;
+  const { admits: _, ...fields } = origin ?? {};
+  return {
+    ...fields,
+    ...(caller !== undefined && { address: caller }),
+    ...(key !== undefined && { idempotencyKey: key, isRunCall: true }),
+  };
 }
 
 /** A handle with a method for each action. Throws InvalidOptionError for an unknown option. */

@@ -63,7 +63,8 @@ export function groupRunner(
     const loads = !isRemote && (options.stored === true || options.where !== undefined);
     if (options.where !== undefined && !isRemote && !hasT && options.forecast !== true) {
       const { thresholds } = planGather(settingsOf(options)[1], QUORUM);
-      const outcomes = await callMatches(main, call, keys as Set<string>);
+      const interrupts = outlineIn(parts.kinds(), kind).actions[call.action]?.interrupts === true;
+      const outcomes = await callMatches(main, call, keys as Set<string>, interrupts);
       return allResult(outcomes, undefined, undefined, thresholds, clock.nowMs() - startedMs);
     }
     const isMeant = (name: string): boolean => keys?.has(keyOfName(name)) !== false;
@@ -232,7 +233,8 @@ export function groupRunner(
     return { ...forecast, skips };
   }
 
-  async function delegate({ kind, action, args, options, caller }: GroupCall): Promise<unknown> {
+  async function delegate(call: GroupCall): Promise<unknown> {
+    const { kind, action, args, options, caller } = call;
     const roster = withoutCaller(await selections.roster(kind), caller);
     if (roster.size === 0) {
       const text = `delegate: ${kind} has no active agent besides the caller; call some first, and give the kind a long idleMs`;
@@ -240,6 +242,10 @@ export function groupRunner(
     }
     const isPlain = selections.isRemote(kind) || main.thread.view.names?.hasOldPeers;
     const task = callOf(kind, isPlain ? undefined : caller, action, args);
+    if (call.onlyChooses)
+      return roster.nameAt(
+        await main.ingress.choose(task, { ...options, to: selectionOf(roster) }),
+      );
     const { agent, answer } = await main.ingress.delegate(task, {
       timeoutMs: CALL_TIMEOUT_MS,
       ...options,

@@ -19,6 +19,7 @@ export async function callMatches(
   main: NamedMain,
   call: GroupCall,
   keys: ReadonlySet<string>,
+  interrupts: boolean,
 ): Promise<Outcomes> {
   const { kind, action, args, caller } = call;
   const { priority = 1, signal, timeoutMs: totalMs } = call.options as AllOptions;
@@ -31,11 +32,11 @@ export async function callMatches(
     if (timeoutMs < 1) return TRANSIT;
     try {
       const options = { priority, timeoutMs, ...(signal && { signal }) };
-      const answer = (await main.ingress.ask(
-        coordinatorOfName(view.topology, name),
-        callOf(name, header, action, args),
-        options,
-      )) as Answer;
+      const target = coordinatorOfName(view.topology, name);
+      const message = callOf(name, header, action, args);
+      const asked = main.ingress.ask(target, message, options);
+      if (interrupts) main.dispatcher.outbox.expedite(target, message, priority);
+      const answer = (await asked) as Answer;
       return answer.state === 0
         ? TRANSIT
         : { status: "ready", value: resultOf(answer, [name, action]) };

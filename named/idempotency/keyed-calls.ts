@@ -20,10 +20,13 @@ const PURGED = 8;
 /** What a stored result takes besides its value, bytes. */
 const ROW_BYTES = 100;
 
-interface StoredResult {
+/** What a call with a key has returned. */
+export interface StoredResult {
   /** A hash of the arguments. */
   readonly digest: string;
   readonly result: unknown;
+  /** It is that of a run that had caught its cancellation. */
+  readonly wasCancelled?: true;
 }
 
 /** The stored result of an action's key, the end of its row's key, and the rows that have expired. */
@@ -44,16 +47,16 @@ async function lookUp(
   return { first, row: id, expired: expired.map(([old]) => old) };
 }
 
-/** Whether a call with this key has finished. Rejects with MESH_STORE. */
-export async function hasResult(
+/** Undefined unless a call with this key has finished. Rejects with MESH_STORE. */
+export async function storedResultOf(
   parts: WorkerParts,
   activation: Activation,
   action: string,
   key: string,
-): Promise<boolean> {
+): Promise<StoredResult | undefined> {
   const table = new AgentTable<string, StoredResult>(parts, { activation }, TABLE);
   const { first } = await lookUp(table, wallNowMs(parts.thread.ports.clock), action, key);
-  return first !== undefined;
+  return first;
 }
 
 /** An action that returns the stored result of its key, or else runs and stores its own. Rejects with MESH_KEY_REUSED and MESH_CLIENT_LIMIT. */
@@ -98,7 +101,8 @@ export function onceByKey(
     if (transaction.isUnchangedCall) return result;
     for (const old of expired) table.delete(old);
     // From the day on which it ends: a run may take longer than its key is kept.
-    table.set(dayOf(wallNowMs(ctx.clock)) + row, { digest, result });
+    const cancelled = transaction.run?.isCancellationDelivered && { wasCancelled: true as const };
+    table.set(dayOf(wallNowMs(ctx.clock)) + row, { digest, result, ...cancelled });
     if (quota !== undefined)
       usage.set(dayOf(nowMs) + quota.owner, used + ROW_BYTES + codec.encode(result, "result"));
     return result;

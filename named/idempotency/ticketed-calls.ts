@@ -6,6 +6,7 @@ import { isRefusal } from "../../api/actor/refusal.ts";
 import type { CallTicket } from "../../api/named/client-port.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import { wallNowMs } from "../../platform/clock.ts";
+import type { Activation } from "../activation.ts";
 import type { ActionFunction } from "../catalog.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { ActionScope } from "../tables/action-scope.ts";
@@ -13,6 +14,8 @@ import { AgentTable } from "../tables/agent-table.ts";
 import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import { MAX_PACKED_LENGTH, TicketBook, type TimedTicket } from "./ticket-book.ts";
+
+const TABLE = "#tickets";
 
 interface TicketRow extends CallTicket {
   readonly atMs: number;
@@ -54,6 +57,28 @@ function refuseIfLate(book: TicketBook, ticket: TimedTicket, isOneWay: boolean):
     );
 }
 
+async function readBook(table: AgentTable<number, TicketRow>): Promise<TicketBook> {
+  const rows = await table.list();
+  const book = new TicketBook();
+  for (const [, { forgottenMs = 0 }] of rows)
+    book.forgottenMs = Math.max(book.forgottenMs, forgottenMs);
+  for (const [row, stored] of rows.sort((a, b) => a[1].atMs - b[1].atMs))
+    for (const number of [...unpack(stored).keys(), stored.number])
+      book.add(row, { ...stored, number }, stored.atMs);
+  return book;
+}
+
+/** Whether the call with this ticket has committed. Rejects with MESH_STORE. */
+export async function hasTicket(
+  parts: WorkerParts,
+  activation: Activation,
+  ticket: CallTicket,
+): Promise<boolean> {
+  if (activation.rows === undefined) return false;
+  const book = activation.tickets ?? (await readBook(new AgentTable(parts, { activation }, TABLE)));
+  return book.rowOf(ticket) !== undefined;
+}
+
 /** An action that returns the stored result of `ticket`, or else runs and stores its own. */
 export function onceByTicket(
   parts: WorkerParts,
@@ -66,7 +91,7 @@ export function onceByTicket(
   const table = new AgentTable<number, TicketRow>(
     parts,
     new ActionScope(parts.thread, transaction),
-    "#tickets",
+    TABLE,
   );
 
   const once = (book: TicketBook, ctx: KindContext, args: unknown[]): unknown => {
@@ -79,8 +104,9 @@ export function onceByTicket(
     if (run === undefined || run.isRepeat) refuseIfLate(book, own, isOneWay);
     const { session, number, settled } = own;
     const store = (result: unknown): unknown => {
+      if (isRefusal(result)) return result;
       // A call that has only read may run again, and needs no write.
-      if (isRefusal(result) || transaction.hasOnlyRead(parts.codec)) return result;
+      if (transaction.hasOnlyRead(parts.codec)) return result;
       const atMs = wallNowMs(ctx.clock);
       const kept = isOneWay ? undefined : result;
       const packed = settled < number - 1 ? pack(parts.codec, number, kept) : "";
@@ -98,14 +124,6 @@ export function onceByTicket(
   return (ctx, ...args) => {
     if (activation.tickets !== undefined || activation.rows === undefined)
       return once(activation.tickets ?? new TicketBook(), ctx, args);
-    return table.list().then((rows) => {
-      const book = new TicketBook();
-      for (const [, { forgottenMs = 0 }] of rows)
-        book.forgottenMs = Math.max(book.forgottenMs, forgottenMs);
-      for (const [row, stored] of rows.sort((a, b) => a[1].atMs - b[1].atMs))
-        for (const number of [...unpack(stored).keys(), stored.number])
-          book.add(row, { ...stored, number }, stored.atMs);
-      return once(book, ctx, args);
-    });
+    return readBook(table).then((book) => once(book, ctx, args));
   };
 }

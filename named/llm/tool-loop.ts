@@ -8,15 +8,18 @@ import type { ModelCall, ModelClient } from "../../platform/llm/model-client.ts"
 import { Deferred } from "../../platform/promises.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import type { Wait } from "../runs/history.ts";
-import { digestOf } from "../runs/records.ts";
+import { digestOf, type Entry } from "../runs/records.ts";
 import type { Run } from "../runs/run.ts";
 import { perform } from "../runs/steps.ts";
+import { AnswerEvents } from "./answer-events.ts";
 import { ModelSchema } from "./model-schema.ts";
 import { Toolbox, type ToolCall } from "./toolbox.ts";
 
 /** Default of `maxSteps`, and its upper limit. */
 const DEFAULT_STEPS = 10;
 const MAX_STEPS = 1000;
+
+const RESTART: LlmEvent = Object.freeze({ type: "restart" });
 
 type Answer = Awaited<ReturnType<ModelClient["complete"]>>;
 
@@ -105,26 +108,41 @@ async function* askOnce(
 ): AsyncGenerator<LlmEvent, Answer, void> {
   const { run, call, isStreamed } = parts;
   if (run === undefined) return yield* askModel(parts, message);
-  const { promise: live, resolve: started } = new Deferred<Wait>();
+  const live = new Deferred<Wait>();
+  const paired = new Deferred<Entry>();
   const recorded = perform(run, {
     type: "model",
     name: "",
     request: () => digestOf(JSON.stringify(["model", [message, call.output]])),
+    onPaired: paired.resolve,
     // This generator asks the model, because it has to yield the text.
-    start: (wait) => new Promise(() => started(wait)),
+    start: (wait) => new Promise(() => live.resolve(wait)),
   }) as Promise<Answer>;
-  const wait = await Promise.race([live, recorded.then(() => undefined)]);
+  const ended = recorded.then(() => undefined);
+  // The reader may leave while the earlier events are replayed.
+  ended.catch(() => {});
+  const entry = await Promise.race([paired.promise, live.promise.then((it) => it.entry), ended]);
+  const events = isStreamed && run.isRecorded && entry ? new AnswerEvents(run, entry) : undefined;
+  // First, because what the action did with them precedes the answer in the history.
+  const earlier = events?.recorded() ?? [];
+  yield* earlier;
+  const wait = await Promise.race([live.promise, ended]);
   if (wait === undefined) {
     const { text } = await recorded;
-    if (isStreamed && text !== "") yield { type: "text", text };
+    if (isStreamed && text !== "" && earlier.length === 0) yield { type: "text", text };
     return recorded;
   }
   let outcome: [isError: boolean, value: unknown] = [true, new Error("its reader has left")];
   try {
-    outcome = [false, yield* askModel(parts, message)];
+    if (earlier.length > 0) {
+      events?.add(RESTART);
+      yield RESTART;
+    }
+    outcome = [false, yield* askModel(parts, message, events)];
   } catch (error) {
     outcome = [true, error];
   } finally {
+    events?.end(!outcome[0]);
     wait.history.settle(wait, ...outcome);
   }
   return recorded;
@@ -133,6 +151,7 @@ async function* askOnce(
 async function* askModel(
   { ctx, client, call, isStreamed }: LoopParts,
   message: LlmMessage,
+  events?: AnswerEvents,
 ): AsyncGenerator<LlmEvent, Answer, void> {
   call.signal.throwIfAborted();
   ctx.waitsFor("the model");
@@ -143,6 +162,7 @@ async function* askModel(
     call.signal.throwIfAborted();
     if (done) return value;
     if (value.type === "tool-call" || value.type === "restart") continue;
+    events?.add({ type: value.type, text: value.text });
     yield { type: value.type, text: value.text };
     // A generator action is in a new turn by now.
     ctx.waitsFor("the model");

@@ -14,7 +14,7 @@ const FIELD_NAME = /^(?!#|__proto__$)\P{C}{1,64}$/u;
 
 /** A field that every indexed agent has. Its value identifies the `index` function that made the others. */
 export const SIGNATURE = "#";
-/** A field that the stored agents with runs have, of any kind. */
+/** A field that the stored agents with runs have, of any kind. It is false for one that does not exist. */
 export const RUNS_FIELD = "#runs";
 
 /** Fields by name. */
@@ -54,6 +54,11 @@ export function encodeFields(label: string, given: unknown, signature = ""): str
 export function decodeFields(json: string): Fields {
   const { [SIGNATURE]: _, [RUNS_FIELD]: __, ...fields } = JSON.parse(json);
   return fields;
+}
+
+/** Whether stored fields are those of an agent that does not exist, and only keeps runs. */
+export function isAbsentIn(json: string): boolean {
+  return json.includes(RUNS_FIELD) && JSON.parse(json)[RUNS_FIELD] === false;
 }
 
 /** Returns the name of a field, or throws InvalidOptionError. */

@@ -5,7 +5,7 @@ import { fieldPrefix } from "../stores/index-entries.ts";
 import { type ByteString, encodeScalar, rangeAfter, utf8Of } from "../stores/ordered-keys.ts";
 import type { AgentStore } from "../stores/store.ts";
 import { anyValueOf, type Condition, meets, rangesOf } from "./conditions.ts";
-import { decodeFields, type Fields, SIGNATURE } from "./fields.ts";
+import { decodeFields, type Fields, isAbsentIn, SIGNATURE } from "./fields.ts";
 
 /** Entries in one request to the store. */
 const PAGE = 512;
@@ -107,6 +107,7 @@ async function* scan(
       query.signal?.throwIfAborted();
       const hits = await store.scanIndex(range);
       const page = hits
+        .filter(([, , json]) => !isAbsentIn(json))
         .map(([, name, json]) => ({ key: keyOfName(name), fields: decodeFields(json) }))
         .filter(({ key, fields }) => !seen.has(key) && meets(fields, query.conditions));
       for (const { key } of page) seen.add(key);

@@ -16,7 +16,7 @@ import type { LargeResults } from "../calls/large-results.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { type JoinRequest, SUBSCRIBE, UNSUBSCRIBE } from "../events/notices.ts";
 import type { SubscriptionActions } from "../events/subscription-actions.ts";
-import type { Interrupts } from "../runs/interrupts.ts";
+import type { EarlyCalls } from "../runs/early-calls.ts";
 import { thawed } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
@@ -37,7 +37,7 @@ interface AgentReads {
 
 type Parts = WorkerParts & {
   readonly committer: { isOnDisk(activation: Activation): boolean };
-  readonly interrupts: Interrupts;
+  readonly earlyCalls: EarlyCalls;
   readonly results: LargeResults;
   readonly subscriptions: SubscriptionActions;
 };
@@ -60,7 +60,7 @@ export class ConcurrentReads {
     if (mailboxes.depth[activation.row] === 0 && !turnRunner.isBusy(activation.row)) return false;
     const message = this.#callIn(slot, activation);
     if (message === undefined) return false;
-    this.#parts.interrupts.onArrival(slot, activation, message);
+    this.#parts.earlyCalls.onArrival(slot, activation, message);
     const call = withoutHeader(message);
     const isLeaving = actionOf(call) === UNSUBSCRIBE;
     if (!isLeaving && !this.#mayPass(slot, activation, message)) return false;

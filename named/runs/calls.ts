@@ -4,25 +4,26 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import { argumentsOf, type Call, resultOf } from "../../api/named/call.ts";
 import { kindOfName } from "../../api/named/name.ts";
-import { wallNowMs } from "../../platform/clock.ts";
 import { callOf, fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
+import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
 import { linked } from "../linked-signal.ts";
+import { ChildCall, type ChildOptions } from "./child-call.ts";
 import type { Operation, Wait } from "./history.ts";
 import { digestOf, type Entry } from "./records.ts";
 import type { Run, RunParts } from "./run.ts";
+import { outlastTrouble } from "./trouble.ts";
 
-/** How long an agent is sure to remember a call that has changed it, ms. */
-const REMEMBERED_MS = 86_400_000;
-/** Losses of a node that one call outlasts. */
+/** Losses of a node that one read outlasts. */
 const UNCERTAIN_RETRIES = 3;
 
-type Send<T> = (signal: AbortSignal | undefined) => Promise<T>;
+/** `key` is the same in every attempt, and undefined outside a run. */
+type Send<T> = (signal: AbortSignal | undefined, key: string | undefined) => Promise<T>;
 
-/**
- * Sends a request, and keeps the action's default deadline away meanwhile. A cancellation of its run aborts it. A
- * timeout does not, because the next attempt joins it.
- */
+/** The options of a handle's call. `hasOwnTimeout` is false if `timeoutMs` is the default. */
+export type CallSettings = AskOptions & { readonly hasOwnTimeout?: boolean };
+
+/** Sends a request that is no child, and keeps the action's default deadline away meanwhile. An interruption aborts it. */
 async function send<T>(
   run: Run,
   wait: Wait,
@@ -31,44 +32,53 @@ async function send<T>(
 ): Promise<T> {
   const { transaction } = run;
   const own = run.isRun ? linked([given]) : undefined;
-  wait.onAbort((error) => Object(error).code === "MESH_CANCELLED" && own?.cancel(error));
+  const key = run.isRun && wait.entry !== undefined ? run.children.keyOf(wait.entry) : undefined;
+  // A step's timeout does not abort it, because the step's next attempt joins it.
+  wait.onAbort((error) => Object(error).code !== "MESH_STEP_TIMEOUT" && own?.cancel(error));
   transaction.openWaits++;
   try {
-    return await how(own?.signal ?? given);
+    return await how(own?.signal ?? given, key);
   } finally {
     transaction.endWait();
     if (given !== undefined) own?.cancel();
   }
 }
 
-/** `ctx.ask`, `all` or `delegate`, or a call of a device. Like a step, it runs again if a crash comes before its outcome. */
+/** `ctx.ask` or `all`, or a delegated task. It is sent again if a crash comes before its outcome. */
 export function requesting(
   run: Run,
   name: string,
   signal: AbortSignal | undefined,
   how: Send<unknown>,
 ): Operation {
-  const start = (wait: Wait): unknown => send(run, wait, signal, how);
+  const start = (wait: Wait): unknown =>
+    outlastTrouble(run, wait, () => send(run, wait, signal, how));
   return { type: "request", name, start, startLate: start };
 }
 
+/** Stores when the program's own timeout of a child ends, unless an attempt that was cut off has. */
+export function setTimeoutIn(run: Run, entry: Entry, timeoutMs: number | undefined): void {
+  if (Number.isFinite(timeoutMs)) entry.dueMs ??= run.wallMs() + (timeoutMs as number);
+}
+
 /**
- * A call through a handle, which resolves with the reply in its answer. In a run it has an idempotency key, so the
- * called agent stores the result in the same commit as the effect. Nothing else may refer to `call`.
+ * A call through a handle, which resolves with the reply in its answer. In a run it is a child: it has an idempotency
+ * key, so the called agent stores the result in the same commit as the effect. Nothing else may refer to `call`.
  */
 export function calling(
   parts: RunParts,
   run: Run,
   target: number,
   call: Call,
-  options: AskOptions,
+  options: CallSettings,
 ): Operation {
   const header = headerOf(call);
   const plain = withoutHeader(call);
   const [agent, action] = plain as [string, string];
   const kind = parts.catalog.find(kindOfName(agent));
   const type = kind?.remote ? "request" : kind?.reads?.has(action) ? "read" : "call";
-  const hasOwnKey = fieldsOf(header).idempotencyKey !== undefined;
+  const { idempotencyKey: key } = fieldsOf(header);
+  const timeoutMs = options.hasOwnTimeout ? options.timeoutMs : undefined;
   const { cell } = run.transaction;
   let digest: string | undefined;
 
@@ -81,7 +91,6 @@ export function calling(
       const large = largeReplyOf(answer);
       if (large !== undefined) answer = await fetchedAnswer(parts, target, large);
     } catch (error) {
-      // The agent's next node knows whether the call has run.
       if (retries === 0 || Object(error).code !== "MESH_CALL_UNCERTAIN") throw error;
       return ask(wait, message, retries - 1);
     }
@@ -93,29 +102,49 @@ export function calling(
     return reply;
   };
 
-  const start = (wait: Wait): unknown => {
-    const { entry } = wait;
-    if (type !== "call" || !run.isRun)
-      return ask(wait, call, type === "read" ? UNCERTAIN_RETRIES : 0);
-    const { id, attempts, isUnchanged, startedMs } = entry as Entry;
-    const isKeyed = hasOwnKey || (header !== undefined && id !== undefined);
-    const nowMs = wallNowMs(cell.clock);
-    if (attempts === 0 || isUnchanged) (entry as Entry).startedMs = Math.round(nowMs);
-    else if (!isKeyed || nowMs - startedMs > REMEMBERED_MS) {
-      const text = `${agent} may have run ${action} for an earlier attempt, and no longer knows; look at its state`;
-      throw new MeshError("MESH_CALL_UNCERTAIN", text);
-    }
-    if (hasOwnKey || !isKeyed) return ask(wait, call, 0);
-    const idempotencyKey = `${id} ${run.log?.record.keySuffix ?? 0}`;
-    const keyed = { ...fieldsOf(header), idempotencyKey, isRunCall: true };
-    return ask(wait, callOf(agent, keyed, action, argumentsOf(plain)), UNCERTAIN_RETRIES);
+  const prepare = (entry: Entry): void => {
+    // A call that left before its action was a run has no id, and one to a node of release 0.1.0 no header.
+    const isKeyed = key !== undefined || (header !== undefined && entry.id !== undefined);
+    if (type !== "call" || !isKeyed) return;
+    entry.child ??= { agent, action, key };
+    setTimeoutIn(run, entry, timeoutMs);
   };
+
+  const startPlain = (wait: Wait): unknown => {
+    const retries = type === "read" ? UNCERTAIN_RETRIES : 0;
+    if (!run.isRun) return ask(wait, call, retries);
+    if (type !== "call") return outlastTrouble(run, wait, () => ask(wait, call, retries));
+    const { attempts, isUnchanged } = wait.entry as Entry;
+    if (attempts === 0 || isUnchanged) return ask(wait, call, retries);
+    const text = `${agent} may have run ${action} for an earlier attempt, and no longer knows; look at its state`;
+    throw new MeshError("MESH_CALL_UNCERTAIN", text);
+  };
+
+  const childOptions = (): ChildOptions => ({
+    ...options,
+    ...{ header: fieldsOf(header), args: argumentsOf(plain), timeoutMs },
+    beginMs: options.timeoutMs ?? CALL_TIMEOUT_MS,
+  });
 
   return {
     type,
     name: `${agent}.${action}`,
     request: () => (digest ??= digestOf(parts.codec.copyOf(plain, "arguments"))),
-    start,
-    startLate: start,
+    prepare,
+    adopt(wait) {
+      prepare(wait.entry as Entry);
+      run.children.add(wait);
+    },
+    start: (wait) =>
+      wait.entry?.child ? new ChildCall(run, wait, childOptions()).reply() : startPlain(wait),
+    startLate(wait) {
+      if (!wait.entry?.child || key !== undefined) return startPlain(wait);
+      const keyed = {
+        ...fieldsOf(header),
+        idempotencyKey: run.children.keyOf(wait.entry),
+        isRunCall: true,
+      };
+      return ask(wait, callOf(agent, keyed, action, argumentsOf(plain)), 0);
+    },
   };
 }

@@ -2,6 +2,7 @@
 import type { RunEntryType } from "../../api/named/runs.ts";
 import { Deferred } from "../../platform/promises.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
+import type { Departures } from "./departures.ts";
 import { type Entry, isEffect } from "./records.ts";
 import type { Run } from "./run.ts";
 
@@ -20,6 +21,16 @@ export interface Operation {
   readonly name: string;
   /** A digest of what is asked, if operations of this name differ in that. */
   request?(): string;
+  /** An interruption waits until it has ended. */
+  readonly isUncancellable?: boolean;
+  /** In a run: adds to its entry what has to be on disk before it starts. */
+  prepare?(entry: Entry): void;
+  /** Called if an earlier attempt has an entry for it. */
+  onPaired?(entry: Entry): void;
+  /** Called instead of `start` if an earlier attempt has sent its call, and the run is being interrupted. */
+  adopt?(wait: Wait): void;
+  /** Its outcome for a child's reply. Default: the reply. */
+  fromReply?(reply: unknown): unknown;
   /** Carries it out. It is not called if the history has the outcome. */
   start(wait: Wait): unknown;
   /** Called instead of `start` if the action ends first. */
@@ -36,6 +47,8 @@ export class Wait extends Deferred<unknown> {
   deliver: (() => void) | undefined = undefined;
   /** Its outcome is on its way to the disk. */
   isWriting = false;
+  /** Set while it only waits for this time, which a replay would wait for too, ms since the epoch. */
+  idleUntilMs: number | undefined = undefined;
   #onAbort: ((error: unknown) => void) | undefined = undefined;
 
   constructor(operation: Operation, history: RunHistory) {
@@ -49,6 +62,11 @@ export class Wait extends Deferred<unknown> {
     this.#onAbort = listener;
   }
 
+  /** What the action gets for a child's reply. */
+  outcomeFor(reply: unknown): unknown {
+    return this.operation.fromReply ? this.operation.fromReply(reply) : reply;
+  }
+
   abort(error: unknown): void {
     this.#onAbort?.(error);
   }
@@ -58,6 +76,16 @@ export class Wait extends Deferred<unknown> {
 export interface Supervision {
   /** The code has not asked for `missing`, which it has acted on before. `instead` is what it asks for. */
   depart(missing: Entry, instead: Operation | undefined): void;
+  /** The code asks for a step that it may not reuse: see {@link Departures.isAmbiguous}. */
+  departAmbiguous(step: Operation): void;
+  readonly departures: Departures;
+  /** Called when an interruption has been entered. Returns the name of its entry. */
+  onInterrupted(isFinal: boolean): string;
+  /** Begins to end what must end before an interruption, and returns whether it has. Calls `continue` when it has. */
+  mayInterrupt(): boolean;
+  /** Called before the action gets an outcome, and when it has done all that it can and waits. */
+  onOutcome(): void;
+  onWaiting(): void;
   /** Whether the action waits for its signal, and so learns of an interruption without an operation. */
   isListening(): boolean;
   abortSignal(error: unknown): void;
@@ -95,13 +123,14 @@ export class RunHistory {
   readonly #settled: Wait[] = [];
   #lastOrder = 0;
   #delivered = 0;
-  /** The `order` of the latest outcome handed over that a retry would drop. */
-  #provisional = 0;
   #interruption: { readonly error: unknown; readonly isFinal: boolean } | undefined;
   #onReplayed: (() => void) | undefined;
+  /** While there is one, no operation starts. */
+  readonly #pauses = new Set<Deferred<void>>();
   #cancelGrace: (() => void) | undefined;
   #isDraining = false;
   #isClosed = false;
+  #isSuspended = false;
   #burst = 0;
 
   constructor(
@@ -132,9 +161,25 @@ export class RunHistory {
     return this.#open.size + this.#settled.length + this.#held.length > 0;
   }
 
+  /** If all that it waits for is idle: the earliest of their times, ms since the epoch. */
+  get idleUntilMs(): number | undefined {
+    const isBusy = this.isReplaying || this.#isDraining || this.#pauses.size > 0;
+    if (isBusy || this.#settled.length + this.#held.length > 0) return undefined;
+    let earliestMs: number | undefined;
+    for (const { idleUntilMs } of this.#open) {
+      if (idleUntilMs === undefined) return undefined;
+      earliestMs = Math.min(idleUntilMs, earliestMs ?? idleUntilMs);
+    }
+    return earliestMs;
+  }
+
   /** Resolves or rejects with the operation's outcome. */
   perform(operation: Operation): Promise<unknown> {
     const wait = new Wait(operation, this);
+    if (this.#supervision?.departures.isAmbiguous(operation)) {
+      this.#depart().departAmbiguous(operation);
+      return wait.promise;
+    }
     if (this.#held.length === 0 || this.isReplaying) this.#place(wait);
     else this.#held.push(wait);
     if (this.#held.length + this.#asked.size > 0) this.#drain();
@@ -147,9 +192,13 @@ export class RunHistory {
     if (entry?.order !== undefined) {
       this.#asked.set(entry, wait);
       if (entry.isRepeated) this.#run.start(wait);
-    } else if (!isPaired || this.isReplaying || this.#interruption !== undefined)
-      this.#held.push(wait);
+    } else if (!isPaired || this.#mustHold(wait)) this.#held.push(wait);
     else this.#start(wait);
+  }
+
+  #mustHold({ entry, operation }: Wait): boolean {
+    if (this.isReplaying || this.#interruption !== undefined || this.#pauses.size > 0) return true;
+    return entry === undefined && this.#supervision?.departures.replaces(operation) === true;
   }
 
   /** Gives a wait the entry of its earlier attempt, if any. False if there is one with another request. */
@@ -161,7 +210,10 @@ export class RunHistory {
     const same = entries.findIndex((entry) => (entry.request ?? request) === request);
     const isLoose = entries[0].order === undefined && !isEffect(entries[0].type);
     if (same < 0 && !isLoose && !this.#run.varying.has(key)) return false;
-    [wait.entry] = entries.splice(Math.max(0, same), 1);
+    const [entry] = entries.splice(Math.max(0, same), 1);
+    wait.entry = entry;
+    this.#supervision?.departures.begun.delete(entry);
+    wait.operation.onPaired?.(entry);
     return true;
   }
 
@@ -179,17 +231,14 @@ export class RunHistory {
     this.#run.start(wait);
   }
 
-  /** Makes all that the action has seen final. Returns whether that is news to the disk. */
-  actOn(entry: Entry): boolean {
-    const isNews = this.#provisional > 0;
+  /** Makes all that the action has seen final. */
+  actOn(entry: Entry): void {
     entry.seen = this.#delivered;
-    this.#provisional = 0;
-    return isNews;
   }
 
   /** Takes the outcome of an operation that was started. Unless `record` has set `isWriting`, its turn may come at once. */
   settle(wait: Wait, isError: boolean, value: unknown): void {
-    if (wait.deliver !== undefined) return;
+    if (wait.deliver !== undefined || this.#isSuspended) return;
     const { entry } = wait;
     wait.deliver = () => (isError ? wait.reject(value) : wait.resolve(value));
     if (entry === undefined || this.#isClosed) wait.deliver();
@@ -207,9 +256,23 @@ export class RunHistory {
     this.continue();
   }
 
+  /**
+   * Starts no operation until `resume` is called. `caughtUp` resolves when the action has had all outcomes so far, so
+   * that its state is the latest, or when the attempt has ended.
+   */
+  pause(): { readonly caughtUp: Promise<void>; resume(): void } {
+    const pause = new Deferred<void>();
+    this.#pauses.add(pause);
+    if (this.#isClosed) pause.resolve();
+    this.#drain();
+    const resume = (): void => void (this.#pauses.delete(pause) && this.continue());
+    return { caughtUp: pause.promise, resume };
+  }
+
   /** Resolves when the action, which has returned, has had every effect of its history. Otherwise it departs. */
   replayed(): Promise<void> | undefined {
-    if (!this.#recorded.some(({ type }) => isEffect(type))) return undefined;
+    const hasEffects = this.#recorded.some(({ type }) => isEffect(type));
+    if (!hasEffects && !this.#supervision?.departures.isStepMissing) return undefined;
     return new Promise((resolve) => {
       this.#onReplayed = resolve;
       this.continue();
@@ -218,6 +281,12 @@ export class RunHistory {
 
   /** Ends the attempt. With `error`, its operations are aborted; otherwise their outcomes pass unrecorded. */
   close(error?: unknown): void {
+    // Calls that the action has not awaited still leave.
+    if (this.#pauses.size > 0 && !this.#isClosed) {
+      for (const pause of this.#pauses) pause.resolve();
+      this.#pauses.clear();
+      this.#placeHeld();
+    }
     this.#isClosed = true;
     this.#cancelGrace?.();
     for (const wait of this.#settled.splice(0)) wait.deliver?.();
@@ -227,6 +296,12 @@ export class RunHistory {
       this.settle(wait, true, error);
       wait.abort(error);
     }
+  }
+
+  /** Ends an idle attempt as a crash would: the action gets no further outcome. */
+  suspend(): void {
+    this.#isSuspended = true;
+    this.close();
   }
 
   /** Does the next thing, unless the code may still be working on the last outcome. */
@@ -242,10 +317,10 @@ export class RunHistory {
 
   #handOver(entry: Entry, deliver: () => void): void {
     this.#delivered = entry.order as number;
-    if (!entry.isFinal) this.#provisional = this.#delivered;
     this.#cancelGrace?.();
     this.#cancelGrace = undefined;
     this.#drain();
+    this.#supervision?.onOutcome();
     deliver();
     if (entry.type === "cancel") this.#abortSignal(entry);
   }
@@ -299,27 +374,57 @@ export class RunHistory {
   }
 
   #release(): void {
-    this.#onReplayed?.();
-    if (this.#interruption !== undefined) {
-      this.#applyInterruption(this.#interruption.error, this.#interruption.isFinal);
+    for (const pause of this.#pauses) pause.resolve();
+    if (this.#pauses.size > 0) return;
+    const departures = this.#supervision?.departures;
+    if (this.#onReplayed !== undefined && departures?.isStepMissing) {
+      this.#awaitGrace(departures.firstBegun);
       return;
     }
-    if (this.#held.length === 0) return;
+    this.#onReplayed?.();
+    if (this.#interruption !== undefined)
+      this.#applyInterruption(this.#interruption.error, this.#interruption.isFinal);
+    else if (this.#held.length > 0) this.#startHeld();
+    this.#supervision?.onWaiting();
+  }
+
+  #startHeld(): void {
     this.#placeHeld();
     const [unpaired] = this.#held;
-    if (unpaired !== undefined)
-      this.#awaitGrace((this.#unasked.get(keyOf(unpaired.operation)) as Entry[])[0]);
+    if (unpaired === undefined) return;
+    const similar = this.#unasked.get(keyOf(unpaired.operation))?.[0];
+    this.#awaitGrace(similar ?? (this.#supervision?.departures.firstBegun as Entry));
+  }
+
+  /** Starts the held steps that cannot be cancelled, and takes charge of the children of earlier attempts. */
+  #startProtected(): void {
+    this.#held = this.#held.filter((wait) => {
+      const { isUncancellable, adopt } = wait.operation;
+      if (!isUncancellable && adopt === undefined) return true;
+      if (wait.entry === undefined) this.#pair(wait);
+      if (isUncancellable) this.#start(wait);
+      else if (wait.entry?.attempts) {
+        this.#open.add(wait);
+        adopt?.(wait);
+      }
+      return !this.#open.has(wait);
+    });
   }
 
   #applyInterruption(error: unknown, isFinal: boolean): void {
-    const waits = [...this.#open, ...this.#held.splice(0)];
-    if (waits.length === 0 && this.#supervision?.isListening() !== true) {
+    const supervision = this.#supervision as Supervision;
+    if (!this.isWaiting && !supervision.isListening()) {
       // Code that polls its signal has to see a deadline. A cancellation waits, or it would hit the compensation.
-      if (!isFinal) this.#supervision?.abortSignal(error);
+      if (!isFinal) supervision.abortSignal(error);
       return;
     }
+    this.#startProtected();
+    if ([...this.#open].some(({ operation }) => operation.isUncancellable)) return;
+    if (!supervision.mayInterrupt()) return;
+    const waits = [...this.#open, ...this.#held.splice(0)];
+    const name = supervision.onInterrupted(isFinal);
     this.#interruption = undefined;
-    const mark = new Wait({ type: "cancel", name: "", start() {} }, this);
+    const mark = new Wait({ type: "cancel", name, start() {} }, this);
     // No outcome is handed over until all are recorded.
     this.#drain();
     for (const wait of [mark, ...waits]) {
@@ -351,19 +456,25 @@ export class RunHistory {
     const isNewRead = (wait: Wait): boolean => !wait.entry && !isEffect(wait.operation.type);
     // Its request has something like the time in it.
     if (this.#held.some(isUnpaired)) this.#run.varying.add(key);
-    else if (missing.order === undefined) return;
+    else if (missing.order === undefined && !this.#supervision?.departures.begun.has(missing))
+      return;
     else if (this.#held.some(isNewRead)) {
       // New code may read more. An entry for that would be out of order.
       for (const wait of this.#held.filter(isNewRead)) this.#run.start(wait);
       this.#held = this.#held.filter((wait) => !isNewRead(wait));
     } else if (isEffect(missing.type) && this.#supervision !== undefined) {
-      this.close();
       const [instead] = [...this.#held, ...this.#asked.values()];
-      this.#supervision.depart(missing, instead?.operation);
+      this.#depart().depart(missing, instead?.operation);
     } else {
       unasked.splice(unasked.indexOf(missing), 1);
       this.#recorded.pop();
     }
+  }
+
+  #depart(): Supervision {
+    this.#held = [];
+    this.close();
+    return this.#supervision as Supervision;
   }
 }
 

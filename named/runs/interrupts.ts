@@ -1,95 +1,242 @@
-/** Calls that cancel their agent's open run when they arrive: those of `interrupts` actions, and an operator's. */
-
-import { originIdAt } from "../../actors/envelope.ts";
-import { actionOf, type Call, isCall } from "../../api/named/call.ts";
+/** Calls of `interrupts` actions. Each is judged once, and then hits one run or stream. */
+import { MeshError } from "../../api/actor/errors.ts";
+import { actionOf, argumentsOf, type Call } from "../../api/named/call.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
-import { isOverflowed } from "../../mailbox/overflow-store.ts";
-import { admits } from "../access/rule.ts";
+import { FrameKind } from "../../mailbox/frame.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import { admits, forbiddenCall } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
-import { fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
-import { hasResult } from "../idempotency/keyed-calls.ts";
+import { type CallHeader, fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
+import { errorReply } from "../calls/calls.ts";
+import { argumentsDigest, storedResultOf } from "../idempotency/keyed-calls.ts";
+import { hasTicket } from "../idempotency/ticketed-calls.ts";
+import { originIdOf, type ScheduleEntry } from "../schedules/schedule-table.ts";
+import { thawed } from "../thread.ts";
+import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
-import { keyOf, originOf } from "./kept-runs.ts";
-import { CANCEL } from "./records.ts";
+import { originOfCall } from "./kept-runs.ts";
 import type { Run } from "./run.ts";
+import { findVerdict, verdictOf } from "./verdicts.ts";
+import { answerWaiting, isWaiting, type WaitingCall } from "./waiting-calls.ts";
 
-/** Interrupting calls of one agent that are remembered as used. */
-const MAX_USED = 1024;
+/** Calls of one agent that are remembered in memory as having hit something. */
+const MAX_SPENT = 1024;
+/** The longest that a run stands still while a call is judged, ms. A schema or the store may be slow. */
+const MAX_PAUSE_MS = 2000;
 
-/** Each such call cancels at most one run: the one that is open when it arrives, or else the next one ahead of it. */
+/** A call that has been made before hits nothing, and takes its turn. One that is refused has an error. */
+type Judgement = "hits" | "repeats" | { readonly error: unknown; readonly isForbidden: boolean };
+
+/** A call without its header, and what its copies have in common. */
+interface Candidate {
+  readonly call: Call;
+  readonly header: CallHeader | undefined;
+  readonly origin: string;
+}
+
+/** The dependencies of {@link Interrupts}. */
+export interface InterruptParts extends WorkerParts {
+  /** Cancels the stream whose step is `during`, or else the one of the agent that has taken the latest step. */
+  interruptStream(activation: Activation, error: MeshError, during?: Transaction): void;
+}
+
+/** Whether a transaction's action is one that an interrupting call hits: a run, or a step of a generator. */
+export function isInterruptible(transaction: Transaction): boolean {
+  const { isOver, cell, signal, isCleaningUp, run } = transaction;
+  if (isOver || !cell.alive) return false;
+  return signal === undefined ? (run as Run | undefined)?.isRun === true : !isCleaningUp;
+}
+
+/** Judges interrupting calls by `allow` and `input`, and cancels what they hit. */
 export class Interrupts {
-  readonly #parts: WorkerParts;
-  /** Agents whose mailbox may have such a call that has cancelled nothing. */
-  readonly #waiting = new WeakSet<Activation>();
-  /** The ranks of the calls that have. */
-  readonly #used = new WeakMap<Activation, Set<number>>();
+  readonly #parts: InterruptParts;
+  /** By origin, the ranks of the calls that have hit something. */
+  readonly #spent = new WeakMap<Activation, Map<string, number>>();
 
-  constructor(parts: WorkerParts) {
+  constructor(parts: InterruptParts) {
     this.#parts = parts;
   }
 
-  /** Looks at a call that is about to enter the mailbox of a busy agent. */
-  onArrival(slot: number, activation: Activation, message: Call): void {
-    const action = actionOf(withoutHeader(message));
-    if (action !== CANCEL && !activation.kind?.interrupts?.has(action as string)) return;
-    const { awaiting } = activation;
-    const run = awaiting?.cell.alive ? (awaiting.run as Run | undefined) : undefined;
-    if (run?.isRun) this.#cancel(run, slot, message);
-    else this.#waiting.add(activation);
+  /** Whether the call of a turn has passed `allow` when it hit something. */
+  wasAdmitted(transaction: Transaction, call: Call): boolean {
+    const { activation, kind } = transaction;
+    if (kind.interrupts?.has(actionOf(call) as string) !== true) return false;
+    const origin = originOfCall(transaction, actionOf(call));
+    if (this.#spent.get(activation)?.get(origin) === this.#rankOf(transaction)) return true;
+    // A repeat of an idempotency key may have other arguments.
+    return findVerdict(activation.runs, origin)?.request === this.#digestOf(call);
   }
 
-  /** Looks for such a call in the mailbox of an agent whose action has become a run. */
-  onRun(run: Run): void {
-    const { activation } = run.transaction;
-    // After a crash, calls are in the mailbox without having arrived here.
-    if (!this.#waiting.delete(activation) && run.stored === undefined) return;
-    const { mailboxes, payloadReader } = this.#parts.thread;
-    let isUsed = false;
-    mailboxes.remove(activation.row, (slot) => {
-      if (isOverflowed(slot)) return false;
-      try {
-        const message = payloadReader.decodeSlot(slot);
-        if (isUsed) this.#waiting.add(activation);
-        else isUsed = isCall(message) && this.#cancel(run, slot, message);
-      } catch {
-        // Its turn reports that.
+  /**
+   * Lets a call in the mailbox hit the action of `during`, or refuses it at once. Resolves with false if that action has
+   * ended first, so that the call has yet to be judged.
+   */
+  async hitFromMailbox(during: Transaction, waiting: WaitingCall): Promise<boolean> {
+    const { thread } = this.#parts;
+    const { activation } = during;
+    const { message, origin, rank, frameKind } = waiting;
+    const candidate = { call: withoutHeader(message), header: headerOf(message), origin };
+    return this.#whilePaused(during, async () => {
+      const judgement = await this.#judge(activation, candidate, during);
+      await thawed(thread);
+      if (!isInterruptible(during)) return false;
+      if (judgement === "repeats" || !isWaiting(thread, activation.row, waiting)) return true;
+      if (judgement === "hits") this.#hit(during, candidate, rank);
+      // An invalid one-way call becomes a dead letter in its turn.
+      else if (judgement.isForbidden || frameKind === FrameKind.ASK) {
+        const reply = errorReply(judgement.error, thread.plan.maxPayloadBytes);
+        answerWaiting(thread, activation.row, waiting, reply);
       }
-      return false;
+      return true;
     });
   }
 
-  /** Whether the call in `slot` is one that cancels `run`. */
-  #cancel(run: Run, slot: number, message: Call): boolean {
-    const { transaction } = run;
-    const { activation, kind } = transaction;
-    const { view } = this.#parts.thread;
-    const action = actionOf(withoutHeader(message)) as string;
-    const header = headerOf(message);
-    const { idempotencyKey, ticket, run: id } = fieldsOf(header);
-    if (action === CANCEL ? id !== run.id : id !== undefined || !kind.interrupts?.has(action))
-      return false;
-    const committed = {
-      get state(): unknown {
-        return activation.committedState();
-      },
+  /** Lets the scheduled interrupting calls hit the action of `during`: those that are due now, and for a run the later ones. */
+  watchSchedule(during: Transaction): void {
+    const run = during.signal === undefined ? (during.run as Run) : undefined;
+    const judged = new Set<ScheduleEntry>();
+    let cancelTimer: (() => void) | undefined;
+    const check = (): void => {
+      const next = this.#scheduledIn(during).find((each) => !judged.has(each));
+      const leftMs = (next?.dueMs ?? Number.POSITIVE_INFINITY) - wallNowMs(during.cell.clock);
+      if (run !== undefined) run.interruptDueMs = next?.dueMs ?? Number.POSITIVE_INFINITY;
+      if (next === undefined || !isInterruptible(during)) return;
+      if (leftMs > 0) cancelTimer = run?.later(leftMs, check);
+      else {
+        judged.add(next);
+        void this.#hitFromSchedule(during, next).then(check);
+      }
     };
-    if (!admits(this.#parts, activation, header, withoutHeader(message), committed)) return false;
-    // A repeat of a call joins it, or gets its result.
-    const origin = originOf(action, keyOf(header), () => originIdAt(view, slot));
-    const isRepeat =
-      origin ===
-        originOf(transaction.action, keyOf(transaction.header), () => transaction.originId) ||
-      (ticket !== undefined && activation.tickets?.rowOf(ticket) !== undefined);
-    const used = this.#used.get(activation) ?? new Set();
-    const rank = view.overflow.rankOf(slot);
-    if (isRepeat || used.has(rank)) return false;
-    this.#used.set(activation, used);
-    evictOldest(used.add(rank), MAX_USED);
-    if (idempotencyKey === undefined) run.cancel();
-    else {
-      const cancel = (isKnown?: unknown): unknown => isKnown === true || run.cancel();
-      hasResult(this.#parts, activation, action, idempotencyKey).then(cancel, cancel);
-    }
+    if (this.#scheduledIn(during).length === 0) return;
+    run?.onEnd(() => cancelTimer?.());
+    check();
+  }
+
+  /** The committed calls that interrupt, and have hit nothing yet. */
+  #scheduledIn({ activation, kind, scheduled }: Transaction): ScheduleEntry[] {
+    if (kind.interrupts === undefined || activation.record === undefined) return [];
+    if (!activation.hasSchedule) return [];
+    return activation.schedule.calls.filter(
+      (call) =>
+        kind.interrupts?.has(call.action) &&
+        call.id !== scheduled?.call.id &&
+        !this.#isSpent(activation, originIdOf(activation.name, call)),
+    );
+  }
+
+  #hitFromSchedule(during: Transaction, entry: ScheduleEntry): Promise<boolean> {
+    const { thread, codec } = this.#parts;
+    const { activation } = during;
+    const call: Call = [activation.name, entry.action, ...(codec.decode(entry.args) as unknown[])];
+    const candidate = { call, header: undefined, origin: originIdOf(activation.name, entry) };
+    return this.#whilePaused(during, async () => {
+      const judgement = await this.#judge(activation, candidate, during);
+      await thawed(thread);
+      // The action may have taken it off the schedule.
+      const isScheduled = during.newSchedule?.calls.some(({ id }) => id === entry.id) !== false;
+      if (judgement === "hits" && isScheduled && isInterruptible(during))
+        this.#hit(during, candidate, -1);
+      return true;
+    });
+  }
+
+  /**
+   * For a call in its own turn, which `allow` has admitted: whether it cancels the runs that wait for a retry. Without
+   * such runs, it hits a stream that is between two steps.
+   */
+  async hitsInTurn(transaction: Transaction, call: Call, hasRuns: boolean): Promise<boolean> {
+    const { activation } = transaction;
+    const origin = originOfCall(transaction, actionOf(call));
+    const rank = this.#rankOf(transaction);
+    const spentRank = this.#spent.get(activation)?.get(origin);
+    if (spentRank === rank || spentRank === -1) return true;
+    const candidate = { call, header: transaction.header, origin };
+    if ((await this.#judge(activation, candidate)) !== "hits") return false;
+    this.#spend(activation, origin, rank);
+    if (!hasRuns) this.#parts.interruptStream(activation, interrupted(activation, call));
     return true;
   }
+
+  async #whilePaused(during: Transaction, work: () => Promise<boolean>): Promise<boolean> {
+    if (during.signal !== undefined) return work();
+    const run = during.run as Run;
+    const { caughtUp, resume } = run.history.pause();
+    await caughtUp;
+    const cancelTimer = run.later(MAX_PAUSE_MS, resume);
+    try {
+      return await work();
+    } finally {
+      cancelTimer();
+      resume();
+      run.nudge();
+    }
+  }
+
+  /** With `during`, the rule sees the state as that action has left it so far. */
+  async #judge(
+    activation: Activation,
+    candidate: Candidate,
+    during?: Transaction,
+  ): Promise<Judgement> {
+    const { call, header, origin } = candidate;
+    if (during !== undefined && origin === originOfCall(during, during.action)) return "repeats";
+    if (await this.#hasRun(activation, candidate)) return "repeats";
+    if (during !== undefined && !during.isOver && !admits(this.#parts, activation, header, call))
+      return { error: forbiddenCall(call), isForbidden: true };
+    try {
+      await activation.kind?.interrupts?.get(actionOf(call) as string)?.(argumentsOf(call)[0]);
+    } catch (error) {
+      return { error, isForbidden: false };
+    }
+    // Last, because a copy may have been judged meanwhile.
+    return this.#isSpent(activation, origin) ? "repeats" : "hits";
+  }
+
+  /** Whether the call has hit something or has committed. While the store fails, it is taken for a new one. */
+  async #hasRun(activation: Activation, { call, header, origin }: Candidate): Promise<boolean> {
+    if (this.#isSpent(activation, origin)) return true;
+    const { idempotencyKey: key, ticket } = fieldsOf(header);
+    try {
+      if (key === undefined) return !!ticket && (await hasTicket(this.#parts, activation, ticket));
+      return !!(await storedResultOf(this.#parts, activation, actionOf(call) as string, key));
+    } catch {
+      return false;
+    }
+  }
+
+  #hit(during: Transaction, { call, origin }: Candidate, rank: number): void {
+    const { activation } = during;
+    if (this.#isSpent(activation, origin)) return;
+    this.#spend(activation, origin, rank);
+    if (during.signal !== undefined) {
+      this.#parts.interruptStream(activation, interrupted(activation, call), during);
+      return;
+    }
+    const run = during.run as Run;
+    run.cancel(verdictOf(origin, actionOf(call) as string, this.#digestOf(call), run.wallMs()));
+  }
+
+  #isSpent(activation: Activation, origin: string): boolean {
+    const isKnown = this.#spent.get(activation)?.has(origin) === true;
+    return isKnown || findVerdict(activation.runs, origin) !== undefined;
+  }
+
+  /** `rank` is −1 for a scheduled call. */
+  #spend(activation: Activation, origin: string, rank: number): void {
+    const spent = this.#spent.get(activation) ?? new Map<string, number>();
+    this.#spent.set(activation, spent);
+    evictOldest(spent.set(origin, rank), MAX_SPENT);
+  }
+
+  #rankOf({ cell }: Transaction): number {
+    return this.#parts.thread.view.overflow.rankOf(cell.slot);
+  }
+
+  #digestOf(call: Call): string {
+    return argumentsDigest(this.#parts.codec, argumentsOf(call));
+  }
+}
+
+function interrupted({ name }: Activation, call: Call): MeshError {
+  return new MeshError("MESH_CANCELLED", `a stream of ${name} was cancelled by ${actionOf(call)}`);
 }

@@ -18,6 +18,14 @@ export function originOf(action: unknown, key: string | undefined, originId: () 
   return key === undefined ? originId() : JSON.stringify([action, key]);
 }
 
+/** The {@link originOf} of a transaction's call. */
+export function originOfCall(
+  transaction: { readonly header: CallHeader | undefined; readonly originId: string },
+  action: unknown,
+): string {
+  return originOf(action, keyOf(transaction.header), () => transaction.originId);
+}
+
 /** The committed records of a loaded agent's runs: a copy in memory of its table. */
 export class KeptRuns {
   readonly byId: Map<string, RunRecord> = new Map();

@@ -1,16 +1,32 @@
 /** What becomes of a run's rows in the transaction that ends its turn. */
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
 import type { Call } from "../../api/named/call.ts";
 import { RESEND_WINDOW_MS } from "../../api/named/client-port.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { callOf, fieldsOf } from "../calls/call-header.ts";
+import { errorReply } from "../calls/calls.ts";
+import { NO_SCHEDULE } from "../schedules/schedule-table.ts";
 import { deadLetterCall, fitsDeadLetter } from "../schedules/scheduled-letters.ts";
+import { isOneWay } from "../stores/store-outages.ts";
 import type { Transaction } from "../transaction.ts";
-import { KeptRuns } from "./kept-runs.ts";
-import { type RunRecord, withRuns } from "./records.ts";
+import { noticeMessage, REQUEST_PRIORITY } from "./child-protocol.ts";
+import { KeptRuns, keyOf, originOfCall } from "./kept-runs.ts";
+import {
+  type Entry,
+  isEffect,
+  keyedRunId,
+  RESUME,
+  RUN_FORMAT,
+  type RunCall,
+  type RunRecord,
+  withAbsence,
+  withRuns,
+} from "./records.ts";
 import type { Run } from "./run.ts";
 import type { LogParts, RunLog } from "./run-log.ts";
 import { RunRows } from "./run-rows.ts";
+import { findVerdict } from "./verdicts.ts";
 
 /** A failed run stays as long as the result of an idempotency key would, ms. */
 const KEY_MS = 2 * 86_400_000;
@@ -21,28 +37,47 @@ const MAX_ERROR_BYTES = 600;
 /** What the turn of a failed run does besides: its scheduled call is retried, it has a dead letter, or neither. */
 export type Fate = "retry" | "dead letter" | "none";
 
-/**
- * Makes the last transaction of a turn delete the runs that are outdated, and replace the record of the turn's own run
- * `id` by `next`, or delete it. The caller writes that run's rows.
- */
-export function updateRuns(
-  parts: LogParts,
-  last: Transaction,
-  id?: string,
-  next?: RunRecord,
-): void {
+/** What the last transaction of a turn does to its agent's records, besides deleting those that are outdated. */
+export interface RunChange {
+  /** The turn's own run, whose rows the caller writes. Its record is replaced by `next`, or deleted. */
+  readonly id?: string | undefined;
+  readonly next?: RunRecord | undefined;
+  /** Deleted too. */
+  readonly verdict?: RunRecord | undefined;
+  /** The agent did not exist before, and this transaction does not create it. */
+  readonly staysAbsent?: boolean | undefined;
+}
+
+/** Applies a {@link RunChange} when `last` commits. */
+export function updateRuns(parts: LogParts, last: Transaction, change: RunChange): void {
   const { activation } = last;
+  const { id, next, verdict, staysAbsent } = change;
   activation.runs ??= new KeptRuns();
   const { runs } = activation;
   const nowMs = wallNowMs(parts.thread.ports.clock);
-  const gone = runs.outdated(last.newSchedule, nowMs, id, next !== undefined);
-  if (id === undefined && gone.length === 0) return;
+  const gone = new Set(runs.outdated(last.newSchedule, nowMs, id, next !== undefined));
+  if (verdict !== undefined) gone.add(verdict);
+  const mayChangeExistence = staysAbsent || activation.isAbsent || runs.open?.isFirst;
+  if (id === undefined && gone.size === 0 && !activation.isAbsent) return;
+  // The store has to get its index fields again, or lose them.
+  if (mayChangeExistence) activation.fields = undefined;
   const rows = new RunRows(parts, last);
   for (const record of gone) rows.delete(record);
-  const others = runs.byId.size - gone.length - Number(runs.byId.has(id as string));
-  const openMs = runs.open?.id === id ? undefined : runs.open?.startedMs;
+  const others = runs.byId.size - gone.size - Number(runs.byId.has(id as string));
+  const open = runs.open?.id === id ? undefined : runs.open;
   const schedule = last.newSchedule ?? activation.schedule;
-  last.newSchedule = withRuns(schedule, others > 0 || next !== undefined, openMs);
+  if (!staysAbsent || activation.subscribers?.byId.size) {
+    const nextOpen = next?.status === "open" ? next : open;
+    last.newSchedule = withRuns(schedule, others > 0 || next !== undefined, nextOpen);
+  } else if (others === 0 && next === undefined) last.isDestroying = true;
+  else {
+    const kept = [...runs.byId.values()].filter((each) => each.id !== id && !gone.has(each));
+    last.newSchedule = withAbsence(
+      schedule,
+      activation.revision + 1,
+      next ? [...kept, next] : kept,
+    );
+  }
   last.whenCommitted(() => {
     for (const record of gone) runs.delete(record.id);
     if (next !== undefined) runs.set(next);
@@ -52,32 +87,91 @@ export function updateRuns(
 
 /** Deletes the history of the run that `last` commits, if it has one, and the runs that have expired. */
 export function finishRun(parts: LogParts, last: Transaction, result: unknown): void {
-  const { activation } = last;
+  const { activation, action, kind } = last;
   const run = last.run as Run | undefined;
-  const log = run?.log;
-  if (run === undefined || log === undefined || !log.isStored) {
-    if (activation.runs?.byId.size) updateRuns(parts, last);
+  const log = run?.log?.isStored ? run.log : undefined;
+  if (run !== undefined) tellParent(parts, last, run);
+  if (last.isDestroying) {
+    if (run?.awaitsMessage || fieldsOf(last.header).isRunCall) keepResultOnly(parts, last, result);
+    return;
+  }
+  const verdict = kind.interrupts?.has(action)
+    ? findVerdict(activation.runs, originOfCall(last, action))
+    : undefined;
+  if (run === undefined || log === undefined) {
+    const staysAbsent = action === RESUME && activation.isAbsent;
+    if (activation.runs?.byId.size) updateRuns(parts, last, { verdict, staysAbsent });
     return;
   }
   const { id } = log.record;
-  const rows = new RunRows(parts, last);
-  rows.delete({ id, entries: run.size });
+  new RunRows(parts, last).delete({ id, entries: run.size });
   log.legacy?.delete(last);
-  let next: RunRecord | undefined;
-  if (run.awaitsMessage) {
-    const nowMs = wallNowMs(parts.thread.ports.clock);
-    next = { ...log.record, status: "finished", entries: 0, expiresMs: nowMs + AWAITED_MS };
-    const kept = next.isOneWay ? undefined : result;
-    rows.write(next, { args: [], header: undefined, originId: next.origin, result: kept });
-  }
-  updateRuns(parts, last, id, next);
-  if (!last.isDestroying || next === undefined) return;
-  // Its rows are gone, but its message must not create the agent again.
-  const finished = next;
+  const next = run.awaitsMessage ? writeResult(parts, last, result, AWAITED_MS) : undefined;
+  updateRuns(parts, last, { id, next, verdict });
+}
+
+/** Writes the `finished` record that answers the next copy of the transaction's call. */
+function writeResult(
+  parts: LogParts,
+  last: Transaction,
+  result: unknown,
+  keepMs: number,
+): RunRecord {
+  const { activation, action, header } = last;
+  const run = last.run as Run | undefined;
+  const nowMs = wallNowMs(parts.thread.ports.clock);
+  const origin = originOfCall(last, action);
+  const isOneWay = run?.log?.record.isOneWay === true;
+  const record: RunRecord = {
+    id: run?.id ?? keyedRunId(activation.name, action, keyOf(header) as string),
+    ...{ format: RUN_FORMAT, action, origin, status: "finished", isOneWay },
+    ...{ startedMs: nowMs, updatedMs: nowMs, failures: 0, entries: 0, keySuffix: 0 },
+    isCancelled: run?.isCancellationDelivered,
+    expiresMs: nowMs + keepMs,
+  };
+  const kept = isOneWay ? undefined : result;
+  const call = { args: [], header: undefined, originId: origin, result: kept };
+  new RunRows(parts, last).write(record, call);
+  return record;
+}
+
+/** A call that destroys its agent deletes all rows, but a copy of it must not create the agent and run again. */
+function keepResultOnly(parts: LogParts, last: Transaction, result: unknown): void {
+  const { activation } = last;
+  last.rowWrites = undefined;
+  const record = writeResult(parts, last, result, KEY_MS);
+  last.newSchedule = withAbsence(NO_SCHEDULE, activation.revision + 1, [record]);
+  last.leavesAbsentRecord = true;
   last.whenCommitted(() => {
     activation.runs = new KeptRuns();
-    activation.runs.set(finished);
+    activation.runs.set(record);
   });
+}
+
+/** A parent that has been told to wait would otherwise ask again only when the child's sleep would have ended. */
+function tellParent({ thread }: LogParts, last: Transaction, run: Run): void {
+  const { parentRun, address } = fieldsOf(run.transaction.header);
+  const isUnheard = run.log?.record.wasSuspended && isOneWay(thread, last.cell);
+  if (!isUnheard || parentRun === undefined || address === undefined) return;
+  const message = noticeMessage(address, parentRun);
+  last.addSend({
+    target: coordinatorOfName(thread.view.topology, address),
+    message,
+    options: { durable: thread.journal !== undefined, priority: REQUEST_PRIORITY },
+    bytes: thread.codec.encode(message, "message"),
+    isTuple: false,
+  });
+}
+
+/** Keeps an idle run open without a turn, until `wakeMs` (since the epoch). */
+export function suspendRun(parts: LogParts, last: Transaction, run: Run, wakeMs: number): void {
+  const log = run.log as RunLog;
+  const next: RunRecord = {
+    ...log.record,
+    ...{ wakeMs, wasSuspended: true, isMessageTaken: !run.awaitsMessage, entries: run.size },
+  };
+  log.keep(last, next);
+  updateRuns(parts, last, { id: next.id, next });
 }
 
 /** Whether an action has ended with its cancellation, which is not retried. */
@@ -85,15 +179,42 @@ export function isCancellation(run: Run | undefined, error: unknown): boolean {
   return run?.isCancelled === true && Object(error).code === "MESH_CANCELLED";
 }
 
+/** Whether a failed run needs an operator, however it was called. */
+export function needsOperator(run: Run, error: unknown): boolean {
+  return run.departure !== undefined || cutCompensation(run, error) !== undefined;
+}
+
+/**
+ * The entries of a cancellation that nothing has caught, its own first, if it rejected a step that began after a caught
+ * failure. That step may have been the refund.
+ */
+function cutCompensation(run: Run, error: unknown): Entry[] | undefined {
+  if (!isCancellation(run, error)) return undefined;
+  const { entries } = run.history;
+  const mark = entries.find(({ type, order, seen }) => type === "cancel" && order && seen);
+  if (mark === undefined) return undefined;
+  const markOrder = mark.order as number;
+  const later = entries.filter(({ order = 0, seen = 0 }) => Math.max(order, seen) > markOrder);
+  const rejected = later.filter(({ order, seen, error }) => error !== undefined && order === seen);
+  // Any other effect after the cancellation shows that the action has caught it.
+  if (later.some((entry) => isEffect(entry.type) && !rejected.includes(entry))) return undefined;
+  const failure = entries.find(({ error, order = markOrder }) => error && order < markOrder);
+  const isCut = (entry: Entry): boolean =>
+    isEffect(entry.type) && failure !== undefined && entry.position > failure.position;
+  return rejected.some(isCut) ? [mark, ...rejected] : undefined;
+}
+
 /** The fate of a failed run that is no scheduled call. Unless a caller knows of the failure, an operator has to. */
 export function fateOf(run: Run, error: unknown, hasCaller: boolean): Fate {
-  if (run.departure !== undefined) return "dead letter";
-  const isRetriedByCaller =
-    fieldsOf(run.transaction.header).idempotencyKey !== undefined && !run.log?.record.isOneWay;
+  if (needsOperator(run, error)) return "dead letter";
+  if (isCancellation(run, error)) return "none";
+  const { idempotencyKey, parentRun } = fieldsOf(run.transaction.header);
+  // Its parent takes it for cancelled, and does not learn that its compensation has failed.
+  if (parentRun !== undefined && run.isCancelled) return "dead letter";
+  const isRetriedByCaller = idempotencyKey !== undefined && !run.log?.record.isOneWay;
   // One that had a dead letter gets a new one.
   const wasDead = run.stored?.record.status === "failed" && !run.stored.record.expiresMs;
-  if (isCancellation(run, error) || (!wasDead && (hasCaller || isRetriedByCaller))) return "none";
-  return "dead letter";
+  return !wasDead && (hasCaller || isRetriedByCaller) ? "none" : "dead letter";
 }
 
 /** Keeps what is final of a failed run's history for as long as something can start another attempt. */
@@ -106,25 +227,29 @@ export function failRun(
 ): void {
   const log = run.log as RunLog;
   const { activation } = last;
-  const nowMs = Math.round(wallNowMs(parts.thread.ports.clock));
+  const nowMs = run.wallMs();
   const keepMs = fate === "none" ? keepMsOf(run) : Number.POSITIVE_INFINITY;
-  const status = isCancellation(run, error)
-    ? "cancelled"
-    : fate === "retry"
-      ? "retrying"
-      : "failed";
+  const cut = cutCompensation(run, error);
+  if (cut !== undefined) undoCancellation(run, cut);
+  const isCancelled = isCancellation(run, error) && cut === undefined;
+  const status = isCancelled ? "cancelled" : fate === "retry" ? "retrying" : "failed";
   const record: RunRecord = {
     ...log.record,
     ...{ status, updatedMs: nowMs, failures: log.record.failures + 1, entries: run.size },
     error: summaryOf(describeError(error, MAX_ERROR_BYTES)),
     expiresMs: Number.isFinite(keepMs) ? nowMs + keepMs : undefined,
+    // After a departure, the history still belongs to the earlier state.
+    state: run.departure !== undefined || keepMs === 0 ? log.record.state : run.stateMark(),
+    isCompensationCut: cut !== undefined,
   };
-  if (keepMs > 0) log.keep(last, record);
+  if (keepMs > 0) log.keep(last, record, callWithError(parts, run, error));
   else {
     new RunRows(parts, last).delete(record);
     log.legacy?.delete(last);
   }
-  updateRuns(parts, last, record.id, keepMs > 0 ? record : undefined);
+  const next = keepMs > 0 ? record : undefined;
+  updateRuns(parts, last, { id: record.id, next, staysAbsent: record.isFirst });
+  tellParent(parts, last, run);
   if (fate !== "dead letter") return;
   const header = { run: record.id, failures: record.failures };
   const letterOf = (args: unknown[]): Call => callOf(activation.name, header, record.action, args);
@@ -132,6 +257,24 @@ export function failRun(
   const letter = letterOf(run.arguments());
   const fitting = fitsDeadLetter(parts.thread, letter) ? letter : letterOf([]);
   last.whenCommitted(() => deadLetterCall(parts.thread, activation.row, fitting));
+}
+
+/** Lets a replay run the rejected steps again. The first entry keeps its `seen`, so the run is not cancelled again. */
+function undoCancellation(run: Run, [mark, ...rejected]: Entry[]): void {
+  const seen = (mark.order as number) - 1;
+  for (const entry of [mark, ...rejected]) {
+    entry.order = undefined;
+    entry.seen = entry === mark || entry.attempts > 0 ? seen : undefined;
+    run.touch(entry);
+  }
+}
+
+/** For a child: its call with the error, which its parent may ask for again. */
+function callWithError({ thread }: LogParts, run: Run, error: unknown): RunCall | undefined {
+  const { header, originId } = run.transaction;
+  if (fieldsOf(header).parentRun === undefined) return undefined;
+  const reply = errorReply(error, thread.plan.maxPayloadBytes);
+  return { args: run.arguments(), header, originId, errorReply: reply };
 }
 
 function keepMsOf({ transaction, awaitsMessage, hasEffects, isCancelled }: Run): number {

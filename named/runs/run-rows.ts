@@ -21,6 +21,11 @@ export class RunRows {
     return { record, call: call as RunCall, entries: entries as Entry[] };
   }
 
+  /** Undefined if the run has been deleted. */
+  async callOf({ id }: RunRecord): Promise<RunCall | undefined> {
+    return (await this.#history.get(id)) as RunCall | undefined;
+  }
+
   write(record: RunRecord, call: RunCall | undefined): void {
     this.#records.set(record.id, record);
     if (call !== undefined) this.#history.set(record.id, call);

@@ -4,21 +4,27 @@ import { argumentsOf, type Call } from "../../api/named/call.ts";
 import type { RunEntryType } from "../../api/named/runs.ts";
 import type { RunningStep } from "../../api/named/steps.ts";
 import { wallNowMs } from "../../platform/clock.ts";
+import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
 import { argumentsDigest } from "../idempotency/keyed-calls.ts";
+import type { StateCodec } from "../state/state-codec.ts";
 import { isOneWay } from "../stores/store-outages.ts";
 import type { Transaction } from "../transaction.ts";
+import { Children } from "./children.ts";
+import { Departures } from "./departures.ts";
 import { type Operation, RunHistory, rollBack, type Wait } from "./history.ts";
 import { keyOf, originOf } from "./kept-runs.ts";
 import {
   digestOf,
   type Entry,
   isEffect,
+  keyedRunId,
   RUN_FORMAT,
   type RunRecord,
   type StoredRun,
 } from "./records.ts";
 import { type LogParts, RunLog } from "./run-log.ts";
+import type { StepChanges } from "./step-changes.ts";
 import type { StoredErrors } from "./stored-errors.ts";
 
 /** Limits on the history of one run, which is read whole for a replay. */
@@ -27,11 +33,20 @@ const MAX_BYTES = 64 * 1024 * 1024;
 /** Limit on one outcome, which has to fit into a commit, bytes. */
 const MAX_OUTCOME_BYTES = 15 * 1024 * 1024;
 
+/** Ends the timers of a suspended run. No action gets it. */
+const SUSPENDED = new Error("the run was suspended");
+
 /** The dependencies of {@link Run}. */
 export interface RunParts extends LogParts {
   readonly errors: StoredErrors;
   /** Called when an action has become a run. */
   readonly onRun: (run: Run) => void;
+  readonly suspensions: {
+    readonly isMeshStopping: boolean;
+    /** Called when a run may have nothing to do for a while, and when it has ended. */
+    watch(run: Run): void;
+    forget(run: Run): void;
+  };
 }
 
 /** The {@link Run} of the running action. Throws MESH_ACTION_ENDED. */
@@ -66,6 +81,16 @@ export class Run {
   departure: MeshError | undefined = undefined;
   /** The length of its history. */
   size = 0;
+  /** Made for its first step. */
+  changes: StepChanges | undefined = undefined;
+  /** Running steps with `cancellable: false`, at any depth. */
+  uncancellableSteps = 0;
+  /** Something that it awaits has failed because the mesh is stopping. */
+  isHeldByStop = false;
+  /** When a scheduled call is due that would cancel it, ms since the epoch. */
+  interruptDueMs: number = Number.POSITIVE_INFINITY;
+  /** Each is called before the action begins another operation. */
+  readonly beforeOperation: Set<() => void> = new Set();
   readonly #parts: RunParts;
   readonly #sinceMs: number;
   /** The entries inside steps and tools, by the position of those. */
@@ -78,13 +103,13 @@ export class Run {
   #onDeparture: ((error: MeshError) => void) | undefined;
   #id: string | undefined;
   #log: RunLog | undefined;
+  #children: Children | undefined;
+  #onEnd: (() => void)[] | undefined;
+  #hasLongWait = false;
   #bytes = 0;
   /** Operations that have begun, and start in this order once the disk has what they need. */
   #starts: Wait[] = [];
   #flushing: Wait[] = [];
-  /** How many outcomes this attempt has recorded, and how many of them are on disk. */
-  #outcomes = 0;
-  #writtenOutcomes = 0;
 
   constructor(parts: RunParts, transaction: Transaction, stored?: StoredRun) {
     const { activation, kind, action, signal } = transaction;
@@ -96,18 +121,24 @@ export class Run {
     this.#sinceMs = parts.thread.context.nowMs;
     this.isRecorded = signal === undefined && !(activation.isPrepared && kind.phases.has(action));
     for (const entry of stored?.entries ?? []) {
-      this.#entriesIn(entry.parent).push(entry);
+      this.entriesIn(entry.parent).push(entry);
       this.#bytes += entry.bytes?.length ?? 0;
       // An effect is written before it starts.
       if (entry.seen !== undefined) entry.attempts ||= 1;
-      this.size++;
+      this.size = entry.position + 1;
     }
     const { cell } = transaction;
     this.history = new RunHistory(
       this,
-      { entries: this.#entriesIn(-1), id: () => this.id, parent: -1, depth: 0 },
+      { entries: this.entriesIn(-1), id: () => this.id, parent: -1, depth: 0 },
       {
-        depart: (missing, instead) => this.#depart(missing, instead),
+        departures: new Departures(stored, this.#hasStateChanged()),
+        depart: (missing, instead) => this.#departFrom(missing, instead),
+        departAmbiguous: ({ name }) => this.#departAmbiguous(name),
+        mayInterrupt: () => this.uncancellableSteps === 0 && this.children.stopAll(),
+        onInterrupted: (isFinal) => this.#onInterrupted(isFinal),
+        onOutcome: () => this.changes?.endWatch(),
+        onWaiting: () => this.#hasLongWait && parts.suspensions.watch(this),
         isListening: () => getEventListeners(cell.signal, "abort").length > 0,
         abortSignal: (error) => void (cell.signal.aborted || cell.more.controller?.abort(error)),
       },
@@ -119,8 +150,12 @@ export class Run {
     this.#id ??= this.stored?.record.id;
     if (this.#id !== undefined) return this.#id;
     const { activation, action, header, originId } = this.transaction;
-    const call = keyOf(header) ?? [originId, !this.isRecorded && activation.isPrepared];
-    this.#id = digestOf(JSON.stringify([activation.name, action, call]));
+    const key = keyOf(header);
+    const call = [originId, !this.isRecorded && activation.isPrepared];
+    this.#id =
+      key === undefined
+        ? digestOf(JSON.stringify([activation.name, action, call]))
+        : keyedRunId(activation.name, action, key);
     return this.#id;
   }
 
@@ -129,28 +164,61 @@ export class Run {
     return this.#log;
   }
 
-  /** Whether anything outside its transaction may have changed. */
+  get codec(): StateCodec {
+    return this.#parts.codec;
+  }
+
+  get children(): Children {
+    this.#children ??= new Children(this.#parts, this);
+    return this.#children;
+  }
+
+  get isMeshStopping(): boolean {
+    return this.#parts.suspensions.isMeshStopping;
+  }
+
+  get hasNodes(): boolean {
+    return this.#parts.thread.plan.hasNodes === true;
+  }
+
+  /** Whether the action has been given MESH_CANCELLED. */
+  get isCancellationDelivered(): boolean {
+    const isMark = ({ type, seen }: Entry): boolean => type === "cancel" && seen !== undefined;
+    return this.isCancelled && this.history.entries.some(isMark);
+  }
+
+  /** If it only waits: when it has to continue, ms since the epoch. */
+  get idleUntilMs(): number | undefined {
+    const { openWaits, isPastDeadline, deadlineAtMs = Number.POSITIVE_INFINITY } = this.transaction;
+    const untilMs = openWaits > 0 || isPastDeadline ? undefined : this.history.idleUntilMs;
+    return untilMs && Math.min(untilMs, deadlineAtMs, this.interruptDueMs);
+  }
+
+  /** Whether a repeat of its call must not start over: something outside its transaction may have changed, or time has passed. */
   get hasEffects(): boolean {
+    if (this.#log?.record.wasSuspended) return true;
     const isChange = ({ type, isUnchanged, error }: Entry): boolean =>
       isEffect(type) && !(isUnchanged && error === undefined);
     return this.history.entries.some(isChange);
   }
 
   /** Continues a stored run. */
-  resume({ record, entries }: StoredRun): void {
+  resume({ record }: StoredRun): void {
     this.#openLog();
+    // A crash from now on must not leave it asleep.
+    if ((record.wakeMs ?? 0) > this.wallMs()) void this.flushSoon();
     // First, because the call that has cancelled it is in the mailbox again.
     this.isCancelled = record.isCancelled === true;
     this.#becomeRun();
-    if (!record.isCancelled) return;
-    const isDelivered = entries.some(({ type, seen }) => type === "cancel" && seen !== undefined);
-    if (!isDelivered) this.history.interrupt(this.#cancelled(), true);
+    if (this.isCancelled && !this.isCancellationDelivered)
+      this.history.interrupt(this.#cancelled(), true);
   }
 
   /** The result of a resumed action, once it has followed the history to its end. No `catch` can hide a departure. */
   replay(result: unknown): Promise<unknown> {
     return new Promise((resolve, reject) => {
       this.#onDeparture = reject;
+      if (this.departure !== undefined) reject(this.departure);
       Promise.resolve(result)
         .then(async (value) => {
           await this.history.replayed();
@@ -160,14 +228,61 @@ export class Run {
     });
   }
 
-  /** Rejects what the action waits for with MESH_CANCELLED, once. */
-  cancel(): void {
-    if (this.isCancelled || this.transaction.isOver) return;
-    this.isCancelled = true;
+  /** Rejects what the action waits for with MESH_CANCELLED, once. The `verdict` on the call that does so commits with that. */
+  cancel(verdict?: RunRecord): void {
+    if (this.transaction.isOver || (this.isCancelled && verdict === undefined)) return;
     const log = this.#openLog();
-    log.record = { ...log.record, isCancelled: true };
-    this.history.interrupt(this.#cancelled(), true);
-    this.flushSoon();
+    if (verdict !== undefined) log.addRecord(verdict);
+    if (!this.isCancelled) {
+      this.isCancelled = true;
+      this.amend({ isCancelled: true, cancelledBy: verdict?.action });
+      this.history.interrupt(this.#cancelled(), true);
+    }
+    void this.flushSoon();
+  }
+
+  /** Changes its record with the next write, if it has one. */
+  amend(fields: Partial<RunRecord>): void {
+    if (this.#log !== undefined) this.#log.record = { ...this.#log.record, ...fields };
+  }
+
+  #onInterrupted(isCancellation: boolean): string {
+    if (isCancellation) return this.#log?.record.cancelledBy ?? "";
+    this.amend({ isPastDeadline: true });
+    return "";
+  }
+
+  /** Resolves when the children that a step has called have ended. */
+  async stopChildrenIn({ position }: Entry): Promise<void> {
+    const parents = new Set([position]);
+    for (const parent of parents)
+      for (const entry of this.#inner.get(parent) ?? []) parents.add(entry.position);
+    await this.#children?.stopWhere(({ parent }) => parents.has(parent));
+  }
+
+  /** Lets a waiting interruption continue, once the action has done what it can. */
+  continueSoon(): void {
+    afterMicrotasks(() => {
+      this.history.continue();
+      this.nudge();
+    });
+  }
+
+  /** Writes the beginning of a wait that is worth continuing after a crash. */
+  onLongWait({ entry }: Wait): void {
+    if (!this.isRun) return;
+    this.#hasLongWait = true;
+    this.#openLog();
+    if (entry !== undefined) this.touch(entry);
+    this.#parts.suspensions.watch(this);
+    // After the timer of a suspension that is due at once, which writes the same.
+    this.later(1, () => this.transaction.isOver || this.flushSoon());
+  }
+
+  /** Calls `then` when this attempt has ended. */
+  onEnd(then: () => void): void {
+    this.#onEnd ??= [];
+    this.#onEnd.push(then);
   }
 
   #cancelled(): MeshError {
@@ -177,7 +292,8 @@ export class Run {
 
   /** Records an operation in `history`, or replays it. */
   perform(operation: Operation, history: RunHistory = this.history): Promise<unknown> {
-    if (!this.isRun && this.isRecorded && operation.type !== "sleep") {
+    for (const listener of this.beforeOperation) listener();
+    if (!this.isRun && this.isRecorded) {
       const { header, cell } = this.transaction;
       const isStep = operation.type === "step";
       if (isStep || keyOf(header) !== undefined || isOneWay(this.#parts.thread, cell))
@@ -199,12 +315,13 @@ export class Run {
   historyIn({ entry, history }: Wait, hasFailed: boolean): RunHistory {
     const { position, id } = entry as Entry;
     if (hasFailed) this.#rollBack(position);
-    const entries = this.#entriesIn(position);
+    const entries = this.entriesIn(position);
     const depth = history.depth + 1;
     return new RunHistory(this, { entries, id: () => id as string, parent: position, depth });
   }
 
-  #entriesIn(parent: number): Entry[] {
+  /** The entries inside the one at `parent`. */
+  entriesIn(parent: number): Entry[] {
     const entries = this.#inner.get(parent) ?? [];
     // A stream may have steps without end.
     if (!this.isRecorded) return entries;
@@ -219,7 +336,8 @@ export class Run {
     for (const entry of entries) {
       if (entry.order !== undefined) continue;
       // It begins again, like the step that it may be the timeout of.
-      if (entry.type === "sleep") entry.endedMs ??= this.#wallMs();
+      if (entry.type === "sleep") entry.endedMs ??= this.wallMs();
+      forgetTimers(entry);
       this.touch(entry);
       this.#rollBack(entry.position);
     }
@@ -232,7 +350,7 @@ export class Run {
       parent,
       type,
       name,
-      startedMs: this.#wallMs(),
+      startedMs: this.wallMs(),
       elapsedMs: Math.round(nowMs - this.#sinceMs),
       attempts: 0,
     };
@@ -292,12 +410,10 @@ export class Run {
     if (this.isRun) entry.request ??= operation.request?.();
     if (isNew && (this.isRun || type === "step" || type === "tool"))
       entry.id ??= this.#idOf(entry, history);
-    const isNews = isEffectful && !entry.isRepeated && history.actOn(entry);
+    if (this.isRun) operation.prepare?.(entry);
+    if (isEffectful && entry.order === undefined) history.actOn(entry);
     this.touch(entry);
-    if (!this.isRun || !(isEffectful || type === "model")) return false;
-    // The id of a step follows from the order of the outcomes before it, but that of a call from its arguments.
-    const isKnown = type === "step" && !isNews && this.#writtenOutcomes === this.#outcomes;
-    return !isKnown || !this.#log?.isOpen || this.#log.legacy !== undefined;
+    return this.isRun && (isEffectful || type === "model");
   }
 
   /** Release 0.2.0 gave the same ids, which the workflows that it has left half done depend on. */
@@ -323,8 +439,9 @@ export class Run {
       (value) => history.settle(wait, false, value),
       (error) => history.settle(wait, true, error),
     );
-    if (entry === undefined || entry.isRepeated) return;
-    entry.attempts++;
+    if (entry === undefined || entry.order !== undefined) return;
+    // A step that continues its back-off makes no attempt yet.
+    if (entry.type !== "step" || entry.dueMs === undefined) entry.attempts++;
     entry.endedMs = undefined;
     entry.isUnchanged = undefined;
   }
@@ -345,14 +462,16 @@ export class Run {
     const entry = wait.entry as Entry;
     const { type } = entry;
     entry.isFinal = !isError && isEffect(type) && !entry.isUnchanged;
+    // A step that has failed must not run again for its changes, because the action may have compensated for it.
+    if (isError && type === "step") entry.isRepeated = undefined;
+    forgetTimers(entry);
     if (!this.isRecorded || this.size > 2 * MAX_ENTRIES || this.#bytes > 2 * MAX_BYTES) {
       // It will not be replayed, and must not grow without end.
       if (this.#log === undefined) wait.history.entries.length = 0;
       return;
     }
     this.note(entry, isError, value);
-    entry.endedMs = this.#wallMs();
-    this.#outcomes++;
+    entry.endedMs = this.wallMs();
     // A called agent remembers its answer, and reads and sleeps cost nothing to repeat.
     const isCheap = type === "call" ? entry.id !== undefined : type === "read" || type === "sleep";
     if (isCheap || this.#log === undefined) return;
@@ -398,9 +517,7 @@ export class Run {
   }
 
   async #flush(): Promise<void> {
-    const outcomes = this.#outcomes;
     await this.#openLog().flush();
-    this.#writtenOutcomes = outcomes;
   }
 
   #openLog(): RunLog {
@@ -410,20 +527,27 @@ export class Run {
     transaction.activation.scheduledRun = transaction;
     if (stored !== undefined) {
       const { record } = stored;
-      const open: RunRecord = { ...record, status: "open", expiresMs: undefined };
-      this.#log = new RunLog(this.#parts, transaction, record.status === "open" ? record : open);
+      const awake = record.wakeMs === undefined ? record : { ...record, wakeMs: undefined };
+      const retry: RunRecord = {
+        ...record,
+        ...{ status: "open", expiresMs: undefined, isFirst: !transaction.activation.exists },
+        ...{ deadlineAtMs: undefined, isPastDeadline: undefined, isCompensationCut: undefined },
+      };
+      this.#log = new RunLog(this.#parts, transaction, record.status === "open" ? awake : retry);
       return this.#log;
     }
     const { action, header, originId, scheduled, cell } = transaction;
     const args = this.arguments();
     const { idempotencyKey, isRunCall } = fieldsOf(header);
-    const startedMs = this.#wallMs();
+    const startedMs = this.wallMs();
     const record: RunRecord = {
       ...{ format: RUN_FORMAT, id: this.id, action, status: "open", failures: 0, entries: 0 },
       origin: originOf(action, keyOf(header), () => originId),
       ...{ startedMs, updatedMs: startedMs, isOneWay: isOneWay(this.#parts.thread, cell) },
       keySuffix: scheduled?.call.failures ?? 0,
       scheduleId: scheduled?.call.id,
+      deadlineAtMs: transaction.deadlineAtMs,
+      isFirst: !transaction.activation.exists,
       request:
         idempotencyKey === undefined || isRunCall
           ? undefined
@@ -444,12 +568,36 @@ export class Run {
     return argumentsOf(withoutHeader(call));
   }
 
-  #depart(missing: Entry, instead: Operation | undefined): void {
+  /** The version and a digest of its agent's committed state. */
+  stateMark(): NonNullable<RunRecord["state"]> {
+    const { activation, kind } = this.transaction;
+    return [kind.version, digestOf(this.codec.copyOf(activation.committedState(), "state"))];
+  }
+
+  /** Whether this retry finds another state than the last attempt did. Nothing can be said after a migration. */
+  #hasStateChanged(): boolean {
+    const before = this.stored?.record.status === "open" ? undefined : this.stored?.record.state;
+    return before?.[0] === this.transaction.kind.version && before[1] !== this.stateMark()[1];
+  }
+
+  #departAmbiguous(name: string): void {
+    const { action, activation } = this.transaction;
+    this.#depart(
+      `${action} of ${activation.name} has several steps named ${JSON.stringify(name)}, and the state has changed since it failed, ` +
+        "so a retry could skip the wrong one; cancel the run, and put the id of each item into its step's name",
+    );
+  }
+
+  #departFrom(missing: Entry, instead: Operation | undefined): void {
     const { action, activation } = this.transaction;
     const what = ({ type, name }: Operation | Entry): string => `${type} ${JSON.stringify(name)}`;
     const text =
       `${action} of ${activation.name} has had the ${what(missing)}, but now ${instead ? `awaits the ${what(instead)}` : "returns"} ` +
       "without it; deploy code that follows the run's history and replay it, and give changed workflows a new action";
+    this.#depart(text);
+  }
+
+  #depart(text: string): void {
     this.departure = new MeshError("MESH_STEP_ORDER", text);
     this.transaction.isAbandoned = true;
     this.#onDeparture?.(this.departure);
@@ -458,6 +606,7 @@ export class Run {
   /** Ends the attempt. Calls that the action has not awaited still leave. With `hasFailed`, prepares the next one. */
   close(hasFailed: boolean): void {
     this.history.close();
+    this.#end();
     for (const wait of [...this.#flushing.splice(0), ...this.#starts.splice(0)]) {
       const { startLate } = wait.operation;
       if (this.departure !== undefined) continue;
@@ -473,26 +622,26 @@ export class Run {
     if (hasFailed) this.#rollBack(-1);
   }
 
-  /** Returns a function that tells whether the transaction is still as it is now. */
-  watchChanges(): () => boolean {
-    const before = this.#changes();
-    return () => this.#changes().every((change, i) => change === before[i]);
+  /** Ends an idle attempt without telling the action, whose memory is then collected. */
+  abandon(): void {
+    this.history.suspend();
+    this.#end();
+    this.transaction.cell.extras?.timers?.rejectSleeps(SUSPENDED);
   }
 
-  #changes(): unknown[] {
-    const { activation, isDestroying, newSchedule, sends, events, rowWriteCount } =
-      this.transaction;
-    const { codec } = this.#parts;
-    try {
-      const state = digestOf(codec.view(codec.encode(activation.state, "state")));
-      return [state, isDestroying, newSchedule, sends?.length, events?.eventBytes, rowWriteCount];
-    } catch {
-      // A state need only be valid at the commit. NaN equals nothing.
-      return [Number.NaN];
-    }
+  #end(): void {
+    if (this.#hasLongWait) this.#parts.suspensions.forget(this);
+    for (const then of this.#onEnd?.splice(0) ?? []) then();
   }
 
-  #wallMs(): number {
+  /** ms since the epoch. */
+  wallMs(): number {
     return Math.round(wallNowMs(this.#parts.thread.ports.clock));
   }
+}
+
+/** The entry's next start begins its attempts and its timeout again. */
+function forgetTimers(entry: Entry): void {
+  if (entry.dueMs !== undefined) entry.dueMs = undefined;
+  if (entry.failedAttempts !== undefined) entry.failedAttempts = undefined;
 }

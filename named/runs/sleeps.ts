@@ -1,26 +1,41 @@
 import { checkDuration } from "../../actors/cell-timers.ts";
-import { wallNowMs } from "../../platform/clock.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
 import type { Transaction } from "../transaction.ts";
 import type { Operation, Wait } from "./history.ts";
 import type { Run } from "./run.ts";
 
-/** A sleep of at least this long is written when it begins, so that a replay sleeps only for the rest, ms. */
-const LONG_SLEEP_MS = 1000;
+/** A wait of at least this long is written when it begins, so that a replay waits only for the rest, ms. */
+const LONG_WAIT_MS = 1000;
 
 /** `ctx.sleep`. Throws InvalidOptionError. */
 export function sleeping(run: Run, delayMs: number): Operation {
   checkDuration("delayMs", delayMs, 0);
   const start = (wait: Wait): Promise<void> => {
     const { entry } = wait;
-    const nowMs = wallNowMs(run.transaction.cell.clock);
+    const nowMs = run.wallMs();
     const wasCutOff = entry !== undefined && entry.attempts > 0 && entry.endedMs === undefined;
-    if (entry !== undefined && !wasCutOff) entry.startedMs = Math.round(nowMs);
-    if (delayMs >= LONG_SLEEP_MS) void run.flushSoon();
+    if (entry !== undefined && !wasCutOff) entry.startedMs = nowMs;
     const sleptMs = wasCutOff ? Math.max(0, nowMs - entry.startedMs) : 0;
-    return sleepFor(run.transaction, Math.max(0, delayMs - sleptMs), wait);
+    return idleFor(run, wait, Math.max(0, delayMs - sleptMs));
   };
   return { type: "sleep", name: "", start };
+}
+
+/** Like {@link sleepFor}, until a time in ms since the epoch. The run may be suspended meanwhile. */
+export function idleUntil(run: Run, wait: Wait, untilMs: number): Promise<void> {
+  return idleFor(run, wait, Math.max(0, untilMs - run.wallMs()));
+}
+
+function idleFor(run: Run, wait: Wait, delayMs: number): Promise<void> {
+  const sleep = sleepFor(run.transaction, delayMs, wait);
+  const untilMs = run.wallMs() + delayMs;
+  wait.idleUntilMs = untilMs;
+  if (delayMs >= LONG_WAIT_MS) run.onLongWait(wait);
+  const end = (): void => {
+    if (wait.idleUntilMs === untilMs) wait.idleUntilMs = undefined;
+  };
+  sleep.then(end, end);
+  return sleep;
 }
 
 /** Resolves after `delayMs`. Rejects if `wait` is interrupted, and unless it is in a run, at its caller's deadline. */

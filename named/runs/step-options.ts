@@ -19,8 +19,14 @@ export function checkStep(name: unknown, run: unknown, options: StepOptions): vo
     if (value === undefined) continue;
     if (field === "retryIf") {
       if (typeof value !== "function") throw invalid(field, value, "a function of the error");
+    } else if (field === "cancellable") {
+      if (typeof value !== "boolean") throw invalid(field, value, "true or false");
     } else if (least === undefined)
-      throw invalid("option", field, `one of ${[...LEAST.keys()].join(", ")}, retryIf`);
+      throw invalid(
+        "option",
+        field,
+        `one of ${[...LEAST.keys()].join(", ")}, retryIf, cancellable`,
+      );
     else if (typeof value !== "number" || !(value >= least))
       throw invalid(field, value, `a number from ${least} up`);
   }

@@ -10,12 +10,15 @@ import { linked } from "../linked-signal.ts";
 import type { Operation, RunHistory, Wait } from "./history.ts";
 import { digestOf, type Entry } from "./records.ts";
 import type { Run } from "./run.ts";
-import { sleepFor } from "./sleeps.ts";
+import { idleUntil } from "./sleeps.ts";
+import { StepChanges } from "./step-changes.ts";
 import { checkStep } from "./step-options.ts";
 
 /** The attempt of a step or tool that the running code is inside of. */
 interface Scope {
   readonly run: Run;
+  /** Its entry, followed by those of the steps that it is inside of. */
+  readonly entries: readonly Entry[];
   /** Made for its first operation. Throws the error that has ended the attempt. */
   history(): RunHistory;
 }
@@ -33,6 +36,11 @@ export function perform(run: Run, operation: Operation): Promise<unknown> {
   }
 }
 
+function enclosingSteps(run: Run): readonly Entry[] {
+  const scope = entered === 0 ? undefined : current.getStore();
+  return scope?.run === run ? scope.entries : [];
+}
+
 /** `ctx.step` */
 export function step(
   run: Run,
@@ -47,10 +55,12 @@ export function step(
   } catch (error) {
     return Promise.reject(error);
   }
+  const outer = enclosingSteps(run);
   return perform(run, {
     type: "step",
     name,
-    start: (wait) => attempts(run, ctx, wait, work, options),
+    isUncancellable: options.cancellable === false,
+    start: (wait) => attempts(run, ctx, wait, outer, work, options),
   });
 }
 
@@ -58,6 +68,7 @@ async function attempts(
   run: Run,
   ctx: KindContext,
   wait: Wait,
+  outer: readonly Entry[],
   work: (step: StepContext) => unknown,
   options: StepOptions,
 ): Promise<unknown> {
@@ -66,30 +77,66 @@ async function attempts(
   const { transaction } = run;
   const entry = wait.entry as Entry;
   const { name } = entry;
-  const shown = { action: transaction.action, name, attempt: 1 };
+  // It runs only to make its changes again, and its entry keeps the first outcome.
+  const isReplay = entry.order !== undefined;
+  const shown = { action: transaction.action, name, attempt: (entry.failedAttempts ?? 0) + 1 };
+  run.changes ??= new StepChanges(transaction, run.codec, () => enclosingSteps(run));
+  const { changes } = run;
+  let dueMs = entry.dueMs;
+  let hasChanged = false;
   run.running.add(shown);
+  if (wait.operation.isUncancellable) run.uncancellableSteps++;
   try {
     for (; ; shown.attempt++) {
+      if (dueMs !== undefined) {
+        await idleUntil(run, wait, dueMs);
+        if (!isReplay) {
+          entry.dueMs = undefined;
+          entry.attempts++;
+        }
+      }
       let result: unknown;
       try {
         ctx.waitsFor(`step ${JSON.stringify(name)}`);
+        if (run.isRecorded) changes.begin(entry, outer);
+        const onEnd = (): void => {
+          hasChanged = changes.end(entry) || hasChanged;
+        };
         result = await inStepSpan(ctx.address, shown, () =>
-          attempt(run, wait, shown, timeoutMs, work),
+          attempt(run, wait, shown, { outer, timeoutMs, onEnd }, work),
         );
       } catch (error) {
-        const isOver = wait.deliver !== undefined || transaction.isOver || !transaction.cell.alive;
-        if (shown.attempt >= attempts || isOver || retryIf?.(error) === false) throw error;
+        if (wait.deliver !== undefined || transaction.isOver || !transaction.cell.alive)
+          throw error;
+        if (shown.attempt >= attempts || retryIf?.(error) === false) {
+          // Until now, the next attempt would have joined them.
+          if (Object(error).code === "MESH_STEP_TIMEOUT") await run.stopChildrenIn(entry);
+          throw error;
+        }
+        dueMs = run.wallMs() + backOffMs({ firstMs, mostMs }, shown.attempt, ctx.random.next());
+        if (isReplay) continue;
         run.note(entry, true, error);
-        const delayMs = backOffMs({ firstMs, mostMs }, shown.attempt, ctx.random.next());
-        await sleepFor(transaction, delayMs, wait);
-        entry.attempts++;
+        entry.dueMs = dueMs;
+        entry.failedAttempts = shown.attempt;
         continue;
       }
-      return run.copyOf(result, `the result of step ${name}`);
+      const copy = run.copyOf(result, `the result of step ${name}`);
+      if (isReplay) return run.outcomeOf(entry);
+      // A crash loses those changes, so every replay has to make them again.
+      if (hasChanged) entry.isRepeated = true;
+      return copy;
     }
   } finally {
     run.running.delete(shown);
+    if (wait.operation.isUncancellable && --run.uncancellableSteps === 0) run.continueSoon();
   }
+}
+
+interface AttemptOptions {
+  /** The steps that it is inside of. */
+  readonly outer: readonly Entry[];
+  readonly timeoutMs?: number | undefined;
+  readonly onEnd?: () => void;
 }
 
 /** One attempt of a step or tool. It ends at `timeoutMs`, or when it is interrupted, even if `work` goes on. */
@@ -97,7 +144,7 @@ function attempt(
   run: Run,
   wait: Wait,
   { name, attempt }: RunningStep,
-  timeoutMs: number | undefined,
+  { outer, timeoutMs, onEnd }: AttemptOptions,
   work: (step: StepContext) => unknown,
 ): Promise<unknown> {
   const { transaction } = run;
@@ -107,6 +154,7 @@ function attempt(
   let end: { readonly isError: boolean; readonly reason: unknown } | undefined;
   const scope: Scope = {
     run,
+    entries: [wait.entry as Entry, ...outer],
     history() {
       if (end?.isError) throw end.reason;
       if (end !== undefined) return wait.history;
@@ -120,8 +168,8 @@ function attempt(
     get signal(): AbortSignal {
       if (end !== undefined && own === undefined) return AbortSignal.abort(end.reason);
       // After an interruption the action's signal stays aborted, and later steps compensate.
-      const outer = transaction.signal ?? cell.signal;
-      own ??= linked([transaction.ended, outer.aborted ? undefined : outer]);
+      const action = transaction.signal ?? cell.signal;
+      own ??= linked([transaction.ended, action.aborted ? undefined : action]);
       return own.signal;
     },
   };
@@ -135,6 +183,7 @@ function attempt(
     const finish = (isError: boolean, outcome: unknown): void => {
       if (end !== undefined) return;
       end = { isError, reason: isError ? outcome : undefined };
+      onEnd?.();
       cancelTimer?.();
       own?.cancel(end.reason);
       history?.close(isError ? (outcome ?? null) : undefined);
@@ -176,12 +225,13 @@ export function recordedTool<T>(
   request: unknown,
   work: () => Promise<T>,
 ): Promise<T> {
+  const outer = enclosingSteps(run);
   const start = async (wait: Wait): Promise<unknown> => {
     const shown = { action: run.transaction.action, name: `tool ${name}`, attempt: 1 };
-    const isUnchanged = run.watchChanges();
+    const isUnchanged = watchChanges(run);
     run.running.add(shown);
     try {
-      return await attempt(run, wait, shown, undefined, work);
+      return await attempt(run, wait, shown, { outer }, work);
     } finally {
       run.running.delete(shown);
       if (!isUnchanged()) (wait.entry as Entry).isRepeated = true;
@@ -189,4 +239,20 @@ export function recordedTool<T>(
   };
   const digest = (): string => digestOf(JSON.stringify([`tool ${name}`, request]));
   return perform(run, { type: "tool", name, request: digest, start }) as Promise<T>;
+}
+
+/** Returns a function that tells whether the transaction is still as it is now. */
+function watchChanges({ transaction, codec }: Run): () => boolean {
+  const changes = (): unknown[] => {
+    const { activation, isDestroying, newSchedule, sends, events, rowWriteCount } = transaction;
+    try {
+      const state = digestOf(codec.view(codec.encode(activation.state, "state")));
+      return [state, isDestroying, newSchedule, sends?.length, events?.eventBytes, rowWriteCount];
+    } catch {
+      // A state need only be valid at the commit. NaN equals nothing.
+      return [Number.NaN];
+    }
+  };
+  const before = changes();
+  return () => changes().every((change, i) => change === before[i]);
 }

@@ -26,6 +26,8 @@ export interface ScheduleEntry {
   /** `dueMs` is the end of a delay, and so moves with a step of the wall clock. */
   readonly isDelay?: boolean;
   readonly cron?: CronTimes;
+  /** It continues a suspended run, so calls that are due earlier wait for it. */
+  readonly holdsOthers?: boolean;
 }
 
 /** The wall clock's offset from the monotonic clock of one run of the mesh, ms. */
@@ -42,14 +44,17 @@ export interface ScheduleTable {
   readonly clock?: ScheduleClock;
   /** The agent has stored runs. It is noted here because the record has the schedule, but not the rows. */
   readonly hasRuns?: boolean;
+  /** At this revision the agent does not exist, and has a record only for its runs. Any later commit creates it. */
+  readonly absentAt?: number;
 }
 
 /** The table of an agent that has never scheduled a call. */
 export const NO_SCHEDULE: ScheduleTable = { lastId: 0, calls: [] };
 
-/** When the earliest call is due; Infinity if there is none. */
-export function dueOf({ calls }: ScheduleTable): number {
-  return calls[0]?.dueMs ?? Number.POSITIVE_INFINITY;
+/** When the agent has to be woken, ms since the epoch; Infinity for never. */
+export function dueOf({ calls, hasRuns }: ScheduleTable): number {
+  const holding = hasRuns ? calls.find(({ holdsOthers }) => holdsOthers) : undefined;
+  return (holding ?? calls[0])?.dueMs ?? Number.POSITIVE_INFINITY;
 }
 
 /** Whether the wall clock has stepped since the table's delays were converted to dates. */

@@ -15,10 +15,12 @@ export function nextRows({
   activation,
   rowWrites,
   isDestroying,
+  leavesAbsentRecord,
 }: Transaction): Uint8Array | undefined {
   const { name, rows, record } = activation;
-  if (isDestroying) return rows && CLEAR_ROWS;
-  if (rows === undefined) return rowWrites && appendWrites(CLEAR_ROWS, [...rowWrites]);
+  if (isDestroying && !leavesAbsentRecord) return rows && CLEAR_ROWS;
+  if (rows === undefined || isDestroying)
+    return rowWrites && appendWrites(CLEAR_ROWS, [...rowWrites]);
   const encoded = rows.encodeWith(rowsIn(record as Buffer), rowWrites);
   if (encoded.length <= MAX_PENDING_BYTES) return encoded;
   const text = `${name} was rolled back, because the store has not taken ${encoded.length} bytes of its rows yet`;
@@ -27,13 +29,13 @@ export function nextRows({
 
 /** Makes the writes of a committed transaction pending. Returns whether it is time to save the agent. */
 export function adoptWrites(
-  { activation, rowWrites, isDestroying }: Transaction,
+  { activation, rowWrites, isDestroying, leavesAbsentRecord }: Transaction,
   record: Buffer,
 ): boolean {
   if (isDestroying || activation.rows === undefined)
     activation.rows = new PendingRows(CLEAR_ROWS, activation.revision);
   activation.rows.hasStaleRows ||= isDestroying;
-  if (isDestroying) return true;
-  activation.rows.add(rowWrites ?? [], activation.revision);
-  return rowWrites !== undefined && rowBytesIn(record) > SAVE_BYTES;
+  if (!isDestroying || leavesAbsentRecord)
+    activation.rows.add(rowWrites ?? [], activation.revision);
+  return isDestroying || (rowWrites !== undefined && rowBytesIn(record) > SAVE_BYTES);
 }

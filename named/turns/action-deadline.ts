@@ -1,6 +1,7 @@
 import { extendedDeadline } from "../../actors/thread/debugger-pauses.ts";
 import type { TimerId, TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { MeshError } from "../../api/actor/errors.ts";
+import { wallOffsetMs } from "../../platform/clock.ts";
 import type { Run } from "../runs/run.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
@@ -17,7 +18,7 @@ const COMPENSATION_MS = 300_000;
 export class ActionDeadline implements TimerTarget {
   readonly #thread: NamedThread;
   readonly #transaction: Transaction;
-  readonly #abandon: (error: MeshError) => void;
+  readonly #abandon: (reason: unknown) => void;
   readonly #sinceMs: number;
   #timer: TimerId = 0;
   #isReported = false;
@@ -30,13 +31,37 @@ export class ActionDeadline implements TimerTarget {
     thread: NamedThread,
     transaction: Transaction,
     leastMs: number,
-    abandon: (error: MeshError) => void,
+    abandon: (reason: unknown) => void,
   ) {
     this.#thread = thread;
     this.#transaction = transaction;
     this.#abandon = abandon;
     this.#sinceMs = thread.context.nowMs;
-    this.#wakeAt(Math.max(leastMs, this.#sinceMs + transaction.kind.deadlineMs));
+    transaction.deadline = this;
+    const { kind } = transaction;
+    const run = transaction.run as Run | undefined;
+    const dueMs = Math.max(leastMs, this.#sinceMs + kind.deadlineMs);
+    if (run?.log?.record.isPastDeadline)
+      this.#awaitEnd(this.#errorAt(this.#sinceMs), this.#sinceMs);
+    else if (kind.definition.deadlineMs === undefined || dueMs >= Number.MAX_SAFE_INTEGER)
+      this.#wakeAt(dueMs);
+    else this.#beginStored(run, dueMs);
+  }
+
+  /** A kind's own deadline is stored with a run, so a replay gets only the time that is left. */
+  #beginStored(run: Run | undefined, dueMs: number): void {
+    const offsetMs = wallOffsetMs(this.#thread.ports.clock);
+    const storedMs = run?.log?.record.deadlineAtMs;
+    const deadlineAtMs = storedMs ?? dueMs + offsetMs;
+    this.#transaction.deadlineAtMs = deadlineAtMs;
+    if (storedMs === undefined) run?.amend({ deadlineAtMs });
+    if (deadlineAtMs - offsetMs <= this.#sinceMs) this.#abort(this.#sinceMs);
+    else this.#wakeAt(storedMs === undefined ? dueMs : storedMs - offsetMs);
+  }
+
+  /** Ends the turn while its action still waits. */
+  endTurn(reason: unknown): void {
+    this.#abandon(reason);
   }
 
   /** Stops the timer. False if that was done before: the action was abandoned, and its outcome must be ignored. */
@@ -86,13 +111,10 @@ export class ActionDeadline implements TimerTarget {
   }
 
   #abort(nowMs: number): void {
-    const { cell, kind } = this.#transaction;
-    const text = `${this.#describe(nowMs)}, and is aborted; if it needs longer, raise the kind's deadlineMs (${kind.deadlineMs})`;
-    const error = new MeshError("MESH_DEADLINE", text);
-    this.#error = error;
-    this.#report(text, "abort");
-    this.#abortedMs = nowMs;
-    this.#transaction.isPastDeadline = true;
+    const { cell } = this.#transaction;
+    const error = this.#errorAt(nowMs);
+    this.#report(error.message, "abort");
+    this.#awaitEnd(error, nowMs);
     const run = this.#transaction.run as Run | undefined;
     if (run?.isRun) run.history.interrupt(error, false);
     else {
@@ -100,13 +122,29 @@ export class ActionDeadline implements TimerTarget {
       if (!cell.signal.aborted) cell.more.controller?.abort(error);
       cell.extras?.timers?.rejectSleeps(error);
     }
+  }
+
+  #awaitEnd(error: MeshError, nowMs: number): void {
+    this.#error = error;
+    this.#abortedMs = nowMs;
+    this.#transaction.isPastDeadline = true;
     this.#wakeAt(nowMs + GRACE_MS);
+  }
+
+  #errorAt(nowMs: number): MeshError {
+    const { deadlineMs } = this.#transaction.kind;
+    const text = `${this.#describe(nowMs)}, and is aborted; if it needs longer, raise the kind's deadlineMs (${deadlineMs})`;
+    return new MeshError("MESH_DEADLINE", text);
   }
 
   #describe(nowMs: number): string {
     const { action, activation, cell } = this.#transaction;
     const waitsFor = cell.extras?.waitsFor === undefined ? "" : ` (${cell.extras.waitsFor})`;
-    return `the action ${action} of ${activation.name} has run for ${Math.round(nowMs - this.#sinceMs)} ms${waitsFor}`;
+    const run = this.#transaction.run as Run | undefined;
+    const open = run?.stored?.record.status === "open" ? run.stored.record : undefined;
+    const tookMs =
+      open?.failures === 0 ? (run as Run).wallMs() - open.startedMs : nowMs - this.#sinceMs;
+    return `the action ${action} of ${activation.name} has run for ${Math.round(tookMs)} ms${waitsFor}`;
   }
 
   #report(text: string, decision: "watch" | "abort"): void {

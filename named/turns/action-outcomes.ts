@@ -1,20 +1,33 @@
 import type { AgentCell } from "../../actors/cell.ts";
+import { deadlineOf } from "../../actors/current-message.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
-import { PayloadTooLargeError } from "../../api/actor/errors.ts";
+import { MeshError, MeshStoppedError, PayloadTooLargeError } from "../../api/actor/errors.ts";
 import { isRefusal, RefusalError } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
 import { type Call, isWake } from "../../api/named/call.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
+import { fieldsOf } from "../calls/call-header.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
 import type { LargeResults } from "../calls/large-results.ts";
 import { isOutage } from "../events/notices.ts";
 import type { ConcurrentReads } from "../reads/concurrent-reads.ts";
+import { statusOfOpen } from "../runs/child-answers.ts";
+import type { EarlyCalls } from "../runs/early-calls.ts";
 import type { Run } from "../runs/run.ts";
-import { type Fate, failRun, fateOf, finishRun, isCancellation } from "../runs/run-ending.ts";
+import {
+  type Fate,
+  failRun,
+  fateOf,
+  finishRun,
+  isCancellation,
+  needsOperator,
+  suspendRun,
+} from "../runs/run-ending.ts";
+import { RunSuspension } from "../runs/suspensions.ts";
 import {
   afterRun,
   hasRetries,
@@ -39,6 +52,7 @@ export type StateInspector = (name: string, kind: string, state: unknown) => str
 /** The dependencies of {@link ActionOutcomes}. */
 export interface OutcomeParts extends ContextParts {
   readonly reads: ConcurrentReads;
+  readonly earlyCalls: EarlyCalls;
   readonly results: LargeResults;
   readonly committer: Committer;
   readonly streams: StreamHost;
@@ -77,24 +91,85 @@ export class ActionOutcomes {
       if (deadline.end()) this.#resume(cell, end, () => this.commit(transaction, message, value));
     };
     const onError = (error: unknown): void => {
-      if (deadline.end()) this.#resume(cell, end, () => this.fail(transaction, message, error));
+      if (!deadline.end()) return;
+      this.#resume(cell, end, () =>
+        error instanceof RunSuspension
+          ? this.#suspend(transaction.run as Run, error)
+          : this.fail(transaction, message, error),
+      );
     };
-    const hasCaller = this.frameKind(cell) === FrameKind.ASK || Number.isFinite(cell.deadlineMs);
-    const leastMs = hasCaller ? cell.deadlineMs : 0;
+    const leastMs = this.#awaitedUntilMs(transaction);
     const deadline = new ActionDeadline(this.#thread, transaction, leastMs, onError);
     Promise.resolve(result).then(onValue, onError);
     transaction.activation.awaiting = transaction;
     this.#parts.reads.release(transaction.activation);
+    this.#parts.earlyCalls.onAwait(transaction);
     return end;
+  }
+
+  /** Until when the turn's caller waits, ms of the mesh clock; 0 without a caller. */
+  #awaitedUntilMs({ cell, header }: Transaction): number {
+    const { view, context } = this.#thread;
+    // The message of a run's call has no deadline.
+    if (typeof header === "object" && header.timeoutMs !== undefined)
+      return context.nowMs + header.timeoutMs;
+    const untilMs = deadlineOf(view, cell.slot);
+    return this.frameKind(cell) === FrameKind.ASK || Number.isFinite(untilMs) ? untilMs : 0;
+  }
+
+  /** Ends the turn of a run that only waits. Its changes so far are dropped, and its replay makes them again. */
+  #suspend(run: Run, { wakeMs }: RunSuspension): TurnResult {
+    const { transaction } = run;
+    const { activation, kind, cell, action } = transaction;
+    run.abandon();
+    transaction.close();
+    if (transaction.hasState) activation.rollBack();
+    const next = new Transaction(activation, kind, cell);
+    next.answer = this.#suspendedOutcome(run, wakeMs);
+    return this.#commitRun(next, [activation.name, action], () =>
+      suspendRun(this.#parts, next, run, wakeMs),
+    );
+  }
+
+  /** Only a parent asks again. Any other caller has stopped waiting, or is about to be stopped with the mesh. */
+  #suspendedOutcome({ transaction, isMeshStopping }: Run, wakeMs: number): TurnAnswer {
+    const { cell, header, activation, action } = transaction;
+    if (this.frameKind(cell) === FrameKind.TELL) return undefined;
+    if (fieldsOf(header).parentRun !== undefined) return ready(statusOfOpen({ wakeMs }));
+    const text = `${activation.name} did not finish ${action} within timeoutMs; its run continues`;
+    const error = isMeshStopping ? new MeshStoppedError() : new MeshError("MESH_TIMEOUT", text);
+    return this.errorOutcome(cell, error);
+  }
+
+  /** Commits what `change` writes of a run whose action has not committed. If that fails, the run stays open. */
+  #commitRun(next: Transaction, message: Call, change: () => void): TurnResult {
+    try {
+      change();
+      this.#relistWith(next);
+      const commit = this.#parts.committer.commit(next);
+      return commit instanceof PendingCommit ? this.#commitLater(commit, message) : commit;
+    } catch (cause) {
+      const text = "the end of a run's attempt was not stored, so it continues";
+      this.log(next.activation, message, cause, text);
+      return next.answer;
+    }
+  }
+
+  /** The commit of a run may create its agent, or leave it absent. */
+  #relistWith(transaction: Transaction): void {
+    const { activation } = transaction;
+    transaction.whenCommitted(() => this.setListed(activation, activation.exists));
   }
 
   /** Commits, or rolls back if `result` is a refusal or cannot be sent. */
   commit(transaction: Transaction, message: Call, result: unknown): TurnResult {
     if (isRefusal(result)) return this.fail(transaction, message, result);
-    if (transaction.run !== undefined || transaction.activation.runs !== undefined) {
+    const { run, activation, isDestroying } = transaction;
+    if (run !== undefined || activation.runs !== undefined || isDestroying) {
       try {
-        (transaction.run as Run | undefined)?.close(false);
+        (run as Run | undefined)?.close(false);
         finishRun(this.#parts, transaction, result);
+        if (transaction.newSchedule !== undefined) this.#relistWith(transaction);
       } catch (error) {
         return this.fail(transaction, message, error);
       }
@@ -198,14 +273,7 @@ export class ActionOutcomes {
       this.log(activation, message, error, "a run failed, and is a dead letter");
     const next = new Transaction(activation, kind, cell);
     next.answer = isOneWay ? undefined : this.errorOutcome(cell, error);
-    try {
-      failRun(this.#parts, next, run, error, fate);
-      const commit = this.#parts.committer.commit(next);
-      return commit instanceof PendingCommit ? this.#commitLater(commit, message) : commit;
-    } catch (cause) {
-      this.log(activation, message, cause, "the failure of a run was not stored, so it continues");
-      return next.answer;
-    }
+    return this.#commitRun(next, message, () => failRun(this.#parts, next, run, error, fate));
   }
 
   /** Commits what becomes of a scheduled call that has failed: its next period, a retry, or a dead letter. */
@@ -221,13 +289,13 @@ export class ActionOutcomes {
     const letter: Call = [activation.name, call.action, ...args];
     const isStored = run?.log !== undefined;
     let fate: Fate = "dead letter";
-    if (run?.departure === undefined) {
+    if (run === undefined || !needsOperator(run, error)) {
       if (isPeriodic(call) || isCancellation(run, error)) fate = "none";
       else if (hasRetries(call) || !(isStored || fitsDeadLetter(this.#thread, letter)))
         fate = "retry";
     }
     const text = fate === "dead letter" ? "is a dead letter" : "will run again";
-    if (!isCancellation(run, error))
+    if (fate === "dead letter" || !isCancellation(run, error))
       this.log(activation, letter, error, `a scheduled call failed, and ${text}`);
     next.schedule = fate === "retry" ? withRetry(schedule, nowMs) : afterRun(schedule, nowMs);
     if (isStored) failRun(this.#parts, next, run, error, fate);

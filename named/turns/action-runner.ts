@@ -119,7 +119,8 @@ export class ActionRunner implements TurnSteps {
         this.#thread.view.registry.currentSinceMs[activation.row] =
           this.#thread.context.refreshClock();
         this.#parts.wakeups.arm(activation);
-        if (activation.record !== undefined) this.#outcomes.setListed(activation, true);
+        if (activation.record !== undefined)
+          this.#outcomes.setListed(activation, !activation.isAbsent);
         return this.#run(activation, kind, message, cell);
       },
       (error) => this.#unloadable(activation, message, cell, error),
@@ -200,26 +201,31 @@ export class ActionRunner implements TurnSteps {
       !this.#runs.precedesRule(transaction, call)
     )
       return this.#forbid(transaction, call);
-    if (typeof header === "object" && header.mustExist && !activation.exists) {
+    const isMissing = typeof header === "object" && header.mustExist && !activation.exists;
+    if (isMissing && !this.#runs.precedesRule(transaction, call)) {
       this.#keepAbsent(activation);
       return this.#outcomes.fail(transaction, call, notFound(activation.name));
     }
     if (kind.hasLoadHooks && !this.#parts.loadHooks.has(activation))
       return this.#runOnLoad(activation, kind, message, cell);
+    const isOperation = this.#outcomes.frameKind(cell) === FrameKind.OPERATION && !isWake(call);
     if (activation.runs?.byId.size || (typeof header === "object" && header.run !== undefined)) {
-      const result = this.#runs.take(transaction, call);
+      const own = isOperation ? this.#operations.open(transaction, call) : call;
+      const result = this.#runs.take(transaction, own);
       if (result !== NO_RUN) return result;
     }
-    if (this.#outcomes.frameKind(cell) === FrameKind.OPERATION && !isWake(call))
-      return this.#operations.run(this, transaction, call);
+    if (isOperation) return this.#operations.run(this, transaction, call);
     if (isWake(call)) return this.#runScheduled(transaction);
     if (typeof actionOf(call) === "number") {
-      const exists = activation.record !== undefined;
+      const exists = activation.record !== undefined && !activation.isAbsent;
       if (!exists) this.#outcomes.setListed(activation, false);
       if (actionOf(call) === Verb.LOAD) return this.#outcomes.read(activation, cell, ready(exists));
       return this.#parts.streams.run(this, transaction, call);
     }
-    if (activation.record === undefined && actionOf(call) === UNSUBSCRIBE) {
+    if (
+      actionOf(call) === UNSUBSCRIBE &&
+      (activation.record === undefined || activation.isAbsent)
+    ) {
       this.#outcomes.setListed(activation, false);
       return ready(0);
     }
@@ -261,7 +267,7 @@ export class ActionRunner implements TurnSteps {
   /** For an agent that does not exist, and that this turn must not create. */
   #keepAbsent(activation: Activation): void {
     this.#outcomes.setListed(activation, false);
-    activation.setRecord(undefined);
+    if (!activation.isAbsent) activation.setRecord(undefined);
   }
 
   /** Ends the turn of a call that `allow` has refused. A one-way call is dropped, so that no user can fill the dead letters. */
@@ -363,6 +369,19 @@ export class ActionRunner implements TurnSteps {
 
   /** `message` is what the turn received: `call`, or the wake that made it run. */
   runAction(transaction: Transaction, call: Call, message: Call = call): TurnResult {
+    const interrupts = transaction.kind.interrupts?.has(actionOf(call) as string);
+    return interrupts && transaction.run === undefined
+      ? this.#interruptAndRun(transaction, call, message)
+      : this.#callAction(transaction, call, message);
+  }
+
+  /** Apart from {@link runAction}, where its closure would cost every turn an allocation. */
+  #interruptAndRun(transaction: Transaction, call: Call, message: Call): TurnResult {
+    const run = (): TurnResult => this.#callAction(transaction, call, message);
+    return this.#runs.interruptInTurn(transaction, call, run);
+  }
+
+  #callAction(transaction: Transaction, call: Call, message: Call): TurnResult {
     const { activation, kind } = transaction;
     let result: unknown;
     try {

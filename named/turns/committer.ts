@@ -191,6 +191,11 @@ export class Committer implements SnapshotListener {
 
   #rewrite(transaction: Transaction): CommitResult {
     const { activation, isDestroying } = transaction;
+    if (transaction.leavesAbsentRecord) {
+      const schedule = this.#codec.copyOf(transaction.newSchedule, "schedule");
+      const first = transaction.kind.definition.state(activation.key);
+      return this.#change(transaction, schedule, this.#codec.encode(first, "state"));
+    }
     if (isDestroying) return this.#change(transaction, NOTHING, undefined);
     const schedule = this.#scheduleOf(transaction);
     return this.#change(transaction, schedule, this.#codec.encode(activation.state, "state"));
@@ -384,8 +389,9 @@ export class Committer implements SnapshotListener {
   #adopt(transaction: Transaction, record: Buffer, snapshot: Buffer | undefined): void {
     const { activation, newSchedule, isDestroying, tracked, stateChange } = transaction;
     const { writeBehind, wakeups } = this.#parts;
-    if (record !== activation.record)
-      activation.setRecord(isDestroying ? undefined : record, tracked);
+    const hasRecord = !isDestroying || transaction.leavesAbsentRecord;
+    if (isDestroying) activation.setRecord(undefined);
+    if (hasRecord && record !== activation.record) activation.setRecord(record, tracked);
     activation.snapshot = snapshot;
     activation.revision++;
     activation.mustCommit = false;
@@ -399,9 +405,7 @@ export class Committer implements SnapshotListener {
     if (isDestroying || newSchedule !== undefined) {
       activation.longSchedule =
         transaction.isScheduleLong && !isDestroying ? newSchedule : undefined;
-      activation.dueMs = isDestroying
-        ? Number.POSITIVE_INFINITY
-        : dueAfter(activation, newSchedule);
+      activation.dueMs = hasRecord ? dueAfter(activation, newSchedule) : Number.POSITIVE_INFINITY;
       wakeups.arm(activation);
     }
     // The store then deletes the agent's earlier bodies, or the agent.

@@ -20,10 +20,10 @@ import { type Caller, type GetOptions, type Stubs, unknownKind } from "../calls/
 import type { KindEntry } from "../catalog.ts";
 import type { EventHost } from "../events/event-host.ts";
 import { type GroupCall, groupHandle, type TaskCall } from "../groups/group-calls.ts";
-import { callMain } from "../groups/group-rpc.ts";
 import { actionLlm } from "../llm/action-llm.ts";
 import type { ThreadModel } from "../llm/thread-model.ts";
 import { calling, requesting } from "../runs/calls.ts";
+import type { Interrupts } from "../runs/interrupts.ts";
 import { keyOf } from "../runs/kept-runs.ts";
 import { digestOf } from "../runs/records.ts";
 import { type RunParts, runOf } from "../runs/run.ts";
@@ -34,10 +34,12 @@ import { ActionScope } from "../tables/action-scope.ts";
 import { openTables } from "../tables/agent-table.ts";
 import type { NamedThread } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
+import { groupRequest } from "./group-requests.ts";
 
 /** What all contexts of a thread share. */
 export interface ContextParts extends RunParts {
   readonly stubs: Stubs;
+  readonly interrupts: Pick<Interrupts, "wasAdmitted" | "hitsInTurn">;
   readonly events: EventHost;
   readonly newId: () => string;
   readonly model: ThreadModel | undefined;
@@ -120,6 +122,7 @@ export class ActionContext implements KindContext {
 
   emit(name: string, value?: unknown, options?: EmitOptions): void {
     this.#parts.events.emit(this.#transaction, name, value, options);
+    if (options?.volatile !== true) this.#transaction.run?.changes?.onChange();
   }
 
   get envelope(): Envelope {
@@ -198,21 +201,13 @@ export class ActionContext implements KindContext {
   }
 
   async #callMain(call: GroupCall | TaskCall, what: string): Promise<unknown> {
-    const { callMain: send, newId, codec } = this.#parts;
     const run = runOf(this.#parts, this.#transaction);
-    const { signal: given, ...options } = call.options;
     // It leaves later, when the action may have changed its arguments.
-    const copy = {
-      ...call,
-      ...(codec.clone("args" in call ? { args: call.args } : { task: call.task }) as object),
-    };
-    this.waitsFor(what);
-    return perform(
-      run,
-      requesting(run, what, given, (signal) =>
-        callMain(send, newId(), { ...copy, options: { ...options, ...(signal && { signal }) } }),
-      ),
+    const copy = this.#parts.codec.clone(
+      "args" in call ? { args: call.args } : { task: call.task },
     );
+    this.waitsFor(what);
+    return perform(run, groupRequest(this.#parts, run, { ...call, ...(copy as object) }, what));
   }
 
   #entryOf(kind: unknown): KindEntry {
@@ -260,6 +255,7 @@ export class ActionContext implements KindContext {
 
   destroy(): void {
     this.#transaction.checkOpen();
+    this.#transaction.run?.changes?.onChange();
     this.#transaction.isDestroying = true;
   }
 
@@ -274,6 +270,7 @@ export class ActionContext implements KindContext {
   #openState(): Transaction {
     const transaction = this.#transaction;
     transaction.checkOpen();
+    transaction.run?.changes?.onStateAccess();
     transaction.hasState = true;
     return transaction;
   }

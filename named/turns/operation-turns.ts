@@ -3,13 +3,15 @@ import type { SectorOperation } from "../../actors/operations/sector/sector-oper
 import { DeferredEnd } from "../../actors/turn-end.ts";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { refuse } from "../../api/actor/refusal.ts";
-import { actionOf, agentOf, argumentsOf, type Call } from "../../api/named/call.ts";
+import { actionOf, agentOf, type Call } from "../../api/named/call.ts";
 import { OperationFlag } from "../../mailbox/operation-frame.ts";
 import { admits } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
-import type { CallHeader } from "../calls/call-header.ts";
-import { DESTROYED, UNLOADED, Verb } from "../calls/protocol.ts";
+import { fieldsOf } from "../calls/call-header.ts";
+import { DESTROYED, UNLOADED } from "../calls/protocol.ts";
+import { type SharedCall, sharedCall } from "../calls/shared-call.ts";
 import type { KindEntry } from "../catalog.ts";
+import { onceByKey } from "../idempotency/keyed-calls.ts";
 import { Transaction } from "../transaction.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import { hasUnloadedRuns } from "./run-turns.ts";
@@ -19,18 +21,6 @@ import type { TurnResult, TurnSteps } from "./turn-result.ts";
 const SMALL_RECORD_BYTES = 1024;
 /** The flags of an operation that lets one agent stand in for another. */
 const STANDS_IN = OperationFlag.HEDGE | OperationFlag.LOOKS;
-
-/** An operation's payload, taken apart once for all agents of the thread. */
-interface SharedCall {
-  readonly payload: Call;
-  /** By sector: when its agents were listed, ms; undefined if they were not. */
-  readonly listedMs: readonly number[] | undefined;
-  readonly header: CallHeader | undefined;
-  /** The payload as a plain call. Its name may be just the kind. */
-  readonly call: Call;
-  readonly action: string;
-  readonly args: readonly unknown[];
-}
 
 /**
  * Runs a named agent's turns of an operation. An agent that holds for T gets two. The first loads it and runs `prepare`,
@@ -91,7 +81,7 @@ export class OperationTurns {
     const mayWait =
       activation.rows !== undefined &&
       (this.#parts.events.needsLoad(activation) || hasUnloadedRuns(activation));
-    if (mayWait || activation.runs?.byId.size) return undefined;
+    if (mayWait || activation.runs?.byId.size || needsAllSteps(kind, shared)) return undefined;
     if (!admits(this.#parts, activation, shared.header, shared.call)) return undefined;
     const transaction = new Transaction(activation, kind, cell);
     transaction.header = shared.header;
@@ -104,24 +94,30 @@ export class OperationTurns {
     return this.#latest;
   }
 
-  /** `message` is the operation's payload: a call, or one behind {@link Verb.LISTED}. */
+  /** Gives a transaction the header in an operation's payload, and returns the plain call. */
+  open(transaction: Transaction, message: Call): Call {
+    const { header, call } = this.#shared(message);
+    transaction.header = header;
+    transaction.operation = call;
+    return call;
+  }
+
+  /** `message` is the operation's payload: a call, or one behind `Verb.LISTED`. */
   run(steps: TurnSteps, transaction: Transaction, message: Call): TurnResult {
     const { activation, kind, cell } = transaction;
     const { sectorCoordinator, view } = this.#parts.thread;
     const part = sectorCoordinator.partIn(cell.slot) as SectorOperation;
     const shared = this.#shared(message);
-    transaction.header = shared.header;
-    transaction.operation = shared.call;
+    this.open(transaction, message);
     if (isNewerThanList(activation, shared, part))
       return refuse(UNLOADED, "the agent was unloaded after it was selected");
     // It may have been listed while it was loaded for a call that was then refused.
-    const isAbsent = activation.record === undefined && view.names?.kindOf(activation.row) === -1;
+    const isUnlisted = activation.record === undefined && view.names?.kindOf(activation.row) === -1;
+    const isAdmitted =
+      admits(this.#parts, activation, shared.header, shared.call) ||
+      this.#parts.interrupts.wasAdmitted(transaction, shared.call);
     // An agent that refuses a user looks absent to that user.
-    if (
-      activation.isDestroyed ||
-      isAbsent ||
-      !admits(this.#parts, activation, shared.header, shared.call)
-    )
+    if (activation.isDestroyed || isUnlisted || activation.isAbsent || !isAdmitted)
       return refuse(DESTROYED, `${activation.name} does not exist`);
     if (part.has(STANDS_IN)) {
       const text = "no other agent can stand in for a named one: omit `verb` and `idempotent`";
@@ -134,7 +130,8 @@ export class OperationTurns {
     if (plain === undefined) return this.#runPhase(steps, transaction, shared, part, isActing);
     if (!isActing) return void decodeState(activation);
     // A step would release the state that another operation's `prepare` still refers to.
-    if (activation.isPrepared) return steps.runAction(transaction, shared.call);
+    if (activation.isPrepared || needsAllSteps(kind, shared))
+      return steps.runAction(transaction, shared.call);
     return this.#act(steps, transaction, shared.call, plain, shared.args);
   }
 
@@ -159,10 +156,13 @@ export class OperationTurns {
     const values = this.#prepared.get(part);
     if (phases !== undefined && values?.has(activation.row) === true) {
       const act: Action = (ctx, value) => phases.act(ctx, value);
-      return this.#act(steps, transaction, call, act, [values.get(activation.row)]);
+      const header = fieldsOf(transaction.header);
+      const once = header.isRunCall && onceByKey(this.#parts, transaction, header, act as never);
+      return this.#act(steps, transaction, call, once || act, [values.get(activation.row)]);
     }
     const whole = kind.actions.get(action);
-    if (whole === undefined || activation.isPrepared) return steps.runAction(transaction, call);
+    if (whole === undefined || activation.isPrepared || fieldsOf(transaction.header).isRunCall)
+      return steps.runAction(transaction, call);
     return this.#act(steps, transaction, call, whole, args);
   }
 
@@ -191,6 +191,11 @@ export class OperationTurns {
     if (!isThenable(end.result)) transaction.endSample();
     return end;
   }
+}
+
+/** Whether a call interrupts or has a key, which only `runAction` attends to. */
+function needsAllSteps({ interrupts }: KindEntry, { action, header }: SharedCall): boolean {
+  return interrupts?.has(action) === true || (typeof header === "object" && !!header.isRunCall);
 }
 
 type Action = (ctx: ActionContext, ...args: unknown[]) => unknown;
@@ -234,18 +239,6 @@ function isNewerThanList(
   { sector }: SectorOperation,
 ): boolean {
   return listedMs !== undefined && boundMs > listedMs[sector];
-}
-
-/** The arrays are copied because the payload is frozen, and V8 reads frozen arrays slowly. */
-function sharedCall(payload: Call): SharedCall {
-  const isListed = actionOf(payload) === Verb.LISTED;
-  const [action, ...args] = payload.slice(isListed ? 3 : 1) as [string, ...unknown[]];
-  const listedMs = isListed ? [...(payload[2] as number[])] : undefined;
-  const header =
-    typeof listedMs?.at(-1) === "number" ? undefined : (listedMs?.pop() as unknown as CallHeader);
-  const call: Call = [agentOf(payload), action, ...args];
-  // A slice has the same kind of array whatever the arguments, so the code that the warm-up compiled stays valid.
-  return { payload, listedMs, header, call, action, args: argumentsOf(call) };
 }
 
 /** Decodes the state now, so that the action need not at T. */

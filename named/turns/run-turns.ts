@@ -1,4 +1,6 @@
 import { Postponed } from "../../actors/commit.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { ready } from "../../api/actor/result.ts";
 import { actionOf, argumentsOf, type Call, isWake } from "../../api/named/call.ts";
 import { FrameKind } from "../../mailbox/frame.ts";
 import { wallNowMs } from "../../platform/clock.ts";
@@ -7,15 +9,17 @@ import { callOf, fieldsOf, type HeaderFields } from "../calls/call-header.ts";
 import { Verb } from "../calls/protocol.ts";
 import { SUBSCRIBE } from "../events/notices.ts";
 import { argumentsDigest, keyReused } from "../idempotency/keyed-calls.ts";
+import { childOriginOf, needsAttempt, statusOfOpen, storedErrorOf } from "../runs/child-answers.ts";
+import { type ChildRequest, requestOf } from "../runs/child-protocol.ts";
 import { KeptRuns, keyOf, originOf } from "../runs/kept-runs.ts";
 import { CANCEL, RESUME, type RunRecord, type StoredRun } from "../runs/records.ts";
 import { Run, type RunParts } from "../runs/run.ts";
 import { updateRuns } from "../runs/run-ending.ts";
 import { RunRows } from "../runs/run-rows.ts";
-import { afterRun, originIdOf, withFirst } from "../schedules/schedule-table.ts";
+import { afterRun, dueOf, originIdOf, withFirst } from "../schedules/schedule-table.ts";
 import { fromStore } from "../stores/store-outages.ts";
 import type { Transaction } from "../transaction.ts";
-import type { ActionOutcomes } from "./action-outcomes.ts";
+import type { ActionOutcomes, OutcomeParts } from "./action-outcomes.ts";
 import { RESET } from "./state-resets.ts";
 import type { TurnResult, TurnSteps } from "./turn-result.ts";
 
@@ -40,11 +44,11 @@ export async function loadRuns(parts: RunParts, activation: Activation): Promise
  * a crash, a repeat of its key, the retry of its scheduled call, its dead letter, and an operator's command.
  */
 export class RunTurns {
-  readonly #parts: RunParts;
+  readonly #parts: OutcomeParts;
   readonly #outcomes: ActionOutcomes;
   readonly #steps: TurnSteps;
 
-  constructor(parts: RunParts, outcomes: ActionOutcomes, steps: TurnSteps) {
+  constructor(parts: OutcomeParts, outcomes: ActionOutcomes, steps: TurnSteps) {
     this.#parts = parts;
     this.#outcomes = outcomes;
     this.#steps = steps;
@@ -52,50 +56,124 @@ export class RunTurns {
 
   /** Continues the run that a call belongs to, or puts the call back behind one that has to end first. */
   take(transaction: Transaction, call: Call): TurnResult | typeof NO_RUN {
-    const { activation, kind, cell } = transaction;
+    const { activation, cell } = transaction;
     const header = fieldsOf(transaction.header);
     const runs = activation.runs ?? new KeptRuns();
+    const request = requestOf(header, call);
+    if (request !== undefined) return this.#answerParent(transaction, request, runs);
     const own = this.#runOf(transaction, call, runs);
     const action = actionOf(call);
-    if (header.run !== undefined && !isMeant(own, header)) return undefined;
+    if (header.run !== undefined && !isMeant(own, header)) {
+      if (!activation.exists) this.#outcomes.setListed(activation, false);
+      return undefined;
+    }
     if (own === undefined && changesNothing(transaction, action)) return NO_RUN;
-    if (runs.open !== undefined && runs.open !== own) return first(activation, runs.open, RESUME);
-    if (own === undefined) {
-      if (!kind.interrupts?.has(action as string)) return NO_RUN;
-      const retrying = [...runs.retrying].find(({ isCancelled }) => !isCancelled);
-      return retrying === undefined ? NO_RUN : first(activation, retrying, CANCEL);
+    if (runs.open !== undefined && runs.open !== own)
+      return this.#first(transaction, runs.open, RESUME);
+    if (own === undefined) return NO_RUN;
+    if (own.wakeMs !== undefined && isWake(call)) {
+      if (dueOf(transaction.schedule) > wallNowMs(cell.clock)) return NO_RUN;
+      if (this.#parts.suspensions.isMeshStopping) return undefined;
     }
     if (action === CANCEL && own.isCancelled && own !== runs.open)
       return this.#delete(transaction, call, own, undefined);
     const isMessage = header.run === undefined && !isWake(call);
-    const frameKind = this.#outcomes.frameKind(cell);
-    if (isMessage) {
-      const { codec, thread } = this.#parts;
-      if (own.request !== undefined && own.request !== argumentsDigest(codec, argumentsOf(call)))
-        return this.#steps.reject(transaction, call, keyReused(own.action, activation.name));
-      // It has failed since this delivery was sent, and has its dead letter.
-      if (frameKind === FrameKind.TELL && own.status === "failed" && !header.idempotencyKey)
-        return undefined;
-      // The turn before T changes nothing.
-      const part =
-        frameKind === FrameKind.OPERATION ? thread.sectorCoordinator.partIn(cell.slot) : undefined;
-      if (part?.holds && !part.isActing(activation.row - part.firstAgent)) return undefined;
-    }
+    const result = isMessage ? this.#answerRepeat(transaction, call, own) : NO_RUN;
+    if (result !== NO_RUN) return result;
     const rows = new RunRows(this.#parts, { activation });
     return this.#outcomes.after(
       cell,
       fromStore(this.#parts.thread, cell, () => rows.load(own)),
-      (stored) =>
-        own.status === "finished"
-          ? this.#delete(transaction, call, own, stored.call?.result)
-          : this.#resume(transaction, stored, action === CANCEL, isMessage),
+      (stored) => {
+        if (own.status === "finished") return this.#answerFinished(transaction, call, stored);
+        const error = header.isJoin && own.status !== "open" && storedErrorOf(stored.call);
+        if (error) return this.#outcomes.read(activation, cell, ready(error));
+        return this.#resume(transaction, stored, action === CANCEL, isMessage);
+      },
       (error) => this.#outcomes.errorOutcome(cell, error),
     );
   }
 
-  /** Whether `allow` must not refuse a call yet: its run was admitted before, or an open run may change the state first. */
+  /** Ends the turn of a run's own call, if that must not start an attempt. */
+  #answerRepeat(transaction: Transaction, call: Call, own: RunRecord): TurnResult | typeof NO_RUN {
+    const { activation, cell } = transaction;
+    const { codec, thread, suspensions } = this.#parts;
+    const { idempotencyKey, parentRun } = fieldsOf(transaction.header);
+    const frameKind = this.#outcomes.frameKind(cell);
+    if (own.request !== undefined && own.request !== argumentsDigest(codec, argumentsOf(call)))
+      return this.#steps.reject(transaction, call, keyReused(own.action, activation.name));
+    // It has failed since this delivery was sent, and has its dead letter.
+    const isDead = own.status === "failed" && (!idempotencyKey || own.isCompensationCut);
+    if (frameKind === FrameKind.TELL && isDead) return undefined;
+    if (own.isCompensationCut) {
+      const text = `${own.action} of ${activation.name} was cancelled, and waits for an operator`;
+      return this.#steps.reject(transaction, call, new MeshError("MESH_CANCELLED", text));
+    }
+    const dueByMs = suspensions.isMeshStopping ? 0 : wallNowMs(cell.clock);
+    if (parentRun !== undefined && (own.wakeMs ?? 0) > dueByMs)
+      return this.#outcomes.read(activation, cell, ready(statusOfOpen(own)));
+    // The turn before T changes nothing.
+    const part =
+      frameKind === FrameKind.OPERATION ? thread.sectorCoordinator.partIn(cell.slot) : undefined;
+    return part?.holds && !part.isActing(activation.row - part.firstAgent) ? undefined : NO_RUN;
+  }
+
+  /** A call with a key may come any number of times, and any other only once. */
+  #answerFinished(transaction: Transaction, call: Call, stored: StoredRun): TurnResult {
+    const { activation, cell, header } = transaction;
+    const result = stored.call?.result;
+    if (keyOf(header) === undefined) return this.#delete(transaction, call, stored.record, result);
+    return this.#outcomes.read(activation, cell, this.#outcomes.resultOutcome(transaction, result));
+  }
+
+  /** The turn of a parent's request about its child. */
+  #answerParent(transaction: Transaction, request: ChildRequest, runs: KeptRuns): TurnResult {
+    const { activation, cell } = transaction;
+    const child = runs.byOrigin.get(childOriginOf(request));
+    const reply = (value: unknown): TurnResult =>
+      this.#outcomes.read(activation, cell, ready(value));
+    if (!activation.exists) this.#outcomes.setListed(activation, false);
+    if (child !== undefined && needsAttempt(request, child))
+      return this.#first(
+        transaction,
+        runs.open ?? child,
+        (runs.open ?? child) === child ? CANCEL : RESUME,
+      );
+    if (child?.status === "open") return reply(statusOfOpen(child));
+    return this.#outcomes.after(
+      cell,
+      this.#parts.earlyCalls.replyInTurn(activation, request),
+      reply,
+      (error) => this.#outcomes.errorOutcome(cell, error),
+    );
+  }
+
+  /** Before the action of an interrupting call: cancels the runs that wait for a retry, or else a stream. */
+  interruptInTurn(transaction: Transaction, call: Call, run: () => TurnResult): TurnResult {
+    const { activation, cell } = transaction;
+    const retrying = [...(activation.runs?.retrying ?? [])].find(({ isCancelled }) => !isCancelled);
+    if (retrying === undefined && !this.#parts.streams.has(activation)) return run();
+    const hits = this.#parts.interrupts.hitsInTurn(transaction, call, retrying !== undefined);
+    const proceed = (isHit: unknown): TurnResult =>
+      isHit === true && retrying !== undefined ? this.#first(transaction, retrying, CANCEL) : run();
+    return this.#outcomes.after(cell, hits, proceed, proceed);
+  }
+
+  /** Puts the turn's message back, behind one that resumes or cancels a run. */
+  #first(transaction: Transaction, { id, failures }: RunRecord, action: string): Postponed {
+    const { activation, cell } = transaction;
+    transaction.close();
+    this.#parts.earlyCalls.note(cell.slot, activation);
+    return new Postponed(callOf(activation.name, { run: id, failures }, action, []));
+  }
+
+  /**
+   * Whether `allow` and `create: false` must not refuse a call yet: it was admitted before, or an open run may change the
+   * state first.
+   */
   precedesRule(transaction: Transaction, call: Call): boolean {
     const { runs } = transaction.activation;
+    if (this.#parts.interrupts.wasAdmitted(transaction, call)) return true;
     if (runs === undefined) return false;
     const own = this.#runOf(transaction, call, runs);
     if (own?.status === "finished") return true;
@@ -118,16 +196,11 @@ export class RunTurns {
 
   #delete(transaction: Transaction, call: Call, record: RunRecord, result: unknown): TurnResult {
     const { activation } = transaction;
-    const runs = activation.runs as KeptRuns;
-    if (activation.record === undefined) {
-      runs.delete(record.id);
-      return this.#outcomes.resultOutcome(transaction, result);
-    }
     new RunRows(this.#parts, transaction).delete(record);
     const { schedule } = transaction;
     const isOwn = originIn(activation, record);
     transaction.schedule = { ...schedule, calls: schedule.calls.filter((each) => !isOwn(each)) };
-    updateRuns(this.#parts, transaction, record.id);
+    updateRuns(this.#parts, transaction, { id: record.id, staysAbsent: activation.isAbsent });
     return this.#outcomes.apply(transaction, call, result);
   }
 
@@ -154,6 +227,7 @@ export class RunTurns {
     run.isRepeat = isMessage && record.status !== "open";
     run.awaitsMessage =
       !isMessage &&
+      !record.isMessageTaken &&
       record.failures === 0 &&
       record.scheduleId === undefined &&
       keyOf(call.header) === undefined;
@@ -165,7 +239,11 @@ export class RunTurns {
 }
 
 /** A dead letter or a command is for one attempt. It does nothing once there has been another. */
-function isMeant(record: RunRecord | undefined, { failures }: HeaderFields): boolean {
+function isMeant(
+  record: RunRecord | undefined,
+  { failures, isChildNotice }: HeaderFields,
+): boolean {
+  if (isChildNotice) return record?.status === "open";
   return record !== undefined && record.status !== "finished" && record.failures === failures;
 }
 
@@ -173,11 +251,6 @@ function isMeant(record: RunRecord | undefined, { failures }: HeaderFields): boo
 function changesNothing({ kind }: Transaction, action: Call[1]): boolean {
   if (action === SUBSCRIBE) return kind.definition.onSubscribe === undefined;
   return action === Verb.LOAD || action === RESET || kind.reads?.has(action as string) === true;
-}
-
-/** Puts the turn's message back, behind one that resumes or cancels a run. */
-function first({ name }: Activation, { id, failures }: RunRecord, action: string): Postponed {
-  return new Postponed(callOf(name, { run: id, failures }, action, []));
 }
 
 function originIn(

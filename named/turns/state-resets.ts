@@ -2,6 +2,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { Table } from "../../api/named/tables.ts";
 import type { ActionFunction } from "../catalog.ts";
+import { withRuns } from "../runs/records.ts";
 import { sizeOfSchedule } from "../schedules/schedule-rows.ts";
 import type { ScheduleTable } from "../schedules/schedule-table.ts";
 import { ownCopy, stateAt } from "../state/record.ts";
@@ -80,7 +81,8 @@ export function stateResets(
       for (const [key, value] of lists[i]) table.set(key, value);
     }
     ctx.state = codec.decode(ownCopy(state));
-    transaction.schedule = schedule;
+    // The runs that it had are gone.
+    transaction.schedule = withRuns(schedule, Boolean(transaction.activation.runs?.byId.size));
     return true;
   }
 

@@ -44,6 +44,8 @@ interface Stream {
   isExpired: boolean;
   /** It may refer to a state that was rolled back, and can only be cancelled. */
   isStale: boolean;
+  /** An `interrupts` action has cancelled it. */
+  isInterrupted: boolean;
 }
 
 /**
@@ -85,11 +87,24 @@ export class StreamHost {
         return steps.reject(transaction, call, lost(activation, stream));
       if (!admits(this.#parts, activation, stream.transaction.header, stream.call))
         return steps.reject(transaction, call, forbiddenCall(stream.call));
-      return this.#resume(steps, stream, call, () => this.#next(stream));
+      return this.#resume(steps, stream, call, () =>
+        stream.isInterrupted ? this.#close(stream) : this.#next(stream),
+      );
     }
     if (stream === undefined || (verb === Verb.EXPIRE && !stream.isExpired)) return undefined;
     if (isDestroyed) return this.#discard(stream);
     return this.#resume(steps, stream, call, () => this.#close(stream));
+  }
+
+  /** Cancels the stream whose step is `during`, or else the one that has taken the latest step. Its reader gets MESH_CANCELLED. */
+  interrupt(activation: Activation, reason: MeshError, during?: Transaction): void {
+    const stream = [...(this.#open.get(activation)?.values() ?? [])].findLast((each) =>
+      during === undefined ? !each.isInterrupted : each.transaction === during,
+    );
+    if (stream === undefined) return;
+    stream.isInterrupted = true;
+    // Through the turn's signal, which also limits the wait for a generator that ignores it.
+    (during?.cell.more.controller ?? stream.controller).abort(reason);
   }
 
   /**
@@ -123,7 +138,13 @@ export class StreamHost {
       return steps.reject(transaction, call, new MeshError("MESH_STREAM_LIMIT", text));
     }
     const controller = new AbortController();
-    const flags = { generator: undefined, timer: 0, isExpired: false, isStale: false };
+    const flags = {
+      generator: undefined,
+      timer: 0,
+      isExpired: false,
+      isStale: false,
+      isInterrupted: false,
+    };
     const stream: Stream = { id, call, transaction, controller, idleMs, ...flags };
     transaction.signal = controller.signal;
     transaction.action = action;
@@ -146,6 +167,10 @@ export class StreamHost {
   ): TurnResult {
     this.#stopTimer(stream);
     stream.isExpired = false;
+    // The streams are kept in the order of their latest steps.
+    const streams = this.#open.get(stream.transaction.activation);
+    if (streams !== undefined && streams.size > 1 && streams.delete(stream.id))
+      streams.set(stream.id, stream);
     stream.transaction.reopen();
     return steps.runStep(stream.transaction, call, () => this.#step(stream, work));
   }
@@ -174,13 +199,13 @@ export class StreamHost {
       if (clock.nowMs() - sinceMs >= SLOW_STEP_MS) this.#letCallsPass(stream.transaction);
       if (reply[0] === Step.YIELDED) this.#expireAfter(stream, stream.idleMs);
       else this.#forget(stream);
-      return reply;
+      return reply[0] === Step.CANCELLED ? cancelledReply(stream) : reply;
     } catch (error) {
       // Cancellation is no failure: what the generator's `finally` has changed is committed.
       const isCancelled = isCancellation(error, signal, stream.transaction, this.#thread);
       if (!isCancelled) stream.transaction.isOver = true;
       this.#discard(stream);
-      if (isCancelled) return [Step.CANCELLED];
+      if (isCancelled) return cancelledReply(stream);
       throw error;
     }
   }
@@ -286,6 +311,10 @@ export class StreamHost {
     if (stream.timer !== 0) this.#thread.wheel.cancel(stream.timer);
     stream.timer = 0;
   }
+}
+
+function cancelledReply({ isInterrupted }: Stream): StreamReply {
+  return isInterrupted ? [Step.CANCELLED, true] : [Step.CANCELLED];
 }
 
 function isCancellation(

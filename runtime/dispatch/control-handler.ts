@@ -73,6 +73,9 @@ export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word
         return hooks.named?.details(request.name);
       case "count-calls":
         return hooks.named?.countCalls();
+      case "stop-named":
+        hooks.named?.beginStop();
+        return {};
       case "flush-named":
         return hooks.named?.flush(request.isFinal);
       case "renew":

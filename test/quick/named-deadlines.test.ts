@@ -85,10 +85,12 @@ describe("an action's deadline", () => {
     const mesh = await start({ kinds: jobKind().kinds });
     await mesh.get("job", "a", { oneWay: true }).nap(60 * MINUTE_MS);
     await mesh.get("job", "b", { oneWay: true }).relay(60 * MINUTE_MS);
+    // A run is suspended and needs no watching, unless a call waits for it.
+    await mesh.get("job", "a", { oneWay: true }).read();
     await mesh.advance(61 * MINUTE_MS);
     for (const key of ["a", "other"]) expect(await mesh.get("job", key).read()).toEqual(["napped"]);
     const incidents = mesh.incidents().map(({ subject, decision }) => `${subject} ${decision}`);
-    expect(incidents.sort()).toEqual(["job:a watch", "job:b watch"]);
+    expect(incidents.sort()).toEqual(["job:a watch"]);
   });
 
   test("that a kind sets ends a sleep too, but not a direct call before its timeout", async () => {

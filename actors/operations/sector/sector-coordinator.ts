@@ -88,6 +88,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   devices: DeviceOperations | undefined;
   /** Set in a mesh with kinds: whether an idle named agent, given by its cell's state, is READY as it is. */
   isPrepared: ((part: SectorOperation, state: unknown) => boolean) | undefined;
+  /** Set by named agents: the operation in `slot` has been put behind an open turn or another message of `agent`. */
+  onBusyAgent: ((slot: number, agent: number) => void) | undefined;
   readonly #reports: SectorReports;
   readonly #hedges: HedgedRequests;
   readonly #gates: OperationGates;
@@ -242,6 +244,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
       part.standing++;
       mark[agent] = sent;
       mailboxes.push(agent, priority, slot, 0);
+      if (this.onBusyAgent !== undefined) this.#reportIfBusy(slot, agent);
       // The turn runner passes over a busy agent. Asking here would load every cell into the cache twice.
       runQueue.push(agent);
     }
@@ -407,8 +410,14 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   /** Puts the operation into an agent's mailbox. */
   enqueue(part: SectorOperation, agent: number, priority: number): void {
     this.#thread.mailboxes.push(agent, priority, part.slot, 0);
+    if (this.onBusyAgent !== undefined) this.#reportIfBusy(part.slot, agent);
     part.standing++;
     if (!this.#turnRunner.isBusy(agent)) this.#thread.runQueue.push(agent);
+  }
+
+  #reportIfBusy(slot: number, agent: number): void {
+    const { queueDepth, currentSinceMs } = this.#thread.view.registry;
+    if (queueDepth[agent] > 1 || currentSinceMs[agent] > 0) this.onBusyAgent?.(slot, agent);
   }
 
   /** The part in `slot`; undefined when it is over. */

@@ -40,6 +40,8 @@ const NAMED = 10;
 const MAX_TRIED = 3;
 /** An idempotent task is hedged when the first attempt exceeds this quantile of its predicted time. */
 const HEDGE_AT = 0.95;
+/** A chosen agent counts as having its task for this long, by when its registry row shows it, ms. */
+const CHOSEN_MS = 100;
 /** Default timeout of a delegation, ms. */
 export const DELEGATE_MS = 300_000;
 
@@ -196,6 +198,18 @@ export class Delegations {
     );
   }
 
+  /** The agent that is predicted to finish a task first, for a caller that sends it. Throws NoCapableAgentError. */
+  choose(task: unknown, options: TaskOptions): number {
+    checkSendOptions(options);
+    nowOf(this.#ports);
+    const candidates = this.#candidates(task, options, false);
+    const agent = candidates.take();
+    if (agent < 0) throw candidates.error();
+    this.#openTaskCounts[agent]++;
+    this.#ports.later(CHOSEN_MS, () => void this.#openTaskCounts[agent]--);
+    return agent;
+  }
+
   async #delegate<V>(
     task: unknown,
     options: TaskOptions,
@@ -303,6 +317,7 @@ export class Delegations {
   #candidates(
     task: unknown,
     { to = "best_available", requiresCapabilities = [] }: TaskOptions,
+    isMeasured = true,
   ): Candidates {
     const { selector, thread } = this.#ports;
     const selection = to === "best_available" ? undefined : to;
@@ -320,7 +335,8 @@ export class Delegations {
           isRoutable: (row) => isFree(row) && suits(row),
           predictMs: (row) => this.#finishMs(row, task) * this.#retrials.factor(row),
         });
-        if (agent >= 0 && tried.size === 0) agent = this.#retrials.choose(agent, able, isIdle);
+        if (isMeasured && agent >= 0 && tried.size === 0)
+          agent = this.#retrials.choose(agent, able, isIdle);
         if (agent >= 0) tried.add(agent);
         return agent;
       },

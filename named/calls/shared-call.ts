@@ -1,0 +1,27 @@
+import { actionOf, agentOf, argumentsOf, type Call } from "../../api/named/call.ts";
+import type { CallHeader } from "./call-header.ts";
+import { Verb } from "./protocol.ts";
+
+/** An operation's payload, taken apart once for all agents of the thread. */
+export interface SharedCall {
+  readonly payload: Call;
+  /** By sector: when its agents were listed, ms; undefined if they were not. */
+  readonly listedMs: readonly number[] | undefined;
+  readonly header: CallHeader | undefined;
+  /** The payload as a plain call. Its name may be just the kind. */
+  readonly call: Call;
+  readonly action: string;
+  readonly args: readonly unknown[];
+}
+
+/** Takes a payload apart. The arrays are copied because the payload is frozen, and V8 reads frozen arrays slowly. */
+export function sharedCall(payload: Call): SharedCall {
+  const isListed = actionOf(payload) === Verb.LISTED;
+  const [action, ...args] = payload.slice(isListed ? 3 : 1) as [string, ...unknown[]];
+  const listedMs = isListed ? [...(payload[2] as number[])] : undefined;
+  const header =
+    typeof listedMs?.at(-1) === "number" ? undefined : (listedMs?.pop() as unknown as CallHeader);
+  const call: Call = [agentOf(payload), action, ...args];
+  // A slice has the same kind of array whatever the arguments, so the code that the warm-up compiled stays valid.
+  return { payload, listedMs, header, call, action, args: argumentsOf(call) };
+}

@@ -1,0 +1,48 @@
+/** The child's side of `child-protocol.ts`, for a call that does not have its agent's turn. */
+import type { Activation } from "../activation.ts";
+import { storedResultOf } from "../idempotency/keyed-calls.ts";
+import type { WorkerParts } from "../worker-parts.ts";
+import { type ChildRequest, type ChildStatus, NO_CHILD, RUNNING } from "./child-protocol.ts";
+import { originOf } from "./kept-runs.ts";
+import type { RunCall, RunRecord } from "./records.ts";
+import { RunRows } from "./run-rows.ts";
+
+/** The origin of the call that a request is about. */
+export function childOriginOf({ action, key }: ChildRequest): string {
+  return originOf(action, key, () => "");
+}
+
+/** Whether a request has to wait for an attempt of the child, in which that can compensate. */
+export function needsAttempt({ cancels }: ChildRequest, child: RunRecord | undefined): boolean {
+  if (!cancels || child === undefined || child.status === "finished") return false;
+  return child.status === "open" || !child.isCancelled;
+}
+
+/** What the parent of an open run is told. */
+export function statusOfOpen({ wakeMs }: Pick<RunRecord, "wakeMs">): ChildStatus {
+  return wakeMs === undefined ? RUNNING : { child: "waiting", untilMs: wakeMs };
+}
+
+/** The error of a child that has failed, marked so that its parent does not take it for the runtime's. */
+export function storedErrorOf(call: RunCall | undefined): object | undefined {
+  return call?.errorReply && { ...call.errorReply, isChildError: true };
+}
+
+/** The reply about a child that is not open, and has no copy in the mailbox. Rejects with MESH_STORE. */
+export async function endedChildReply(
+  parts: WorkerParts,
+  activation: Activation,
+  request: ChildRequest,
+): Promise<unknown> {
+  const { cancels, action, key } = request;
+  const record = activation.runs?.byOrigin.get(childOriginOf(request));
+  if (record === undefined) {
+    const stored = await storedResultOf(parts, activation, action, key);
+    const isResult = stored !== undefined && !(cancels && stored.wasCancelled);
+    return isResult ? { result: stored.result } : NO_CHILD;
+  }
+  if (cancels && record.isCancelled) return NO_CHILD;
+  const call = await new RunRows(parts, { activation }).callOf(record);
+  if (record.status === "finished") return { result: call?.result };
+  return storedErrorOf(call) ?? NO_CHILD;
+}

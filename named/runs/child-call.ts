@@ -1,0 +1,255 @@
+/** The parent's side of `child-protocol.ts`: waiting for a child. */
+import type { AskOptions } from "../../api/actor/context.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { type Call, type ErrorReply, errorIn, resultOf } from "../../api/named/call.ts";
+import { Deferred } from "../../platform/promises.ts";
+import { callOf, type HeaderFields } from "../calls/call-header.ts";
+import { NO_CHILD, RUNNING, statusOf } from "./child-protocol.ts";
+import { type Children, NO_ANSWER } from "./children.ts";
+import type { Wait } from "./history.ts";
+import type { ChildRef, Entry } from "./records.ts";
+import type { Run } from "./run.ts";
+import { idleUntil } from "./sleeps.ts";
+import { backOff, isTrouble } from "./trouble.ts";
+
+/** How long an agent is sure to remember a call that has changed it, ms. */
+const REMEMBERED_MS = 86_400_000;
+/** A suspended child is not asked again sooner than this, ms. */
+const MIN_WAIT_MS = 1000;
+
+/** The call has to be sent again. */
+const RESEND = Symbol("resend");
+/** A timer has ended before the answer came. */
+const LATE = Symbol("late");
+
+/** A call as the action has made it. */
+export interface ChildOptions extends Pick<AskOptions, "priority" | "signal"> {
+  readonly header: HeaderFields;
+  readonly args: readonly unknown[];
+  /** The default timeout, which covers only the wait for the child to begin, ms. */
+  readonly beginMs: number;
+  /** The program's own timeout, which covers the whole call and is in the entry's `dueMs`, ms. */
+  readonly timeoutMs: number | undefined;
+}
+
+/** One wait of a run for the child in its entry. */
+export class ChildCall {
+  readonly #run: Run;
+  readonly #children: Children;
+  readonly #wait: Wait;
+  readonly #entry: Entry;
+  readonly #child: ChildRef;
+  readonly #options: ChildOptions;
+  /** Withdraws a copy that no request has reached. */
+  readonly #abort = new AbortController();
+  /** An earlier copy of the call has had no outcome. */
+  #mayHaveBegun: boolean;
+
+  /** Make it before the entry counts this attempt, unless the entry has no earlier child: then `mayBeSent` is false. */
+  constructor(run: Run, wait: Wait, options: ChildOptions, mayBeSent = true) {
+    const entry = wait.entry as Entry;
+    this.#run = run;
+    this.#children = run.children;
+    this.#wait = wait;
+    this.#entry = entry;
+    this.#child = entry.child as ChildRef;
+    this.#options = options;
+    this.#mayHaveBegun = mayBeSent && entry.attempts > 0 && !entry.isUnchanged;
+    if (!this.#mayHaveBegun) entry.startedMs = run.wallMs();
+    run.children.add(wait);
+  }
+
+  /** Resolves with the child's reply. Rejects with its error, MESH_TIMEOUT, MESH_CALL_UNCERTAIN or the signal's reason. */
+  async reply(): Promise<unknown> {
+    const { signal } = this.#options;
+    const { dueMs, isStopping } = this.#entry;
+    const limit = new Deferred<typeof LATE>();
+    const giveUp = (): void => limit.resolve(LATE);
+    const leftMs = (dueMs ?? Number.POSITIVE_INFINITY) - this.#run.wallMs();
+    const isOver = isStopping || signal?.aborted || leftMs <= 0;
+    if (isOver && !this.#mayHaveBegun) throw this.#stopReason();
+    const cancelTimer = Number.isFinite(leftMs) ? this.#run.later(leftMs, giveUp) : undefined;
+    signal?.addEventListener("abort", giveUp, { once: true });
+    const end = (): void => {
+      cancelTimer?.();
+      signal?.removeEventListener("abort", giveUp);
+    };
+    if (cancelTimer !== undefined) this.#run.onEnd(end);
+    try {
+      const reply = isOver ? LATE : await Promise.race([this.#follow(), limit.promise]);
+      return this.#wait.outcomeFor(this.#checked(reply === LATE ? await this.#stop() : reply));
+    } finally {
+      end();
+    }
+  }
+
+  async #stop(): Promise<unknown> {
+    const reply = await this.#children.stop(this.#entry);
+    if (reply !== undefined) return reply;
+    this.#abort.abort();
+    throw this.#stopReason();
+  }
+
+  #stopReason(): unknown {
+    const { signal, timeoutMs } = this.#options;
+    const { agent, action } = this.#child;
+    if (signal?.aborted) return signal.reason;
+    const limit = timeoutMs === undefined ? "in time" : `within ${timeoutMs} ms (timeoutMs)`;
+    return new MeshError(
+      "MESH_TIMEOUT",
+      `${agent} did not finish ${action} ${limit}, and was cancelled`,
+    );
+  }
+
+  #checked(reply: unknown): unknown {
+    if (typeof reply !== "object") return reply;
+    const { error, isUnchanged } = Object(reply);
+    this.#entry.isUnchanged = error !== undefined || isUnchanged;
+    resultOf({ state: 1, value: reply }, [this.#child.agent, this.#child.action]);
+    return reply;
+  }
+
+  /** Whether something else decides the wait's outcome. */
+  get #isOvertaken(): boolean {
+    const { transaction } = this.#run;
+    const isDecided = this.#wait.deliver !== undefined || this.#children.isStopping(this.#entry);
+    return isDecided || !transaction.cell.alive;
+  }
+
+  /** Sends the call until it has an outcome. Never settles once it {@link #isOvertaken}. */
+  async #follow(): Promise<unknown> {
+    const run = this.#run;
+    const isOld = this.#mayHaveBegun && run.wallMs() - this.#entry.startedMs > REMEMBERED_MS;
+    let reply = isOld ? await this.#recall() : RESEND;
+    for (let failures = 0; !this.#isOvertaken; ) {
+      if (reply !== RESEND) return reply;
+      if (run.transaction.isOver) break;
+      const { notice } = this.#children;
+      try {
+        reply = await this.#send();
+      } catch (error) {
+        if (this.#isOvertaken) break;
+        throw error;
+      }
+      if (this.#isOvertaken) break;
+      this.#mayHaveBegun = true;
+      const status = statusOf(reply);
+      if (status?.child === "waiting") {
+        await Promise.race([this.#idleUntil(status.untilMs), notice.promise]);
+        this.#wait.idleUntilMs = undefined;
+        reply = RESEND;
+      } else if (reply === RESEND) await backOff(run, this.#wait, failures++);
+    }
+    return new Promise(() => {});
+  }
+
+  #idleUntil(wakeMs: number): Promise<void> {
+    const untilMs = Math.max(wakeMs, this.#run.wallMs() + MIN_WAIT_MS);
+    return idleUntil(this.#run, this.#wait, Math.min(untilMs, this.#entry.dueMs ?? untilMs));
+  }
+
+  /** For a call so old that its result may have expired: sends it again only if its agent still knows it. */
+  async #recall(): Promise<unknown> {
+    const reply = await this.#children.request(this.#entry, false);
+    const status = statusOf(reply);
+    if (reply !== undefined && status?.child !== "none") return status ? RESEND : reply;
+    const { agent, action } = this.#child;
+    const text = `${agent} may have run ${action} for an earlier attempt, and no longer knows; look at its state`;
+    throw new MeshError("MESH_CALL_UNCERTAIN", text);
+  }
+
+  /** Sends one copy. Resolves with the child's reply, the status `waiting`, or {@link RESEND}. */
+  async #send(): Promise<unknown> {
+    const { priority, beginMs, timeoutMs } = this.#options;
+    const { signal } = this.#abort;
+    const options = {
+      timeoutMs: Number.POSITIVE_INFINITY,
+      signal,
+      ...(priority !== undefined && { priority }),
+    };
+    this.#wait.onAbort(() => this.#children.isStopping(this.#entry) && this.#abort.abort());
+    const sent = this.#children.ask(this.#message(), options);
+    const outcome = sent.then(
+      (reply) => this.#onAnswer(reply),
+      (error) => this.#onUndelivered(error),
+    );
+    // Its error may come after this has returned.
+    outcome.catch(() => {});
+    if (timeoutMs !== undefined) return outcome;
+    // Asked again while it runs, in case its answer was lost with a node.
+    for (let hasBegun = false; ; hasBegun = true) {
+      const early = await this.#within(beginMs, outcome);
+      if (early !== LATE) return early;
+      if (this.#run.transaction.isOver || this.#isOvertaken) return outcome;
+      // On one node, a new child whose agent does not even answer this has found no row.
+      const mayBeElsewhere = this.#mayHaveBegun || hasBegun || this.#run.hasNodes;
+      const asked = this.#children.request(
+        this.#entry,
+        false,
+        mayBeElsewhere ? undefined : beginMs,
+      );
+      const answered = sent.then(
+        (reply) => (statusOf(reply)?.child === "none" ? asked : outcome),
+        () => outcome,
+      );
+      const reply = await Promise.race([answered, asked.then((each) => each ?? RUNNING)]);
+      const child = statusOf(reply)?.child;
+      if (child === "running") continue;
+      if (child !== "none") return reply;
+      if (hasBegun) return RESEND;
+      throw this.#notBegun();
+    }
+  }
+
+  #message(): Call {
+    const { header, args, beginMs, timeoutMs = beginMs } = this.#options;
+    const { agent, action, key } = this.#child;
+    const fields: HeaderFields = {
+      ...header,
+      idempotencyKey: this.#children.keyOf(this.#entry),
+      parentRun: this.#run.id,
+      timeoutMs,
+      ...(key === undefined && { isRunCall: true }),
+      ...(this.#mayHaveBegun && { isJoin: true }),
+    };
+    return callOf(agent, fields, action, args);
+  }
+
+  #onAnswer(reply: unknown): unknown {
+    if (reply === NO_ANSWER || statusOf(reply)?.child === "none") return RESEND;
+    const { error, isChildError } = Object(reply);
+    if (error === undefined || isChildError) return reply;
+    return isTrouble(this.#run, errorIn(reply as ErrorReply)) ? RESEND : reply;
+  }
+
+  /** The error is no answer of the child, so the parent may have it only if there is no child. */
+  async #onUndelivered(error: unknown): Promise<unknown> {
+    // The agent's next node knows whether the call has run.
+    if (isTrouble(this.#run, error) || Object(error).code === "MESH_CALL_UNCERTAIN") return RESEND;
+    if (this.#isOvertaken) throw error;
+    const mayExist = this.#mayHaveBegun || Object(error).code === "MESH_AGENT_FAILED";
+    const reply = mayExist ? await this.#children.request(this.#entry, false) : NO_CHILD;
+    const status = statusOf(reply);
+    if (reply !== undefined && status?.child !== "none") return status ? RESEND : reply;
+    this.#entry.isUnchanged = true;
+    throw error;
+  }
+
+  #notBegun(): MeshError {
+    const { agent, action } = this.#child;
+    this.#abort.abort();
+    this.#entry.isUnchanged = true;
+    const text = `${agent} did not begin ${action} within ${this.#options.beginMs} ms, and will not; it is busy, or waits for this run`;
+    return new MeshError("MESH_TIMEOUT", text);
+  }
+
+  async #within(delayMs: number, work: Promise<unknown>): Promise<unknown> {
+    const late = new Deferred<typeof LATE>();
+    const cancel = this.#run.later(delayMs, () => late.resolve(LATE));
+    try {
+      return await Promise.race([work, late.promise]);
+    } finally {
+      cancel();
+    }
+  }
+}

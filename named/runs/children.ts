@@ -1,0 +1,155 @@
+/** The parent's side of `child-protocol.ts`: stopping children. */
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
+import type { AskOptions } from "../../api/actor/context.ts";
+import { type Call, type ErrorReply, errorIn } from "../../api/named/call.ts";
+import { Deferred } from "../../platform/promises.ts";
+import { fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
+import { retryDelayMs } from "../thread.ts";
+import { NO_CHILD, REQUEST_PRIORITY, requestMessage } from "./child-protocol.ts";
+import type { Wait } from "./history.ts";
+import type { ChildRef, Entry } from "./records.ts";
+import type { Run, RunParts } from "./run.ts";
+import { sleepFor } from "./sleeps.ts";
+import { isTrouble } from "./trouble.ts";
+
+/** The children of one attempt of a run. */
+export class Children {
+  /** Resolves at the next notice that a child has ended. */
+  notice: Deferred<void> = new Deferred();
+  readonly #parts: RunParts;
+  readonly #run: Run;
+  /** The entries that have a child, with the wait of this attempt if there is one. */
+  readonly #waits = new Map<Entry, Wait | undefined>();
+  /** Each resolves with the child's reply if it finished after all, and otherwise with undefined. */
+  readonly #stops = new Map<Entry, Promise<unknown>>();
+  readonly #stopped = new Set<Entry>();
+
+  constructor(parts: RunParts, run: Run) {
+    this.#parts = parts;
+    this.#run = run;
+    for (const entry of run.stored?.entries ?? [])
+      if (entry.child !== undefined) this.#waits.set(entry, undefined);
+  }
+
+  /** Notes the wait for an entry's child. After a stop, that is a new child. */
+  add(wait: Wait): void {
+    const entry = wait.entry as Entry;
+    this.#waits.set(entry, wait);
+    if (this.#stopped.delete(entry)) this.#stops.delete(entry);
+  }
+
+  onNotice(): void {
+    this.notice.resolve();
+    this.notice = new Deferred();
+  }
+
+  /** Whether {@link stop} has been called for the entry's present child. */
+  isStopping(entry: Entry): boolean {
+    return this.#stops.has(entry);
+  }
+
+  /** The idempotency key of an entry's child. */
+  keyOf({ child, id, position, stops }: Entry): string {
+    const { log, id: runId } = this.#run;
+    const first = `${id ?? `${runId} ${position}`} ${log?.record.keySuffix ?? 0}`;
+    return child?.key ?? (stops === undefined ? first : `${first} ${stops}`);
+  }
+
+  /**
+   * Stops the children that have no outcome, and returns whether all have ended. One that has finished after all settles
+   * its wait. The others' waits are left to the interruption.
+   */
+  stopAll(): boolean {
+    const open = this.#open().filter((entry) => !this.#stopped.has(entry));
+    for (const entry of open.filter((each) => !this.isStopping(each)))
+      void this.stop(entry).then((reply) => {
+        const wait = this.#waits.get(entry);
+        if (reply !== undefined) wait?.history.settle(wait, false, wait.outcomeFor(reply));
+        this.#run.continueSoon();
+      });
+    return open.length === 0;
+  }
+
+  /** Resolves when the children whose entries match have ended. */
+  async stopWhere(matches: (entry: Entry) => boolean): Promise<void> {
+    const open = this.#open().filter(matches);
+    await Promise.all(open.map((entry) => this.stop(entry)));
+  }
+
+  #open(): Entry[] {
+    return [...this.#waits.keys()].filter(
+      ({ child, order, attempts }) => child !== undefined && order === undefined && attempts > 0,
+    );
+  }
+
+  /** Cancels a child, and resolves when it has ended: with its reply if it finished after all. Never rejects. */
+  stop(entry: Entry): Promise<unknown> {
+    const stop = this.#stops.get(entry) ?? this.#stop(entry);
+    this.#stops.set(entry, stop);
+    return stop;
+  }
+
+  async #stop(entry: Entry): Promise<unknown> {
+    const run = this.#run;
+    const wait = this.#waits.get(entry);
+    if (wait !== undefined) wait.idleUntilMs = undefined;
+    // After a crash, the next attempt must not take the cancelled child's result for an ordinary one.
+    entry.isStopping = true;
+    run.touch(entry);
+    await run.flushSoon();
+    const reply = await this.request(entry, true);
+    const hasFinished = typeof reply === "object" && reply !== null && "result" in reply;
+    entry.isStopping = undefined;
+    entry.isUnchanged = !hasFinished;
+    if (!hasFinished) entry.stops = (entry.stops ?? 0) + 1;
+    run.touch(entry);
+    this.#stopped.add(entry);
+    run.continueSoon();
+    return hasFinished ? reply : undefined;
+  }
+
+  /**
+   * Asks about a child or cancels it, until its agent has answered. Resolves with a status, the child's own reply, or
+   * undefined from a node of an earlier release. With `timeoutMs`, no answer in that time counts as no child.
+   */
+  async request(
+    entry: Entry,
+    cancels: boolean,
+    timeoutMs: number = Number.POSITIVE_INFINITY,
+  ): Promise<unknown> {
+    const { transaction, id } = this.#run;
+    const { agent, action } = entry.child as ChildRef;
+    const message = requestMessage(agent, id, { cancels, action, key: this.keyOf(entry) });
+    for (let failures = 0; !transaction.isOver && transaction.cell.alive; failures++) {
+      try {
+        const reply = await this.ask(message, { priority: REQUEST_PRIORITY, timeoutMs });
+        if (reply === NO_ANSWER) return NO_CHILD;
+        if (Object(reply).error === undefined) return reply;
+        const error = errorIn(reply as ErrorReply);
+        if (Object(reply).isChildError || !isTrouble(this.#run, error)) return reply;
+      } catch {
+        // The agent could not be reached, so its child may still be running.
+      }
+      await sleepFor(transaction, retryDelayMs(failures)).catch(() => {});
+    }
+    return NO_CHILD;
+  }
+
+  /** Resolves with the reply to a message, or {@link NO_ANSWER}. The action's default deadline stays away meanwhile. */
+  async ask(message: Call, options: AskOptions): Promise<unknown> {
+    const { transaction } = this.#run;
+    const target = coordinatorOfName(this.#parts.thread.view.topology, message[0]);
+    transaction.openWaits++;
+    try {
+      let answer = await transaction.cell.ask(target, message, options);
+      const large = largeReplyOf(answer);
+      if (large !== undefined) answer = await fetchedAnswer(this.#parts, target, large);
+      return answer.state === 1 ? answer.value : NO_ANSWER;
+    } finally {
+      transaction.endWait();
+    }
+  }
+}
+
+/** What {@link Children.ask} gives if the message has expired. */
+export const NO_ANSWER: unique symbol = Symbol("no answer");

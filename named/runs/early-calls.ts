@@ -1,0 +1,279 @@
+/**
+ * Calls that act before their turn, while an action of their agent awaits something: interrupting calls, an operator's
+ * cancellation, and the messages between runs and their children.
+ */
+import { MeshError } from "../../api/actor/errors.ts";
+import { actionOf, type Call, isWake } from "../../api/named/call.ts";
+import { FrameKind } from "../../mailbox/frame.ts";
+import type { Activation } from "../activation.ts";
+import { fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
+import { errorReply } from "../calls/calls.ts";
+import type { LargeResults } from "../calls/large-results.ts";
+import { pause, thawed } from "../thread.ts";
+import type { Transaction } from "../transaction.ts";
+import type { WorkerParts } from "../worker-parts.ts";
+import { childOriginOf, endedChildReply, needsAttempt, statusOfOpen } from "./child-answers.ts";
+import { type ChildRequest, NO_CHILD, RUNNING, requestIn } from "./child-protocol.ts";
+import { type Interrupts, isInterruptible } from "./interrupts.ts";
+import { originOfCall } from "./kept-runs.ts";
+import { CANCEL } from "./records.ts";
+import type { Run } from "./run.ts";
+import { answerWaiting, entriesOf, readCall, type WaitingCall } from "./waiting-calls.ts";
+
+/** Messages that are decoded before the thread's other work gets its turn. */
+const SCAN_BATCH = 4096;
+
+/** What is known of one agent's mailbox. Calls may have left it since. */
+interface Mailbox {
+  /** By rank: the calls that may act early and have not, and those that a run awaits. */
+  readonly early: Map<number, WaitingCall>;
+  readonly children: Map<number, WaitingCall>;
+  /** The ranks of early calls that are being dealt with. */
+  readonly busy: Set<number>;
+  /** All messages up to this rank have been read; −1 until the first scan. */
+  scannedRank: number;
+}
+
+/** The dependencies of {@link EarlyCalls}. */
+export interface EarlyCallParts extends WorkerParts {
+  readonly interrupts: Interrupts;
+  readonly results: LargeResults;
+}
+
+/**
+ * Most such calls are noted when they arrive. Those that were put into a mailbox after a crash or a wait for a row are
+ * found by one scan, when an action of that activation first awaits something.
+ */
+export class EarlyCalls {
+  readonly #parts: EarlyCallParts;
+  readonly #mailboxes = new WeakMap<Activation, Mailbox>();
+
+  constructor(parts: EarlyCallParts) {
+    this.#parts = parts;
+    parts.thread.sectorCoordinator.onBusyAgent = (slot, row) => {
+      const activation = parts.directory.at(row);
+      if (activation?.kind?.interrupts !== undefined) this.note(slot, activation);
+    };
+  }
+
+  /** Looks at a call that is about to enter the mailbox of a busy agent. */
+  onArrival(slot: number, activation: Activation, message: Call): void {
+    if (isEarly(activation, message)) this.note(slot, activation);
+  }
+
+  /** Looks at a message that waits, or is about to be put back into the mailbox. */
+  note(slot: number, activation: Activation): void {
+    const { thread } = this.#parts;
+    const call = readCall(thread, slot);
+    if (call === undefined || !isEarly(activation, call.message)) return;
+    const mailbox = this.#mailboxOf(activation);
+    // Those that have had their turn are dropped here, so that a turn need not look.
+    if (mailbox.early.size > 2 * thread.mailboxes.depth[activation.row])
+      this.#dropGone(activation, mailbox);
+    mailbox.early.set(call.rank, call);
+    const aheadMs = call.arrivalMs - thread.context.nowMs;
+    const due = aheadMs > 0 ? pause(thread, aheadMs) : thawed(thread);
+    void due.then(() => this.#retry(activation));
+  }
+
+  /** Called when an action has become a run. */
+  onRun({ transaction }: Run): void {
+    this.#parts.interrupts.watchSchedule(transaction);
+    this.onAwait(transaction);
+  }
+
+  /** Called when an action has begun to await something. */
+  onAwait(during: Transaction): void {
+    const { activation } = during;
+    if (this.#parts.thread.mailboxes.depth[activation.row] === 0) return;
+    const mailbox = this.#mailboxOf(activation);
+    if (mailbox.scannedRank >= 0) {
+      if (mailbox.early.size > 0) this.#actOn(during, mailbox);
+      return;
+    }
+    const run = isInterruptible(during) ? (during.run as Run | undefined) : undefined;
+    const paused = run?.isRun ? run.history.pause() : undefined;
+    void this.#scan(activation, mailbox).then(() => {
+      if (!during.isOver) this.#actOn(during, mailbox);
+      else this.#retry(activation);
+      paused?.resume();
+      run?.nudge();
+    });
+  }
+
+  /** Whether the call in `slot` is a parent's request, or a copy of the call that its agent is running. */
+  isFromParent(slot: number, { awaiting }: Activation): boolean {
+    const during = awaiting as Transaction | undefined;
+    const call = readCall(this.#parts.thread, slot);
+    if (call === undefined || fieldsOf(headerOf(call.message)).parentRun === undefined)
+      return false;
+    const isCopy = during !== undefined && call.origin === originOfCall(during, during.action);
+    return isCopy || requestIn(call.message) !== undefined;
+  }
+
+  /** For a request that has its agent's turn, about a child that is not open. Rejects with MESH_STORE. */
+  async replyInTurn(activation: Activation, request: ChildRequest): Promise<unknown> {
+    const mailbox = this.#mailboxOf(activation);
+    await this.#scan(activation, mailbox);
+    return this.#withdrawAndReply(activation, mailbox, request);
+  }
+
+  #mailboxOf(activation: Activation): Mailbox {
+    let mailbox = this.#mailboxes.get(activation);
+    if (mailbox === undefined) {
+      mailbox = { early: new Map(), children: new Map(), busy: new Set(), scannedRank: -1 };
+      this.#mailboxes.set(activation, mailbox);
+    }
+    return mailbox;
+  }
+
+  #retry(activation: Activation): void {
+    const during = activation.awaiting as Transaction | undefined;
+    if (during?.cell.alive) this.onAwait(during);
+  }
+
+  /** Reads the messages that have come since the last scan. Resolves when the thread is not frozen. */
+  async #scan(activation: Activation, mailbox: Mailbox): Promise<void> {
+    const { thread, directory } = this.#parts;
+    const rankOf = (entry: number): number => thread.view.overflow.rankOf(entry);
+    await thawed(thread);
+    this.#dropGone(activation, mailbox);
+    while (directory.at(activation.row) === activation) {
+      const unread = entriesOf(thread, activation.row)
+        .filter((entry) => rankOf(entry) > mailbox.scannedRank)
+        .sort((a, b) => rankOf(a) - rankOf(b));
+      mailbox.scannedRank = Math.max(0, mailbox.scannedRank);
+      for (const entry of unread.slice(0, SCAN_BATCH)) {
+        const call = readCall(thread, entry);
+        mailbox.scannedRank = rankOf(entry);
+        if (call === undefined) continue;
+        if (isEarly(activation, call.message)) mailbox.early.set(call.rank, call);
+        if (isChildCall(call.message)) mailbox.children.set(call.rank, call);
+      }
+      if (unread.length <= SCAN_BATCH) return;
+      await pause(thread, 0);
+    }
+  }
+
+  #dropGone({ row }: Activation, { early, children }: Mailbox): void {
+    const { thread } = this.#parts;
+    if (early.size + children.size === 0) return;
+    const ranks = new Set(entriesOf(thread, row).map((each) => thread.view.overflow.rankOf(each)));
+    for (const calls of [early, children])
+      for (const rank of calls.keys()) if (!ranks.has(rank)) calls.delete(rank);
+  }
+
+  #actOn(during: Transaction, mailbox: Mailbox): void {
+    const { activation } = during;
+    const { nowMs } = this.#parts.thread.context;
+    const mayInterrupt = isInterruptible(during);
+    const mayAct = ({ rank, arrivalMs, message }: WaitingCall): boolean =>
+      !mailbox.busy.has(rank) && arrivalMs <= nowMs && (mayInterrupt || !!requestIn(message));
+    if (![...mailbox.early.values()].some(mayAct)) return;
+    this.#dropGone(activation, mailbox);
+    for (const call of [...mailbox.early.values()].filter(mayAct)) {
+      const request = requestIn(call.message);
+      if (request?.cancels && childOriginOf(request) === originOfCall(during, during.action)) {
+        cancelChild(during);
+        continue;
+      }
+      mailbox.busy.add(call.rank);
+      void this.#act(during, mailbox, call).then((isDone) => {
+        mailbox.busy.delete(call.rank);
+        if (isDone) mailbox.early.delete(call.rank);
+        else if (activation.awaiting !== during) this.#retry(activation);
+      });
+    }
+  }
+
+  /** Resolves with false if the call may still have to act on a later action. */
+  async #act(during: Transaction, mailbox: Mailbox, call: WaitingCall): Promise<boolean> {
+    const { thread, interrupts } = this.#parts;
+    const { message } = call;
+    const request = requestIn(message);
+    if (request !== undefined) return this.#answer(during, mailbox, call, request);
+    const isStream = during.signal !== undefined;
+    if (isWake(message)) {
+      // A run has its own timer.
+      if (isStream) interrupts.watchSchedule(during);
+      return true;
+    }
+    const { run: id, isChildNotice } = fieldsOf(headerOf(message));
+    if (id === undefined) return interrupts.hitFromMailbox(during, call);
+    const run = during.run as Run;
+    if (isStream || (id !== run.id && !isChildNotice)) return false;
+    if (!isChildNotice) run.cancel();
+    else {
+      await thawed(thread);
+      if (during.isOver) return false;
+      run.children.onNotice();
+      answerWaiting(thread, during.activation.row, call, undefined);
+    }
+    return true;
+  }
+
+  async #answer(
+    during: Transaction,
+    mailbox: Mailbox,
+    call: WaitingCall,
+    request: ChildRequest,
+  ): Promise<boolean> {
+    const { thread } = this.#parts;
+    const { activation } = during;
+    const origin = childOriginOf(request);
+    if (originOfCall(during, during.action) === origin) {
+      await thawed(thread);
+      return !during.isOver && answerWaiting(thread, activation.row, call, RUNNING);
+    }
+    await this.#scan(activation, mailbox);
+    const child = activation.runs?.byOrigin.get(origin);
+    if (during.isOver || !during.cell.alive || needsAttempt(request, child)) return false;
+    const reply =
+      child?.status === "open"
+        ? statusOfOpen(child)
+        : await this.#withdrawAndReply(activation, mailbox, request).catch((error) =>
+            errorReply(error, thread.plan.maxPayloadBytes),
+          );
+    await thawed(thread);
+    return during.cell.alive && answerWaiting(thread, activation.row, call, reply);
+  }
+
+  async #withdrawAndReply(
+    activation: Activation,
+    { children }: Mailbox,
+    request: ChildRequest,
+  ): Promise<unknown> {
+    const { thread, results } = this.#parts;
+    const origin = childOriginOf(request);
+    for (const copy of children.values()) {
+      if (copy.origin !== origin || copy.frameKind !== FrameKind.ASK) continue;
+      if (!answerWaiting(thread, activation.row, copy, NO_CHILD))
+        throw new MeshError("MESH_STORE", "a waiting call could not be read from the overflow");
+    }
+    return results.fit(await endedChildReply(this.#parts, activation, request), undefined);
+  }
+}
+
+/** The request stays in the mailbox: it is answered when the child has ended, and cancels it again if it becomes a run. */
+function cancelChild(during: Transaction): void {
+  const { cell, action, activation } = during;
+  const run = during.run as Run | undefined;
+  if (run?.isRun) run.cancel();
+  else if (!cell.signal.aborted) {
+    const text = `${action} of ${activation.name} was cancelled`;
+    cell.more.controller?.abort(new MeshError("MESH_CANCELLED", text));
+  }
+}
+
+function isEarly({ kind }: Activation, message: Call): boolean {
+  if (isWake(message)) return kind?.interrupts !== undefined;
+  const { run, parentRun, isChildNotice } = fieldsOf(headerOf(message));
+  const action = actionOf(withoutHeader(message)) as string;
+  if (run === undefined) return kind?.interrupts?.has(action) === true;
+  return action === CANCEL || parentRun !== undefined || isChildNotice === true;
+}
+
+function isChildCall(message: Call): boolean {
+  const { run, parentRun } = fieldsOf(headerOf(message));
+  return parentRun !== undefined && run === undefined;
+}

@@ -1,0 +1,173 @@
+import { deadlineOf } from "../../actors/current-message.ts";
+import { isWake } from "../../api/named/call.ts";
+import { FrameKind } from "../../mailbox/frame.ts";
+import { CONTROL_COMMAND, Command } from "../../mailbox/layout.ts";
+import { isOverflowed } from "../../mailbox/overflow-store.ts";
+import type { Activation } from "../activation.ts";
+import { fieldsOf, headerOf } from "../calls/call-header.ts";
+import type { WorkerParts } from "../worker-parts.ts";
+import { requestIn } from "./child-protocol.ts";
+import type { Run } from "./run.ts";
+import { readCall, type WaitingCall } from "./waiting-calls.ts";
+
+/** A run is suspended after its kind's `idleMs` within these limits, and only if it would wait for the least again, ms. */
+const MIN_IDLE_MS = 1000;
+const MAX_IDLE_MS = 60_000;
+/** A stop waits for the runs that continue within this time, ms. */
+const STOP_WAIT_MS = 5000;
+/** What the waiting runs of a worker may hold in calls and states, and what each counts as at least, bytes. */
+const MAX_WAITING_BYTES = 8 * 1024 * 1024;
+const MIN_RUN_BYTES = 4096;
+/** A longer mailbox is taken to have a call that waits for the run. */
+const MAX_CHECKED_CALLS = 64;
+
+/** Ends the turn of a run in place of an error. */
+export class RunSuspension {
+  /** When the run has to be replayed, ms since the epoch. */
+  readonly wakeMs: number;
+
+  constructor(wakeMs: number) {
+    this.wakeMs = wakeMs;
+  }
+}
+
+/** The dependencies of {@link Suspensions}. */
+export interface SuspensionParts extends WorkerParts {
+  /** An open stream keeps its agent loaded, and may refer to the state that a suspension would roll back. */
+  hasStreams(activation: Activation): boolean;
+}
+
+interface Waiting {
+  readonly bytes: number;
+  readonly cancelTimer: () => void;
+}
+
+/**
+ * Ends the turns of runs that only wait, so that their agents can be unloaded. A run stays in memory for a while,
+ * because a replay costs time, and because the action may also be awaiting something outside `ctx`.
+ */
+export class Suspensions {
+  readonly #parts: SuspensionParts;
+  /** The least recently active first. */
+  readonly #waiting = new Map<Run, Waiting>();
+  /** The timers of runs that are about to be suspended, or wait for a caller to give up. */
+  readonly #due = new Map<Run, () => void>();
+  #waitingBytes = 0;
+  #isStopping = false;
+
+  constructor(parts: SuspensionParts) {
+    this.#parts = parts;
+  }
+
+  get isMeshStopping(): boolean {
+    const { control } = this.#parts.thread.view;
+    return this.#isStopping || Atomics.load(control, CONTROL_COMMAND) === Command.STOP;
+  }
+
+  /** Notes that a run has been active, and may now only wait. */
+  watch(run: Run): void {
+    const { thread } = this.#parts;
+    const { kind, cell, activation, isOver } = run.transaction;
+    this.forget(run);
+    if (isOver || !cell.alive) return;
+    const idleMs = Math.min(MAX_IDLE_MS, Math.max(MIN_IDLE_MS, kind.idleMs));
+    const held = thread.view.overflow.lengthOf(cell.slot) + (activation.record?.length ?? 0);
+    const bytes = Math.max(MIN_RUN_BYTES, held);
+    const cancelTimer = thread.later(idleMs, () => this.#onIdle(run));
+    this.#waiting.set(run, { bytes, cancelTimer });
+    this.#waitingBytes += bytes;
+    if (this.#isStopping || this.#isShortOfRows()) this.suspendAll();
+    for (const oldest of this.#waiting.keys()) {
+      if (this.#waitingBytes <= MAX_WAITING_BYTES) break;
+      this.#tryAfter(oldest, 0);
+    }
+  }
+
+  forget(run: Run): void {
+    const waiting = this.#waiting.get(run);
+    waiting?.cancelTimer();
+    this.#waitingBytes -= waiting?.bytes ?? 0;
+    this.#waiting.delete(run);
+    this.#due.get(run)?.();
+    this.#due.delete(run);
+  }
+
+  /** Suspends every run that can be, without waiting for its idle time. */
+  suspendAll(): void {
+    for (const run of this.#waiting.keys()) this.#tryAfter(run, 0);
+  }
+
+  /** From now on, runs wait out the errors that a stop causes, and those that only wait do not delay it. */
+  beginStop(): void {
+    this.#isStopping = true;
+    for (const run of [...this.#due.keys()]) this.#tryAfter(run, 0);
+    this.suspendAll();
+  }
+
+  #isShortOfRows(): boolean {
+    for (const { waiting } of this.#parts.directory.sectors) if (waiting.size > 0) return true;
+    return false;
+  }
+
+  #onIdle(run: Run): void {
+    // A replay would repeat the effects of these, which is only worth it if the memory is needed.
+    if (!run.history.entries.some(({ isRepeated }) => isRepeated)) this.#try(run);
+  }
+
+  #tryAfter(run: Run, delayMs: number): void {
+    this.forget(run);
+    this.#due.set(
+      run,
+      this.#parts.thread.later(delayMs, () => this.#try(run)),
+    );
+  }
+
+  #try(run: Run): void {
+    const { log, idleUntilMs: wakeMs, transaction } = run;
+    this.forget(run);
+    if (wakeMs === undefined || log === undefined || !transaction.cell.alive) return;
+    if (this.#parts.hasStreams(transaction.activation)) return;
+    const leftMs = wakeMs - run.wallMs();
+    const leastMs = this.#isStopping ? STOP_WAIT_MS : MIN_IDLE_MS;
+    if (leftMs < leastMs && !run.isHeldByStop) return;
+    const nowMs = this.#parts.thread.ports.clock.nowMs();
+    const neededMs = Math.max(this.#callerUntilMs(run), this.#mailboxUntilMs(run)) - nowMs;
+    if (neededMs > 0) {
+      if (neededMs < leftMs) this.#tryAfter(run, neededMs + 1);
+    } else if (log.isNearlyWritten) transaction.deadline?.endTurn(new RunSuspension(wakeMs));
+    else void run.flushSoon().then(() => transaction.isOver || this.#tryAfter(run, 0));
+  }
+
+  /** Until when the caller of the run's turn waits for its answer, ms of the mesh clock. A parent can ask again. */
+  #callerUntilMs({ transaction: { cell, header } }: Run): number {
+    const { view, sectorCoordinator } = this.#parts.thread;
+    const kind = view.custody.kindOf(cell.slot);
+    if (kind === FrameKind.TELL || this.#isStopping) return 0;
+    if (kind === FrameKind.OPERATION) return sectorCoordinator.partIn(cell.slot)?.closeMs ?? 0;
+    return fieldsOf(header).parentRun === undefined ? deadlineOf(view, cell.slot) : 0;
+  }
+
+  /** Until when a call in the mailbox waits for the run's end, and so would replay it at once, ms of the mesh clock. */
+  #mailboxUntilMs(run: Run): number {
+    const { thread } = this.#parts;
+    const { row } = run.transaction.activation;
+    if (thread.mailboxes.depth[row] > MAX_CHECKED_CALLS) return Number.POSITIVE_INFINITY;
+    let untilMs = 0;
+    thread.mailboxes.remove(row, (entry) => {
+      const call = readCall(thread, entry);
+      if (call !== undefined && isHarmless(call, run)) return false;
+      const endMs = isOverflowed(entry) ? Number.POSITIVE_INFINITY : deadlineOf(thread.view, entry);
+      untilMs = Math.max(untilMs, endMs);
+      return false;
+    });
+    return untilMs;
+  }
+}
+
+/** Whether a call's turn would leave the run suspended. */
+function isHarmless({ message, origin }: WaitingCall, run: Run): boolean {
+  if (isWake(message)) return true;
+  const request = requestIn(message);
+  if (request !== undefined) return !request.cancels;
+  return fieldsOf(headerOf(message)).parentRun !== undefined && origin === run.log?.record.origin;
+}

@@ -1,0 +1,92 @@
+/** Calls in the mailbox of a busy agent, for those that act before their turn. */
+import { originIdIn } from "../../actors/envelope.ts";
+import { ready } from "../../api/actor/result.ts";
+import { actionOf, type Call, isCall } from "../../api/named/call.ts";
+import { FrameKind, frameKind } from "../../mailbox/frame.ts";
+import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
+import { EMPTY } from "../../mailbox/mailboxes.ts";
+import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
+import { FULL } from "../../mailbox/ring.ts";
+import { callOf, headerOf, withoutHeader } from "../calls/call-header.ts";
+import { sharedCall } from "../calls/shared-call.ts";
+import type { NamedThread } from "../thread.ts";
+import { keyOf, originOf } from "./kept-runs.ts";
+
+/** A call that waits for its turn. */
+export interface WaitingCall {
+  /** Identifies it on this thread, also when it moves to the overflow and back. */
+  readonly rank: number;
+  /** A `FrameKind`. */
+  readonly frameKind: number;
+  readonly message: Call;
+  /** See `originOf`. */
+  readonly origin: string;
+  /** For a call of `all`: its T, ms of the mesh clock; otherwise 0. */
+  readonly arrivalMs: number;
+}
+
+/** Undefined if the message is no call or cannot be read, which its turn reports. */
+export function readCall(thread: NamedThread, entry: MessageEntry): WaitingCall | undefined {
+  const { view, payloadReader, payloads, sectorCoordinator } = thread;
+  const { overflow } = view;
+  try {
+    const memory = isOverflowed(entry) ? overflow.read(entry) : view.custody;
+    const word = (isOverflowed(entry) ? 0 : entry) + SLOT_FRAME;
+    const kind = frameKind(overflow.typeOf(entry));
+    const part = kind === FrameKind.OPERATION ? sectorCoordinator.partIn(entry) : undefined;
+    const payload = payloadReader.decodeAt(memory.words, memory.bytes, word);
+    if (!isCall(payload)) return undefined;
+    const shared = part && sharedCall(payload);
+    const message = shared
+      ? callOf(payload[0], shared.header, shared.action, shared.args)
+      : payload;
+    const origin = originOf(actionOf(withoutHeader(message)), keyOf(headerOf(message)), () =>
+      part
+        ? payloads.factsAt(memory.words, word).messageId
+        : originIdIn(view.topology, memory, word),
+    );
+    const arrivalMs = part?.arrivalMs ?? 0;
+    return { rank: overflow.rankOf(entry), frameKind: kind, message, origin, arrivalMs };
+  } catch {
+    return undefined;
+  }
+}
+
+/** The entries in an agent's mailbox. */
+export function entriesOf({ mailboxes }: NamedThread, row: number): MessageEntry[] {
+  const entries: MessageEntry[] = [];
+  mailboxes.remove(row, (entry) => entries.push(entry) < 0);
+  return entries;
+}
+
+/** Whether a call is still in an agent's mailbox. */
+export function isWaiting(thread: NamedThread, row: number, { rank }: WaitingCall): boolean {
+  return entriesOf(thread, row).some((entry) => thread.view.overflow.rankOf(entry) === rank);
+}
+
+/**
+ * Ends a call without a turn, unless it has left the mailbox or is one of `all`. An ask gets `reply` once all that the
+ * thread has done is on disk. Returns false if the call still waits, because custody has no space for it.
+ */
+export function answerWaiting(
+  thread: NamedThread,
+  row: number,
+  call: WaitingCall,
+  reply: unknown,
+): boolean {
+  const { mailboxes, view, inbox, replyRouter, counters, cycle, context } = thread;
+  if (call.frameKind === FrameKind.OPERATION) return false;
+  const entry = mailboxes.remove(row, (each) => view.overflow.rankOf(each) === call.rank);
+  if (entry === EMPTY) return true;
+  const slot = isOverflowed(entry) ? inbox.overflow.load(entry) : entry;
+  if (slot === FULL) {
+    inbox.deliverOverflowed(row, entry);
+    return false;
+  }
+  if (call.frameKind === FrameKind.ASK) replyRouter.answer(slot, ready(reply), true);
+  counters.counts[Count.HANDLED]++;
+  cycle.finish(slot, true);
+  context.touch();
+  context.nudge();
+  return true;
+}

@@ -1,0 +1,87 @@
+/** `ctx.all` and `ctx.delegate`, which main carries out. In a run they take effect once at each agent. */
+import { MeshStoppedError } from "../../api/actor/errors.ts";
+import type { AllResult } from "../../api/named/all.ts";
+import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
+import type { GroupCall, TaskCall } from "../groups/group-calls.ts";
+import { callMain } from "../groups/group-rpc.ts";
+import { requesting, setTimeoutIn } from "../runs/calls.ts";
+import { ChildCall, type ChildOptions } from "../runs/child-call.ts";
+import type { Operation, Wait } from "../runs/history.ts";
+import type { Entry } from "../runs/records.ts";
+import type { Run, RunParts } from "../runs/run.ts";
+
+type Parts = RunParts & { readonly newId: () => string };
+
+/** The options of `delegate`. */
+type DelegateOptions = Pick<ChildOptions, "priority" | "signal"> & {
+  readonly timeoutMs?: number;
+  readonly idempotent?: boolean;
+};
+
+/** The operation for a call. Nothing else may refer to its arguments. */
+export function groupRequest(
+  parts: Parts,
+  run: Run,
+  call: GroupCall | TaskCall,
+  name: string,
+): Operation {
+  const plain = mainRequest(parts, run, call, name);
+  if (call.verb !== "delegate" || parts.catalog.find(call.kind)?.remote) return plain;
+  // The program has said that several agents may get the call.
+  if ((call.options as DelegateOptions).idempotent) return plain;
+  return delegation(parts, run, call, plain);
+}
+
+function mainRequest(parts: Parts, run: Run, call: GroupCall | TaskCall, name: string): Operation {
+  const { signal: given, ...options } = call.options;
+  const isKeyed = call.verb === "all" && !parts.catalog.find(call.kind)?.remote;
+  return requesting(run, name, given, async (signal, key) => {
+    const result = await callMain(parts.callMain, parts.newId(), {
+      ...call,
+      ...(isKeyed && key !== undefined && { key }),
+      options: { ...options, ...(signal && { signal }) },
+    });
+    if (isKeyed && key !== undefined && run.isMeshStopping) {
+      // The stop may be why an agent has no result.
+      const { ready, selected } = result as AllResult<unknown>;
+      if (ready < selected) throw new MeshStoppedError();
+    }
+    return result;
+  });
+}
+
+/** A run stores the agent that main has chosen, and calls it as a child, so that no other agent gets the call after a crash. */
+function delegation(parts: Parts, run: Run, call: GroupCall, plain: Operation): Operation {
+  const { action, args, caller } = call;
+  const given = call.options as DelegateOptions;
+  const choice = mainRequest(parts, run, { ...call, onlyChooses: true }, plain.name);
+  const defaultMs = parts.catalog.find(call.kind)?.outline.timeoutMs;
+  const timeoutMs = given.timeoutMs === defaultMs ? undefined : given.timeoutMs;
+  const options: ChildOptions = {
+    ...{ ...given, header: { address: caller }, args, timeoutMs },
+    beginMs: defaultMs ?? CALL_TIMEOUT_MS,
+  };
+
+  async function start(wait: Wait): Promise<unknown> {
+    if (!run.isRun) return plain.start(wait);
+    const entry = wait.entry as Entry;
+    if (entry.child !== undefined) return new ChildCall(run, wait, options).reply();
+    const agent = (await choice.start(wait)) as string;
+    if (wait.deliver !== undefined) return undefined;
+    entry.child = { agent, action };
+    run.children.add(wait);
+    run.touch(entry);
+    await run.flushSoon();
+    if (wait.deliver !== undefined || run.children.isStopping(entry)) return new Promise(() => {});
+    return new ChildCall(run, wait, options, false).reply();
+  }
+
+  return {
+    ...plain,
+    prepare: (entry) => setTimeoutIn(run, entry, timeoutMs),
+    adopt: (wait) => run.children.add(wait),
+    fromReply: (reply) =>
+      typeof reply === "object" && reply !== null ? Object(reply).result : reply,
+    start,
+  };
+}
