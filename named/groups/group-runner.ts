@@ -237,6 +237,10 @@ export function groupRunner(
     const { kind, action, args, options, caller } = call;
     const roster = withoutCaller(await selections.roster(kind), caller);
     if (roster.size === 0) {
+      // A restart unloads every agent, which must not become a run's outcome.
+      if (call.onlyChooses)
+        for await (const { key } of findAgents(parts, outlineIn(parts.kinds(), kind), {}, {}))
+          if (`${kind}:${key}` !== caller) return `${kind}:${key}`;
       const text = `delegate: ${kind} has no active agent besides the caller; call some first, and give the kind a long idleMs`;
       throw new MeshError("MESH_NO_CAPABLE_AGENT", text);
     }

@@ -90,7 +90,7 @@ describe("an action's deadline", () => {
     await mesh.advance(61 * MINUTE_MS);
     for (const key of ["a", "other"]) expect(await mesh.get("job", key).read()).toEqual(["napped"]);
     const incidents = mesh.incidents().map(({ subject, decision }) => `${subject} ${decision}`);
-    expect(incidents.sort()).toEqual(["job:a watch"]);
+    expect(incidents.sort()).toEqual(["job:a wait", "job:a watch"]);
   });
 
   test("that a kind sets ends a sleep too, but not a direct call before its timeout", async () => {

@@ -127,7 +127,6 @@ describe("the runtime's trouble is not a run's outcome", () => {
     await oneWay.work();
     await mesh.advance(100);
     await mesh.redeploy();
-    await mesh.get("account", "b").look();
     await mesh.advance(10_000);
     expect([await job.result(), await balance()]).toEqual(["paid", 89]);
   });
