@@ -9,7 +9,8 @@ import type { SchemaInput } from "./standard-schema.ts";
 export interface CallOptions {
   /**
    * The call rejects with MESH_TIMEOUT after this time, ms; its action may still have run. Default 30,000, or at
-   * least 600,000 in a mesh with `llm`. For a stream it applies to each value.
+   * least 600,000 in a mesh with `llm`. For a stream it applies to each value. In a run, the default covers only the
+   * wait for the action to begin, and a given time cancels it.
    */
   readonly timeoutMs?: number;
   /** Rejects the call with the signal's reason. A waiting call is dropped; a running action's `ctx.signal` aborts, and a run is cancelled. */

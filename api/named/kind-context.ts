@@ -199,7 +199,10 @@ export interface KindContext<
   ): Promise<DelegationResult<Value>>;
   /** Sends to an agent of the fixed topology when the action returns; durably by default if there is a `dataDir`. */
   tell<M>(target: Target<M>, message: M, options?: TellOptions): void;
-  /** Resolves after `delayMs`; rejects at the call's deadline, or if its run is cancelled. Other calls to this agent wait meanwhile. */
+  /**
+   * Resolves after `delayMs`; rejects at the call's deadline, or if its run is cancelled. Other calls to this agent wait
+   * meanwhile. A run stores the sleep's end, and is unloaded during a long one.
+   */
   sleep(delayMs: number): Promise<void>;
   /** Deletes the state, the tables and the schedule when the action returns. The next call creates the agent again. */
   destroy(): void;

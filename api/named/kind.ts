@@ -66,7 +66,8 @@ export interface Kind<
   /**
    * The longest that a one-way or scheduled action may run, ms; Infinity for no limit. Then its signal aborts and an
    * incident names it, and 2 s later it is rolled back. A direct call gets at least its `timeoutMs`. The default is
-   * 300,000, counted from the end of the action's last `ctx.sleep`, call or model request.
+   * 300,000, counted from the end of the action's last `ctx.sleep`, call or model request. A run stores a deadline
+   * that is given here.
    */
   readonly deadlineMs?: number;
   /** The version of the state's layout, from 1. Default 1. */
@@ -115,7 +116,7 @@ export type ActionsOf<State, Schemas, Name, Actions, Declared extends Declaratio
     | CheckedFunction<State, Name, Actions, Declared>
     | {
         readonly input?: Schemas[Each];
-        /** Its call first cancels the agent's open or retrying run, if there is one. It then runs in its turn. */
+        /** Once `input` and `allow` admit its call, that cancels the agent's open or retrying run. It then runs in its turn. */
         readonly interrupts?: boolean;
         run: CheckedFunction<
           State,

@@ -86,8 +86,7 @@ async function charge({ id, signal }, order, cents) {
 
 async function refund(ctx, status) {
   const send = ({ id, signal }) => payments.refund({ idempotencyKey: id, order: ctx.key, signal });
-  // A cancellation has nothing left to undo here, so the refund begins again.
-  await ctx.step("refund", send, PERSISTENT).catch(() => ctx.step("refund", send, PERSISTENT));
+  await ctx.step("refund", send, { ...PERSISTENT, cancellable: false });
   return end(ctx, status);
 }
 

@@ -358,6 +358,7 @@ function headingsOf(page: string): ReadonlySet<string> {
     names.set(name, before + 1);
     found.add(before === 0 ? name : `${name}-${before}`);
   }
+  for (const [, id] of text.matchAll(/<a id="([\w-]+)">/g)) found.add(id as string);
   headings.set(page, found);
   return found;
 }

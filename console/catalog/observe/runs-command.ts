@@ -95,7 +95,8 @@ async function idOf(runs: Runs, agent: string, id: string | undefined): Promise<
   throw new MeshError("MESH_RUN_NOT_FOUND", `${agent} has no run${which}; it may have ended`);
 }
 
-function statusOf({ status, isCancelled }: RunSummary): string {
+function statusOf({ status, isCancelled, wakeMs }: RunSummary): string {
+  if (wakeMs !== undefined && !isCancelled) return `${status}, sleeping`;
   return isCancelled && status !== "cancelled" ? `${status}, cancelled` : status;
 }
 
