@@ -180,6 +180,7 @@ export type * from "./api/services/threat-api.ts";
 export type * from "./api/services/trace-api.ts";
 export type * from "./api/services/trust-api.ts";
 export type * from "./api/services/why-api.ts";
+export { createMesh } from "./console/cli/create-mesh.ts";
 export { type MeshServer, type ServeOptions, serveMesh } from "./console/cli/serve-mesh.ts";
 export type { RemoteClockReading } from "./coordination/clocks/remote-clocks.ts";
 export type { Kpi } from "./coordination/kpis/kpi.ts";
@@ -192,7 +193,6 @@ export type * from "./network/web/api.ts";
 export { attachMesh } from "./network/web/attach-mesh.ts";
 export { notifyReady } from "./platform/deploys.ts";
 export { type AskLlmOptions, askLlm } from "./runtime/ask-llm.ts";
-export { createMesh } from "./runtime/create-mesh.ts";
 export {
   type AgentChange,
   type CutDiff,

@@ -3,6 +3,7 @@ import { connect } from "node:net";
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { FakeMesh } from "../test/support/fake-mesh.ts";
 import { COMMANDS } from "./cli/commands.ts";
+import { isServedRemotely } from "./command/command.ts";
 import { HttpServer } from "./http-server.ts";
 
 const TOKEN = "t".repeat(43);
@@ -109,7 +110,7 @@ function post(command: string, args: unknown, headers = {}): Promise<Answer> {
 describe("commands", () => {
   test("every mesh command has a route, and no local command does", async () => {
     const listed = (await ask("/v1/commands")).json as unknown as { name: string }[];
-    const named = COMMANDS.filter(({ needs }) => needs === "mesh").map(({ name }) => name);
+    const named = COMMANDS.filter(isServedRemotely).map(({ name }) => name);
     assert.deepEqual(
       listed.map(({ name }) => name),
       named,

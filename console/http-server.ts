@@ -170,7 +170,8 @@ export class HttpServer {
     });
     // A connection that cannot be accepted must not end the process.
     made.#server.once("error", () => {});
-    made.#authorizer.loginOrigin = made.loginOrigin;
+    // With `dashboard`, a second server shares the authorizer. Invitations name the first.
+    made.#authorizer.loginOrigin ??= made.loginOrigin;
     return made;
   }
 
@@ -207,7 +208,8 @@ export class HttpServer {
   async close(): Promise<void> {
     clearInterval(this.#renewals);
     clearInterval(this.#sweeping);
-    this.#authorizer.loginOrigin = undefined;
+    if (this.#server.listening && this.#authorizer.loginOrigin === this.loginOrigin)
+      this.#authorizer.loginOrigin = undefined;
     this.#commands.close();
     this.#mcp.close();
     this.#a2a.close();

@@ -624,6 +624,11 @@ export interface MeshOptions {
   readonly fresh?: boolean;
   /** How long a start waits for another process to release `dataDir`, before MESH_DATA_IN_USE, ms. Default 0; under pm2, 60,000. */
   readonly dataWaitMs?: number;
+  /**
+   * Whether a mesh with a `dataDir` listens there on a socket that only its owner can open, through which `mesh-30k`
+   * commands reach it. Default true. If the socket cannot be made, the mesh starts with the warning MESH_NO_CONTROL.
+   */
+  readonly control?: boolean;
   /** Interval for writing changed states to disk, ms. A crash can lose this much of their changes. Default 1,000. */
   readonly checkpointMs?: number;
   /**

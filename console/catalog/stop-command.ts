@@ -9,7 +9,8 @@ export const stopCommand: MeshCommand = meshCommand({
   details:
     "Work in progress gets the time set by start --drain, and stored state is kept. On the command line and in " +
     "attach, stop returns when the mesh has stopped; over HTTP and MCP, when shutdown begins. With several " +
-    "nodes, only this one stops. In the REPL, stop asks first. To pause agents instead, use freeze.",
+    "nodes, only this one stops. In the REPL, stop asks first. To pause agents instead, use freeze. A mesh " +
+    "that is embedded in a program refuses: stop that program.",
   parameters: {},
   examples: ["stop", "stop --dry-run"],
   changes: true,

@@ -46,6 +46,7 @@ import { threatsCommand } from "../catalog/threats-command.ts";
 import { tokensCommand } from "../catalog/tokens-command.ts";
 import type { Command } from "../command/command.ts";
 import { helpCommand, versionCommand } from "../command/help-commands.ts";
+import { dashboardCommand } from "../dashboard-command.ts";
 import { mcpCommand } from "../mcp-command.ts";
 import { auditCommand } from "./audit/audit-command.ts";
 import { backupCommand, restoreCommand } from "./data/backup-commands.ts";
@@ -61,7 +62,15 @@ import { startCommand } from "./start/start.ts";
 
 /** Commands grouped by task, in the order that `help` lists them. */
 const GROUPS: Readonly<Record<string, readonly Command[]>> = {
-  "Run a mesh": [startCommand, stopCommand, attachCommand, mcpCommand, doctorCommand, initCommand],
+  "Run a mesh": [
+    startCommand,
+    stopCommand,
+    attachCommand,
+    dashboardCommand,
+    mcpCommand,
+    doctorCommand,
+    initCommand,
+  ],
   "See how it is doing": [
     statusCommand,
     healthCommand,

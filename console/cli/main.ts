@@ -7,6 +7,7 @@ import { dataFolder, type FrontEnd, printJson } from "../command/front-end.ts";
 import { commandNamed } from "../command/help-commands.ts";
 import type { MeshConnection } from "../command/mesh-connection.ts";
 import { perform, report } from "../command/perform.ts";
+import { StopSignals } from "../command/stop-signals.ts";
 import { ControlClient } from "../control/control-client.ts";
 import { EXIT, errorMessageOf, problemOf } from "../terminal/exit.ts";
 import { askModel } from "./ask-model.ts";
@@ -50,14 +51,18 @@ async function runLine(argv: readonly string[], frontEnd: FrontEnd): Promise<num
     line = await ControlClient.connect(dataFolder(configured, configured.data), configured.env);
     return line;
   };
+  using stops =
+    command.needs === "mesh" && command.isEndless ? new StopSignals(frontEnd) : undefined;
   try {
     return await perform(configured, {
+      ...(stops && { signal: stops.signal }),
       command,
       invocation,
       words,
       form: invocation.json ? "json" : "page",
       reach,
-      offline: (command, noMesh) => runOffline(configured, command, invocation.args, noMesh),
+      offline: (command, noMesh, streams) =>
+        runOffline(configured, command, invocation.args, noMesh, streams),
     });
   } finally {
     line?.close();
@@ -77,8 +82,7 @@ function processFrontEnd(): FrontEnd {
     json: false,
     data: undefined,
     // Imported lazily, because only `start` needs the runtime.
-    createMesh: async (options) =>
-      (await import("../../runtime/create-mesh.ts")).createMesh(options),
+    createMesh: async (options) => (await import("../../runtime/start-mesh.ts")).startMesh(options),
     askModel,
     exit: (code) => process.exit(code),
   };

@@ -1,6 +1,7 @@
 import { whenFree } from "../../platform/deploys.ts";
 import type { MeshCommand, OfflineSession } from "../command/command.ts";
 import { dataFolder, type FrontEnd } from "../command/front-end.ts";
+import type { CommandStreams } from "../command/mesh-connection.ts";
 import { Authorizer } from "../operator/authorizer.ts";
 import { ownerOf } from "../operator/role.ts";
 import type { NoMeshError } from "../terminal/exit.ts";
@@ -19,12 +20,15 @@ export async function runOffline(
   command: MeshCommand,
   args: Record<string, unknown>,
   noMesh: NoMeshError,
+  streams?: CommandStreams,
 ): Promise<unknown> {
   const ticker = frontEnd.stderr.isTTY === true ? new Ticker(frontEnd.stderr) : undefined;
   const { env } = frontEnd;
   const dataDir = dataFolder(frontEnd, frontEnd.data);
   const session: OfflineSession = {
     env,
+    cwd: frontEnd.cwd,
+    streams,
     readLog: (read) => readLog(dataDir, env, read),
     tell: ticker && ((progress) => ticker.show(progress)),
   };

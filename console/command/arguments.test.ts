@@ -70,6 +70,7 @@ describe("the command table", () => {
     assert.sameMembers(names, [
       "start",
       "attach",
+      "dashboard",
       "stop",
       "logs",
       "mcp",

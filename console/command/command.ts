@@ -30,7 +30,7 @@ import {
   targetOf,
 } from "./blast-radius.ts";
 import type { FrontEnd } from "./front-end.ts";
-import type { MeshConnection } from "./mesh-connection.ts";
+import type { CommandStreams, MeshConnection } from "./mesh-connection.ts";
 import { forNamedAgents } from "./named-arguments.ts";
 import { flagOption } from "./parameters.ts";
 import { schemaOf, type ValueType } from "./values.ts";
@@ -92,6 +92,8 @@ export interface MeshSession {
   readonly perform: (command: string, args: Record<string, unknown>) => Promise<unknown>;
   /** The caller and the gate; absent when commands are not authorized (a mesh embedded in a program). */
   readonly watch?: CommandWatch | undefined;
+  /** Present for a command with {@link MeshCommandSpec.streams}. */
+  readonly streams?: CommandStreams | undefined;
 }
 
 /** The caller of a command, and the gate that authorizes it. */
@@ -108,7 +110,9 @@ export interface Asker extends Pick<MeshSession, "tell"> {
 }
 
 /** What a command gets while no mesh runs. */
-export interface OfflineSession extends Asker {
+export interface OfflineSession extends Asker, Pick<MeshSession, "streams"> {
+  /** The directory of the command line. */
+  readonly cwd: string;
   /** Opens the conflict log read-only until `read` has finished. Rejects with CONSOLE_NO_LOG if there is none. */
   readLog<T>(read: (log: ConflictLog) => Promise<T>): Promise<T>;
 }
@@ -125,6 +129,12 @@ interface CommandWords<P extends Parameters> {
   readonly examples: readonly string[];
   /** Validates the arguments in combination. `refuse` throws a UsageError, which may name the invalid argument. */
   check?(args: Arguments<P>, refuse: (problem: string, field?: string) => never): void;
+}
+
+/** The files that a command reads and writes. `-` is stdin or stdout. */
+export interface StreamPaths {
+  readonly input?: string;
+  readonly output?: string;
 }
 
 /** What {@link meshCommand} takes. */
@@ -177,6 +187,10 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
    * that cannot be undone. False when it never is. Default: when it has not failed.
    */
   readonly changed?: false | ((data: Data) => boolean);
+  /** For a command that reads or writes in its user's process. It is not served over HTTP or MCP. */
+  readonly streams?: (args: Arguments<P>) => StreamPaths;
+  /** It runs until it is interrupted, which is no failure. */
+  readonly isEndless?: boolean;
   /** Takes over the terminal instead of printing once. With `--json` it prints the documents itself. */
   readonly show?: (frontEnd: FrontEnd, line: MeshConnection, args: Arguments<P>) => Promise<number>;
 }
@@ -305,6 +319,11 @@ export function frontEndCommand<const P extends Parameters, Data>(
     changesWith: spec.changes ?? (() => false),
     run: async (frontEnd, args, words) => spec.run(frontEnd, args, words),
   });
+}
+
+/** Whether HTTP and MCP serve the command. */
+export function isServedRemotely(command: Command): command is MeshCommand {
+  return command.needs === "mesh" && command.streams === undefined;
 }
 
 /** Whether the command cannot run without this argument. */

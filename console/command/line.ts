@@ -15,17 +15,16 @@ import {
   type Command,
   type CommandWatch,
   checkArguments,
-  type FrontEndCommand,
   type MeshCommand,
   type MeshSession,
 } from "./command.ts";
-import type { MeshConnection } from "./mesh-connection.ts";
+import type { CommandStreams, MeshConnection, Size } from "./mesh-connection.ts";
 import { checkNamedFiles } from "./named-file.ts";
 import { actOf } from "./operator-acts.ts";
 import { followed } from "./undo-entries.ts";
 
 /** The error message for a CLI-only command that was sent to a mesh. */
-export function elsewhere({ name }: FrontEndCommand): string {
+export function elsewhere({ name }: Command): string {
   return `${name}: cannot be sent to a running mesh: run it on the command line`;
 }
 
@@ -52,14 +51,17 @@ export async function runOnMesh(
   tell?: (progress: string) => void,
   watch?: CommandWatch,
   order?: string,
+  streams?: CommandStreams,
 ): Promise<unknown> {
   const command = meshCommandNamed(commands, name);
+  if (command.streams !== undefined && streams === undefined)
+    throw new UsageError(elsewhere(command));
   const args = checkArguments(command, given);
   signal.throwIfAborted();
   const running = throughAuthorizer({ mesh, watch }, command, args, async () => {
     // The caller may have disconnected while asked for a step-up.
     signal.throwIfAborted();
-    return performOnMesh({ commands, mesh, signal, tell, watch }, command, args, order);
+    return performOnMesh({ commands, mesh, signal, tell, watch, streams }, command, args, order);
   });
   // Do not make the caller wait for work that cannot be cancelled: its shard may hang.
   return untilAborted(watch ? visibleTo(watch.caller.role, running) : running, [signal]);
@@ -116,20 +118,31 @@ function performOnMesh(
   return run(outer, outerArgs, watch?.caller.face !== "a2a");
 }
 
+/** The size of a running mesh. */
+export function sizeOf(mesh: Mesh): Size {
+  const { sectors, startingClusters: clustersPerSector, agentsPerCluster } = mesh.topology;
+  return { sectors, clustersPerSector, agentsPerCluster, workers: mesh.status().workers.length };
+}
+
 /** A connection to a mesh in this process. */
 export function localLine(
   mesh: Mesh,
   commands: readonly Command[],
   watch?: CommandWatch,
 ): MeshConnection {
-  const { sectors, startingClusters: clustersPerSector, agentsPerCluster } = mesh.topology;
   // An in-process connection is never lost.
   const never = new AbortController().signal;
-  const call: MeshConnection["call"] = (command, args, signal = never, onProgress, order) =>
-    runOnMesh(commands, mesh, command, args, signal, onProgress, watch, order);
+  const call: MeshConnection["call"] = (
+    command,
+    args,
+    signal = never,
+    onProgress,
+    order,
+    streams,
+  ) => runOnMesh(commands, mesh, command, args, signal, onProgress, watch, order, streams);
   const again = watch && { ...watch, isWatch: true };
   return {
-    size: { sectors, clustersPerSector, agentsPerCluster, workers: mesh.status().workers.length },
+    size: sizeOf(mesh),
     pid: process.pid,
     gone: never,
     call,

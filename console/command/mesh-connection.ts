@@ -6,6 +6,13 @@ export interface Size {
   readonly workers: number;
 }
 
+/** The input and output of a command, in the process of its user. Await each call before the next. */
+export interface CommandStreams {
+  write(text: string): Promise<void>;
+  /** The next chunk; undefined at the end. */
+  read(): Promise<Uint8Array | undefined>;
+}
+
 /** A connection to a mesh. */
 export interface MeshConnection {
   readonly size: Size;
@@ -23,6 +30,7 @@ export interface MeshConnection {
     signal?: AbortSignal,
     onProgress?: (progress: string) => void,
     order?: string,
+    streams?: CommandStreams,
   ): Promise<unknown>;
   /** Runs a command now and every `everyMs`, until it fails or the returned function is called. */
   watch(

@@ -16,9 +16,10 @@ import { Ticker } from "../terminal/progress.ts";
 import { styleFor } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import type { Command, MeshCommand } from "./command.ts";
+import { STANDARD_STREAM, withStreams } from "./file-streams.ts";
 import { type FrontEnd, print, printJson, say, styleOf } from "./front-end.ts";
 import { helpOf, overview, usageOf } from "./help.ts";
-import type { MeshConnection } from "./mesh-connection.ts";
+import type { CommandStreams, MeshConnection } from "./mesh-connection.ts";
 import type { TypedLine } from "./typed-line.ts";
 
 /** Errors whose cause is in the user's own code, and is printed with its stack. */
@@ -41,7 +42,11 @@ export interface Performance extends TypedLine {
   /** Connects to the mesh. Called only for commands that need one. */
   readonly reach: () => MeshConnection | Promise<MeshConnection>;
   /** Runs the command when `reach` finds no mesh, and returns its data. */
-  readonly offline?: (command: MeshCommand, noMesh: NoMeshError) => Promise<unknown>;
+  readonly offline?: (
+    command: MeshCommand,
+    noMesh: NoMeshError,
+    streams?: CommandStreams,
+  ) => Promise<unknown>;
   /** Receives the data before it is printed. */
   readonly onData?: (data: unknown) => void;
 }
@@ -58,25 +63,47 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
     const data = await command.run(frontEnd, invocation.args, what.words);
     return finish(frontEnd, command, data, what);
   }
+  const paths = command.streams?.(invocation.args);
+  const call = (task: (streams?: CommandStreams) => Promise<unknown>): Promise<unknown> =>
+    paths === undefined ? task() : withStreams(frontEnd, paths, task);
+  // The summary must not become part of the command's output.
+  const summary =
+    paths?.output === STANDARD_STREAM ? { ...frontEnd, stdout: frontEnd.stderr } : frontEnd;
   let line: MeshConnection;
   try {
     line = await what.reach();
   } catch (error) {
-    if (what.offline === undefined || !(error instanceof NoMeshError)) throw error;
-    return finish(frontEnd, command, await what.offline(command, error), what);
+    const { offline } = what;
+    if (offline === undefined || !(error instanceof NoMeshError)) throw error;
+    return finish(
+      summary,
+      command,
+      await call((streams) => offline(command, error, streams)),
+      what,
+    );
   }
   if (command.show !== undefined && what.once !== true)
     return command.show(frontEnd, line, invocation.args);
   const ticker = frontEnd.stderr.isTTY === true ? new Ticker(frontEnd.stderr) : undefined;
   const onProgress = ticker && ((progress: string): void => ticker.show(progress));
-  const running = line.call(command.name, invocation.args, what.signal, onProgress, what.order);
+  const running = call((streams) =>
+    line.call(command.name, invocation.args, what.signal, onProgress, what.order, streams),
+  );
+  if (command.isEndless) return untilInterrupted(running, what.signal);
   // Clear the progress line before an error is printed, too.
   const data = await running.finally(() => ticker?.done());
-  const code = finish(frontEnd, command, data, what);
+  const code = finish(summary, command, data, what);
   const isEnding = command.endsMesh?.(invocation.args) && command.changesWith(invocation.args);
   // Wait for the mesh to exit, so that `stop && start` finds the data directory free.
   if (isEnding && line.pid !== process.pid && !line.gone.aborted) await once(line.gone, "abort");
   return code;
+}
+
+async function untilInterrupted(running: Promise<unknown>, signal?: AbortSignal): Promise<number> {
+  await running.catch((error) => {
+    if (signal?.aborted !== true) throw error;
+  });
+  return EXIT.ok;
 }
 
 function finish(frontEnd: FrontEnd, command: Command, data: unknown, what: Performance): number {

@@ -8,7 +8,7 @@ import { attempt } from "../../coordination/primitives/values.ts";
 import { PendingRequests, type Waiter } from "../../platform/pending-requests.ts";
 import { Deferred, withDeadline } from "../../platform/promises.ts";
 import { untilAborted } from "../../platform/until-aborted.ts";
-import type { MeshConnection, Size } from "../command/mesh-connection.ts";
+import type { CommandStreams, MeshConnection, Size } from "../command/mesh-connection.ts";
 import type { Role } from "../operator/role.ts";
 import { pidPath, socketAddress, socketPath } from "../process/socket-path.ts";
 import { ConsoleError, NoMeshError, RemoteError } from "../terminal/exit.ts";
@@ -21,6 +21,7 @@ const HELLO_MS = 5_000;
 /** A call, or a watch, which stays pending and is resolved with every update. */
 interface Pending extends Waiter {
   readonly onProgress?: ((progress: string) => void) | undefined;
+  readonly streams?: CommandStreams | undefined;
 }
 
 /** A mesh connection over a Unix socket or a named pipe. */
@@ -63,6 +64,7 @@ export class ControlClient implements MeshConnection {
     signal?: AbortSignal,
     onProgress?: (progress: string) => void,
     order?: string,
+    streams?: CommandStreams,
   ): Promise<unknown> {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
@@ -77,10 +79,15 @@ export class ControlClient implements MeshConnection {
         },
         reject,
         onProgress,
+        streams,
         cleanUp: () => signal?.removeEventListener("abort", onAbort),
       });
       signal?.addEventListener("abort", onAbort, { once: true });
-      const more = { ...(onProgress && { progress: true }), ...(order && { order }) };
+      const more = {
+        ...(onProgress && { progress: true }),
+        ...(order && { order }),
+        ...(streams && { streams: true }),
+      };
       this.#send({ id, command, arguments: args, ...more });
     });
   }
@@ -142,8 +149,24 @@ export class ControlClient implements MeshConnection {
       else this.#pending.take(response.id)?.reject(error);
     } else if ("progress" in response) {
       this.#pending.get(response.id)?.onProgress?.(response.progress);
+    } else if ("output" in response || "input" in response) {
+      void this.#serveStreams(response.id, "output" in response ? response.output : undefined);
     } else {
       this.#pending.get(response.id)?.resolve(response.data);
+    }
+  }
+
+  /** Writes a call's output, or else reads its input. If that fails, the call is cancelled with the error. */
+  async #serveStreams(id: number, output: string | undefined): Promise<void> {
+    const streams = this.#pending.get(id)?.streams;
+    if (streams === undefined) return;
+    try {
+      if (output !== undefined) await streams.write(output);
+      const input = output === undefined ? await streams.read() : undefined;
+      this.#send({ reply: id, bytes: input && Buffer.from(input).toString("base64") });
+    } catch (error) {
+      this.#pending.take(id)?.reject(error);
+      this.#send({ cancel: id });
     }
   }
 
@@ -167,7 +190,7 @@ async function connectTo(path: string): Promise<Socket> {
 }
 
 function unreachable(error: NodeJS.ErrnoException, data: string, path: string): Error {
-  const advice = "start one with `mesh-30k start`, or name its directory with --data";
+  const advice = "start one with your app or `mesh-30k start`, or name its directory with --data";
   if (error.code === "ENOENT" || error.code === "ENOTDIR") {
     return new NoMeshError(`no mesh is running in ${data}: ${advice}`);
   }

@@ -2,8 +2,10 @@
 
 import type { Socket } from "node:net";
 import type { ErrorDetails } from "../../api/actor/error-details.ts";
+import { untilAborted } from "../../platform/until-aborted.ts";
 import { packageVersion } from "../../platform/version.ts";
 import { repeat, runOnMesh } from "../command/line.ts";
+import type { CommandStreams } from "../command/mesh-connection.ts";
 import { agentCauseOf } from "../operator/error-visibility.ts";
 import { type Caller, includes, ownerOf, RefusedError } from "../operator/role.ts";
 import { codeOf, errorMessageOf } from "../terminal/exit.ts";
@@ -22,22 +24,27 @@ import {
 const MAX_IN_FLIGHT = 64;
 /** Maximum bytes buffered for a client that does not read. Beyond that it is disconnected. */
 const MAX_UNREAD_BYTES = 64 * 1_048_576;
+/** The length of one chunk of a command's output. */
+const OUTPUT_CHARACTERS = 1_048_576;
 /** Time a client gets to read pending output before its socket is destroyed. */
 const LAST_WORDS_MS = 500;
 
 /** Serves one socket until it closes. Returns a function that cancels all running requests and closes the socket. */
-export function serveConnection(socket: Socket, options: ControlOptions): () => void {
+export function serveConnection(
+  socket: Socket,
+  options: Omit<ControlOptions, "data" | "env">,
+): () => void {
   const { commands, mesh, authorizer, size } = options;
   /** The running requests, by id. */
   const inFlight = new Map<number, AbortController>();
+  /** By request: takes the client's reply to its output, or to its request for input. */
+  const awaitedReplies = new Map<number, (bytes: string | undefined) => void>();
   let caller: Caller = ownerOf("socket", authorizer?.options.socketRole);
   const lines = new LineReader(MAX_REQUEST_BYTES, onLine, () => {
     fail(null, "CONSOLE_REQUEST", `a request is longer than ${MAX_REQUEST_BYTES} bytes`);
     socket.end();
   });
   socket.on("data", (chunk) => lines.push(chunk));
-  // A client that disconnects abruptly must not crash the mesh.
-  socket.on("error", () => socket.destroy());
   socket.on("close", () => {
     lines.close();
     endAll();
@@ -49,6 +56,7 @@ export function serveConnection(socket: Socket, options: ControlOptions): () => 
     if (typeof request === "string") fail(null, "CONSOLE_REQUEST", request);
     else if ("cancel" in request) end(request.cancel);
     else if ("as" in request) become(request);
+    else if ("reply" in request) awaitedReplies.get(request.reply)?.(request.bytes);
     else take(request);
   }
 
@@ -106,13 +114,38 @@ export function serveConnection(socket: Socket, options: ControlOptions): () => 
   }
 
   async function run(
-    { command, arguments: args, everyMs, order }: CallRequest,
+    { id, command, arguments: args, everyMs, order, streams: hasStreams }: CallRequest,
     signal: AbortSignal,
     tell?: (progress: string) => void,
   ): Promise<unknown> {
     const started = await mesh;
     const watcher = authorizer && { authorizer, caller, isWatch: everyMs !== undefined };
-    return runOnMesh(commands, started, command, args, signal, tell, watcher, order);
+    const streams = hasStreams ? streamsOf(id, signal) : undefined;
+    return runOnMesh(commands, started, command, args, signal, tell, watcher, order, streams);
+  }
+
+  /** Each chunk waits for the client's reply, so neither side buffers more than one. */
+  function streamsOf(id: number, signal: AbortSignal): CommandStreams {
+    const exchange = (response: Response): Promise<string | undefined> => {
+      const reply = new Promise<string | undefined>((resolve) => awaitedReplies.set(id, resolve));
+      if (!signal.aborted) send(response);
+      return untilAborted(reply, [signal]).finally(() => awaitedReplies.delete(id));
+    };
+    return {
+      async write(text) {
+        for (let at = 0; at < text.length; ) {
+          // A surrogate pair must stay in one chunk.
+          const end = at + OUTPUT_CHARACTERS;
+          const to = (text.codePointAt(end - 1) ?? 0) > 0xffff ? end + 1 : end;
+          await exchange({ id, output: text.slice(at, to) });
+          at = to;
+        }
+      },
+      async read() {
+        const bytes = await exchange({ id, input: true });
+        return bytes === undefined ? undefined : Buffer.from(bytes, "base64");
+      },
+    };
   }
 
   function end(id: number): void {

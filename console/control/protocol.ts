@@ -11,13 +11,17 @@
  *   server  {"id":2,"data":{…},"more":true}              repeated until
  *   client  {"cancel":2}
  *
+ *   client  {"id":5,"command":"export","arguments":{},"streams":true}
+ *   server  {"id":5,"output":"…"}                        or {"id":5,"input":true}, zero or more times
+ *   client  {"reply":5}                                  for input with "bytes" in base64, until there are none left
+ *
  *   client  {"as":{"face":"mcp","role":"observe"}}       lowers the role of this connection
  *
  * An unparsable request gets an error with a null id. A client can do nothing beyond what the commands offer.
  */
 
 import type { ErrorDetails } from "../../api/actor/error-details.ts";
-import { isCount, isRecord, parseJson } from "../../coordination/primitives/values.ts";
+import { defined, isCount, isRecord, parseJson } from "../../coordination/primitives/values.ts";
 import type { Size } from "../command/mesh-connection.ts";
 import { ROLES, type Role } from "../operator/role.ts";
 
@@ -39,7 +43,7 @@ export interface Hello {
 }
 
 /** A line from the client. */
-export type Request = CallRequest | CancelRequest | AsRequest;
+export type Request = CallRequest | CancelRequest | AsRequest | StreamReply;
 
 /** Runs a command, once or (with `everyMs`) until it is cancelled. */
 export interface CallRequest {
@@ -51,6 +55,14 @@ export interface CallRequest {
   readonly progress?: boolean;
   /** Shared by all commands confirmed together. Not allowed with `everyMs`. */
   readonly order?: string;
+  /** The client takes output and gives input. Not allowed with `everyMs`. */
+  readonly streams?: boolean;
+}
+
+/** Says that the output of the request with this id was written, or has its next input. */
+export interface StreamReply {
+  readonly reply: number;
+  readonly bytes?: string | undefined;
 }
 
 /** Cancels the request with this id. */
@@ -68,6 +80,8 @@ export type Response =
   | { readonly hello: Hello }
   | { readonly id: number; readonly data: unknown; readonly more?: boolean }
   | { readonly id: number; readonly progress: string }
+  | { readonly id: number; readonly output: string }
+  | { readonly id: number; readonly input: true }
   | {
       readonly id: number | null;
       readonly error: {
@@ -96,21 +110,37 @@ export function readRequest(line: string): Request | string {
 function requestOf(document: unknown): Request | undefined {
   if (!isRecord(document)) return undefined;
   if ("as" in document) return asOf(document);
+  if ("reply" in document) return replyOf(document);
   const { cancel, ...fields } = document;
   if (cancel !== undefined)
     return isCount(cancel) && Object.keys(fields).length === 0 ? { cancel } : undefined;
-  const { id, command, arguments: args = {}, everyMs, progress, order, ...surplus } = fields;
+  const {
+    id,
+    command,
+    arguments: args = {},
+    everyMs,
+    progress,
+    order,
+    streams,
+    ...surplus
+  } = fields;
   if (Object.keys(surplus).length > 0) return undefined;
   if (!isCount(id) || typeof command !== "string" || !isRecord(args)) return undefined;
   const call = { id, command: command.slice(0, 100), arguments: args };
   if (everyMs === undefined) {
     if (progress !== undefined && progress !== true) return undefined;
     if (order !== undefined && !isOrder(order)) return undefined;
-    return { ...call, ...(progress && { progress }), ...(order !== undefined && { order }) };
+    if (streams !== undefined && streams !== true) return undefined;
+    return { ...call, ...defined({ progress, order, streams }) };
   }
-  if ((progress ?? order) !== undefined) return undefined;
+  if ((progress ?? order ?? streams) !== undefined) return undefined;
   const inRange = isCount(everyMs) && everyMs >= MIN_EVERY_MS && everyMs <= MAX_EVERY_MS;
   return inRange ? { ...call, everyMs } : undefined;
+}
+
+function replyOf({ reply, bytes, ...surplus }: Record<string, unknown>): StreamReply | undefined {
+  const isValid = isCount(reply) && (bytes === undefined || typeof bytes === "string");
+  return isValid && Object.keys(surplus).length === 0 ? { reply, bytes } : undefined;
 }
 
 function asOf(document: Record<string, unknown>): AsRequest | undefined {

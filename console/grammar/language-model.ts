@@ -13,6 +13,7 @@ import {
   argumentsSchema,
   type Command,
   checkArguments,
+  isServedRemotely,
   type Parameter,
 } from "../command/command.ts";
 import type { FrontEnd, LanguageModel } from "../command/front-end.ts";
@@ -93,7 +94,7 @@ export async function proposedBy(
 ): Promise<Understanding | undefined> {
   if (sentence.length > MAX_LETTERS) return undefined;
   const offered = commands.filter(
-    ({ needs, name }) => needs === "mesh" && !NOT_OFFERED.includes(name),
+    (command) => isServedRemotely(command) && !NOT_OFFERED.includes(command.name),
   );
   const { toolCalls = [] } = await askModel(model, requestOf(sentence, offered), signal);
   if (toolCalls.length !== 1) return undefined;

@@ -11,6 +11,7 @@ import {
   type Command,
   type CommandWatch,
   checkArguments,
+  isServedRemotely,
   type MeshCommand,
 } from "../command/command.ts";
 import { runOnMesh } from "../command/line.ts";
@@ -44,7 +45,7 @@ export class HttpCommands {
 
   constructor(commands: readonly Command[]) {
     this.#commands = commands;
-    this.routed = commands.filter((command) => command.needs === "mesh");
+    this.routed = commands.filter(isServedRemotely);
   }
 
   /** Handles a request for `command`. Errors are sent as responses, or thrown if the response has already started. */

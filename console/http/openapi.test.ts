@@ -1,11 +1,11 @@
 import { assert, describe, test } from "vitest";
 import { COMMANDS } from "../cli/commands.ts";
-import { isRequired, type MeshCommand } from "../command/command.ts";
+import { isRequired, isServedRemotely } from "../command/command.ts";
 import { openapiOf } from "./openapi.ts";
 
 type Json = { readonly [key: string]: unknown };
 
-const commands = COMMANDS.filter((command): command is MeshCommand => command.needs === "mesh");
+const commands = COMMANDS.filter(isServedRemotely);
 const document = openapiOf(commands) as Json;
 const paths = document.paths as Record<string, Record<string, Operation>>;
 

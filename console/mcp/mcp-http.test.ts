@@ -1,4 +1,5 @@
 // MCP over HTTP, tested with the SDK's client against the HTTP front end of a fake mesh.
+
 import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { text } from "node:stream/consumers";
@@ -15,6 +16,7 @@ import type { OperatorAct } from "../../api/services/threat-api.ts";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { INITIALIZE } from "../../test/support/mcp-initialize.ts";
 import { COMMANDS } from "../cli/commands.ts";
+import { isServedRemotely } from "../command/command.ts";
 import { HttpServer } from "../http-server.ts";
 import { MAX_MCP_SESSIONS, MCP_IDLE_MS } from "./mcp-http.ts";
 
@@ -108,7 +110,7 @@ describe("a client over HTTP", () => {
   test("lists the tools, calls one, reads a resource, completes an address", async () => {
     const client = await connect();
     const { tools } = await client.listTools();
-    const named = COMMANDS.filter(({ needs }) => needs === "mesh").map(({ name }) => name);
+    const named = COMMANDS.filter(isServedRemotely).map(({ name }) => name);
     assert.sameMembers(
       tools.map(({ name }) => name),
       named,

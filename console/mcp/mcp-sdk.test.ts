@@ -1,4 +1,5 @@
 // The MCP server, tested with the SDK's client against a fake mesh.
+
 import { Client } from "@modelcontextprotocol/sdk/client/index.js";
 import { InMemoryTransport } from "@modelcontextprotocol/sdk/inMemory.js";
 import {
@@ -10,13 +11,14 @@ import {
 import { afterEach, assert, beforeEach, describe, test } from "vitest";
 import { FakeMesh } from "../../test/support/fake-mesh.ts";
 import { COMMANDS } from "../cli/commands.ts";
+import { isServedRemotely } from "../command/command.ts";
 import { localLine } from "../command/line.ts";
 import { loadMcpSdk, serve } from "./mcp-sdk.ts";
 import { MAX_CALLS, McpSession } from "./mcp-session.ts";
 
 const AGENT = "sector-1/cluster-1/agent-1";
-const LOOKING = COMMANDS.filter((command) => command.needs === "mesh" && !command.changes);
-const CHANGING = COMMANDS.filter((command) => command.needs === "mesh" && command.changes);
+const LOOKING = COMMANDS.filter((command) => isServedRemotely(command) && !command.changes);
+const CHANGING = COMMANDS.filter((command) => isServedRemotely(command) && command.changes);
 
 let fake: FakeMesh;
 let nowMs: number;

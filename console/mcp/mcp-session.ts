@@ -7,7 +7,12 @@
  *   change, client cannot ask          ──▶ dry run ──▶ affected agents and a token
  *   the same change with the token     ──▶ dry run ──▶ command
  */
-import { type Command, checkArguments, type MeshCommand } from "../command/command.ts";
+import {
+  type Command,
+  checkArguments,
+  isServedRemotely,
+  type MeshCommand,
+} from "../command/command.ts";
 import { elsewhere, meshCommandNamed } from "../command/line.ts";
 import type { MeshConnection } from "../command/mesh-connection.ts";
 import { undoTargetOf } from "../command/undo-entries.ts";
@@ -73,7 +78,7 @@ export class McpSession {
   whyNoTool(name: string): string | undefined {
     const command = this.commands.find((known) => known.name === name);
     if (command === undefined) return `unknown tool "${name.slice(0, 100)}"`;
-    return command.needs === "mesh" ? undefined : elsewhere(command);
+    return isServedRemotely(command) ? undefined : elsewhere(command);
   }
 
   /** Runs a command. Errors are returned as results with `isError` set. */

@@ -1,5 +1,10 @@
 /** Exposes the command table as MCP tools. */
-import { argumentsSchema, type Command, type MeshCommand } from "../command/command.ts";
+import {
+  argumentsSchema,
+  type Command,
+  isServedRemotely,
+  type MeshCommand,
+} from "../command/command.ts";
 import { CONFIRM_WITHIN_MS } from "./mcp-confirmations.ts";
 
 /** An MCP tool definition. */
@@ -25,7 +30,7 @@ export const CONFIRM = "confirm";
 
 /** The tools for these commands. If the server can ask the user (`asks`), changing tools take no token. */
 export function toolsOf(commands: readonly Command[], asks: boolean): McpTool[] {
-  return commands.filter((command) => command.needs === "mesh").map((row) => toolOf(row, asks));
+  return commands.filter(isServedRemotely).map((row) => toolOf(row, asks));
 }
 
 function toolOf(command: MeshCommand, asks: boolean): McpTool {

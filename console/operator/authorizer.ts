@@ -115,6 +115,7 @@ export class Authorizer {
 
   /** Connects threat detection, which receives logins, invalid assertions and each operator's usual behaviour. */
   watchedBy(mesh: OperatorWatcher): void {
+    if (this.#watch === mesh.threats) return;
     this.#watch = mesh.threats;
     // Revoke invitations made before the threat: their holders must neither lift it nor enrol afterwards.
     mesh.on("threat", () => {

@@ -52,6 +52,7 @@ export interface Settings
   readonly breakers: Partial<BreakerSettings>;
   readonly fresh: boolean;
   readonly dataWaitMs: number;
+  readonly control: boolean;
   readonly watch: ReloadOptions | undefined;
   readonly checkpointMs: number;
   readonly trust: TrustLevel;
@@ -119,6 +120,7 @@ export function readOptions(options: MeshOptions): Settings {
     store: readStore(options.store, process.env),
     breakers: readBreakers(options.breakers),
     dataWaitMs: whole("dataWaitMs", defaultDataWaitMs(), 0, 86_400_000),
+    control: oneOf("control", options.control ?? true, [true, false]),
     fresh: oneOf("fresh", options.fresh ?? false, [true, false]),
     checkpointMs: whole("checkpointMs", 1000, 10, 3_600_000),
     watch: readWatch(options.watch),

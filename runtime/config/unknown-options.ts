@@ -54,6 +54,7 @@ const NAMES: Names<MeshOptions> = {
   store: { url: true, password: true, passwordFile: true, node: true, connections: true },
   fresh: true,
   dataWaitMs: true,
+  control: true,
   checkpointMs: true,
   trust: true,
   nodes: {

@@ -15,7 +15,7 @@ function declaredIn(folder: string): string[] {
     );
 }
 
-/** Those in built files and in all that they can import, also on demand, unless `serveMesh` is called. */
+/** Those in built files and in all that they can import, also on demand, until it is served or a console connects. */
 function reachableFrom(entries: string[]): string[] {
   const files = new Set(entries.map((path) => new URL(path, ROOT).href));
   const names: string[] = [];
@@ -23,19 +23,27 @@ function reachableFrom(entries: string[]): string[] {
     const text = read(file);
     names.push(...matches(text, /^(?:(?:async )?function|var(?= \S+ = class\b)) (\w+)/gm));
     for (const path of matches(text, /(?:^import |from |import\()"(\.[^"]+\.js)"/gm))
-      if (!path.includes("/embedded-server-")) files.add(new URL(path, file).href);
+      if (!/\/embedded-(server|console)-/.test(path)) files.add(new URL(path, file).href);
   }
   return names;
 }
 
-test("no entry point or thread loads the console until serveMesh is called", () => {
+test("no entry point or thread loads the console until it is used", () => {
   const folders = matches(read("tsconfig.build.json"), /^ {4}"(?!console|bench)(\w+)",?$/gm);
   const elsewhere = new Set(folders.flatMap(declaredIn));
   const own = new Set(declaredIn("console").filter((name) => !elsewhere.has(name)));
   const loadedBy = (entries: string[]) => reachableFrom(entries).filter((name) => own.has(name));
   const { files } = JSON.parse(read("package.json"));
   const entries = files.filter((path: string) => /^dist\/(?!console\/)[\w/-]+\.js$/.test(path));
-  expect(loadedBy(entries)).toEqual(["serveMesh"]);
+  const listening = ["console/control", "console/process", "console/terminal"].flatMap(declaredIn);
+  const loaded = loadedBy(entries);
+  expect(loaded.filter((name) => !listening.includes(name)).sort()).toEqual([
+    "createMesh",
+    "serveControl",
+    "serveMesh",
+  ]);
+  for (const name of ["serveConnection", "ControlClient", "tableOf"])
+    expect(loaded).not.toContain(name);
   expect(loadedBy(["dist/console/cli/main.js"])).toEqual(
     expect.arrayContaining(["HttpServer", "isLoopback"]),
   );

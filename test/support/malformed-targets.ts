@@ -8,7 +8,7 @@ import { Readable } from "node:stream";
 import fc from "fast-check";
 import { COMMANDS } from "../../console/cli/commands.ts";
 import { readConfig } from "../../console/cli/start/config.ts";
-import { checkArguments, type MeshCommand } from "../../console/command/command.ts";
+import { checkArguments, isServedRemotely } from "../../console/command/command.ts";
 import { flagOf, SETTINGS } from "../../console/command/settings.ts";
 import { readTyped } from "../../console/command/typed-line.ts";
 import { readRequest } from "../../console/control/protocol.ts";
@@ -312,7 +312,7 @@ function ofText(
 }
 
 function httpTargets(): readonly Target[] {
-  const routed = COMMANDS.filter((each): each is MeshCommand => each.needs === "mesh");
+  const routed = COMMANDS.filter(isServedRemotely);
   const [ask] = routed.filter(({ name }) => name === "ask");
   const bodies = [
     { address: "sector-1/cluster-1/agent-1", message: { a: 1 }, timeout: "5s" },
