@@ -35,6 +35,8 @@ export const WINDOW_MS = 5000;
 const MIN_LEAD_MS = 1;
 /** Names in one page of the store, which are also loaded together. */
 const PAGE = 1000;
+/** The stored agents that a run's `delegate` loads if none is active. */
+const CANDIDATES = 32;
 /** How long `stored` keeps a kind loaded if its caller dies, ms. */
 const LEASE_MS = 120_000;
 
@@ -235,12 +237,17 @@ export function groupRunner(
 
   async function delegate(call: GroupCall): Promise<unknown> {
     const { kind, action, args, options, caller } = call;
-    const roster = withoutCaller(await selections.roster(kind), caller);
+    let roster = withoutCaller(await selections.roster(kind), caller);
+    // A restart unloads every agent, which must not become a run's outcome.
+    if (roster.size === 0 && call.onlyChooses) {
+      await loadAll(
+        [...(await parts.store.names(kind, undefined, CANDIDATES))],
+        new Map(),
+        options,
+      );
+      roster = withoutCaller(await selections.roster(kind), caller);
+    }
     if (roster.size === 0) {
-      // A restart unloads every agent, which must not become a run's outcome.
-      if (call.onlyChooses)
-        for await (const { key } of findAgents(parts, outlineIn(parts.kinds(), kind), {}, {}))
-          if (`${kind}:${key}` !== caller) return `${kind}:${key}`;
       const text = `delegate: ${kind} has no active agent besides the caller; call some first, and give the kind a long idleMs`;
       throw new MeshError("MESH_NO_CAPABLE_AGENT", text);
     }
