@@ -4,6 +4,8 @@ import type { Activation } from "../activation.ts";
 
 /** What the runtime keeps for an active agent besides its state, bytes. */
 const AGENT_BYTES = 4 * 1024;
+/** The same for the results that it keeps once a client has called it. */
+const TICKETS_BYTES = 4 * 1024;
 /** A state takes its encoded bytes, and about as many again as objects or as an earlier record that awaits collection. */
 const COPIES = 2;
 /** Share of the budget that is freed beyond the need, so that agents are weighed only after that much growth. */
@@ -17,7 +19,7 @@ const stateBytesOf = ({ record, tracked }: Activation): number =>
 
 /** The memory that an active agent is assumed to take, bytes. */
 const weightOf = (activation: Activation): number =>
-  AGENT_BYTES + COPIES * stateBytesOf(activation);
+  AGENT_BYTES + (activation.tickets ? TICKETS_BYTES : 0) + COPIES * stateBytesOf(activation);
 
 const totalWeight = (activations: readonly Activation[]): number =>
   activations.reduce((sum, activation) => sum + weightOf(activation), 0);
@@ -43,9 +45,9 @@ export class MemoryBudget {
     this.#onSpent = onSpent;
   }
 
-  /** Notes that an agent has been activated. */
+  /** Notes that an agent has been activated. A client may be its caller. */
   noteAgent(): void {
-    this.#spend(AGENT_BYTES);
+    this.#spend(AGENT_BYTES + TICKETS_BYTES);
   }
 
   /** Notes that an encoded state has grown by `bytes`, which may be negative. */
