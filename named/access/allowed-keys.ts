@@ -15,6 +15,12 @@ const WORKER_BATCH = 256;
 /** Open calls of the server's own `allow`, which may query a database. */
 const HOOK_BATCH = 32;
 
+/** With `mayDefer`, a worker may answer {@link DEFERRED}. */
+export type AccessQuestion = CheckAccessRequest & { readonly mayDefer?: boolean };
+
+/** The verdict on an agent whose committed state refuses, but whose open run may have changed that. Its call decides. */
+export const DEFERRED = "?";
+
 /**
  * The keys that pass the kind's rule and `origin.admits`. Without an action, each has the JSON of the index fields of the
  * state that passed, if the kind has a rule. Rejects with MESH_SECTOR_SILENT, MESH_REQUEST and what `admits` throws.
@@ -25,9 +31,10 @@ export async function allowedKeys(
   { user, admits }: GroupOrigin,
   keys: Iterable<string>,
   request: AccessRequest,
+  mayDefer = false,
 ): Promise<Map<string, string>> {
   const allowed = outline.hasRule
-    ? await askWorkers(main, { kind: outline.name, user, request }, keys)
+    ? await askWorkers(main, { kind: outline.name, user, request, mayDefer }, keys)
     : new Map(Array.from(keys, (key) => [key, ""]));
   if (admits === undefined) return allowed;
   const rest = allowed.keys();
@@ -40,7 +47,7 @@ export async function allowedKeys(
 
 async function askWorkers(
   { thread: { view, plan, codec, ports }, requests }: NamedMain,
-  question: Pick<CheckAccessRequest, "kind" | "user" | "request">,
+  question: Pick<AccessQuestion, "kind" | "user" | "request" | "mayDefer">,
   keys: Iterable<string>,
 ): Promise<Map<string, string>> {
   const { topology } = view;

@@ -9,12 +9,12 @@ import { sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { Forecast, GatherOptions, Operation } from "../../api/mesh/operation-api.ts";
-import type { AllForecastOptions, AllOptions, AllResult } from "../../api/named/all.ts";
+import type { AllForecastOptions, AllOptions, AllOutcome, AllResult } from "../../api/named/all.ts";
 import { type Call, resultOf } from "../../api/named/call.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
-import { allowedKeys } from "../access/allowed-keys.ts";
+import { allowedKeys, DEFERRED } from "../access/allowed-keys.ts";
 import { callOf } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { Verb } from "../calls/protocol.ts";
@@ -61,12 +61,15 @@ export function groupRunner(
     const hasT = tick !== undefined || (options.at ?? "now") !== "now";
     options.signal?.throwIfAborted();
     const isRemote = selections.isRemote(kind);
-    const keys = await keysOf(call);
+    const isOneByOne = !isRemote && !hasT && options.forecast !== true;
+    const interrupts = outlineIn(parts.kinds(), kind).actions[call.action]?.interrupts === true;
+    const deferred = new Set<string>();
+    const keys = await keysOf(call, isOneByOne && interrupts ? deferred : undefined);
     const loads = !isRemote && (options.stored === true || options.where !== undefined);
-    if (options.where !== undefined && !isRemote && !hasT && options.forecast !== true) {
+    if (isOneByOne && (options.where !== undefined || deferred.size > 0)) {
       const { thresholds } = planGather(settingsOf(options)[1], QUORUM);
-      const interrupts = outlineIn(parts.kinds(), kind).actions[call.action]?.interrupts === true;
       const outcomes = await callMatches(main, call, keys as Set<string>, interrupts);
+      for (const key of deferred) if (!showsAdmission(outcomes.get(key))) outcomes.delete(key);
       return allResult(outcomes, undefined, undefined, thresholds, clock.nowMs() - startedMs);
     }
     const isMeant = (name: string): boolean => keys?.has(keyOfName(name)) !== false;
@@ -98,8 +101,11 @@ export function groupRunner(
     }
   }
 
-  /** The keys that `where` and the caller's permissions leave; undefined if the call is for all agents. */
-  async function keysOf(call: GroupCall): Promise<Set<string> | undefined> {
+  /**
+   * The keys that `where` and the caller's permissions leave; undefined if the call is for all agents.
+   * With `deferred`, those that only their open run can judge are among them, and are added to it.
+   */
+  async function keysOf(call: GroupCall, deferred?: Set<string>): Promise<Set<string> | undefined> {
     const { kind, action, args, options, origin } = call;
     const { where, stored, signal } = options as AllOptions;
     const outline = outlineIn(parts.kinds(), kind);
@@ -120,7 +126,9 @@ export function groupRunner(
         for await (const name of storedNames(kind)) keys.add(keyOfName(name));
     }
     if (!isRestricted) return keys;
-    return new Set((await allowedKeys(main, outline, origin, keys, { action, args })).keys());
+    const allowed = await allowedKeys(main, outline, origin, keys, { action, args }, !!deferred);
+    for (const [key, verdict] of allowed) if (verdict === DEFERRED) deferred?.add(key);
+    return new Set(allowed.keys());
   }
 
   async function* storedNames(kind: string): AsyncGenerator<string> {
@@ -276,6 +284,12 @@ export function checkAllOptions(options: Omit<AllOptions, "forecast">, nowMs: nu
   const [operation, gather] = settingsOf(options);
   planOperation(operation, nowMs);
   planGather(gather, QUORUM);
+}
+
+/** Whether an outcome comes from the action. Any other could reveal an agent to a user whom it would refuse. */
+function showsAdmission(outcome: AllOutcome<unknown> | undefined): boolean {
+  if (outcome?.status === "failed") return !outcome.error.code.startsWith("MESH_");
+  return outcome?.status === "ready";
 }
 
 /** The options of a tick. Its T is a delay, so that it does not follow the wall clock. A late tick runs at once. */

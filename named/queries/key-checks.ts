@@ -1,6 +1,7 @@
 /** A worker's answer to `check-access`: asks the rule about many agents, without activating them or taking their turns. */
 
-import type { AllowedKeys, CheckAccessRequest } from "../../actors/thread/control-requests.ts";
+import type { AllowedKeys } from "../../actors/thread/control-requests.ts";
+import { type AccessQuestion, DEFERRED } from "../access/allowed-keys.ts";
 import { RuleScope } from "../access/rule.ts";
 import { NewerStateError } from "../calls/code-features.ts";
 import { fittingNames } from "../calls/name-batches.ts";
@@ -8,7 +9,8 @@ import { requestFeature } from "../calls/request-feature.ts";
 import type { KindEntry } from "../catalog.ts";
 import { currentState } from "../loading/loader.ts";
 import { completed } from "../loading/whole-record.ts";
-import { readHead } from "../state/record.ts";
+import type { ScheduleTable } from "../schedules/schedule-table.ts";
+import { hasSchedule, readHead, scheduleIn } from "../state/record.ts";
 import { pause } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
@@ -22,7 +24,7 @@ const AGAIN_MS = 100;
 export async function checkKeys(
   parts: WorkerParts,
   kind: KindEntry,
-  { sector, keys, user, request }: CheckAccessRequest,
+  { sector, keys, user, request, mayDefer }: AccessQuestion,
 ): Promise<AllowedKeys> {
   const { thread, codec, directory } = parts;
   const names = keys.map((key) => `${kind.name}:${key}`);
@@ -38,9 +40,12 @@ export async function checkKeys(
         : currentState(codec, kind, (stored as () => Buffer)());
       const fields = request.action === undefined ? kind.fields?.encode(state) : undefined;
       const scope = new RuleScope(thread, { kind, key: keys[i], name: names[i] }, state);
-      return kind.definition.allow === undefined || scope.allows(user, request)
-        ? (fields ?? "")
-        : null;
+      if (kind.definition.allow === undefined || scope.allows(user, request)) return fields ?? "";
+      if (!mayDefer) return null;
+      const isOpen = active?.isLoaded
+        ? active.runs?.open !== undefined
+        : mayHaveOpenRun(parts, (stored as () => Buffer)());
+      return isOpen ? DEFERRED : null;
     } catch (error) {
       if (error instanceof NewerStateError) missing = error.feature;
       // A state that cannot be read admits no user. A call of that agent reports why.
@@ -61,6 +66,13 @@ export async function checkKeys(
     return askAgain();
   const texts = verdicts.map((fields) => fields ?? "");
   return { verdicts: verdicts.slice(0, fittingNames(texts, thread.plan.maxPayloadBytes)) };
+}
+
+/** An open run has a scheduled call that continues it. */
+function mayHaveOpenRun({ codec }: WorkerParts, record: Buffer): boolean {
+  if (!hasSchedule(record)) return false;
+  const { hasRuns, calls } = codec.decode(scheduleIn(record)) as ScheduleTable;
+  return hasRuns === true && calls.length > 0;
 }
 
 /** The whole records of agents that are not loaded, by name. One that does not exist has none. */

@@ -28,6 +28,20 @@ describe("an interrupting call", () => {
     expect([await storedRows(mesh, "job:a"), mesh.deadLetters.list()]).toEqual([0, []]);
   });
 
+  test.each([500, DAY_MS])(
+    "of `all` is judged so too, and shows a stranger nothing (%i ms)",
+    async (ms) => {
+      const { mesh, get, log } = await start(ownedTrip, { definition: owned });
+      const cancel = (options) => mesh.all("job", { stored: true, ...options }).cancel();
+      await get({ oneWay: true, user: "ada" }).work();
+      await mesh.advance(ms);
+      for (const timeoutMs of [1, 30_000])
+        expect((await cancel({ user: "eve", timeoutMs })).outcomes.size).toBe(0);
+      expect(log).not.toContain("refund");
+      expect([...(await cancel({ user: "ada" })).values]).toEqual([["a", REFUNDED]]);
+    },
+  );
+
   test("keeps its verdict when the run's state is rolled back, also through a crash", async () => {
     const actions = { mark: { interrupts: true, run: (ctx) => (ctx.state.result = "marked") } };
     const work = (ctx, step) => ownedTrip(ctx, step).then(down);
