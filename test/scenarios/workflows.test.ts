@@ -1,9 +1,11 @@
-// Generated workflows under crashes, failing steps, bugs, timeouts, repeated keys, replays and cancellations.
+// Generated workflows under crashes, failing steps, bugs, timeouts, repeated keys, replays and cancellations, and generated
+// trips with child runs, deadlines and every way to cancel, under the runtime's own trouble.
 // `WORKFLOW_SEEDS=500 npx vitest run test/scenarios/workflows` tries more.
 import { expect, test } from "vitest";
 import { testMesh } from "../../dist/testing/index.js";
 import { seededRandom } from "../../platform/clock.ts";
 import * as kinds from "../agents/workflow-kinds.mjs";
+import { outcomesOf, travel, tripsOf } from "../support/trips.ts";
 import { checkOnePath, programOf, WAYS } from "../support/workflows.ts";
 
 const ORDERS = 12;
@@ -75,4 +77,18 @@ test.each(SEEDS)("the effects of each workflow are those of one path (seed %i)",
     if (way !== "direct" && !isCancelled) expect(results.length + Number(isListed), key).toBe(1);
   }
   expect(world.effects.length).toBeGreaterThan(ORDERS);
+});
+
+test.each(SEEDS)("no disturbance changes the result of a trip (seed %i)", async (seed) => {
+  const trips = tripsOf(seed);
+  const calm = await travel(seed, trips, true);
+  const disturbed = await travel(seed, trips, false);
+  for (const [i, trip] of trips.entries()) {
+    const name = JSON.stringify(trip);
+    const outcomes = disturbed[i].map(({ outcome }) => outcome);
+    if (trip.racesInRound === undefined) {
+      expect(outcomes, name).toEqual(outcomesOf(trip));
+      expect(disturbed[i], name).toEqual(calm[i]);
+    } else expect([["booked"], ["MESH_CANCELLED"]], name).toContainEqual(outcomes);
+  }
 });
