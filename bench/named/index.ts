@@ -13,10 +13,12 @@ import type { BacklogAnswer } from "./backlog-process.ts";
 import type { BulkAnswer, BulkQuestion } from "./bulk-process.ts";
 import type { EveryAnswer, EveryQuestion } from "./every-process.ts";
 import type { PeakQuestion } from "./peak-process.ts";
+import type { SleepingAnswer, SleepingQuestion } from "./sleeping-process.ts";
 import type { StartAnswer, StartQuestion } from "./start-process.ts";
 import type { StoredAnswer } from "./stored-process.ts";
 import { TABLES } from "./tables.ts";
 import { NAMED_WORKLOADS } from "./workloads.ts";
+import type { YearQuestion } from "./year-process.ts";
 
 const TICKING: EveryQuestion = {
   agents: parameter("named.every agents", { smoke: 100, full: 10_000 }),
@@ -33,6 +35,9 @@ const BACKLOG_CALLS = parameter("named.backlog calls", { smoke: 4_000, full: 1_0
 const BACKLOG_MIB = parameter("named.backlog-bytes MiB", { smoke: 8, full: 1_024 });
 const BACKUP_AGENTS = parameter("named.backup agents", { smoke: 500, full: 200_000 });
 const DESTROYED_ROWS = parameter("named.destroy rows", { smoke: 2_000, full: 1_000_000 });
+const SLEEPING = parameter("named.sleeping runs", { smoke: 200, full: 300_000 });
+const SLEEPING_CALLS = parameter("named.sleeping calls", { smoke: 20, full: 5_000 });
+const YEAR_DAYS = parameter("named.year days", { smoke: 2, full: 365 });
 const LARGE_BYTES = 32 * 1024;
 
 function backlog(calls: number, bytes: number): Contestant {
@@ -113,6 +118,23 @@ function peakBench(
   };
 }
 
+function sleeping(runs: number): Contestant {
+  return async (measured) => {
+    const { rssBytes, callMs } = await withDirectory((dataDir) => {
+      const question: SleepingQuestion = { dataDir, runs, calls: SLEEPING_CALLS };
+      return askProcess<SleepingAnswer>("named/sleeping-process", question);
+    });
+    measured("rss", rssBytes / 2 ** 20);
+    measured("call", callMs);
+  };
+}
+
+function year(action: YearQuestion["action"]): Contestant {
+  const question: YearQuestion = { action, days: YEAR_DAYS };
+  return async (measured) =>
+    measured("cpu", await askProcess<number>("named/year-process", question));
+}
+
 /** The root of another built clone, whose own `start-process.js` then takes turns with this one. */
 const AGAINST = argument("--against");
 
@@ -187,6 +209,20 @@ export const NAMED: readonly Bench[] = [
     length: 960,
     rounds: 4,
   }),
+  {
+    name: "named.sleeping",
+    question: "Do memory and another agent's calls grow with the number of sleeping runs?",
+    metrics: { rss: { unit: "MiB", better: "less" }, call: { unit: "ms", better: "less" } },
+    ours: sleeping(SLEEPING),
+    peers: { "a tenth as many": sleeping(SLEEPING / 10), "no runs": sleeping(0) },
+  },
+  {
+    name: "named.year",
+    question: "How much processor time does a run take to sleep through a year in a test mesh?",
+    metrics: { cpu: { unit: "ms", better: "less" } },
+    ours: year("sleep"),
+    peers: { "a scheduled call": year("plan") },
+  },
   bulkBench("backup", "a backup of many stored agents", BACKUP_AGENTS),
   bulkBench("destroy", "the destruction of a large table", DESTROYED_ROWS),
   backlogBench("named.backlog", "small one-way calls", BACKLOG_CALLS, 16),

@@ -1,5 +1,5 @@
 import { withDirectory } from "../capacity/directory.ts";
-import { type Bench, type Contestant, parameter } from "../harness/harness.ts";
+import { argument, type Bench, type Contestant, parameter } from "../harness/harness.ts";
 import { commitsBySqlite } from "../peers/peer-sqlite.ts";
 import {
   duration,
@@ -39,6 +39,13 @@ function onDisk(workload: NamedWorkload, reading: Reading): Contestant {
     withDirectory((dataDir) => inNode({ runtime: "named", workload, dataDir }, reading)(measured));
 }
 
+/** With `--against DIR`, the built clone in `DIR` as a peer. */
+function otherBuild(workload: NamedWorkload, reading: Reading): Bench["peers"] {
+  const build = argument("--against");
+  if (build === undefined) return {};
+  return { "the other build": inNode({ runtime: "named", workload }, reading, build) };
+}
+
 const perCall = duration("µs", SINGLE_CALLS);
 const callRate = rate(OUTSTANDING * EACH);
 const perRound = duration("ms", ROUNDS);
@@ -67,6 +74,7 @@ export const NAMED_WORKLOADS: readonly Bench[] = [
     metrics: metricsOf(perCall),
     ours: inMemory({ kind: "calls", agents: 1, each: SINGLE_CALLS }, perCall),
     peers: {
+      ...otherBuild({ kind: "calls", agents: 1, each: SINGLE_CALLS }, perCall),
       "mesh.ask": inNode(
         { runtime: "mesh", workload: { kind: "asks", actors: 1, each: SINGLE_CALLS } },
         perCall,
@@ -79,6 +87,7 @@ export const NAMED_WORKLOADS: readonly Bench[] = [
     metrics: metricsOf(callRate),
     ours: inMemory(calls, callRate),
     peers: {
+      ...otherBuild(calls, callRate),
       "mesh.ask": inNode({ runtime: "mesh", workload: asks }, callRate),
       Erlang: inErlang(asks, callRate),
     },

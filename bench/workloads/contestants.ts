@@ -1,4 +1,6 @@
 /** Turns a workload into contestants of a bench, and the time of a run into a metric. */
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import type { Bench, Contestant, Metric } from "../harness/harness.ts";
 import { askProcess } from "../harness/processes.ts";
 import { erlang } from "../peers/peer-erlang.ts";
@@ -30,9 +32,10 @@ export function metricsOf({ name, metric }: Reading): Bench["metrics"] {
 }
 
 /** Runs a workload in a fresh Node process. */
-export function inNode(question: WorkloadQuestion, reading: Reading): Contestant {
+export function inNode(question: WorkloadQuestion, reading: Reading, build?: string): Contestant {
+  const program = build && pathToFileURL(join(build, "dist/bench/workloads/workload-process.js"));
   return async (measured) => {
-    const runMs = await askProcess<number>("workloads/workload-process", question);
+    const runMs = await askProcess<number>(program || "workloads/workload-process", question);
     measured(reading.name, reading.of(runMs));
   };
 }
