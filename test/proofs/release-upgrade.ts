@@ -10,7 +10,7 @@ import { until } from "../support/mesh.ts";
 import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
 import { count, type Proof } from "./proof.ts";
 
-const RELEASE = "07e66725";
+const RELEASE = "490dbd88";
 const PROJECT = fileURLToPath(new URL("../../", import.meta.url));
 
 async function roll(bank, root, cleanUps, tell) {
@@ -41,7 +41,9 @@ async function roll(bank, root, cleanUps, tell) {
       nodes: { join: nats.url, secret: "s".repeat(32), name, leaseMs: 4000 },
     };
     nodes[name] = await bank.start(options, join(code, "test/support/bank-process.mjs"));
-    await until("a sector", () => nodes[name].ask("sectors"), 90_000);
+    // An older node gets sectors only when no newer one is left.
+    const hasSectors = async () => (await nodes[name].ask("sectors")) > 0;
+    if (code === PROJECT || name === "b") await until("a sector", hasSectors, 90_000);
     await nodes[name].transfer();
     await bank.progress(300);
     tell(`${name} runs ${code === root ? RELEASE : "this build"}`);

@@ -10,7 +10,7 @@ const CLIENTS = 3;
 const PATIENCE_MS = 90_000;
 
 /** Gives each connection to the next port. */
-async function balance(ports, cleanUps) {
+export async function balance(ports, cleanUps) {
   let next = 0;
   const sockets = new Set();
   const server = createServer((near) => {

@@ -5,14 +5,15 @@ export class Cable {
   readonly #port: number;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
-  readonly #delayMs: number;
+  /** The delay in each direction, ms. */
+  delayMs: number;
   #isCut = false;
   #uploadBytesPerMs: number | undefined;
   /** By direction, while it is stalled: the writes that wait. */
   readonly #stalled = new Map<"up" | "down", (() => void)[]>();
 
   private constructor(port: number, delayMs: number) {
-    this.#delayMs = delayMs;
+    this.delayMs = delayMs;
     this.#port = port;
     this.#server = createServer((near) => this.#join(near));
   }
@@ -49,6 +50,8 @@ export class Cable {
 
   #carry(from: Socket, to: Socket, direction: "up" | "down"): void {
     to.setNoDelay();
+    let delayed = Promise.resolve();
+    let waiting = 0;
     from.on("data", (bytes) => {
       const write = (): unknown => to.write(bytes);
       if (direction === "up" && this.#uploadBytesPerMs !== undefined) {
@@ -56,8 +59,14 @@ export class Cable {
         setTimeout(() => from.resume(), bytes.length / this.#uploadBytesPerMs);
       }
       if (this.#stalled.get(direction)?.push(write) !== undefined) return;
-      if (this.#delayMs === 0) write();
-      else setTimeout(write, this.#delayMs);
+      if (this.delayMs === 0 && waiting === 0) return void write();
+      // Bytes keep their order when the delay changes.
+      const due = new Promise((resolve) => setTimeout(resolve, this.delayMs));
+      waiting++;
+      delayed = Promise.all([delayed, due]).then(() => {
+        waiting--;
+        write();
+      });
     });
   }
 
