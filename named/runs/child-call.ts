@@ -10,7 +10,7 @@ import type { Wait } from "./history.ts";
 import type { ChildRef, Entry } from "./records.ts";
 import type { Run } from "./run.ts";
 import { idleUntil } from "./sleeps.ts";
-import { backOff, isTrouble } from "./trouble.ts";
+import { backOff, isChildTrouble } from "./trouble.ts";
 
 /** How long an agent is sure to remember a call that has changed it, ms. */
 const REMEMBERED_MS = 86_400_000;
@@ -219,13 +219,12 @@ export class ChildCall {
     if (reply === NO_ANSWER || statusOf(reply)?.child === "none") return RESEND;
     const { error, isChildError } = Object(reply);
     if (error === undefined || isChildError) return reply;
-    return isTrouble(this.#run, errorIn(reply as ErrorReply)) ? RESEND : reply;
+    return isChildTrouble(this.#run, errorIn(reply as ErrorReply)) ? RESEND : reply;
   }
 
   /** The error is no answer of the child, so the parent may have it only if there is no child. */
   async #onUndelivered(error: unknown): Promise<unknown> {
-    // The agent's next node knows whether the call has run.
-    if (isTrouble(this.#run, error) || Object(error).code === "MESH_CALL_UNCERTAIN") return RESEND;
+    if (isChildTrouble(this.#run, error)) return RESEND;
     if (this.#isOvertaken) throw error;
     const mayExist = this.#mayHaveBegun || Object(error).code === "MESH_AGENT_FAILED";
     const reply = mayExist ? await this.#children.request(this.#entry, false) : NO_CHILD;

@@ -10,7 +10,7 @@ import type { Wait } from "./history.ts";
 import type { ChildRef, Entry } from "./records.ts";
 import type { Run, RunParts } from "./run.ts";
 import { sleepFor } from "./sleeps.ts";
-import { isTrouble } from "./trouble.ts";
+import { isChildTrouble } from "./trouble.ts";
 
 /** The children of one attempt of a run. */
 export class Children {
@@ -126,7 +126,7 @@ export class Children {
         if (reply === NO_ANSWER) return NO_CHILD;
         if (Object(reply).error === undefined) return reply;
         const error = errorIn(reply as ErrorReply);
-        if (Object(reply).isChildError || !isTrouble(this.#run, error)) return reply;
+        if (Object(reply).isChildError || !isChildTrouble(this.#run, error)) return reply;
       } catch {
         // The agent could not be reached, so its child may still be running.
       }

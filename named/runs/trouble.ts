@@ -22,6 +22,11 @@ export function isTrouble(run: Run, error: unknown): boolean {
   return PASSING.includes(code) || (run.isMeshStopping && CUT_OFF.includes(code));
 }
 
+/** Whether a message to a child is resent after this error. After a node's loss, the child's next node knows its state. */
+export function isChildTrouble(run: Run, error: unknown): boolean {
+  return isTrouble(run, error) || Object(error).code === "MESH_CALL_UNCERTAIN";
+}
+
 /** Resolves when it is time for the retry after `failures` earlier ones. Rejects if `wait` is interrupted. */
 export function backOff(run: Run, wait: Wait, failures: number): Promise<void> {
   run.isHeldByStop ||= run.isMeshStopping;

@@ -21,6 +21,8 @@ export async function stopNodes(random, { isEnough, meshOptions = {}, tell = (_l
   let [stops, abandoned] = [0, 0];
   const links = [0, 30, 150].map((delayMs) => ({ delayMs, deadlineMs: 200 + 10 * delayMs }));
   const found = await Shop.run(random, meshOptions, async (shop) => {
+    // An abandoned handover counts as a crash, after which the node's agents are down until the takeover.
+    shop.expectsOutage = true;
     for (; !isEnough(stops, phases); stops++) {
       const node = shop.pick(shop.nodes);
       await shop.progress();

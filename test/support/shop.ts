@@ -16,7 +16,7 @@ const PROGRAM = new URL("./shop-process.mjs", import.meta.url);
 const PATIENCE_MS = 120_000;
 /** Calls wait for a node's restart, however long this machine takes for one. */
 const PATIENT = { timeoutMs: PATIENCE_MS };
-const OUTAGES = ["MESH_TIMEOUT", "MESH_UNDELIVERABLE"];
+const OUTAGES = ["MESH_TIMEOUT", "MESH_UNDELIVERABLE", "MESH_CALL_UNCERTAIN"];
 const CLIENTS = 3;
 export const ACCOUNTS = Array.from({ length: 120 }, (_, i) => `a${i}`);
 /** The accounts that every client subscribes to and watches. */
