@@ -3,6 +3,10 @@ import type { Mailboxes } from "./mailboxes.ts";
 /** Nodes of an {@link AgentQueue}: the one before the first agent and after the last, and that of agent 0. */
 const HEAD = 1;
 const FIRST_AGENT = 2;
+/** From this many runnable agents on, some may be hurried past them. */
+const FLOOD = 1024;
+/** The most that are hurried at a time, and so the most that a priority-3 message waits for. */
+const MAX_HURRIED = 64;
 
 /**
  * The FIFO queue of a thread's runnable agents. Agents with a priority-3 message have a separate queue, so that they do
@@ -27,6 +31,16 @@ export class RunQueue {
   /** Call after the message is in the mailbox. Harmless if the agent is already queued. */
   push(agent: number): void {
     (this.#mailboxes.isUrgent(agent) ? this.#urgent : this.#others).push(agent);
+  }
+
+  /** Whether so many agents are runnable that {@link hurry} is worth its call. */
+  get isFlooded(): boolean {
+    return this.#others.length >= FLOOD;
+  }
+
+  /** Gives a queued agent an early turn, unless many others have one. It also keeps its place. */
+  hurry(agent: number): void {
+    if (this.#urgent.length < MAX_HURRIED) this.#urgent.push(agent);
   }
 
   /** The next agent to serve, which may have nothing left to do. The queue must not be empty. */

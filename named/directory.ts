@@ -361,6 +361,7 @@ export class Directory {
   #deliver(slot: number, activation: Activation): void {
     const { row, hash } = activation;
     const { view, inbox } = this.#thread;
+    const { runQueue } = this.#thread.context;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
     const sequence = Frame.sequence(doubles, at);
@@ -373,7 +374,10 @@ export class Directory {
     const closesCycle = asker >= 0 && view.waits.findCycle(asker, row) !== undefined;
     if (closesCycle && !this.#parts.mayCloseCycle(slot, activation))
       this.#refuseCycle(slot, { asker, target: row, edge: Frame.hash(words, at) - 1 });
+    // A caller that waits need not do so behind a flood of one-way calls to other agents.
+    const isHurried = runQueue.isFlooded && Frame.kind(words, at) === FrameKind.ASK;
     inbox.deliver(slot);
+    if (isHurried) runQueue.hurry(row);
   }
 
   #refuseCycle(slot: number, wait: Wait): void {
