@@ -158,6 +158,7 @@ export type * from "./api/named/runs.ts";
 export type { StandardSchema } from "./api/named/standard-schema.ts";
 export type * from "./api/named/steps.ts";
 export * from "./api/named/tables.ts";
+export type * from "./api/named/transfer.ts";
 export type * from "./api/named/watches.ts";
 export type { CloseReason } from "./api/protocol/frames.ts";
 export type * from "./api/services/backlog-api.ts";

@@ -237,12 +237,16 @@ export const JOURNAL_KIB = 35;
 export const JOURNAL_UNSAVED = 36;
 /** See `actors/thread/retry-lock.ts`. */
 export const JOURNAL_RETRY_LOCK = 37;
+/** The latest value of {@link JOURNAL_COMPACTIONS_ASKED} for which the writer has rewritten the whole journal. */
+export const JOURNAL_COMPACTIONS_DONE = 38;
 /** Written by main: batches replicated to another machine; `EVERYTHING` if nothing has to wait for replication. */
 export const JOURNAL_COPIED = 48;
 /** Sentinel for {@link JOURNAL_COPIED}: every batch counts as replicated. */
 export const EVERYTHING = -1;
 /** Written by main: 1 while finished messages may be needed again, which delays compaction. */
 export const JOURNAL_RETAINS = 49;
+/** Written by main: the number of times that it has asked for the whole journal to be rewritten. */
+export const JOURNAL_COMPACTIONS_ASKED = 50;
 export const JOURNAL_CONTROL_WORDS = 64;
 
 export const JournalState = {

@@ -15,6 +15,7 @@ import type {
 } from "../api/named/named-agents.ts";
 import type { FindOptions } from "../api/named/queries.ts";
 import type { Runs } from "../api/named/runs.ts";
+import type { AgentTransfer } from "../api/named/transfer.ts";
 import type { WatchOptions } from "../api/named/watches.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
@@ -52,6 +53,8 @@ import { findAgents, syncIndex } from "./queries/finder.ts";
 import { StateCodec } from "./state/state-codec.ts";
 import { type AgentStore, RESERVED_PREFIX } from "./stores/store.ts";
 import { wheelScheduler } from "./thread.ts";
+import { lazyTransfer } from "./transfer/lazy-transfer.ts";
+import type { RunningTransferParts } from "./transfer/running-ports.ts";
 import { markAnonymous } from "./users.ts";
 import { LocalWatches } from "./watches/local-watches.ts";
 import { WatchHub } from "./watches/watch-hub.ts";
@@ -69,6 +72,8 @@ export interface NamedClientOptions {
   /** The memory of the mesh's `NameTable`. */
   readonly table: SharedArrayBuffer;
   readonly store: AgentStore;
+  /** Only with a data directory. */
+  readonly disk?: RunningTransferParts["disk"];
   /** Only with remote kinds. */
   readonly enrolments?: EnrolmentSource | undefined;
   /** On several nodes: withholds a result until it would survive the loss of this node, for up to `timeoutMs`. */
@@ -90,6 +95,10 @@ export class NamedClient implements NamedAgents {
   readonly events: MainEvents;
   readonly watches: WatchHub;
   readonly runs: Runs;
+  readonly export: AgentTransfer["export"];
+  readonly import: AgentTransfer["import"];
+  readonly destroy: AgentTransfer["destroy"];
+  readonly compact: AgentTransfer["compact"];
   readonly #localWatches: LocalWatches;
   readonly #fetchResult: FetchResult;
   readonly #confirm: NonNullable<NamedClientOptions["confirm"]>;
@@ -169,6 +178,11 @@ export class NamedClient implements NamedAgents {
     };
     const sync = (): Promise<void> => syncIndex(parts, { name: RUNS_FIELD, index: [] }, {});
     this.runs = runAdmin({ ...parts, caller: this.#caller, sync });
+    const transfer = lazyTransfer({ ...parts, ask: askInAnyOrder, disk: options.disk });
+    this.export = transfer.export;
+    this.import = transfer.import;
+    this.destroy = transfer.destroy;
+    this.compact = transfer.compact;
     this.#confirm = confirm;
     this.port = this.#openPort();
   }

@@ -52,6 +52,7 @@ import { TreeCache } from "./state/tree-cache.ts";
 import { storedContents } from "./stored-contents.ts";
 import type { StoreAccess } from "./stores/store.ts";
 import { type NamedThread, namedThread, pause, type ThreadParts } from "./thread.ts";
+import { checkImport } from "./transfer/worker-actions.ts";
 import type { StateInspector } from "./turns/action-outcomes.ts";
 import { ActionRunner } from "./turns/action-runner.ts";
 import { Committer } from "./turns/committer.ts";
@@ -303,6 +304,10 @@ export class NamedHost implements NamedRouter {
 
   resultPart(request: ResultPartRequest): object {
     return this.#parts.results.part(request);
+  }
+
+  checkImport(agents: Uint8Array | string): Promise<object> {
+    return checkImport(this.#parts, agents);
   }
 
   async details(name: string): Promise<object> {

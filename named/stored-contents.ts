@@ -1,4 +1,5 @@
 import { thrownMessage } from "../api/actor/error-details.ts";
+import type { Log } from "../api/actor/ports.ts";
 import type { KindEntry } from "./catalog.ts";
 import { currentState } from "./loading/loader.ts";
 import { completed } from "./loading/whole-record.ts";
@@ -15,8 +16,13 @@ const LOGGED_FAILURES = 10;
 /** An agent that has a record, with its whole state, row writes and index fields. Rejects with the store's error. */
 export type ContentsOf = (agent: StoredAgent, kind: KindEntry | undefined) => Promise<StoredAgent>;
 
+/** What {@link storedContents} needs. */
+export interface ContentsParts extends Pick<WorkerParts, "store" | "codec"> {
+  readonly thread: { readonly ports: { readonly log: Log } };
+}
+
 /** Derives from a record what the store keeps apart from it. Index fields thus always come from the running code. */
-export function storedContents(parts: WorkerParts): ContentsOf {
+export function storedContents(parts: ContentsParts): ContentsOf {
   const { codec, thread } = parts;
   let failures = 0;
 

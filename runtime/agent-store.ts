@@ -38,11 +38,8 @@ export async function openStore(
   const folder = join(dataDir, JOURNAL_DIRECTORY);
   const [sqlite, shared] = [join(folder, SQLITE_FILE), join(folder, SHARED_FILE)];
   if (nodes === undefined) {
-    if (existsSync(shared)) throw otherStore(dataDir, "several nodes, in PostgreSQL");
-    const isEmpty = (statSync(sqlite, { throwIfNoEntry: false })?.size ?? 0) <= EMPTY_BYTES;
-    // The store is created before the journal's first entry, so a journal with named rows has had one.
-    const mayCreate = isEmpty && !readSizeOfJournal(dataDir)?.named;
-    return withAgentsOf(from, await openSqliteStore(sqlite, mayCreate));
+    const ifShared = (): MeshError => otherStore(dataDir, "several nodes, in PostgreSQL");
+    return withAgentsOf(from, await openLocalStore(dataDir, ifShared));
   }
   if (existsSync(sqlite)) throw otherStore(dataDir, "a single node, in SQLite");
   if (!existsSync(shared)) replaceFile(shared, new Uint8Array(0));
@@ -55,6 +52,15 @@ export async function openStore(
     directory: folder,
     isCopied,
   });
+}
+
+/** Opens the SQLite store of a single node. Rejects with `ifShared()` if the directory is one of several nodes. */
+export async function openLocalStore(dataDir: string, ifShared: () => Error): Promise<AgentStore> {
+  const sqlite = join(dataDir, JOURNAL_DIRECTORY, SQLITE_FILE);
+  if (existsSync(join(dataDir, JOURNAL_DIRECTORY, SHARED_FILE))) throw ifShared();
+  const isEmpty = (statSync(sqlite, { throwIfNoEntry: false })?.size ?? 0) <= EMPTY_BYTES;
+  // The store is created before the journal's first entry, so a journal with named rows has had one.
+  return openSqliteStore(sqlite, isEmpty && !readSizeOfJournal(dataDir)?.named);
 }
 
 async function withAgentsOf(from: MeshOptions["from"], store: AgentStore): Promise<AgentStore> {

@@ -43,7 +43,7 @@ export async function assemble(
     const openKeys = signing && (await loadKeys(settings.dataDir));
     if (hasKinds(options)) {
       const { openNamed } = await import("./named-agents.ts");
-      named = await whileLoadingMesh(openNamed(settings, options, modules));
+      named = await whileLoadingMesh(openNamed(settings, options, modules, journal));
     }
     const { ThreadedMesh } = await import("./mesh.ts");
     const mesh = new ThreadedMesh(withRowsFor(journal?.cut, settings, options), all, {

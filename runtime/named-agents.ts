@@ -10,8 +10,10 @@ import type { AgentStore } from "../named/stores/store.ts";
 import { callConfirmer, isConfirmed } from "../network/nodes/replication/confirmed-calls.ts";
 import { systemClock } from "../platform/clock.ts";
 import { systemLater } from "../platform/scheduler.ts";
+import type { MeshJournal } from "../storage/journal/journal.ts";
 import { openStore } from "./agent-store.ts";
 import type { Settings } from "./config/options.ts";
+import { recordKindsPath } from "./kinds-path.ts";
 import type { NamedPorts } from "./main-ports.ts";
 import type { MainServices } from "./main-services.ts";
 import type { MainModule } from "./modules/behavior-modules.ts";
@@ -34,9 +36,11 @@ export async function openNamed(
   settings: Settings,
   options: MeshOptions,
   modules: readonly MainModule[],
+  journal: MeshJournal | undefined,
 ): Promise<NamedParts> {
   const own = modules[modules.length - 1];
-  const { remoteKinds, llm } = settings.moduleOptions.at(-1) as NamedModuleOptions;
+  const { dataDir } = settings;
+  const { kinds, remoteKinds, llm } = settings.moduleOptions.at(-1) as NamedModuleOptions;
   const model = llm && (await import("../named/llm/thread-model.ts"));
   const joining = remoteKinds.length > 0 ? await import("./named-devices.ts") : undefined;
   let nodes: MainServices["nodes"];
@@ -47,6 +51,7 @@ export async function openNamed(
       await store.close();
       throw error;
     });
+  if (dataDir !== undefined && kinds !== undefined) recordKindsPath(dataDir, kinds);
   const sharedStore = options.nodes && (store as PostgresStore);
   let client: NamedClient;
   const call = mainServer({
@@ -74,6 +79,7 @@ export async function openNamed(
         main,
         table: own.shared,
         store,
+        disk: journal && { dataDir: dataDir as string, compactJournal: () => journal.compact() },
         confirm,
         enrolments,
         isConfirmed: nodes && isConfirmed.bind(undefined, nodes),

@@ -66,7 +66,7 @@ const TASKS = [
     "Write fixed agents and adapters",
     /^api\/actor\/|agent-api|actor-resource|remote-clocks|secret/,
   ],
-  ["Store and back up", /\bcut\b|freeze|journal|store-api/],
+  ["Store and back up", /\bcut\b|freeze|journal|store-api|transfer/],
   ["Run several nodes", /node-api/],
   ["Resolve conflicts", /conflict/],
   ["Secure a mesh", /trust|threat/],

@@ -25,6 +25,8 @@ export interface NamedRouter {
   resultPart(request: ResultPartRequest): object;
   /** The reply to an `inspect-named` request. */
   details(name: string): Promise<object>;
+  /** The reply to a `check-import` request. */
+  checkImport(agents: Uint8Array | string): Promise<object>;
   /** The reply to a `count-calls` request. */
   countCalls(): object;
   /** The mesh has begun to stop: runs that only wait are suspended, and no run gets an error of the stop. */

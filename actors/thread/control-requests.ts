@@ -146,6 +146,7 @@ export type Request =
   | CheckAccessRequest
   | WatchRequest
   | ResultPartRequest
+  | { readonly verb: "check-import"; readonly agents: Uint8Array | string }
   | { readonly verb: "inspect-named"; readonly name: string }
   | { readonly verb: "count-calls" }
   | LoadDevicesRequest

@@ -4,6 +4,7 @@ import type { CallOptions, NamedAccess, OneWayOptions } from "./handle.ts";
 import type { Match } from "./queries.ts";
 import type { Runs } from "./runs.ts";
 import type { RunningStep } from "./steps.ts";
+import type { AgentTransfer } from "./transfer.ts";
 
 /** What a thread that does not load the kinds' module knows of an action. */
 export interface ActionOutline {
@@ -123,7 +124,7 @@ export interface StoredQuery {
 }
 
 /** The named agents of a mesh, for tools that do not know the kinds' types. A name is `kind:key`. */
-export interface NamedAgents extends NamedAccess {
+export interface NamedAgents extends NamedAccess, AgentTransfer {
   readonly kinds: readonly KindOutline[];
   /** For servers that call on behalf of clients, such as `attachMesh`. */
   readonly port: ClientPort;

@@ -1,6 +1,8 @@
-// Calls one agent during a backup of many, or during the destruction of another's rows, in a fresh process.
+// Calls one agent during a backup, an export or an import of many, or during the destruction of another's rows, in a fresh process.
 import assert from "node:assert/strict";
+import { createWriteStream } from "node:fs";
 import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
 import { hashOf } from "../../actors/thread/names.ts";
 import { writeBackup } from "../../console/cli/data/backups.ts";
 import { createMesh } from "../../index.ts";
@@ -13,7 +15,7 @@ import { moduleUrl } from "../harness/threads.ts";
 /** `size` counts stored agents of 1 kB, or rows of 200 bytes. */
 export interface BulkQuestion {
   readonly dataDir: string;
-  readonly work: "backup" | "destroy";
+  readonly work: "backup" | "destroy" | "export" | "import";
   readonly size: number;
 }
 
@@ -21,11 +23,14 @@ export interface BulkQuestion {
 export interface BulkAnswer {
   readonly slowestMs: number;
   readonly workMs: number;
+  /** The most memory that the process had meanwhile, bytes. */
+  readonly peakBytes: number;
 }
 
 const BATCH = 2000;
 
 const { dataDir, work, size } = question<BulkQuestion>();
+const file = join(dataDir, "agents.jsonl");
 const mesh = await createMesh({
   kinds: moduleUrl("named/bulk-kinds"),
   dataDir,
@@ -63,9 +68,27 @@ async function destroy(): Promise<void> {
   assert.equal(await large.first(), undefined);
 }
 
-for (let from = 0; from < size; from += BATCH) {
+async function exportAll(): Promise<void> {
+  let agents = 0;
+  const lines = mesh.named.export("ledger", { onProgress: (now) => (agents = now.agents) });
+  await pipeline(lines, createWriteStream(file));
+  assert.equal(agents, size + 1);
+}
+
+async function importAll(): Promise<void> {
+  assert.equal((await mesh.named.import(file)).agents, size);
+}
+
+function* linesToImport(): Iterable<string> {
+  const state = { rows: 0, text: "x".repeat(1000) };
+  for (let i = 0; i < size; i++)
+    yield `${JSON.stringify({ kind: "ledger", key: String(i), state })}\n`;
+}
+
+if (work === "import") await pipeline(linesToImport(), createWriteStream(file));
+for (let from = 0; work !== "import" && from < size; from += BATCH) {
   const count = Math.min(BATCH, size - from);
-  await (work === "backup" ? store(from, count) : large.append(count));
+  await (work === "destroy" ? large.append(count) : store(from, count));
 }
 await other.append(100);
 await mesh.named.flush();
@@ -73,7 +96,13 @@ for (let i = 0; i < 200; i++) await other.first();
 
 const startMs = performance.now();
 let [slowestMs, workMs] = [0, 0];
-const working = (work === "backup" ? backUp() : destroy()).finally(() => {
+let peakBytes = process.memoryUsage.rss();
+const sampling = setInterval(() => {
+  peakBytes = Math.max(peakBytes, process.memoryUsage.rss());
+}, 50);
+const works = { backup: backUp, destroy, export: exportAll, import: importAll };
+const working = works[work]().finally(() => {
+  clearInterval(sampling);
   workMs = performance.now() - startMs;
 });
 // The read needs the store, and the write the journal.
@@ -84,4 +113,4 @@ for (let i = 0; workMs === 0; i++) {
 }
 await working;
 await mesh.stop();
-answer({ slowestMs, workMs } satisfies BulkAnswer);
+answer({ slowestMs, workMs, peakBytes } satisfies BulkAnswer);

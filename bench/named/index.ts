@@ -38,6 +38,9 @@ const DESTROYED_ROWS = parameter("named.destroy rows", { smoke: 2_000, full: 1_0
 const SLEEPING = parameter("named.sleeping runs", { smoke: 200, full: 300_000 });
 const SLEEPING_CALLS = parameter("named.sleeping calls", { smoke: 20, full: 5_000 });
 const YEAR_DAYS = parameter("named.year days", { smoke: 2, full: 365 });
+const TRANSFERRED = parameter("named.export and import agents", { smoke: 500, full: 1_000_000 });
+/** For a process that imports that many, ms. */
+const TRANSFER_LIMIT_MS = 1_200_000;
 const LARGE_BYTES = 32 * 1024;
 
 function backlog(calls: number, bytes: number): Contestant {
@@ -81,6 +84,33 @@ function bulkBench(work: BulkQuestion["work"], what: string, full: number): Benc
     metrics: { slowest: { unit: "ms", better: "less" }, work: { unit: "ms", better: "less" } },
     ours: bulk(full),
     peers: { "a tenth of the data": bulk(full / 10) },
+  };
+}
+
+function transferBench(work: "export" | "import"): Bench {
+  const transfer =
+    (question: Omit<BulkQuestion, "dataDir">): Contestant =>
+    async (measured) => {
+      const { slowestMs, workMs, peakBytes } = await withDirectory((dataDir) =>
+        askProcess<BulkAnswer>("named/bulk-process", { ...question, dataDir }, TRANSFER_LIMIT_MS),
+      );
+      measured("peak", peakBytes / 2 ** 20);
+      measured("slowest", slowestMs);
+      measured("work", workMs);
+    };
+  return {
+    name: `named.${work}`,
+    question: `How much memory does an ${work} of many agents take, and how long is the slowest call meanwhile?`,
+    metrics: {
+      peak: { unit: "MiB", better: "less" },
+      slowest: { unit: "ms", better: "less" },
+      work: { unit: "ms", better: "less" },
+    },
+    ours: transfer({ work, size: TRANSFERRED }),
+    peers: {
+      "a tenth of the data": transfer({ work, size: TRANSFERRED / 10 }),
+      "a backup": transfer({ work: "backup", size: TRANSFERRED }),
+    },
   };
 }
 
@@ -225,6 +255,8 @@ export const NAMED: readonly Bench[] = [
   },
   bulkBench("backup", "a backup of many stored agents", BACKUP_AGENTS),
   bulkBench("destroy", "the destruction of a large table", DESTROYED_ROWS),
+  transferBench("export"),
+  transferBench("import"),
   backlogBench("named.backlog", "small one-way calls", BACKLOG_CALLS, 16),
   backlogBench(
     "named.backlog-bytes",

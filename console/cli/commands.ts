@@ -53,6 +53,12 @@ import { backupCommand, restoreCommand } from "./data/backup-commands.ts";
 import { certsCommand } from "./data/certs-command.ts";
 import { diffCommand } from "./data/diff-command.ts";
 import { keysCommand } from "./data/keys-command.ts";
+import {
+  compactCommand,
+  destroyCommand,
+  exportCommand,
+  importCommand,
+} from "./data/transfer-commands.ts";
 import { evidenceCommand, verifyCommand } from "./data/verify-command.ts";
 import { simulateCommand } from "./simulate/simulate-command.ts";
 import { whatIfCommand } from "./simulate/what-if-command.ts";
@@ -124,6 +130,7 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
     diffCommand,
     forkCommand,
   ],
+  "Export, import and erase data": [exportCommand, importCommand, destroyCommand, compactCommand],
   "Review conflicts and approvals": [conflictsCommand, quarantineCommand, inboxCommand],
   "Manage access and security": [
     operatorsCommand,

@@ -1,15 +1,16 @@
 /** CLI entry point: `mesh-30k <command>`, the same as `node runtime <command>`. */
 import { fstatSync } from "node:fs";
+import { createInterface } from "node:readline";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { isDiskFull } from "../../platform/files/disk-full.ts";
-import { readWords } from "../command/arguments.ts";
-import { dataFolder, type FrontEnd, printJson } from "../command/front-end.ts";
+import { type Invocation, readWords } from "../command/arguments.ts";
+import { dataFolder, type FrontEnd, printJson, say } from "../command/front-end.ts";
 import { commandNamed } from "../command/help-commands.ts";
 import type { MeshConnection } from "../command/mesh-connection.ts";
-import { perform, report } from "../command/perform.ts";
+import { type Form, perform, report } from "../command/perform.ts";
 import { StopSignals } from "../command/stop-signals.ts";
 import { ControlClient } from "../control/control-client.ts";
-import { EXIT, errorMessageOf, problemOf } from "../terminal/exit.ts";
+import { EXIT, errorMessageOf, problemOf, usageError } from "../terminal/exit.ts";
 import { askModel } from "./ask-model.ts";
 import { COMMANDS } from "./commands.ts";
 import { runOffline } from "./offline.ts";
@@ -48,25 +49,53 @@ async function runLine(argv: readonly string[], frontEnd: FrontEnd): Promise<num
   const configured: FrontEnd = { ...frontEnd, json: invocation.json, data: invocation.data };
   let line: MeshConnection | undefined;
   const reach = async (): Promise<MeshConnection> => {
-    line = await ControlClient.connect(dataFolder(configured, configured.data), configured.env);
+    line ??= await ControlClient.connect(dataFolder(configured, configured.data), configured.env);
     return line;
   };
   using stops =
     command.needs === "mesh" && command.isEndless ? new StopSignals(frontEnd) : undefined;
-  try {
-    return await perform(configured, {
+  const run = (to: FrontEnd, args: Invocation["args"], form: Form): Promise<number> =>
+    perform(to, {
       ...(stops && { signal: stops.signal }),
       command,
-      invocation,
+      invocation: { ...invocation, args },
       words,
-      form: invocation.json ? "json" : "page",
+      form,
       reach,
-      offline: (command, noMesh, streams) =>
-        runOffline(configured, command, invocation.args, noMesh, streams),
+      offline: (command, noMesh, streams) => runOffline(configured, command, args, noMesh, streams),
     });
+  try {
+    const { args, help, json } = invocation;
+    if (
+      command.needs === "mesh" &&
+      command.needsYes &&
+      !help &&
+      !args.yes &&
+      command.changesWith(args)
+    ) {
+      if (frontEnd.stdin.isTTY !== true)
+        throw usageError(
+          command.name,
+          "there is no terminal to ask at; check it with --dry-run, and confirm it with --yes",
+        );
+      await run({ ...configured, stdout: frontEnd.stderr }, { ...args, dryRun: true }, "page");
+      if (!(await isConfirmed(frontEnd))) return EXIT.failure;
+    }
+    return await run(configured, args, json ? "json" : "page");
   } finally {
     line?.close();
   }
+}
+
+/** Asks at the terminal. The end of input is a no. */
+async function isConfirmed(frontEnd: FrontEnd): Promise<boolean> {
+  frontEnd.stderr.write("This cannot be undone. Continue? [y/N] ");
+  const answers = createInterface({ input: frontEnd.stdin, terminal: false });
+  const { value = "" } = await answers[Symbol.asyncIterator]().next();
+  answers.close();
+  const isYes = /^y(es)?$/i.test(value.trim());
+  if (!isYes) say(frontEnd, "nothing was changed");
+  return isYes;
 }
 
 function processFrontEnd(): FrontEnd {

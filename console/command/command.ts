@@ -150,6 +150,8 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
   readonly actsOnAll?: (args: Arguments<P>) => boolean;
   /** The REPL shows its dry run and waits for a yes, even when it is typed as a command. */
   readonly asksFirst?: boolean;
+  /** So does the command line. Both run it at once with its argument `yes`. It needs its own `dryRun`. */
+  readonly needsYes?: boolean;
   /** The mesh stops after it; a console in another process waits for that. */
   readonly endsMesh?: (args: Record<string, unknown>) => boolean;
   /** For a read-only command that shows more than the role observe may see. */

@@ -18,6 +18,7 @@ export function reasonToConfirm(typed: TypedLine, line: string): string | undefi
   if (invocation.help || !command.changesWith(invocation.args)) return undefined;
   if (command.needs === "mesh" && (command.asksFirst || command.endsMesh?.(invocation.args)))
     return "";
+  if (command.needs === "mesh" && command.needsYes && invocation.args.yes !== true) return "";
   const { comment } = splitLine(line);
   // `freeze #7` would freeze everything.
   if (/^#\S/.test(comment)) return `${JSON.stringify(comment)} is a comment, not an argument.`;

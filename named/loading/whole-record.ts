@@ -8,7 +8,7 @@ import type { WorkerParts } from "../worker-parts.ts";
  * error. Resolves to a function that gives the whole record, and throws if the store has too little.
  */
 export async function completed(
-  { store, codec }: WorkerParts,
+  { store, codec }: Pick<WorkerParts, "store" | "codec">,
   record: Uint8Array,
 ): Promise<() => Buffer> {
   const { name, revision, isBodyInStore, stateAt } = readHead(record);

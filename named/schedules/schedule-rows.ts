@@ -9,7 +9,8 @@ import { PendingRows } from "../tables/pending-rows.ts";
 import type { Transaction } from "../transaction.ts";
 import { NO_SCHEDULE, type ScheduleEntry, type ScheduleTable } from "./schedule-table.ts";
 
-const TABLE = "#schedule";
+/** The table that has the calls of a long schedule. */
+export const SCHEDULE_TABLE = "#schedule";
 /** A schedule that outgrows this stays in rows until it is empty, bytes. */
 const SHORT_BYTES = 1024;
 /** About what a call takes besides its arguments, bytes. */
@@ -34,7 +35,11 @@ export async function readSchedule(parts: TableParts, record: Buffer): Promise<S
   if (table.calls !== undefined) return table;
   const { name, revision } = readHead(record);
   const activation = { name, rows: new PendingRows(rowsIn(record) as Buffer, revision) };
-  const rows = await new AgentTable<number, ScheduleEntry>(parts, { activation }, TABLE).list();
+  const rows = await new AgentTable<number, ScheduleEntry>(
+    parts,
+    { activation },
+    SCHEDULE_TABLE,
+  ).list();
   return { ...table, calls: rows.map(([, call]) => call).sort((a, b) => a.dueMs - b.dueMs) };
 }
 
@@ -50,7 +55,7 @@ export function writeSchedule(
   const { calls, ...rest } = table;
   transaction.isScheduleLong = isLong;
   if (isLong || before !== undefined) {
-    const rows = new AgentTable<number, ScheduleEntry>(parts, transaction, TABLE);
+    const rows = new AgentTable<number, ScheduleEntry>(parts, transaction, SCHEDULE_TABLE);
     const [removed, added] = difference(before ?? [], isLong ? calls : []);
     for (const { id } of removed) rows.delete(id);
     for (const call of added) rows.set(call.id, call);

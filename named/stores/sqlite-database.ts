@@ -333,6 +333,13 @@ export class SqliteAgents {
     }
   }
 
+  /** Rewrites the file and empties its log. Deleted values otherwise stay in the free parts of pages. */
+  compact(): void {
+    this.#db.exec(`PRAGMA auto_vacuum = ${INCREMENTAL}; VACUUM`);
+    if (Number(this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get()?.busy) !== 0)
+      throw new Error("another process is reading it, so its log still has deleted values");
+  }
+
   /** A file of an earlier release can shrink only after it has been rewritten once. */
   #convertIfMostlyFree(): void {
     if (this.#pragma("auto_vacuum") === INCREMENTAL) return;

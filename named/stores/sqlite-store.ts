@@ -86,6 +86,11 @@ export async function openSqliteStore(
       dumps = Promise.allSettled([dumps, dumping]).then(() => {});
       return dumping;
     },
+    async compact() {
+      // A dump keeps the log from being emptied.
+      for (let awaited: typeof dumps; awaited !== dumps; await awaited) awaited = dumps;
+      await method("compact")();
+    },
     /** Lets running dumps finish. */
     close() {
       closed ??= Promise.resolve(dumps).then(() => {

@@ -97,6 +97,8 @@ export interface AgentStore extends StoreAccess {
   swap(swaps: readonly Swap[]): Promise<readonly boolean[]>;
   /** All agents, rows and bodies as of this call. Rejects with MESH_STORE_TOO_LARGE if neither the disk nor 1 GiB of memory can hold them. */
   dump(): Promise<Dump>;
+  /** Rewrites the files that the store has in the data directory, so that nothing deleted is left in them. */
+  compact?(): Promise<void>;
   close(): Promise<void>;
 }
 

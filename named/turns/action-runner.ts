@@ -31,6 +31,8 @@ import type { Wakeups } from "../schedules/wakeups.ts";
 import { fromStore } from "../stores/store-outages.ts";
 import type { NamedThread } from "../thread.ts";
 import { Transaction } from "../transaction.ts";
+import { transferAction } from "../transfer/worker-actions.ts";
+import type { WriteBehind } from "../write-behind.ts";
 import { ActionOutcomes, type OutcomeParts } from "./action-outcomes.ts";
 import { ActionContext } from "./context.ts";
 import { OperationTurns } from "./operation-turns.ts";
@@ -47,6 +49,7 @@ export interface RunnerParts extends OutcomeParts {
   readonly loader: Loader;
   readonly loadHooks: LoadHooks;
   readonly wakeups: Wakeups;
+  readonly writeBehind: WriteBehind;
   readonly subscriptions: SubscriptionActions;
   /** Only in a mesh with remote kinds. */
   readonly devices: DeviceHost | undefined;
@@ -418,7 +421,11 @@ export class ActionRunner implements TurnSteps {
   #builtIn(transaction: Transaction, name: unknown): ActionFunction | undefined {
     // Without an open run, as after the undo of a reset, it only leaves the schedule.
     if (name === RESUME) return () => {};
-    return this.#findReset(name, transaction) ?? this.#parts.subscriptions.find(name, transaction);
+    return (
+      this.#findReset(name, transaction) ??
+      this.#parts.subscriptions.find(name, transaction) ??
+      transferAction(this.#parts, name, transaction)
+    );
   }
 
   #readOnly({ activation, header }: Transaction, read: ActionFunction): ActionFunction {

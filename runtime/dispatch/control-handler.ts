@@ -69,6 +69,8 @@ export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word
         return hooks.named?.watchReads(request);
       case "result-part":
         return hooks.named?.resultPart(request);
+      case "check-import":
+        return hooks.named?.checkImport(request.agents);
       case "inspect-named":
         return hooks.named?.details(request.name);
       case "count-calls":

@@ -11,6 +11,8 @@ import {
   Command,
   JOURNAL_BATCHES,
   JOURNAL_COMMAND,
+  JOURNAL_COMPACTIONS_ASKED,
+  JOURNAL_COMPACTIONS_DONE,
   JOURNAL_COPIED,
   JOURNAL_ERRNO,
 } from "../../mailbox/layout.ts";
@@ -82,15 +84,22 @@ function serve(task: JournalTask): void {
     { ...task.start, live: LiveEntries.of(task.start.live) },
   );
   const isOver = (): boolean => Atomics.load(control, JOURNAL_COMMAND) === Command.STOP;
+  let compactions = 0;
+  const isAsked = (): boolean => Atomics.load(control, JOURNAL_COMPACTIONS_ASKED) !== compactions;
   for (;;) {
     const wasFailing = writer.isFailing;
+    if (isAsked()) {
+      compactions = Atomics.load(control, JOURNAL_COMPACTIONS_ASKED);
+      writer.compactAll();
+    }
     const hasWritten = writer.pump();
+    if (!writer.isCompactingAll) Atomics.store(control, JOURNAL_COMPACTIONS_DONE, compactions);
     if (writer.isFailing !== wasFailing)
       tellMain(wasFailing ? { recovered: true } : { failed: Atomics.load(control, JOURNAL_ERRNO) });
     if (hasWritten) continue;
     if (isOver()) break;
     lieDown(control);
-    if (isOver() || (writer.hasUpdates && !writer.isFailing)) {
+    if (isOver() || isAsked() || (writer.hasUpdates && !writer.isFailing)) {
       standUp(control);
       continue;
     }

@@ -107,6 +107,8 @@ export class JournalWriter {
   #shapes = "";
   #compaction: SegmentCompaction | undefined;
   #limit = MIN_SEGMENTS;
+  /** The segments up to this number are compacted however few there are. */
+  #compactThrough = 0;
   /** The segment that was being written when the oldest was last found live. That search is too slow for every batch. */
   #foundLiveIn = -1;
   #isFailing = false;
@@ -211,6 +213,22 @@ export class JournalWriter {
     return true;
   }
 
+  /** Has the next pumps rewrite the live entries of all segments so far, and delete those. Call it between pumps. */
+  compactAll(): void {
+    this.#compactThrough = this.#number;
+    try {
+      if (this.#file !== undefined) this.#closeSegment();
+      this.#beginCompaction();
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  /** Whether a segment is left that {@link compactAll} has to delete. */
+  get isCompactingAll(): boolean {
+    return this.#segments.length > 0 && this.#segments[0].number <= this.#compactThrough;
+  }
+
   /** Writes the remaining entries, then a clean-stop entry. */
   stop(): void {
     while (this.hasUpdates && this.pump());
@@ -268,7 +286,7 @@ export class JournalWriter {
     }
     this.#addShapes();
     for (let pass = 0; pass < PASSES; pass++) {
-      for (let i = 0; i < (pass === PASSES - 1 ? 1 : rings.length); i++) {
+      for (let i = 0; i < rings.length && (i === 0 || pass < PASSES - 1); i++) {
         const ring = rings[i];
         ring.visit(tails[i], (word) => {
           if (passOf(Frame.kind(ring.words, word), i) === pass) this.#draft.add(ring, word);
@@ -386,10 +404,12 @@ export class JournalWriter {
   /** Starts compacting the oldest segment when there are too many. */
   #beginCompaction(): void {
     const retained = Atomics.load(this.#ports.control, JOURNAL_RETAINS) * RETAINED_SEGMENTS;
-    if (this.#compaction !== undefined || this.#segments.length < this.#limit + retained) return;
+    const isForced = this.isCompactingAll && retained === 0;
+    if (this.#compaction !== undefined) return;
+    if (!isForced && this.#segments.length < this.#limit + retained) return;
     const [{ number, bytes, end }] = this.#segments;
     const isKnown = end !== undefined && this.#finished === undefined;
-    const mayWait = isKnown && this.#segments.length < this.#limit + EXTRA_SEGMENTS;
+    const mayWait = !isForced && isKnown && this.#segments.length < this.#limit + EXTRA_SEGMENTS;
     if (mayWait && this.#foundLiveIn === this.#number) return;
     const isDead = isKnown && !this.#live.some((each) => each < end);
     if (mayWait && !isDead) {

@@ -21,8 +21,11 @@ import {
   Command,
   JOURNAL_BATCHES,
   JOURNAL_COMMAND,
+  JOURNAL_COMPACTIONS_ASKED,
+  JOURNAL_COMPACTIONS_DONE,
   JOURNAL_ERRNO,
   JOURNAL_KIB,
+  JOURNAL_RETAINS,
   JOURNAL_STATE,
   JOURNAL_UNSAVED,
   JournalState,
@@ -52,11 +55,12 @@ import { entriesOfLetter } from "./letter-entries.ts";
 import { inheritedEntries } from "./seed-entries.ts";
 import type { ThreadJournal } from "./thread-journal.ts";
 
-const LOCK = "journal.lock";
+/** The lock of a data directory. */
+export const JOURNAL_LOCK = "journal.lock";
 /** Has this name only for a moment: see `createScratchFile`. */
 const OVERFLOW_FILE = "overflow.tmp";
 /** Bytes after which a segment is full. */
-const SEGMENT_BYTES = 8 * 1024 * 1024;
+export const SEGMENT_BYTES: number = 8 * 1024 * 1024;
 /** Segment size with several nodes. It is smaller because agents wait while their new node reads the journal. */
 const COPIED_SEGMENT_BYTES = 1024 * 1024;
 const MIN_RING_BYTES = 1024 * 1024;
@@ -133,7 +137,7 @@ export class MeshJournal implements Journal {
     this.#behaviorOf = (agent) => behaviors[settings.moduleOf?.[agent] ?? 0];
     this.#dataDir = dataDir;
     this.#directory = join(dataDir, JOURNAL_DIRECTORY);
-    this.#lock = lockFolder(join(dataDir, LOCK));
+    this.#lock = lockFolder(join(dataDir, JOURNAL_LOCK));
     this.population = new PopulationFile(this.#directory);
     try {
       const extent = new ExtentFile(dataDir);
@@ -288,6 +292,21 @@ export class MeshJournal implements Journal {
     await this.#waitUntil(() => rings.every((ring, i) => ((tails[i] - ring.head) | 0) <= 0));
   }
 
+  /** Rewrites the journal without the entries that have ended. Rejects as `flushed` does, or with MESH_STORE. */
+  async compact(): Promise<void> {
+    await this.flushed();
+    const asked = Atomics.add(this.#control, JOURNAL_COMPACTIONS_ASKED, 1) + 1;
+    ringDoorbell(this.#control);
+    await this.#waitUntil(() => {
+      if (Atomics.load(this.#control, JOURNAL_COMPACTIONS_DONE) >= asked) return true;
+      if (Atomics.load(this.#control, JOURNAL_RETAINS) === 0) return false;
+      throw new MeshError(
+        "MESH_STORE",
+        "this node is cut off, and needs its whole journal; retry when it is back",
+      );
+    });
+  }
+
   /** Resolves when `isWritten` is true. Rejects when the disk cannot be written or the writer has ended. */
   async #waitUntil(isWritten: () => boolean): Promise<void> {
     while (!isWritten()) {
@@ -409,5 +428,5 @@ function notEmpty(folder: string): MeshError {
 
 /** Throws MESH_DATA_IN_USE while a mesh runs on the directory. */
 export function assertUnlocked(dataDir: string): void {
-  lockFolder(join(dataDir, LOCK)).release();
+  lockFolder(join(dataDir, JOURNAL_LOCK)).release();
 }

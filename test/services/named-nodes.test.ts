@@ -147,6 +147,46 @@ test("a fan-out into blocked agents delays no other agent on either node, and dr
   expect(await kept(one)).toEqual(keys.map(() => 40));
 }, 240_000);
 
+test("one node exports, imports and destroys the agents of both, and both compact their journals", async () => {
+  const nats = await NatsServer.start();
+  onTestFinished(() => nats.stop());
+  const [root, mesh] = [temporaryDirectory(), `mesh-${meshes++}`];
+  const start = (name) =>
+    createMesh({
+      kinds: new URL("../agents/transfer-kinds.mjs", import.meta.url),
+      ...{ maxActive: 200, workers: 1, log: "silent", dataDir: join(root, name) },
+      store: { ...storeOption(), node: `${mesh}-${name}` },
+      nodes: { join: nats.url, mesh, secret: "the same for all nodes, ".repeat(2), name },
+    });
+  await using one = await start("one");
+  await using two = await start("two");
+  const isBalanced = (node) => {
+    const { nodes, unhosted } = node.status().nodes;
+    return (
+      nodes.length === 2 && unhosted === 0 && Math.abs(nodes[0].sectors - nodes[1].sectors) <= 1
+    );
+  };
+  await until("sectors on both", () => [one, two].every(isBalanced), 60_000);
+  const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
+  const valueFor = (i) => (i < 2 ? "x".repeat(700_000) : i);
+  for (const [i, key] of keys.entries())
+    await two.get("room", key).fill({ owner: i % 2, value: valueFor(i), lines: [[1, key]] });
+  expect(keys.some((key) => two.named.rowOf(`room:${key}`) >= 0)).toBe(true);
+  const copied = await one.named.import(one.named.export("room"), { as: "channel" });
+  expect(copied).toEqual({ agents: 20, rows: 20, replaced: 0 });
+  expect(await one.named.destroy("room", { where: { owner: 1 } })).toBe(10);
+  await Promise.all([one.named.compact(), two.named.compact()]);
+  await two.get("channel", "k5").fill({ value: 5 });
+  await two.stop();
+  for (const [i, key] of keys.entries())
+    expect(await one.get("channel", key).contents()).toMatchObject({
+      state: { value: valueFor(i) },
+      lines: [[1, key]],
+    });
+  await one.named.flush();
+  expect(await one.named.counts()).toMatchObject({ room: { stored: 10 }, channel: { stored: 20 } });
+}, 240_000);
+
 test("rows, index fields and finished steps move between nodes, and are in their frozen file", async () => {
   const nats = await NatsServer.start();
   onTestFinished(() => nats.stop());

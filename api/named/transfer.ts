@@ -1,0 +1,92 @@
+import type { Where } from "./queries.ts";
+
+/** Options of `mesh.named.export` and `mesh.named.destroy`. */
+export interface SelectionOptions {
+  /** Only the agents of a kind whose index fields match, as in `find`. */
+  readonly where?: Where | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** How many agents, and rows of their tables, were exported or imported. */
+export interface TransferCounts {
+  readonly agents: number;
+  readonly rows: number;
+}
+
+/** How far an export has come. */
+export interface ExportProgress extends TransferCounts {
+  /** Exported agents that have open or failed runs. An export has no runs. */
+  readonly withRuns: number;
+}
+
+/** Options of `mesh.named.export`. */
+export interface ExportOptions extends SelectionOptions {
+  /** Called after each page of agents, and so at the end. */
+  readonly onProgress?: ((progress: ExportProgress) => void) | undefined;
+}
+
+/** Options of `mesh.named.destroy`. */
+export interface DestroyOptions extends SelectionOptions {
+  /** Only counts the agents. */
+  readonly dryRun?: boolean | undefined;
+  /** Called after each page of agents, with their number so far. */
+  readonly onProgress?: ((agents: number) => void) | undefined;
+}
+
+/**
+ * What an import reads: the path or URL of a file, a stream of its text, or any other iterable of whole lines. A line
+ * may also be an object, whose values need no tags.
+ */
+export type ImportSource =
+  | string
+  | URL
+  | Iterable<string | object>
+  | AsyncIterable<string | Uint8Array | object>;
+
+/** Options of `mesh.named.import`. */
+export interface ImportOptions {
+  /** Replaces the state, rows and schedule of agents that exist, unless one has changed since its line's `revision`. */
+  readonly replace?: boolean | undefined;
+  /** With `replace`: replaces those too. */
+  readonly force?: boolean | undefined;
+  /** Imports the agents as this kind. They must all be of one kind. */
+  readonly as?: string | undefined;
+  /** Only checks the source. */
+  readonly dryRun?: boolean | undefined;
+  readonly signal?: AbortSignal | undefined;
+  /** Called after each page of agents, with their number so far in this phase. */
+  readonly onProgress?:
+    | ((progress: { readonly phase: "checking" | "writing"; readonly agents: number }) => void)
+    | undefined;
+}
+
+/** The result of an import. */
+export interface ImportResult extends TransferCounts {
+  /** Those of the agents that existed. */
+  readonly replaced: number;
+}
+
+/** Copies named agents out of a mesh and into it, and erases them. `selection` is `kind` or `kind:key`. */
+export interface AgentTransfer {
+  /**
+   * The selected agents, by default all, as lines of JSON that end in a newline. Each agent is as of one commit, no
+   * earlier than the start of the iteration. Rejects with MESH_UNKNOWN_KIND, MESH_NOT_FOUND, MESH_STATE_UNREADABLE or
+   * the store's error.
+   */
+  export(selection?: string, options?: ExportOptions): AsyncIterable<string>;
+  /**
+   * Checks the whole source, and then commits each agent. Rejects with MESH_IMPORT, which names the line, and says how
+   * many agents were written.
+   */
+  import(source: ImportSource, options?: ImportOptions): Promise<ImportResult>;
+  /**
+   * Deletes the selected agents, also of a kind that is no longer exported, and resolves to their number. Rejects with
+   * MESH_UNKNOWN_KIND, MESH_NOT_FOUND, or as a call does.
+   */
+  destroy(selection: string, options?: DestroyOptions): Promise<number>;
+  /**
+   * Rewrites this node's journal and SQLite file, so that they have nothing that was deleted or overwritten. Agents
+   * that have to be loaded wait meanwhile. Rejects with MESH_STORE_FULL or MESH_JOURNAL_DISK if the disk is full.
+   */
+  compact(): Promise<void>;
+}

@@ -1,0 +1,99 @@
+/** Writes stored agents as lines of JSON. `docs/changing-an-app.md` describes the format. */
+
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { keyOfName, kindOfName } from "../../api/named/name.ts";
+import type { ExportOptions } from "../../api/named/transfer.ts";
+import { encodeValue } from "../../api/protocol/json-values.ts";
+import { SCHEDULE_TABLE } from "../schedules/schedule-rows.ts";
+import {
+  NO_SCHEDULE,
+  type ScheduleEntry,
+  type ScheduleTable,
+} from "../schedules/schedule-table.ts";
+import { hasSchedule, readHead, scheduleIn } from "../state/record.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+import { type Row, readWrites } from "../stores/row-writes.ts";
+import { AgentCopies, type AgentCopy } from "./agent-copies.ts";
+import type { TransferPorts } from "./ports.ts";
+import { isUserRow, splitRowKey } from "./row-keys.ts";
+import { selectedNames } from "./selection.ts";
+import { Spool } from "./spool.ts";
+
+/** What is stored was within the limit on depth when it was written. */
+const tagged = (value: unknown): string => encodeValue(value, Number.POSITIVE_INFINITY);
+
+/** See `AgentTransfer.export`. */
+export async function* exportAgents(
+  ports: TransferPorts,
+  selection: string | undefined,
+  options: ExportOptions,
+): AsyncGenerator<string> {
+  const { store, codec } = ports;
+  const progress = { agents: 0, rows: 0, withRuns: 0 };
+  using copies = new AgentCopies(store);
+  for await (const names of selectedNames(ports, selection, options)) {
+    for (const stored of await store.load(names)) {
+      if (stored === undefined) continue;
+      using spool = new Spool(ports.directory);
+      try {
+        const copy = await copies.copy(stored, spool);
+        if (copy === undefined) continue;
+        const schedule = scheduleOf(codec, copy, spool);
+        // The record of such an agent only carries its runs.
+        if (schedule.absentAt === readHead(copy.record).revision) continue;
+        const address = `{"kind":${tagged(kindOfName(stored.name))},"key":${tagged(keyOfName(stored.name))}`;
+        yield `${address},${fieldsOf(codec, copy.record, schedule)}}\n`;
+        progress.agents++;
+        if (schedule.hasRuns) progress.withRuns++;
+        for (const [key, value] of rowsOf(copy, spool)) {
+          if (!isUserRow(key)) continue;
+          const [table, row] = splitRowKey(key);
+          yield `${address},"table":${tagged(table)},"row":${tagged(row)},"value":${tagged(codec.decode(value))}}\n`;
+          progress.rows++;
+        }
+      } catch (cause) {
+        if (cause instanceof MeshError && cause.code.startsWith("MESH_STORE")) throw cause;
+        const text = `${stored.name} cannot be exported: ${thrownMessage(cause, 500)}`;
+        throw new MeshError("MESH_STATE_UNREADABLE", text, { cause });
+      }
+    }
+    options.onProgress?.({ ...progress });
+  }
+}
+
+function* rowsOf({ pages }: AgentCopy, spool: Spool): Iterable<Row> {
+  for (const page of pages) yield* readWrites(spool.read(page)) as Iterable<Row>;
+}
+
+function scheduleOf(codec: StateCodec, copy: AgentCopy, spool: Spool): ScheduleTable {
+  if (!hasSchedule(copy.record)) return NO_SCHEDULE;
+  const table = codec.decode(scheduleIn(copy.record)) as ScheduleTable;
+  if (table.calls !== undefined) return table;
+  const calls: ScheduleEntry[] = [];
+  for (const [key, value] of rowsOf(copy, spool)) {
+    if (!isUserRow(key) && splitRowKey(key)[0] === SCHEDULE_TABLE)
+      calls.push(codec.decode(value) as ScheduleEntry);
+  }
+  return { ...table, calls: calls.sort((a, b) => a.dueMs - b.dueMs) };
+}
+
+/** The members of an agent's line after its key. */
+function fieldsOf(codec: StateCodec, record: Buffer, { calls, lastId }: ScheduleTable): string {
+  const { version, revision, stateAt } = readHead(record);
+  // The runtime's own calls have negative ids.
+  const own = calls.filter(({ id }) => id > 0);
+  const schedule = own.map(({ id, action, args, dueMs, everyMs, cron, createdMs }) => ({
+    id,
+    action,
+    args: JSON.parse(tagged(codec.decode(args))),
+    dueMs,
+    ...(everyMs > 0 && { everyMs }),
+    ...(cron && { cron: cron.expression, timeZone: cron.timeZone }),
+    createdMs,
+  }));
+  // A state may still have the id of a call that has run, which must not be given out again.
+  const ids = lastId > Math.max(0, ...own.map(({ id }) => id)) ? `,"lastScheduleId":${lastId}` : "";
+  const state = tagged(codec.decode(record.subarray(stateAt)));
+  return `"version":${version},"revision":${revision},"state":${state},"schedule":${JSON.stringify(schedule)}${ids}`;
+}

@@ -1,0 +1,182 @@
+/** An import in two phases: the source is checked and copied to a spool, and then each agent is committed. */
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { ImportOptions, ImportResult, ImportSource } from "../../api/named/transfer.ts";
+import { turnOfEventLoop } from "../../platform/scheduler.ts";
+import { appendWrites, KEEP_ROWS, type Row, sizeOfWrite } from "../stores/row-writes.ts";
+import { DuplicateLines } from "./duplicates.ts";
+import { LineParser } from "./line-parser.ts";
+import type { ImportedAgent, ImportMode, LineProblem, TransferPorts } from "./ports.ts";
+import { conflictOf } from "./replacement.ts";
+import { PAGE_AGENTS } from "./selection.ts";
+import { sourceLines } from "./source-lines.ts";
+import { Spool, type SpooledBlock } from "./spool.ts";
+
+/** A batch of agents, and a page of one agent's rows, ends once it has this many bytes. */
+const BATCH_BYTES = 256 * 1024;
+/** Lines that are read before the event loop gets a turn. */
+const LINES_PER_TURN = 256;
+
+/** An agent with the pages of its rows. */
+interface Entry {
+  readonly agent: ImportedAgent;
+  readonly pages: SpooledBlock[];
+}
+
+/** The source after its check. */
+interface CheckedSource extends ImportResult {
+  /** Each is an encoded list of {@link Entry}. */
+  readonly batches: readonly SpooledBlock[];
+}
+
+/** See `AgentTransfer.import`. */
+export async function importAgents(
+  ports: TransferPorts,
+  source: ImportSource,
+  options: ImportOptions,
+): Promise<ImportResult> {
+  const { replace, force } = options;
+  if (force && !replace)
+    throw new InvalidOptionError("replace", replace, "true, because force is given");
+  const mode = force ? "force" : replace ? "replace" : "create";
+  using spool = new Spool(ports.directory);
+  const { batches, ...counts } = await checkSource(ports, spool, source, mode, options);
+  if (options.dryRun) return counts;
+  return { ...counts, replaced: await writeAgents(ports, spool, batches, mode, options) };
+}
+
+async function checkSource(
+  ports: TransferPorts,
+  spool: Spool,
+  source: ImportSource,
+  mode: ImportMode,
+  { as, signal, onProgress }: ImportOptions,
+): Promise<CheckedSource> {
+  const parser = new LineParser(await ports.kinds(), ports.codec, as);
+  const duplicates = new DuplicateLines(spool);
+  const checked = { agents: 0, rows: 0, replaced: 0, batches: [] as SpooledBlock[] };
+  const entries: Entry[] = [];
+  const rows: Row[] = [];
+  let [line, batchBytes, rowBytes] = [0, 0, 0];
+
+  function endPage(): void {
+    if (rows.length > 0)
+      entries.at(-1)?.pages.push(spool.add(appendWrites(KEEP_ROWS, rows.splice(0))));
+    rowBytes = 0;
+  }
+
+  async function endBatch(): Promise<void> {
+    endPage();
+    const batch = entries.splice(0);
+    if (batch.length === 0) return;
+    checked.replaced += await checkAgents(
+      ports,
+      batch.map(({ agent }) => agent),
+      mode,
+    );
+    checked.batches.push(spool.add(ports.codec.view(ports.codec.encode(batch, "import"))));
+    checked.agents += batch.length;
+    batchBytes = 0;
+    onProgress?.({ phase: "checking", agents: checked.agents });
+  }
+
+  await ports.settle();
+  for await (const given of sourceLines(source)) {
+    if (++line % LINES_PER_TURN === 0) await turnOfEventLoop();
+    signal?.throwIfAborted();
+    let parsed: ReturnType<LineParser["parse"]>;
+    try {
+      parsed = parser.parse(given, line);
+    } catch (error) {
+      // An earlier line may have a mistake too.
+      await endBatch();
+      throw refusal({ line, problem: thrownMessage(error, 1000) }, error);
+    }
+    if (parsed === undefined) continue;
+    if ("name" in parsed) {
+      if (entries.length === PAGE_AGENTS || batchBytes >= BATCH_BYTES) await endBatch();
+      endPage();
+      entries.push({ agent: parsed, pages: [] });
+      batchBytes += parsed.calls.reduce((sum, { args }) => sum + args.length, parsed.state.length);
+      duplicates.add(parsed.name, line);
+    } else {
+      duplicates.add(`${entries.at(-1)?.agent.line} ${parsed[0]}`, line);
+      checked.rows++;
+      rows.push(parsed);
+      rowBytes += sizeOfWrite(...parsed);
+      batchBytes += sizeOfWrite(...parsed);
+      if (rowBytes >= BATCH_BYTES) endPage();
+    }
+  }
+  await endBatch();
+  const twice = await duplicates.find();
+  if (twice === undefined) return checked;
+  throw refusal({
+    line: twice.line,
+    problem: `it is the same agent or row as line ${twice.earlier}`,
+  });
+}
+
+/** Resolves to the number of agents that exist. */
+async function checkAgents(
+  ports: TransferPorts,
+  agents: readonly ImportedAgent[],
+  mode: ImportMode,
+): Promise<number> {
+  const [stored, invalid] = await Promise.all([
+    ports.store.load(agents.map(({ name }) => name)),
+    ports.check(agents),
+  ]);
+  for (const [i, agent] of agents.entries()) {
+    if (agent.line === invalid?.line) throw refusal(invalid);
+    const problem = stored[i] && conflictOf(agent, stored[i].revision, mode);
+    if (problem !== undefined) throw refusal({ line: agent.line, problem });
+  }
+  return stored.filter((each) => each !== undefined).length;
+}
+
+function refusal({ line, problem }: LineProblem, cause?: unknown): MeshError {
+  const text = `line ${line}: ${problem.replace(/\.$/, "")}${problem.endsWith("?") ? "" : "."} Nothing was imported`;
+  return new MeshError("MESH_IMPORT", text, cause === undefined ? {} : { cause });
+}
+
+/** Resolves to the number of agents that existed. One that has changed since the check does not stop the others. */
+async function writeAgents(
+  ports: TransferPorts,
+  spool: Spool,
+  batches: readonly SpooledBlock[],
+  mode: ImportMode,
+  { signal, onProgress }: ImportOptions,
+): Promise<number> {
+  let [written, replaced, failed] = [0, 0, 0];
+  let first: { readonly line: number; readonly error: unknown } | undefined;
+  let isBroken = false;
+  function* read(pages: readonly SpooledBlock[]): Iterable<Uint8Array> {
+    for (const page of pages) yield spool.read(page);
+  }
+  for (const block of batches) {
+    if (isBroken) break;
+    signal?.throwIfAborted();
+    const entries = ports.codec.decode(spool.read(block)) as Entry[];
+    const outcomes = await Promise.allSettled(
+      entries.map(({ agent, pages }) => ports.write(agent, read(pages), mode)),
+    );
+    for (const [i, outcome] of outcomes.entries()) {
+      if (outcome.status === "fulfilled") {
+        written++;
+        if (outcome.value) replaced++;
+      } else {
+        failed++;
+        first ??= { line: entries[i].agent.line, error: outcome.reason };
+        isBroken ||= Object(outcome.reason).code !== "MESH_IMPORT";
+      }
+    }
+    // This waits behind the store's writes. Otherwise imported agents would pile up in memory, and displace the others.
+    await ports.store.load([entries[0].agent.name]).catch(() => {});
+    onProgress?.({ phase: "writing", agents: written });
+  }
+  if (first === undefined) return replaced;
+  const rest = isBroken ? ", and the import stopped there" : "";
+  const text = `line ${first.line}: ${thrownMessage(first.error, 1000)}. Agents imported: ${written}; failed: ${failed}${rest}`;
+  throw new MeshError("MESH_IMPORT", text, { cause: first.error });
+}

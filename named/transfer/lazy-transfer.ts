@@ -1,0 +1,16 @@
+import type { AgentTransfer } from "../../api/named/transfer.ts";
+import type { RunningTransferParts } from "./running-ports.ts";
+
+/** The transfers of a running mesh. Their code loads at the first use, so that it costs a start nothing. */
+export function lazyTransfer(parts: RunningTransferParts): AgentTransfer {
+  const load = async (): Promise<AgentTransfer> =>
+    (await import("./running-ports.ts")).runningTransfer(parts);
+  return {
+    async *export(...args) {
+      yield* (await load()).export(...args);
+    },
+    import: async (...args) => (await load()).import(...args),
+    destroy: async (...args) => (await load()).destroy(...args),
+    compact: async () => (await load()).compact(),
+  };
+}

@@ -1,0 +1,239 @@
+/** Reads and validates the lines of an import. */
+import { isUtf8 } from "node:buffer";
+import { checkKey } from "../../actors/thread/names.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { KindOutline } from "../../api/named/named-agents.ts";
+import { ValueDecoder, ValueProblem } from "../../api/protocol/json-values.ts";
+import { didYouMean } from "../../coordination/nearest.ts";
+import { isPlainObject } from "../../coordination/primitives/values.ts";
+import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
+import { outlineIn, unknownAction } from "../calls/stubs.ts";
+import { firstCronMs } from "../schedules/cron.ts";
+import { sizeOfSchedule } from "../schedules/schedule-rows.ts";
+import { MAX_SCHEDULED, type ScheduleEntry } from "../schedules/schedule-table.ts";
+import { MAX_STATE_BYTES } from "../state/record.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+import { type Row, sizeOfWrite } from "../stores/row-writes.ts";
+import type { ImportedAgent } from "./ports.ts";
+import { rowKeyOf } from "./row-keys.ts";
+import type { SourceLine } from "./source-lines.ts";
+
+const AGENT_FIELDS = ["kind", "key", "version", "revision", "state", "schedule", "lastScheduleId"];
+const ROW_FIELDS = ["kind", "key", "table", "row", "value"];
+const CALL_FIELDS = ["id", "action", "args", "dueMs", "everyMs", "cron", "timeZone", "createdMs"];
+const MAX_ROW_KEY_BYTES = 1024;
+/** The latest time that a Date can hold, ms. */
+const MAX_TIME_MS = 8.64e15;
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** Reads the lines of one import in order. */
+export class LineParser {
+  readonly #kinds: readonly KindOutline[];
+  readonly #codec: StateCodec;
+  readonly #as: KindOutline | undefined;
+  /** The latest agent, with the kind that its line has. */
+  #agent:
+    | { readonly kind: unknown; readonly key: string; readonly outline: KindOutline }
+    | undefined;
+  /** Whether the present line was text, whose values have tags. */
+  #isText = false;
+
+  /** Throws MESH_UNKNOWN_KIND if `as` is no kind. */
+  constructor(kinds: readonly KindOutline[], codec: StateCodec, as: string | undefined) {
+    this.#kinds = kinds;
+    this.#codec = codec;
+    this.#as = as === undefined ? undefined : outlineIn(kinds, as);
+  }
+
+  /** An agent, a row of the agent before it, or undefined for a blank line. Throws an error that says what is wrong. */
+  parse(given: SourceLine, line: number): ImportedAgent | Row | undefined {
+    if (given === null) throw new Error("it is too long; write one agent or row on each line");
+    this.#isText = given instanceof Uint8Array;
+    const fields = given instanceof Uint8Array ? parseText(given) : given;
+    if (fields === undefined) return undefined;
+    if (!isPlainObject(fields))
+      throw new Error(
+        'expected one object on each line, such as {"kind":"room","key":"lobby","state":{}}',
+      );
+    return "table" in fields ? this.#row(fields) : this.#agentOf(fields, line);
+  }
+
+  #agentOf(fields: Fields, line: number): ImportedAgent {
+    checkFields(fields, AGENT_FIELDS, ["kind", "key", "state"]);
+    const { kind, key, revision, schedule = [], lastScheduleId = 0 } = fields;
+    if (typeof kind !== "string") throw new InvalidOptionError("kind", kind, "the name of a kind");
+    checkKey(key);
+    if (this.#as !== undefined && this.#agent !== undefined && this.#agent.kind !== kind)
+      throw new InvalidOptionError(
+        "kind",
+        kind,
+        `${this.#agent.kind}, because only one kind can be renamed; export that kind alone`,
+      );
+    const outline = this.#as ?? outlineIn(this.#kinds, kind);
+    if (outline.remote)
+      throw new Error(`${outline.name} is a kind of devices, which keep their own states`);
+    this.#agent = { kind, key, outline };
+    const { version = outline.version } = fields;
+    checkWhole("version", version, 1, outline.version);
+    if (revision !== undefined) checkWhole("revision", revision, 0);
+    checkWhole("lastScheduleId", lastScheduleId, 0);
+    return {
+      line,
+      name: `${outline.name}:${key}`,
+      version,
+      revision: revision as number | undefined,
+      state: this.#encoded("state", fields.state),
+      ...this.#schedule(outline, schedule, lastScheduleId),
+    };
+  }
+
+  #row(fields: Fields): Row {
+    checkFields(fields, ROW_FIELDS, ROW_FIELDS);
+    const agent = this.#agent;
+    if (agent === undefined || agent.kind !== fields.kind || agent.key !== fields.key)
+      throw new Error(`a row must follow the line of its agent, ${fields.kind}:${fields.key}`);
+    const { name, tables = [] } = agent.outline;
+    if (!tables.includes(fields.table as string))
+      throw new InvalidOptionError(
+        "table",
+        fields.table,
+        `a table of ${name} (${tables.join(", ") || "it has none"})`,
+      );
+    const row = this.#decoded("row", fields.row);
+    const isText =
+      typeof row === "string" && row.isWellFormed() && Buffer.byteLength(row) <= MAX_ROW_KEY_BYTES;
+    if (!isText && (typeof row !== "number" || Number.isNaN(row)))
+      throw new InvalidOptionError(
+        "row",
+        row,
+        `a number, or Unicode text of at most ${MAX_ROW_KEY_BYTES} bytes`,
+      );
+    const [key, value] = [
+      rowKeyOf(fields.table as string, row),
+      this.#encoded("value", fields.value),
+    ];
+    checkSize("value", sizeOfWrite(key, value));
+    return [key, value];
+  }
+
+  #schedule(
+    outline: KindOutline,
+    given: unknown,
+    lastGiven: number,
+  ): Pick<ImportedAgent, "calls" | "lastId"> {
+    if (!Array.isArray(given) || given.length > MAX_SCHEDULED || !given.every(isPlainObject))
+      throw new InvalidOptionError(
+        "schedule",
+        given,
+        `an array of at most ${MAX_SCHEDULED} objects`,
+      );
+    const ids = new Set<number>();
+    for (const [i, { id }] of given.entries()) {
+      if (id === undefined) continue;
+      checkWhole(`schedule[${i}].id`, id, 1);
+      if (ids.has(id))
+        throw new InvalidOptionError(`schedule[${i}].id`, id, "one that no other call has");
+      ids.add(id);
+    }
+    let lastId = Math.max(lastGiven, ...ids);
+    const calls = given.map((call, i) =>
+      this.#call(outline, `schedule[${i}]`, call, (call.id as number | undefined) ?? ++lastId),
+    );
+    checkSize("schedule", sizeOfSchedule({ calls, lastId }));
+    return { calls: calls.sort((a, b) => a.dueMs - b.dueMs), lastId };
+  }
+
+  #call(outline: KindOutline, label: string, call: Fields, id: number): ScheduleEntry {
+    checkFields(call, CALL_FIELDS, ["action", "dueMs"], `${label}.`);
+    const { action, dueMs, everyMs, cron: expression, timeZone = "UTC", createdMs } = call;
+    if (typeof action !== "string" || !Object.hasOwn(outline.actions, action))
+      throw unknownAction(outline, action);
+    checkMs(`${label}.dueMs`, dueMs, 0);
+    if (everyMs !== undefined) checkMs(`${label}.everyMs`, everyMs, 1);
+    if (createdMs !== undefined) checkMs(`${label}.createdMs`, createdMs, 0);
+    const args = this.#decoded(`${label}.args`, call.args ?? []);
+    if (!Array.isArray(args)) throw new InvalidOptionError(`${label}.args`, args, "an array");
+    const cron =
+      expression === undefined ? undefined : ({ expression, timeZone } as ScheduleEntry["cron"]);
+    // From the epoch, because only the expression and the time zone are checked.
+    if (cron !== undefined) firstCronMs(cron, 0);
+    return {
+      ...{ id, action, dueMs, everyMs: everyMs ?? 0, failures: 0 },
+      args: this.#codec.copyOf(args, `${label}.args`),
+      ...(cron && { cron }),
+      ...(createdMs !== undefined && { createdMs }),
+    };
+  }
+
+  #decoded(field: string, value: unknown): unknown {
+    try {
+      return this.#isText ? new ValueDecoder(MAX_DEPTH + 1).decode(value) : value;
+    } catch (error) {
+      throw error instanceof ValueProblem ? new Error(`${field} ${error.message}`) : error;
+    }
+  }
+
+  #encoded(field: string, value: unknown): Uint8Array {
+    const bytes = this.#codec.copyOf(this.#decoded(field, value), field);
+    checkSize(field, bytes.length);
+    return bytes;
+  }
+}
+
+function parseText(bytes: Uint8Array): unknown {
+  if (!isUtf8(bytes)) throw new Error("it is not UTF-8; save the file in that encoding");
+  // This also removes a byte order mark and a carriage return.
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString().trim();
+  try {
+    return text === "" ? undefined : JSON.parse(text);
+  } catch (error) {
+    throw new Error(
+      `it is not JSON (${(error as Error).message}); write one object on each line, as jq -c does`,
+    );
+  }
+}
+
+function checkFields(
+  fields: Fields,
+  known: readonly string[],
+  required: readonly string[],
+  prefix = "",
+): void {
+  for (const name in fields)
+    if (!known.includes(name))
+      throw new Error(
+        `unknown field ${JSON.stringify(prefix + name.slice(0, 80))}${didYouMean(name, known) || `; expected ${known.join(", ")}`}`,
+      );
+  const missing = required.find((name) => !(name in fields));
+  if (missing !== undefined) throw new Error(`${prefix}${missing} is missing`);
+}
+
+function checkWhole(
+  field: string,
+  value: unknown,
+  min: number,
+  max?: number,
+): asserts value is number {
+  if (
+    Number.isSafeInteger(value) &&
+    (value as number) >= min &&
+    (value as number) <= (max ?? Number.POSITIVE_INFINITY)
+  )
+    return;
+  throw new InvalidOptionError(
+    field,
+    value,
+    `a whole number from ${min} ${max === undefined ? "up" : `to ${max}`}`,
+  );
+}
+
+function checkMs(field: string, value: unknown, min: number): asserts value is number {
+  if (typeof value !== "number" || !(value >= min && value <= MAX_TIME_MS))
+    throw new InvalidOptionError(field, value, `ms from ${min} up`);
+}
+
+function checkSize(field: string, bytes: number): void {
+  if (bytes > MAX_STATE_BYTES)
+    throw new Error(`${field} takes ${bytes} bytes, at most ${MAX_STATE_BYTES}`);
+}

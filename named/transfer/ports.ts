@@ -1,0 +1,53 @@
+import type { KindOutline } from "../../api/named/named-agents.ts";
+import type { Where } from "../../api/named/queries.ts";
+import type { ScheduleEntry } from "../schedules/schedule-table.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+import type { AgentStore } from "../stores/store.ts";
+
+/** An agent's line of an import, after it has been read. */
+export interface ImportedAgent {
+  /** The number of its line, from 1. */
+  readonly line: number;
+  readonly name: string;
+  readonly version: number;
+  /** The revision that it was exported at. */
+  readonly revision: number | undefined;
+  /** Encoded by a `StateCodec`. */
+  readonly state: Uint8Array;
+  /** By due time. */
+  readonly calls: readonly ScheduleEntry[];
+  /** The highest id that its schedule has given out. */
+  readonly lastId: number;
+}
+
+/** What an import may do to an agent that exists: nothing, replace it if it is unchanged, or replace it. */
+export type ImportMode = "create" | "replace" | "force";
+
+/** Why a line cannot be imported. */
+export interface LineProblem {
+  readonly line: number;
+  readonly problem: string;
+}
+
+/** The agents of a running mesh, or of a stopped data directory. */
+export interface TransferPorts {
+  readonly store: AgentStore;
+  readonly codec: StateCodec;
+  /** Where temporary files go; undefined for the system's directory. */
+  readonly directory: string | undefined;
+  kinds(): Promise<readonly KindOutline[]>;
+  /** Resolves when the store has every commit so far. */
+  settle(): Promise<void>;
+  find(kind: string, where: Where): AsyncIterable<{ readonly key: string }>;
+  /** The first agent whose state its kind's `migrate` or `index` rejects. */
+  check(agents: readonly ImportedAgent[]): Promise<LineProblem | undefined>;
+  /**
+   * Commits an agent with these pages of row writes, and resolves to whether it existed. Rejects with MESH_IMPORT if
+   * `mode` forbids that.
+   */
+  write(agent: ImportedAgent, pages: Iterable<Uint8Array>, mode: ImportMode): Promise<boolean>;
+  /** Resolves to whether the agent existed. */
+  destroy(name: string): Promise<boolean>;
+  /** Rewrites the journal without the entries that have ended. */
+  compactJournal(): Promise<void>;
+}

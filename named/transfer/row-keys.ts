@@ -1,0 +1,29 @@
+/** The keys of rows in a store, which are those of a table's name and of the row. */
+import type { TableKey } from "../../api/named/tables.ts";
+import { type ByteString, decodeKey, encodeScalar, HIGHEST } from "../stores/ordered-keys.ts";
+import { RESERVED_PREFIX } from "../stores/store.ts";
+
+/** What the keys of the runtime's own tables begin with. */
+const RESERVED = encodeScalar(RESERVED_PREFIX).slice(0, -1);
+
+/** The ranges of keys [from, to) of the tables that a kind can declare. */
+export const USER_ROWS: readonly (readonly [from: ByteString, to: ByteString])[] = [
+  ["\0", RESERVED],
+  [RESERVED + HIGHEST, HIGHEST],
+];
+
+/** Whether a key is in {@link USER_ROWS}. */
+export function isUserRow(key: ByteString): boolean {
+  return !key.startsWith(RESERVED);
+}
+
+/** The key in the store. */
+export function rowKeyOf(table: string, key: TableKey): ByteString {
+  return encodeScalar(table) + encodeScalar(key);
+}
+
+/** The inverse of {@link rowKeyOf}. */
+export function splitRowKey(key: ByteString): [table: string, key: TableKey] {
+  const end = key.indexOf("\0") + 1;
+  return [decodeKey(key.slice(0, end)) as string, decodeKey(key.slice(end))];
+}

@@ -1,0 +1,148 @@
+/** Transfers in a running mesh. Reads go to the store, and each change is a call of its agent, on whichever node. */
+import { coordinatorOfName } from "../../actors/thread/addresses.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import type { Answer } from "../../api/actor/result.ts";
+import { agentOf, type Call, resultOf } from "../../api/named/call.ts";
+import { kindOfName } from "../../api/named/name.ts";
+import type { AgentTransfer } from "../../api/named/transfer.ts";
+import { addressOf } from "../../coordination/topology/address.ts";
+import { coordinatorOf } from "../../coordination/topology/topology.ts";
+import { CALL_TIMEOUT_MS, withName } from "../calls/calls.ts";
+import { type Caller, outlineIn } from "../calls/stubs.ts";
+import type { MainParts } from "../main.ts";
+import { findAgents } from "../queries/finder.ts";
+import { PARCELS, type Parcel, removeParcel } from "./parcels.ts";
+import type { LineProblem, TransferPorts } from "./ports.ts";
+import { agentTransfer } from "./transfer.ts";
+import { DESTROY, IMPORT } from "./worker-actions.ts";
+
+/** Time that a worker gets to write its agents to the store, ms. */
+const FLUSH_MS = 60_000;
+/** Further time that an agent gets for each of its pages, ms. */
+const PAGE_MS = 1000;
+
+/** What {@link runningTransfer} needs besides main's parts. */
+export interface RunningTransferParts extends MainParts {
+  readonly ask: Caller["ask"];
+  readonly disk: { readonly dataDir: string; compactJournal(): Promise<void> } | undefined;
+}
+
+/** For one transfer in a running mesh. */
+export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
+  const { main, store, codec } = parts;
+  const { view, plan } = main.thread;
+  const { topology } = view;
+  /** Agents that {@link deleteStored} has left, because only the node with their sector may write them. */
+  let elsewhere = 0;
+
+  async function settle(): Promise<void> {
+    const coordinators = Array.from({ length: topology.sectors }, (_, sector) =>
+      coordinatorOf(topology, sector),
+    );
+    // A worker answers for all its sectors, but the workers of other nodes are not known here.
+    const targets = coordinators.filter(
+      (target) =>
+        view.placement[target] === 0 ||
+        view.placement[target] !== view.placement[target - 1] ||
+        target === coordinators[0],
+    );
+    await Promise.all(
+      targets.map((target) => request(target, { verb: "flush-named", isFinal: false })),
+    );
+  }
+
+  async function request(
+    target: number,
+    what: Parameters<typeof main.requests.ask>[1],
+  ): Promise<unknown> {
+    const reply = await main.requests.ask(target, what, FLUSH_MS);
+    if (reply !== undefined) return reply;
+    const text = `${addressOf(topology, target)} did not answer within ${FLUSH_MS} ms; retry when its worker or node is back, or the mesh is thawed`;
+    throw new MeshError("MESH_SECTOR_SILENT", text);
+  }
+
+  async function call(message: Call, timeoutMs: number): Promise<boolean> {
+    const name = agentOf(message);
+    try {
+      const answer = await parts.ask(coordinatorOfName(topology, name), message, { timeoutMs });
+      return resultOf(answer as Answer, message) === true;
+    } catch (error) {
+      if (Object(error).code !== "MESH_STATE_UNREADABLE") throw withName(error, name);
+      const text = `${(error as Error).message}; fix migrate, or stop the mesh and run this command on its data directory`;
+      throw new MeshError("MESH_STATE_UNREADABLE", text, { cause: error });
+    }
+  }
+
+  /** Passes `use` the blocks themselves as far as they fit into a message, and names in the store for the rest. */
+  async function withParcels<T>(
+    blocks: Iterable<Uint8Array>,
+    use: (parcels: Parcel[]) => Promise<T>,
+  ): Promise<T> {
+    const parcels: Parcel[] = [];
+    let room = plan.maxPayloadBytes / 2;
+    try {
+      for (const record of blocks) {
+        room -= record.length;
+        const parcel = room >= 0 ? record : `${PARCELS}:${parts.newId()}`;
+        parcels.push(parcel);
+        if (typeof parcel === "string")
+          await store.swap([{ name: parcel, expected: undefined, record }]);
+      }
+      return await use(parcels);
+    } finally {
+      // `compact` removes those that are left.
+      for (const parcel of parcels)
+        if (typeof parcel === "string") await removeParcel(store, parcel).catch(() => {});
+    }
+  }
+
+  /** No worker has an agent of a kind that is not exported, so it is deleted in the store. */
+  async function deleteStored(name: string): Promise<boolean> {
+    const [stored] = await store.load([name]);
+    if (stored === undefined) return false;
+    const refused = await store.save([{ ...stored, record: undefined, fields: undefined }]);
+    if (refused.length > 0) elsewhere++;
+    return refused.length === 0;
+  }
+
+  const ports: TransferPorts = {
+    store,
+    codec,
+    directory: parts.disk?.dataDir,
+    kinds: async () => parts.kinds(),
+    settle,
+    find: (kind, where) => findAgents(parts, outlineIn(parts.kinds(), kind), where),
+    check: (agents) =>
+      withParcels([codec.copyOf(agents, "import")], async ([parcel]) => {
+        const target = coordinatorOfName(topology, agents[0].name);
+        const reply = (await request(target, { verb: "check-import", agents: parcel })) as object;
+        return "problem" in reply ? (reply as LineProblem) : undefined;
+      }),
+    write(agent, pages, mode) {
+      function* blocks(): Iterable<Uint8Array> {
+        yield codec.copyOf(agent, "import");
+        yield* pages;
+      }
+      return withParcels(blocks(), (parcels) =>
+        call([agent.name, IMPORT, mode, ...parcels], CALL_TIMEOUT_MS + parcels.length * PAGE_MS),
+      );
+    },
+    async destroy(name) {
+      const kind = parts.kinds().find((each) => each.name === kindOfName(name));
+      if (kind?.remote)
+        throw new MeshError("MESH_UNSUPPORTED", `${name} is a device; see mesh-30k devices --help`);
+      return kind === undefined ? deleteStored(name) : call([name, DESTROY], CALL_TIMEOUT_MS);
+    },
+    compactJournal: async () => parts.disk?.compactJournal(),
+  };
+  const transfer = agentTransfer(ports);
+  return {
+    ...transfer,
+    async destroy(selection, options) {
+      const count = await transfer.destroy(selection, options);
+      if (elsewhere === 0) return count;
+      const text = `${count} agents were destroyed, and ${elsewhere} belong to other nodes; because their kind is no longer exported, run this on each node`;
+      throw new MeshError("MESH_STORE_FENCED", text);
+    },
+  };
+}

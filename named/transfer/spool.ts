@@ -1,0 +1,52 @@
+import { closeSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { type FileRange, openUnnamedFile, readRange } from "../../platform/files/file-chunks.ts";
+import { scratchFile } from "../../platform/files/scratch-file.ts";
+
+/** Bytes that a spool keeps in memory before it begins a file. */
+const MEMORY_BYTES = 1024 * 1024;
+
+/** Blocks of bytes to read back later. All but the first are in a file that has no name. */
+export class Spool implements Disposable {
+  readonly #directory: string;
+  #memoryBytes = 0;
+  #fd: number | undefined;
+  #fileBytes = 0;
+
+  constructor(directory: string | undefined) {
+    this.#directory = directory ?? tmpdir();
+  }
+
+  /** Copies a block, and returns what {@link read} takes. Throws MESH_STORE_FULL if it cannot be written. */
+  add(bytes: Uint8Array): SpooledBlock {
+    const { length } = bytes;
+    if (this.#memoryBytes + length <= MEMORY_BYTES) {
+      this.#memoryBytes += length;
+      return new Uint8Array(bytes);
+    }
+    try {
+      this.#fd ??= openUnnamedFile(this.#directory);
+      if (this.#fd === undefined) throw new Error("it cannot be created");
+      scratchFile(this.#fd).write(bytes, length, this.#fileBytes);
+    } catch (cause) {
+      const text = `a temporary file in ${this.#directory} is needed: ${thrownMessage(cause, 200)}; free some space there`;
+      throw new MeshError("MESH_STORE_FULL", text, { cause });
+    }
+    this.#fileBytes += length;
+    return { at: this.#fileBytes - length, length };
+  }
+
+  read(block: SpooledBlock): Uint8Array {
+    return block instanceof Uint8Array ? block : readRange(this.#fd as number, block);
+  }
+
+  [Symbol.dispose](): void {
+    if (this.#fd !== undefined) closeSync(this.#fd);
+    this.#fd = undefined;
+  }
+}
+
+/** A block, or where it is in a spool's file. */
+export type SpooledBlock = Uint8Array | FileRange;

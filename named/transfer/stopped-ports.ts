@@ -1,0 +1,161 @@
+/** Transfers in a data directory whose mesh is stopped. They go straight to the store, and run no action. */
+import { hashOf } from "../../actors/thread/names.ts";
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
+import type { Log } from "../../api/actor/ports.ts";
+import { keyOfName, kindOfName } from "../../api/named/name.ts";
+import { answerBatch, type BatchedRequest } from "../../platform/batch-queue.ts";
+import { outlineIn } from "../calls/stubs.ts";
+import type { Catalog, KindEntry } from "../catalog.ts";
+import { completed } from "../loading/whole-record.ts";
+import { meets, parseWhere } from "../queries/conditions.ts";
+import { decodeFields } from "../queries/fields.ts";
+import { readSchedule, SCHEDULE_TABLE } from "../schedules/schedule-rows.ts";
+import { dueOf, NO_SCHEDULE } from "../schedules/schedule-table.ts";
+import { createRecord, hasRows, isPatched, readHead } from "../state/record.ts";
+import { storedContents } from "../stored-contents.ts";
+import { appendWrites, KEEP_ROWS } from "../stores/row-writes.ts";
+import type { AgentStore, StoredAgent } from "../stores/store.ts";
+import { PendingRows, type RowWrites } from "../tables/pending-rows.ts";
+import type { ImportedAgent, TransferPorts } from "./ports.ts";
+import { checkStates, migratedState, replacedSchedule, replaceRows } from "./replacement.ts";
+import { rowKeyOf } from "./row-keys.ts";
+import { PAGE_AGENTS, selectedNames } from "./selection.ts";
+
+const NOTHING = new Uint8Array(0);
+
+/** What {@link stoppedPorts} needs. */
+export interface StoppedParts
+  extends Pick<TransferPorts, "store" | "codec" | "directory" | "compactJournal"> {
+  readonly log: Log;
+  /** The records that the journal has and the store may lack. */
+  readonly journaled: readonly Uint8Array[];
+  /** Removes those records from the journal. */
+  dropJournaled(): void;
+  /** Loads the kinds. Only an import and a condition need them. */
+  catalog(): Promise<Catalog>;
+}
+
+/** Moves the journal's records to the store, as a clean stop would have, and resolves to the ports. */
+export async function stoppedPorts(parts: StoppedParts): Promise<TransferPorts> {
+  const { store, codec, catalog } = parts;
+  const contentsOf = storedContents({ store, codec, thread: { ports: parts } });
+  const save = batchedSave(store);
+
+  async function storeJournaled(record: Uint8Array): Promise<void> {
+    const { name, revision, dueMs, isDestroyed } = readHead(record);
+    const [{ profile } = { profile: undefined }] = await store.load([name]);
+    const agent = { ...storedOf(name, revision, dueMs, isDestroyed ? undefined : record), profile };
+    // Without the kind it has no index fields, which the next start adds.
+    const contents = isDestroyed ? agent : await contentsOf(agent, undefined);
+    if (contents.record !== undefined && isPatched(contents.record))
+      throw new MeshError(
+        "MESH_STATE_UNREADABLE",
+        `the store lacks the state that the journal's changes to ${name} are for; restore a backup`,
+      );
+    await save(contents);
+  }
+
+  async function write(agent: ImportedAgent, pages: Iterable<Uint8Array>): Promise<boolean> {
+    const { name } = agent;
+    const kind = (await catalog()).find(kindOfName(name)) as KindEntry;
+    const [old] = await store.load([name]);
+    const before = old?.record && (await completed(parts, old.record))();
+    const scheduled = before === undefined ? NO_SCHEDULE : await readSchedule(parts, before);
+    const schedule = replacedSchedule(scheduled, agent);
+    const head = {
+      name,
+      version: kind.version,
+      revision: (old?.revision ?? 0) + 1,
+      dueMs: dueOf(schedule),
+    };
+    const state = codec.copyOf(migratedState(codec, kind, agent), "state");
+    const scheduleBytes = schedule === NO_SCHEDULE ? NOTHING : codec.copyOf(schedule, "schedule");
+    const hadRows = before !== undefined && hasRows(before);
+    const commit = async (writes: RowWrites): Promise<void> => {
+      const rows = hadRows || writes.size > 0 ? appendWrites(KEEP_ROWS, [...writes]) : undefined;
+      const record = createRecord(head, scheduleBytes, state, rows);
+      await save(await contentsOf(storedOf(name, head.revision, head.dueMs, record), kind));
+    };
+    const rows = hadRows ? new PendingRows(KEEP_ROWS, 0) : undefined;
+    const last = await replaceRows(store, { name, rows }, pages, commit);
+    // The new record has its whole schedule.
+    if (hadRows)
+      for (const { id } of scheduled.calls) last.set(rowKeyOf(SCHEDULE_TABLE, id), undefined);
+    await commit(last);
+    return old !== undefined;
+  }
+
+  const ports: TransferPorts = {
+    ...parts,
+    kinds: async () => (await catalog()).entries.map(({ outline }) => outline),
+    settle: async () => {},
+    // The stored index may be that of earlier code, so the fields are made from each state.
+    async *find(name, where) {
+      const { index } = outlineIn(await ports.kinds(), name);
+      if (index === undefined)
+        throw new MeshError(
+          "MESH_NO_INDEX",
+          `${name} has no index, so it has no fields for a condition`,
+        );
+      const [kind, conditions] = [(await catalog()).find(name), parseWhere(where)];
+      const unseen = new Set(
+        conditions.map(({ field }) => field).filter((field) => !index.includes(field)),
+      );
+      for await (const names of selectedNames(ports, name, {}))
+        for (const stored of await store.load(names)) {
+          const fields = decodeFields(
+            (await contentsOf(stored as StoredAgent, kind)).fields ?? "{}",
+          );
+          for (const field in fields) unseen.delete(field);
+          if (meets(fields, conditions)) yield { key: keyOfName((stored as StoredAgent).name) };
+        }
+      for (const field of unseen)
+        throw new InvalidOptionError("field", field, `one in the index of ${name}`);
+    },
+    check: async (agents) => checkStates(codec, await catalog(), agents),
+    write,
+    async destroy(name) {
+      const [stored] = await store.load([name]);
+      if (stored !== undefined) await save({ ...stored, record: undefined, fields: undefined });
+      return stored !== undefined;
+    },
+  };
+
+  // Rows are reused, so an agent may have an earlier record in another.
+  const ascending = parts.journaled
+    .map((record) => ({ record, ...readHead(record) }))
+    .sort((a, b) => a.revision - b.revision);
+  const latest = [...new Map(ascending.map(({ name, record }) => [name, record])).values()];
+  for (let at = 0; at < latest.length; at += PAGE_AGENTS)
+    await Promise.all(latest.slice(at, at + PAGE_AGENTS).map(storeJournaled));
+  if (latest.length > 0) parts.dropJournaled();
+  return ports;
+}
+
+function storedOf(
+  name: string,
+  revision: number,
+  dueMs: number,
+  record: Uint8Array | undefined,
+): StoredAgent {
+  return {
+    name,
+    hash: hashOf(name),
+    revision,
+    dueMs: Number.isFinite(dueMs) ? dueMs : undefined,
+    record,
+    profile: undefined,
+  };
+}
+
+/** Each transaction waits for the disk, so the saves that arrive meanwhile share the next. */
+function batchedSave(store: AgentStore): (agent: StoredAgent) => Promise<unknown> {
+  const waiting: BatchedRequest<StoredAgent, unknown>[] = [];
+  let running: Promise<unknown> = Promise.resolve();
+  const saveWaiting = (): Promise<unknown> =>
+    answerBatch(waiting.splice(0), (agents) => store.save(agents).then(() => agents));
+  return (request) =>
+    new Promise((resolve, reject) => {
+      if (waiting.push({ request, resolve, reject }) === 1) running = running.then(saveWaiting);
+    });
+}

@@ -1,0 +1,76 @@
+import { InvalidOptionError } from "../../api/actor/errors.ts";
+import type { AgentTransfer, DestroyOptions } from "../../api/named/transfer.ts";
+import { checkOptions } from "../../client/options.ts";
+import { exportAgents } from "./export.ts";
+import { importAgents } from "./import.ts";
+import { removeAllParcels } from "./parcels.ts";
+import type { TransferPorts } from "./ports.ts";
+import { selectedNames } from "./selection.ts";
+
+type Rules = Parameters<typeof checkOptions>[1];
+
+const BOOLEAN: Rules[string] = ["true or false", (value) => typeof value === "boolean"];
+const COMMON: Rules = {
+  signal: ["an AbortSignal", (value) => value instanceof AbortSignal],
+  onProgress: ["a function", (value) => typeof value === "function"],
+};
+const SELECTION: Rules = {
+  ...COMMON,
+  where: ["an object of conditions", (value) => typeof value === "object" && value !== null],
+};
+const IMPORT: Rules = {
+  ...COMMON,
+  replace: BOOLEAN,
+  force: BOOLEAN,
+  dryRun: BOOLEAN,
+  as: ["the name of a kind", (value) => typeof value === "string"],
+};
+
+/** Export, import, destroy and compact, on a running mesh or a stopped data directory. */
+export function agentTransfer(ports: TransferPorts): AgentTransfer {
+  return {
+    async *export(selection, options = {}) {
+      checkOptions(options, SELECTION);
+      yield* exportAgents(ports, selection, options);
+    },
+    async import(source, options = {}) {
+      checkOptions(options, IMPORT);
+      return importAgents(ports, source, options);
+    },
+    async destroy(selection, options = {}) {
+      checkOptions(options, { ...SELECTION, dryRun: BOOLEAN });
+      return destroyAgents(ports, selection, options);
+    },
+    async compact() {
+      await ports.settle();
+      await removeAllParcels(ports.store);
+      await ports.store.compact?.();
+      await ports.compactJournal();
+    },
+  };
+}
+
+async function destroyAgents(
+  ports: TransferPorts,
+  selection: string,
+  options: DestroyOptions,
+): Promise<number> {
+  if (selection === undefined)
+    throw new InvalidOptionError("selection", selection, "a kind, or kind:key");
+  // A forgotten condition must not destroy the whole kind.
+  if ("where" in options && Object.keys(options.where ?? {}).length === 0)
+    throw new InvalidOptionError(
+      "where",
+      options.where,
+      "a condition; to destroy all agents of the kind, leave it out",
+    );
+  let count = 0;
+  for await (const names of selectedNames(ports, selection, options)) {
+    const existed = options.dryRun
+      ? names
+      : await Promise.all(names.map((name) => ports.destroy(name)));
+    count += existed.filter(Boolean).length;
+    options.onProgress?.(count);
+  }
+  return count;
+}

@@ -1,0 +1,93 @@
+/** A worker's part of an import and of `destroy`. */
+
+import { MeshError } from "../../api/actor/errors.ts";
+import type { KindContext } from "../../api/named/kind-context.ts";
+import type { ActionFunction } from "../catalog.ts";
+import type { StoreAccess } from "../stores/store.ts";
+import type { SideCommitter, Transaction } from "../transaction.ts";
+import type { WorkerParts } from "../worker-parts.ts";
+import type { WriteBehind } from "../write-behind.ts";
+import { openParcel, type Parcel } from "./parcels.ts";
+import type { ImportedAgent, ImportMode } from "./ports.ts";
+import {
+  checkStates,
+  conflictOf,
+  migratedState,
+  replacedSchedule,
+  replaceRows,
+} from "./replacement.ts";
+
+/** A built-in action that takes an {@link ImportMode}, an encoded agent and its pages. Returns whether it existed. */
+export const IMPORT = "\0import";
+/** A built-in action that returns whether the agent existed. */
+export const DESTROY = "\0destroy";
+
+/** What the actions need of a worker. */
+export interface TransferActionParts extends WorkerParts {
+  readonly committer: SideCommitter;
+  readonly writeBehind: WriteBehind;
+}
+
+/** The built-in action of this name for one transaction; undefined if there is none. */
+export function transferAction(
+  parts: TransferActionParts,
+  name: unknown,
+  transaction: Transaction,
+): ActionFunction | undefined {
+  if (name === IMPORT)
+    return (ctx, mode, ...parcels) =>
+      importAgent(parts, transaction, ctx, mode as ImportMode, parcels as Parcel[]);
+  if (name !== DESTROY) return undefined;
+  return (ctx) => {
+    ctx.destroy();
+    return transaction.activation.exists;
+  };
+}
+
+/** The reply to a `check-import` request: a `LineProblem`, or an empty object. */
+export async function checkImport(
+  { store, codec, catalog }: WorkerParts,
+  agents: Parcel,
+): Promise<object> {
+  return (
+    checkStates(codec, catalog, codec.decode(await openParcel(store, agents)) as ImportedAgent[]) ??
+    {}
+  );
+}
+
+async function importAgent(
+  { store, codec, committer, writeBehind }: TransferActionParts,
+  transaction: Transaction,
+  ctx: KindContext,
+  mode: ImportMode,
+  [head, ...pages]: readonly Parcel[],
+): Promise<boolean> {
+  const { activation, kind } = transaction;
+  const agent = codec.decode(await openParcel(store, head)) as ImportedAgent;
+  const { exists, revision } = activation;
+  const conflict = exists ? conflictOf(agent, revision, mode) : undefined;
+  if (conflict !== undefined) throw new MeshError("MESH_IMPORT", conflict);
+  const state = migratedState(codec, kind, agent);
+  const last = await replaceRows(store, activation, eachOf(store, pages), async (writes) => {
+    await committer.commitDuring(transaction, (side) => {
+      for (const [key, value] of writes) side.writeRow(key, value);
+    });
+    await writeBehind.flush([activation]);
+  });
+  ctx.state = state;
+  for (const [key, value] of last) transaction.writeRow(key, value);
+  if (activation.hasSchedule || agent.lastId > 0)
+    transaction.schedule = replacedSchedule(transaction.schedule, agent);
+  // Even a state that equals `state()` must be on disk when the import has ended.
+  if (!exists) activation.mustCommit = true;
+  // Imported agents must not displace those that are in use.
+  transaction.whenCommitted(() => {
+    activation.isLeaving = true;
+    writeBehind.save(activation);
+  });
+  return exists;
+}
+
+async function* eachOf(store: StoreAccess, parcels: readonly Parcel[]): AsyncIterable<Uint8Array> {
+  for (const parcel of parcels) yield openParcel(store, parcel);
+}

@@ -1,0 +1,77 @@
+/** Opens the named agents of a data directory without starting a mesh, so that no call or schedule runs. */
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { MeshError } from "../api/actor/errors.ts";
+import type { AgentTransfer } from "../api/named/transfer.ts";
+import { Catalog } from "../named/catalog.ts";
+import { StateCodec } from "../named/state/state-codec.ts";
+import type { TransferPorts } from "../named/transfer/ports.ts";
+import { stoppedPorts } from "../named/transfer/stopped-ports.ts";
+import { agentTransfer } from "../named/transfer/transfer.ts";
+import { whileLocked } from "../platform/files/directory-lock.ts";
+import { createLog } from "../platform/logging/log.ts";
+import { importUserModule } from "../platform/modules/user-module.ts";
+import { JOURNAL_LOCK } from "../storage/journal/journal.ts";
+import { StoppedJournal } from "../storage/journal/stopped-journal.ts";
+import { openLocalStore } from "./agent-store.ts";
+import { recordedKindsPath, recordKindsPath } from "./kinds-path.ts";
+
+/** The named agents of a stopped mesh. */
+export interface StoppedDirectory extends AgentTransfer, Pick<TransferPorts, "find"> {
+  /** The number of dead letters in its journal. */
+  readonly deadLetters: number;
+}
+
+/**
+ * Locks the directory while `use` runs. `kindsPath` overrides the module that the mesh last ran with. Rejects with
+ * MESH_DATA_IN_USE, MESH_JOURNAL_CORRUPT, or MESH_STORE if the directory is one of several nodes.
+ */
+export function withStoppedDirectory<T>(
+  dataDir: string,
+  kindsPath: string | undefined,
+  use: (directory: StoppedDirectory) => Promise<T>,
+): Promise<T> {
+  return whileLocked(join(dataDir, JOURNAL_LOCK), async () => {
+    const codec = new StateCodec();
+    const journal = new StoppedJournal(dataDir);
+    const store = await openLocalStore(dataDir, () => {
+      const text = `${dataDir} belongs to one of several nodes, whose agents are in PostgreSQL; run this on a node that is running`;
+      return new MeshError("MESH_STORE", text);
+    });
+    try {
+      const { snapshots, deadLetters } = journal.read();
+      let catalog: Promise<Catalog> | undefined;
+      const ports = await stoppedPorts({
+        store,
+        codec,
+        directory: dataDir,
+        log: createLog({ level: "warn", file: undefined, thread: "main" }),
+        journaled: Array.from(snapshots.values(), (bytes) => codec.decode(bytes) as Uint8Array),
+        dropJournaled: () => journal.dropSnapshots(snapshots.keys()),
+        compactJournal: async () => journal.compact(),
+        catalog: () => (catalog ??= loadKinds(dataDir, kindsPath, codec)),
+      });
+      return await use({ ...agentTransfer(ports), find: ports.find, deadLetters });
+    } finally {
+      await store.close();
+    }
+  });
+}
+
+async function loadKinds(
+  dataDir: string,
+  given: string | undefined,
+  codec: StateCodec,
+): Promise<Catalog> {
+  const recorded = recordedKindsPath(dataDir);
+  const path = given ?? recorded;
+  if (path === undefined)
+    throw new MeshError(
+      "MESH_KINDS_MODULE",
+      `kinds: no mesh is running in ${dataDir}, and its kinds are not known; name their module, as in --kinds kinds.js`,
+    );
+  const url = pathToFileURL(path).href;
+  const catalog = new Catalog(await importUserModule(url, "kinds"), codec);
+  if (recorded === undefined) recordKindsPath(dataDir, url);
+  return catalog;
+}

@@ -1,0 +1,349 @@
+// Export, import, destroy and compact, on a running mesh and on a stopped data directory.
+
+import { execFile } from "node:child_process";
+import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
+import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
+import { projectWith, ROOT } from "../support/project.ts";
+import { blocksOf, consoleOf } from "../support/snippets.ts";
+
+const kinds = new URL("../agents/transfer-kinds.mjs", import.meta.url);
+const jsonLines = (...lines: unknown[]): string =>
+  lines.map((line) => `${typeof line === "string" ? line : JSON.stringify(line)}\n`).join("");
+const room = (key: string, value: unknown = 1, more = {}) => ({
+  kind: "room",
+  key,
+  state: { owner: "ada", value },
+  ...more,
+});
+const row = (key: string, number: unknown, value: unknown = "x") => ({
+  kind: "room",
+  key,
+  table: "lines",
+  row: number,
+  value,
+});
+
+async function collect<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const all: T[] = [];
+  for await (const item of items) all.push(item);
+  return all;
+}
+
+function filesWith(directory: string, text: string): string[] {
+  return readdirSync(directory, { recursive: true, encoding: "utf8" }).filter((name) => {
+    const path = join(directory, name);
+    return statSync(path).isFile() && readFileSync(path).includes(text);
+  });
+}
+
+test("random agents are equal after an export and an import into an empty mesh", async () => {
+  const shared = { $: ["ref", 0] };
+  const holes = Object.assign(new Array(3), { 1: "one", extra: true });
+  const value = fc.oneof(
+    fc.anything({
+      maxDepth: 2,
+      maxKeys: 4,
+      withBigInt: true,
+      withDate: true,
+      withMap: true,
+      withSet: true,
+      withTypedArray: true,
+      withBoxedValues: true,
+      withUnicodeString: true,
+    }),
+    fc.constantFrom(
+      -0,
+      Number.NaN,
+      undefined,
+      "\ud800\n\0",
+      /a+/giu,
+      Buffer.from("é"),
+      new ArrayBuffer(3),
+      new DataView(new ArrayBuffer(2)),
+      new RangeError("far"),
+      holes,
+      [shared, shared],
+      JSON.parse('{"__proto__":1}'),
+      "long ".repeat(1000),
+    ),
+  );
+  const text = fc.string({ unit: "binary", maxLength: 12 });
+  const rows = fc.array(fc.tuple(fc.oneof(text, fc.double({ noNaN: true })), value), {
+    maxLength: 5,
+  });
+  const call = fc.record({
+    how: fc.constantFrom("at", "every", "cron", "cancelled"),
+    args: fc.array(value, { maxLength: 2 }),
+  });
+  const agent = fc.record({
+    key: text,
+    owner: text,
+    value,
+    lines: rows,
+    notes: rows,
+    calls: fc.array(call, { maxLength: 14 }),
+  });
+  const agents = [...new Map(fc.sample(agent, 100).map((each) => [each.key, each])).values()];
+  const [source, running] = [
+    await openMesh({ kinds, dataDir: newDirectory() }),
+    await openMesh({ kinds }),
+  ];
+  await Promise.all(agents.map((each) => source.get("room", each.key).fill(each)));
+  const lines = await collect(source.named.export());
+  expect(await running.named.import(lines)).toMatchObject({ agents: agents.length, replaced: 0 });
+  const dataDir = newDirectory();
+  const offline = await commandLine(dataDir, `import - --kinds ${fileURLToPath(kinds)}`, {
+    input: lines.join(""),
+  });
+  expect(offline).toMatchObject({ code: 0 });
+  const stopped = await openMesh({ kinds, dataDir });
+  const withoutRevisions = (all: string[]) =>
+    all.map((line) => line.replace(/"revision":\d+/, "")).sort();
+  for (const target of [running, stopped])
+    expect(withoutRevisions(await collect(target.named.export()))).toEqual(withoutRevisions(lines));
+  for (const { key, owner } of agents) {
+    const read = async (mesh) => [
+      await mesh.get("room", key).contents(),
+      await mesh.get("room", key).nextId(),
+    ];
+    const expected = await read(source);
+    for (const target of [running, stopped]) {
+      expect(await read(target)).toEqual(expected);
+      expect(await collect(target.find("room", { owner }))).toContainEqual({
+        key,
+        fields: { owner },
+      });
+    }
+  }
+});
+
+describe.each(["running", "stopped", "crashed"])("on a %s mesh", (condition) => {
+  /** Fills a mesh. `reopen` gives the mesh that has the directory afterwards. */
+  async function prepare(fill: (mesh) => Promise<unknown>) {
+    let dataDir = newDirectory();
+    const mesh = await openMesh({ kinds, dataDir });
+    await fill(mesh);
+    if (condition === "crashed") {
+      const copy = newDirectory();
+      for (const name of ["journal", "extent.json", "kinds.path"])
+        cpSync(join(dataDir, name), join(copy, name), { recursive: true });
+      dataDir = copy;
+    }
+    if (condition !== "running") await mesh.stop();
+    return {
+      dataDir,
+      run: (line: string, input = "", isTTY = false) =>
+        commandLine(dataDir, line, { input, isTTY }),
+      reopen: async () => (condition === "running" ? mesh : openMesh({ kinds, dataDir })),
+    };
+  }
+
+  test("an owner exports, repairs, renames, seeds and erases", async () => {
+    const { run, reopen, dataDir } = await prepare(async (mesh) => {
+      const calls = Array.from({ length: 20 }, () => ({ how: "at", args: [] }));
+      await mesh.get("room", "lobby").fill({
+        owner: "ada",
+        value: "tea",
+        lines: [
+          [1, "hello"],
+          [2, "bye"],
+        ],
+        calls,
+      });
+      await mesh
+        .get("room", "diary")
+        .fill({ owner: "bob", value: "SECRET-state", lines: [[1, "SECRET-row"]] });
+      await mesh.get("room", "large").fill({ owner: "bob", value: "SECRET-large".repeat(400) });
+      await mesh.named.flush();
+      await mesh.get("room", "large").fill({ owner: "bob", value: "SECRET-large".repeat(401) });
+      await mesh.get("room", "lobby").fill({ owner: "ada", value: "coffee" });
+    });
+    const { stdout, stderr } = await run("export room --where owner=ada");
+    expect(stderr).toBe("Exported 1 agent and 2 rows\n");
+    expect((await run("export room:lobby")).stdout).toBe(stdout);
+    const [lobby, first] = stdout
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line));
+    expect(lobby).toMatchObject({
+      kind: "room",
+      key: "lobby",
+      version: 1,
+      revision: 2,
+      state: { value: "coffee" },
+    });
+    expect(first).toEqual(row("lobby", 1, "hello"));
+    expect((await run("export room:large")).stdout).toContain("SECRET-large".repeat(401));
+
+    const fixed = jsonLines(
+      { ...lobby, state: { owner: "eve", value: "fixed" }, schedule: [] },
+      first,
+    );
+    expect((await run("import -", fixed)).stderr).toMatch(/line 1: room:lobby exists.*--replace/);
+    expect((await run("import - --replace", fixed)).stdout).toContain("replacing 1");
+    expect((await run("import - --replace", fixed)).stderr).toContain(
+      "has changed since revision 2",
+    );
+    expect((await run("import - --replace --force", fixed)).code).toBe(0);
+    expect((await run("import - --as channel", stdout)).code).toBe(0);
+    const seed = jsonLines(
+      { kind: "note", key: "old", version: 1, state: { text: "a b" } },
+      "",
+      room("due", 1, { schedule: [{ action: "ring", dueMs: 0 }] }),
+    );
+    expect((await run("import -", `\ufeff${seed.replaceAll("\n", "\r\n")}`)).code).toBe(0);
+
+    expect((await run("destroy room --where owner=bob")).stderr).toContain("--yes");
+    expect(await run("destroy room --where owner=bob", "no\n", true)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("Would destroy 2 agents"),
+    });
+    expect((await run("destroy room --where ownr=bob --yes")).stderr).toContain("ownr");
+    expect((await run("destroy room --where owner=bob", "yes\n", true)).stdout).toContain(
+      "Destroyed 2 agents",
+    );
+    expect((await run("destroy room:diary --yes")).stderr).toContain("does not exist");
+    expect(filesWith(dataDir, "SECRET")).not.toEqual([]);
+    mkdirSync(join(dataDir, "backups", "old"), { recursive: true });
+    expect((await run("compact")).stdout).toContain("backups has earlier copies");
+    expect(filesWith(dataDir, "SECRET")).toEqual([]);
+
+    const mesh = await reopen();
+    expect(await mesh.get("room", "lobby").contents()).toEqual({
+      state: { owner: "eve", value: "fixed" },
+      lines: [[1, "hello"]],
+      notes: [],
+      schedule: [],
+    });
+    expect((await mesh.get("channel", "lobby").contents()).schedule).toHaveLength(20);
+    expect(await mesh.get("note", "old").words()).toEqual(["a", "b"]);
+    expect(await collect(mesh.find("room", { owner: { in: ["eve", "bob"] } }))).toMatchObject([
+      { key: "lobby" },
+    ]);
+    await expect.poll(() => mesh.get("room", "due").value(), { timeout: 30_000 }).toBe("rung");
+  });
+
+  if (condition !== "crashed")
+    test("a mistake is named with its line, and nothing is imported", async () => {
+      const { run } = await prepare(async () => {});
+      const good = Array.from({ length: 300 }, (_, i) => room(`k${i}`));
+      for (const [bad, problem] of [
+        ["{", "not JSON"],
+        ["[]", "one object"],
+        [{ kind: "rom", key: "a", state: 1 }, "rom"],
+        [{ kind: "room", key: 1, state: 1 }, "key"],
+        [{ kind: "room", key: "a" }, "state is missing"],
+        [room("a", 1, { shedule: [] }), "schedule"],
+        [room("a", 1, { version: 2 }), "version"],
+        [room("a", { $: ["Nope", ""] }), "malformed"],
+        [room("a", 1, { schedule: [{ action: "gone", dueMs: 1 }] }), "gone"],
+        [room("a", 1, { schedule: [{ action: "ring", dueMs: 1, cron: "often" }] }), "cron"],
+        [room("k7"), "same agent or row as line 8"],
+        [row("k1", 1), "must follow"],
+        [{ ...row("k299", 1), table: "#runs" }, "a table of room"],
+        [row("k299", null), "row"],
+        [{ kind: "room", key: "a", state: null }, "cannot be indexed"],
+        [{ kind: "note", key: "a", version: 1, state: {} }, "cannot be migrated"],
+      ]) {
+        const { code, stderr } = await run("import -", jsonLines(...good, bad));
+        expect([code, stderr]).toEqual([
+          1,
+          expect.stringMatching(new RegExp(`line 301: .*${problem}.*Nothing was imported`)),
+        ]);
+      }
+      expect((await run("import missing.jsonl")).stderr).toContain("ENOENT");
+      expect((await run("export rom")).code).toBe(1);
+      expect(await run("export")).toMatchObject({ code: 0, stdout: "" });
+    });
+
+  if (condition !== "crashed")
+    test("an agent that is larger than a message and a commit arrives whole", async () => {
+      const { run, reopen } = await prepare((mesh) =>
+        mesh.get("room", "big").fill({ notes: [["old", 1]] }),
+      );
+      const rows = Array.from({ length: 90 }, (_, i) => row("big", i, `${i}😀`.repeat(20_000)));
+      const input = jsonLines(room("big", "s".repeat(1_500_000)), ...rows);
+      expect((await run("import - --replace", input)).stdout).toContain("1 agent and 90 rows");
+      const [, ...exported] = (await run("export room")).stdout.split(/(?<=\n)/);
+      expect(exported.join("") === jsonLines(...rows)).toBe(true);
+      const mesh = await reopen();
+      expect(await mesh.get("room", "big").value()).toHaveLength(1_500_000);
+      expect(Object.keys(await mesh.named.store.counts())).toEqual(["room"]);
+    });
+});
+
+test("an agent that keeps changing is exported as of one commit", async () => {
+  const mesh = await openMesh({ kinds, dataDir: newDirectory() });
+  const busy = mesh.get("room", "busy");
+  await busy.append(3000);
+  const { store } = mesh.named;
+  const rows = store.rows;
+  store.rows = async (...args) => {
+    await busy.append(1);
+    await mesh.named.flush();
+    return rows(...args);
+  };
+  const [agent, ...lines] = await collect(mesh.named.export("room"));
+  expect(lines.length).toBeGreaterThan(3000);
+  expect(JSON.parse(agent).state.value).toBe(lines.length);
+});
+
+test("a watch follows an import, and a change after the check is not overwritten", async () => {
+  const mesh = await openMesh({ kinds });
+  await mesh.named.import([room("a", new Date(5)), room("b")]);
+  const watch = await mesh.watch("room", "a").value();
+  async function* source() {
+    yield* [room("a", 2, { revision: 1 }), room("b", 2, { revision: 1 })];
+  }
+  let changed: unknown;
+  const onProgress = (): unknown => (changed ??= mesh.get("room", "b").fill({ value: "newer" }));
+  await expect(mesh.named.import(source(), { replace: true, onProgress })).rejects.toThrow(
+    /line 2: room:b has changed.*imported: 1; failed: 1/,
+  );
+  expect(await mesh.get("room", "b").value()).toBe("newer");
+  await expect.poll(() => watch.value, { timeout: 30_000 }).toBe(2);
+  await expect(mesh.named.destroy("room", { where: undefined })).rejects.toThrow(/a condition/);
+});
+
+test("agents of a kind that is gone can be exported and destroyed", async () => {
+  const [dataDir, project] = [newDirectory(), newDirectory()];
+  const first = await openMesh({ kinds, dataDir });
+  await first.get("room", "a").fill({ value: 7, lines: [[1, 1]] });
+  await first.stop();
+  const renamed = join(project, "kinds.mjs");
+  writeFileSync(renamed, `export { channel } from "${kinds}";`);
+  const mesh = await openMesh({ kinds: renamed, dataDir });
+  await mesh.named.import(mesh.named.export("room"), { as: "channel" });
+  expect(await mesh.named.destroy("room")).toBe(1);
+  expect(await mesh.get("channel", "a").value()).toBe(7);
+  expect(Object.keys(await mesh.named.counts())).toEqual(["channel"]);
+});
+
+test("the commands of the guide page do what it says", async () => {
+  const page = "docs/changing-an-app.md";
+  const [source, seed] = blocksOf(page).map(({ text }) => text);
+  const { directory, node } = projectWith({ "kinds.js": source, "seed.js": seed });
+  const shell = async ({ typed }): Promise<string> => {
+    const script = typed
+      .join("\n")
+      .replaceAll("npx mesh-30k", `"${process.execPath}" "${join(ROOT, "runtime/index.js")}"`);
+    return (await promisify(execFile)("sh", ["-ec", script], { cwd: directory })).stdout;
+  };
+  await node("seed.js");
+  expect(await shell(consoleOf("docs/changing-an-app.md", "npx mesh-30k export --to"))).toContain(
+    "Would import 1 agent",
+  );
+  writeFileSync(join(directory, "kinds.js"), source.replace("const room", "const channel"));
+  await shell(consoleOf("docs/changing-an-app.md", "npx mesh-30k export room"));
+  await shell(consoleOf("docs/changing-an-app.md", "npx mesh-30k export channel:lobby"));
+  await shell(consoleOf("docs/changing-an-app.md", "npx mesh-30k export channel --where"));
+  expect(readFileSync(join(directory, "ada.jsonl"), "utf8")).toMatch(
+    /"channel".*coffee.*\n.*hello/,
+  );
+  expect(filesWith(join(directory, ".mesh-30k"), "hello")).toEqual([]);
+}, 180_000);
