@@ -50,9 +50,10 @@ export function requesting(
   name: string,
   signal: AbortSignal | undefined,
   how: Send<unknown>,
+  isRepeatable = false,
 ): Operation {
   const start = (wait: Wait): unknown =>
-    outlastTrouble(run, wait, () => send(run, wait, signal, how));
+    outlastTrouble(run, wait, () => send(run, wait, signal, how), isRepeatable);
   return { type: "request", name, start, startLate: start };
 }
 
@@ -113,7 +114,8 @@ export function calling(
   const startPlain = (wait: Wait): unknown => {
     const retries = type === "read" ? UNCERTAIN_RETRIES : 0;
     if (!run.isRun) return ask(wait, call, retries);
-    if (type !== "call") return outlastTrouble(run, wait, () => ask(wait, call, retries));
+    if (type !== "call")
+      return outlastTrouble(run, wait, () => ask(wait, call, retries), type === "read");
     const { attempts, isUnchanged } = wait.entry as Entry;
     if (attempts === 0 || isUnchanged) return ask(wait, call, retries);
     const text = `${agent} may have run ${action} for an earlier attempt, and no longer knows; look at its state`;

@@ -10,6 +10,8 @@ const PASSING: readonly unknown[] = [
   "MESH_STORE",
   "MESH_STORE_FENCED",
   "MESH_JOURNAL_DISK",
+  "MESH_SECTOR_SILENT",
+  "MESH_NODE_SILENT",
 ];
 /** What a call gets from an agent that is being stopped. */
 const CUT_OFF: readonly unknown[] = ["MESH_UNDELIVERABLE", "MESH_AGENT_FAILED", "MESH_TIMEOUT"];
@@ -18,11 +20,13 @@ const AFTER_STOP_MS = 1000;
 
 /** Whether an error of a call or request is the runtime's trouble. */
 export function isTrouble(run: Run, error: unknown): boolean {
-  const { code } = Object(error);
+  const { code, message } = Object(error);
+  // The called agent's node stops, which need not be this one.
+  if (code === "MESH_UNDELIVERABLE" && String(message).endsWith(": mesh-stopping")) return true;
   return PASSING.includes(code) || (run.isMeshStopping && CUT_OFF.includes(code));
 }
 
-/** Whether a message to a child is resent after this error. After a node's loss, the child's next node knows its state. */
+/** Whether a read or a keyed message is resent after this error. After a node's loss, the agent's next node knows its state. */
 export function isChildTrouble(run: Run, error: unknown): boolean {
   return isTrouble(run, error) || Object(error).code === "MESH_CALL_UNCERTAIN";
 }
@@ -34,18 +38,22 @@ export function backOff(run: Run, wait: Wait, failures: number): Promise<void> {
   return idleUntil(run, wait, run.wallMs() + delayMs);
 }
 
-/** Repeats `request` for as long as it fails with the runtime's trouble, if the action is a run. */
+/**
+ * Repeats `request` for as long as it fails with the runtime's trouble, if the action is a run. One that
+ * `isRepeatable` is also repeated if it may have arrived.
+ */
 export async function outlastTrouble<T>(
   run: Run,
   wait: Wait,
   request: () => Promise<T>,
+  isRepeatable: boolean,
 ): Promise<T> {
   for (let failures = 0; ; failures++) {
     try {
       return await request();
     } catch (error) {
       const isWanted = run.isRun && !run.transaction.isOver && wait.deliver === undefined;
-      if (!isWanted || !isTrouble(run, error)) throw error;
+      if (!isWanted || !(isRepeatable ? isChildTrouble : isTrouble)(run, error)) throw error;
     }
     await backOff(run, wait, failures);
   }

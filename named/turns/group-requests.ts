@@ -1,6 +1,6 @@
 /** `ctx.all` and `ctx.delegate`, which main carries out. In a run they take effect once at each agent. */
 import { MeshStoppedError } from "../../api/actor/errors.ts";
-import type { AllResult } from "../../api/named/all.ts";
+import type { AllOptions, AllResult } from "../../api/named/all.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { GroupCall, TaskCall } from "../groups/group-calls.ts";
 import { callMain } from "../groups/group-rpc.ts";
@@ -9,6 +9,9 @@ import { ChildCall, type ChildOptions } from "../runs/child-call.ts";
 import type { Operation, Wait } from "../runs/history.ts";
 import type { Entry } from "../runs/records.ts";
 import type { Run, RunParts } from "../runs/run.ts";
+
+/** How often a run on several nodes repeats an `all` that some agents have not answered. */
+const NODE_REPEATS = 2;
 
 type Parts = RunParts & { readonly newId: () => string };
 
@@ -35,19 +38,28 @@ export function groupRequest(
 function mainRequest(parts: Parts, run: Run, call: GroupCall | TaskCall, name: string): Operation {
   const { signal: given, ...options } = call.options;
   const isKeyed = call.verb === "all" && !parts.catalog.find(call.kind)?.remote;
-  return requesting(run, name, given, async (signal, key) => {
+  const isRepeatable = isKeyed || (call.verb === "delegate" && call.onlyChooses === true);
+  let repeats = isKeyed && run.hasNodes && reachesMovedAgents(call.options) ? NODE_REPEATS : 0;
+
+  async function request(signal: AbortSignal | undefined, key?: string): Promise<unknown> {
     const result = await callMain(parts.callMain, parts.newId(), {
       ...call,
       ...(isKeyed && key !== undefined && { key }),
       options: { ...options, ...(signal && { signal }) },
     });
-    if (isKeyed && key !== undefined && run.isMeshStopping) {
-      // The stop may be why an agent has no result.
-      const { ready, selected } = result as AllResult<unknown>;
-      if (ready < selected) throw new MeshStoppedError();
-    }
-    return result;
-  });
+    if (!isKeyed || key === undefined) return result;
+    const { ready, failed, selected } = result as AllResult<unknown>;
+    // A stop, or the loss of another node, may be why an agent has no result.
+    if (run.isMeshStopping && ready < selected) throw new MeshStoppedError();
+    return ready + failed < selected && repeats-- > 0 ? request(signal, key) : result;
+  }
+
+  return requesting(run, name, given, request, isRepeatable);
+}
+
+/** Whether a repeat of `all` finds the agents that a lost node had, and breaks no time that the program has set. */
+function reachesMovedAgents({ stored, where, at, timeoutMs }: AllOptions): boolean {
+  return (stored === true || where !== undefined) && at === undefined && timeoutMs === undefined;
 }
 
 /** A run stores the agent that main has chosen, and calls it as a child, so that no other agent gets the call after a crash. */

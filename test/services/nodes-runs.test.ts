@@ -1,0 +1,101 @@
+// Runs on several nodes, while the node of the agents that they call stops or dies.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
+import { NatsServer } from "../../bench/harness/nats-server.ts";
+import { createMesh } from "../../dist/index.js";
+import { temporaryDirectory } from "../support/named.ts";
+import { OWNER_PASSWORD, PostgresServer } from "../support/postgres-server.ts";
+import { testWith } from "../support/programs.ts";
+
+const test = testWith("nats-server", "postgresql");
+const PACKAGE = new URL("../../dist/index.js", import.meta.url);
+const KEYS = ["a", "b", "c", "d", "e", "f"];
+const ROUNDS = 6;
+const PATIENT = { timeout: 120_000, interval: 200 };
+
+const KINDS = `import { defineKind } from "${PACKAGE}";
+const busy = () => new Promise((resolve) => setTimeout(resolve, 100));
+export const desk = defineKind({ state: () => ({ all: 0, delegate: 0, call: 0 }), actions: {
+  add: async (ctx, way) => (await busy(), ++ctx.state[way]),
+  look: { read: async (ctx) => (await busy(), ctx.state) },
+} });
+const WAYS = {
+  read: (ctx, key) => ctx.get(desk, key).look(),
+  call: (ctx, key) => ctx.get(desk, key).add("call"),
+  delegate: (ctx) => ctx.delegate(desk).add("delegate"),
+  async all(ctx) {
+    const { ready, outcomes } = await ctx.all(desk, { stored: true }).add("all");
+    if (ready !== ${KEYS.length}) throw new Error(JSON.stringify([...outcomes]));
+  },
+};
+export const job = defineKind({ state: () => ({ result: "none" }), actions: {
+  async work(ctx, way, keys) {
+    await ctx.step("begin", () => {});
+    try {
+      for (let round = 0; round < ${ROUNDS}; round++)
+        for (const key of way === "all" ? [""] : keys) await WAYS[way](ctx, key);
+      ctx.state.result = "done";
+    } catch (error) {
+      ctx.state.result = [way, error.code, error.message].join(" ");
+    }
+  },
+  result: { read: (ctx) => ctx.state.result },
+} });`;
+
+const NODE = `import { createMesh } from "${PACKAGE}";
+const mesh = await createMesh(JSON.parse(process.argv[2]));
+process.on("SIGTERM", () => mesh.stop().finally(() => process.exit()));
+console.log("ready");`;
+
+let postgres: PostgresServer;
+beforeAll(async () => {
+  postgres = await PostgresServer.start({ durable: false });
+});
+afterAll(() => postgres?.stop());
+
+for (const signal of ["SIGTERM", "SIGKILL"] as const)
+  test(`a run gets no error when another node gets ${signal}`, async () => {
+    const [nats, root] = [await NatsServer.start(["-js=false"]), temporaryDirectory()];
+    onTestFinished(() => nats.stop());
+    const database = signal.toLowerCase();
+    postgres.sql(`CREATE DATABASE ${database}`);
+    writeFileSync(join(root, "kinds.mjs"), KINDS);
+    writeFileSync(join(root, "node.mjs"), NODE);
+    const optionsOf = (name) => ({
+      ...{ kinds: join(root, "kinds.mjs"), dataDir: join(root, name), log: "silent" },
+      ...{ maxActive: 600, workers: 1, watchdogMs: 60_000 },
+      store: { url: postgres.url(database), password: OWNER_PASSWORD, node: name },
+      nodes: { join: nats.url, secret: "s".repeat(32), name, leaseMs: 4000, drainMs: 100 },
+    });
+    const mesh = await createMesh(optionsOf("one"));
+    onTestFinished(() => mesh.stop());
+    const other = spawn(process.execPath, [
+      join(root, "node.mjs"),
+      JSON.stringify(optionsOf("two")),
+    ]);
+    onTestFinished(() => void other.kill("SIGKILL"));
+    await once(other.stdout, "data");
+    const sharing = () => mesh.status().nodes.nodes.filter(({ sectors }) => sectors > 0);
+    await expect.poll(sharing, PATIENT).toHaveLength(2);
+
+    const desks = KEYS.map((key) => mesh.get("desk", key, { timeoutMs: 60_000 }));
+    const sumOf = async (way) =>
+      (await Promise.all(desks.map((desk) => desk.look()))).reduce((sum, it) => sum + it[way], 0);
+    const jobs = ["read", "call", "delegate", "all"].flatMap((way) => [way, way, way]);
+    for (const key of KEYS) await mesh.get("desk", key, { idempotencyKey: "first" }).add("call");
+    await Promise.all(
+      jobs.map((way, i) => mesh.get("job", `j${i}`, { oneWay: true }).work(way, KEYS)),
+    );
+    await expect.poll(() => sumOf("all"), PATIENT).toBeGreaterThan(0);
+    other.kill(signal);
+
+    const results = () => Promise.all(jobs.map((_, i) => mesh.get("job", `j${i}`).result()));
+    await expect.poll(results, PATIENT).not.toContain("none");
+    expect(await results()).toEqual(jobs.map(() => "done"));
+    const calls = 3 * ROUNDS * KEYS.length;
+    const sums = await Promise.all(["call", "delegate", "all"].map(sumOf));
+    expect(sums).toEqual([calls + KEYS.length, calls, calls]);
+  }, 240_000);
