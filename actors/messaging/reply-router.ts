@@ -89,9 +89,9 @@ export class ReplyRouter implements AskEnd {
   ): void {
     const { words, doubles } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
-    const asker = Frame.source(words, at);
-    const agent = Frame.target(words, at);
     const id = Frame.operation(doubles, at);
+    const asker = this.#receiverOf(at, id);
+    const agent = Frame.target(words, at);
     const edge = Frame.hash(words, at) - 1;
     const urgency = Frame.priority(words, at) === 3 ? 3 : 0;
     // Read it now: by the time of the write, the slot holds another message.
@@ -127,9 +127,15 @@ export class ReplyRouter implements AskEnd {
     const id = Frame.operation(doubles, at);
     const edge = Frame.hash(words, at) - 1;
     const urgency = Frame.priority(words, at) === 3 ? 3 : 0;
-    const asker = Frame.source(words, at);
+    const asker = this.#receiverOf(at, id);
     const agent = Frame.target(words, at);
     this.#send(agent, asker, id, edge, urgency, trinary, flag, value, this.#spans.beganMs(slot));
+  }
+
+  /** The answer to another node's ask goes to main, which tracks it, even if the asker's sector has since moved here. */
+  #receiverOf(at: number, id: number): number {
+    const { custody, topology } = this.#thread.view;
+    return id >= GATEWAY_IDS ? topology.orchestrator : Frame.source(custody.words, at);
   }
 
   #send(

@@ -89,6 +89,7 @@ export function rollOut(random, { losesFirst, meshOptions = {}, tell = (_line) =
       });
       await node.process.kill();
       note("has stopped");
+      assert.ok(performance.now() - startMs < 120_000, `${node.name} waited for a lost answer`);
       if (isOnlyUpgraded) await pause(2000);
       await node.start(2);
       note("has started");

@@ -13,6 +13,7 @@ const actions = {
   compute: (keys, ms) =>
     void Promise.allSettled(keys.map((key) => mesh.get("account", key).compute(ms))),
   share: () => mesh.nodes.status().nodes.find(({ here }) => here)?.sectors / mesh.topology.sectors,
+  held: () => mesh.nodes.status().held,
   failedRuns: async () => (await mesh.named.runs.list()).filter(({ error }) => error),
   stop: (deadlineMs) => mesh.stop({ deadlineMs }),
 };

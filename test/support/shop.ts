@@ -202,5 +202,12 @@ export class Shop {
       const isPaid = async () => (await client.get("order", id).status()) === "paid";
       await until(`the end of ${id}`, isPaid, PATIENCE_MS);
     }
+    // A message that is never reported as finished would make each later stop wait until its deadline.
+    for (const { name, process } of this.nodes)
+      await until(
+        `no held message on ${name}`,
+        async () => !(await process.ask("held")),
+        PATIENCE_MS,
+      );
   }
 }
