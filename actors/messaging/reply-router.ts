@@ -12,6 +12,7 @@ import { addressIn } from "../thread/addresses.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { extendedDeadline } from "../thread/debugger-pauses.ts";
 import { failureError } from "./failure-text.ts";
+import { GATEWAY_IDS } from "./gateway.ts";
 import type { PayloadReader } from "./payload-reader.ts";
 import { type AskEnd, PendingAsks } from "./pending-asks.ts";
 import { isSilent, isTooLong } from "./silent-agents.ts";
