@@ -152,6 +152,8 @@ export type {
   KindCounts,
   KindOutline,
   NamedAgents,
+  RankedAgent,
+  RankingQuery,
 } from "./api/named/named-agents.ts";
 export type * from "./api/named/queries.ts";
 export type * from "./api/named/runs.ts";
@@ -182,6 +184,7 @@ export type * from "./api/services/trace-api.ts";
 export type * from "./api/services/trust-api.ts";
 export type * from "./api/services/why-api.ts";
 export { createMesh } from "./console/cli/create-mesh.ts";
+export { meshMetrics } from "./console/cli/mesh-metrics.ts";
 export { type MeshServer, type ServeOptions, serveMesh } from "./console/cli/serve-mesh.ts";
 export type { RemoteClockReading } from "./coordination/clocks/remote-clocks.ts";
 export type { Kpi } from "./coordination/kpis/kpi.ts";

@@ -47,8 +47,7 @@ import {
 import { McpHttp } from "./mcp/mcp-http.ts";
 import { Authorizer } from "./operator/authorizer.ts";
 import { type ListenAddress, writeAddress } from "./process/listen-address.ts";
-import { kindsOf } from "./reports/kind-counts.ts";
-import { authorizerMetrics, metricsOf } from "./reports/metrics.ts";
+import { allMetricsOf, authorizerMetrics } from "./reports/metrics.ts";
 import { statusDocument } from "./reports/status.ts";
 import { ConsoleError, errorMessageOf } from "./terminal/exit.ts";
 
@@ -331,7 +330,7 @@ export class HttpServer {
 
   async #metrics(response: ServerResponse): Promise<void> {
     const mesh = this.#running();
-    const text = metricsOf(mesh, await kindsOf(mesh)) + authorizerMetrics(this.#authorizer);
+    const text = (await allMetricsOf(mesh)) + authorizerMetrics(this.#authorizer);
     sendText(response, 200, "text/plain; version=0.0.4; charset=utf-8", text);
   }
 

@@ -1,4 +1,6 @@
 import type { ThreadContext } from "../actors/thread/context.ts";
+import { thrownMessage } from "../api/actor/error-details.ts";
+import { isRefusal } from "../api/actor/refusal.ts";
 
 /** An action is timed at most once in this time, ms. The calls in between read no clock and allocate nothing. */
 const SAMPLE_MS = 10;
@@ -6,29 +8,79 @@ const SAMPLE_MS = 10;
 const [MAX_DEVICE_ACTIONS, MAX_NAME_LENGTH] = [32, 64];
 const OTHER_ACTIONS = "(other)";
 
+/** Upper bounds of the buckets of durations, ms. */
+export const DURATION_BOUNDS_MS: readonly number[] = [1, 5, 25, 100, 500, 2500, 10_000, 60_000];
+/** This many successful calls make up for any number of earlier failures. */
+const MAX_EXCESS_FAILURES = 20;
+/** An action that has not failed for this long is no longer failing, ms. */
+const FORGET_MS = 86_400_000;
+
 /** What a worker reports of one action. The durations are those of the `timed` calls. */
-export type ActionReport = readonly [
-  action: string,
-  calls: number,
-  errors: number,
-  timed: number,
-  totalMs: number,
-  maxMs: number,
-];
+export interface ActionReport {
+  readonly action: string;
+  readonly calls: number;
+  readonly errors: number;
+  readonly refusals: number;
+  readonly failedRuns: number;
+  readonly timed: number;
+  readonly totalMs: number;
+  readonly maxMs: number;
+  /** The timed calls up to each of {@link DURATION_BOUNDS_MS}. */
+  readonly below: readonly number[];
+  /** By how many its recent failures outnumber its other calls. */
+  readonly excessFailures: number;
+  readonly lastFailure: ActionFailure | undefined;
+}
+
+/** An error that is no refusal. `atMs` is in ms of the mesh clock. */
+export interface ActionFailure {
+  readonly agent: string;
+  readonly error: string;
+  readonly atMs: number;
+}
 
 /** Counts the calls of one action on one worker, and samples their durations. */
 export class ActionCounters {
   calls = 0;
   errors = 0;
+  failedRuns = 0;
+  #refusals = 0;
   #timed = 0;
   #totalMs = 0;
   #maxMs = 0;
+  readonly #below = DURATION_BOUNDS_MS.map(() => 0);
   #nextSampleMs = Number.NEGATIVE_INFINITY;
+  #lastFailure: ActionFailure | undefined;
+  /** As of the last failure. Successes are subtracted later, so that they cost nothing. */
+  #excessFailures = 0;
+  #otherCalls = 0;
 
   /** Counts a call. If it is sampled, returns a function to call once at its end. */
   begin(thread: ThreadContext): (() => void) | undefined {
     this.calls++;
     return thread.nowMs < this.#nextSampleMs ? undefined : this.#sample(thread);
+  }
+
+  /** Counts an error of a call of `agent`. A refusal is the action's answer, and no sign that it is broken. */
+  fail(agent: string, error: unknown, nowMs: number): void {
+    this.errors++;
+    if (isRefusal(error)) {
+      this.#refusals++;
+      return;
+    }
+    this.#excessFailures = Math.min(MAX_EXCESS_FAILURES, this.#excessAt(nowMs) + 1);
+    this.#otherCalls = this.#callsWithoutFailure;
+    this.#lastFailure = { agent, error: thrownMessage(error, 200), atMs: nowMs };
+  }
+
+  get #callsWithoutFailure(): number {
+    return this.calls - this.errors + this.#refusals;
+  }
+
+  #excessAt(nowMs: number): number {
+    if (nowMs - (this.#lastFailure?.atMs ?? nowMs) > FORGET_MS) return 0;
+    const since = Math.max(0, this.#callsWithoutFailure - this.#otherCalls);
+    return Math.max(0, this.#excessFailures - since);
   }
 
   #sample({ nowMs, ports: { clock } }: ThreadContext): () => void {
@@ -39,11 +91,20 @@ export class ActionCounters {
       this.#timed++;
       this.#totalMs += ms;
       this.#maxMs = Math.max(this.#maxMs, ms);
+      for (let i = 0; i < DURATION_BOUNDS_MS.length; i++)
+        if (ms <= DURATION_BOUNDS_MS[i]) this.#below[i]++;
     };
   }
 
-  report(action: string): ActionReport {
-    return [action, this.calls, this.errors, this.#timed, this.#totalMs, this.#maxMs];
+  report(action: string, nowMs: number): ActionReport {
+    const { calls, errors, failedRuns } = this;
+    const excessFailures = this.#excessAt(nowMs);
+    return {
+      ...{ action, calls, errors, failedRuns, refusals: this.#refusals },
+      ...{ timed: this.#timed, totalMs: this.#totalMs, maxMs: this.#maxMs, below: this.#below },
+      excessFailures,
+      lastFailure: excessFailures > 0 ? this.#lastFailure : undefined,
+    };
   }
 }
 

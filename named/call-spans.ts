@@ -41,6 +41,32 @@ export function inCallSpan(
   });
 }
 
+/**
+ * Serves a client's call in a span, if this thread has an SDK. Over HTTP, `headers` are the request's: the span is a
+ * child of the server's own span if there is one, and else of the `traceparent`. Over a WebSocket it begins a trace.
+ */
+export function inClientSpan<T>(
+  {
+    kind,
+    key,
+    action,
+  }: { readonly kind: string; readonly key?: string | undefined; readonly action: string },
+  serve: () => Promise<T>,
+  headers?: Readonly<Record<string, unknown>>,
+): Promise<T> {
+  const telemetry = threadTelemetry();
+  if (telemetry === undefined) return serve();
+  const attributes =
+    key === undefined
+      ? { "mesh.kind": kind, "mesh.action": action }
+      : attributesOf(`${kind}:${key}`, action);
+  const run = (): Promise<T> =>
+    telemetry.run({ name: "mesh client", role: "server", attributes }, serve);
+  if (headers !== undefined && telemetry.hasSpan()) return run();
+  const parent = telemetry.contextOfTraceparent(headers?.traceparent);
+  return parent === undefined ? telemetry.outside(run) : telemetry.within(parent, run);
+}
+
 /** Runs one attempt of a step in a span, if there is an active one. */
 export function inStepSpan<T>(agent: string, step: RunningStep, run: () => Promise<T>): Promise<T> {
   const telemetry = threadTelemetry();

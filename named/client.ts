@@ -22,6 +22,8 @@ import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
 import { threadTelemetry } from "../platform/logging/telemetry.ts";
 import { afterMicrotasks } from "../platform/scheduler.ts";
+import { warnOfOrphans } from "./admin/orphans.ts";
+import { agentRanking } from "./admin/ranking.ts";
 import { runAdmin } from "./admin/run-admin.ts";
 import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
@@ -95,6 +97,7 @@ export class NamedClient implements NamedAgents {
   readonly events: MainEvents;
   readonly watches: WatchHub;
   readonly runs: Runs;
+  readonly ranking: NamedAgents["ranking"];
   readonly export: AgentTransfer["export"];
   readonly import: AgentTransfer["import"];
   readonly destroy: AgentTransfer["destroy"];
@@ -183,6 +186,7 @@ export class NamedClient implements NamedAgents {
     this.import = transfer.import;
     this.destroy = transfer.destroy;
     this.compact = transfer.compact;
+    this.ranking = agentRanking(parts, () => this.flush());
     this.#confirm = confirm;
     this.port = this.#openPort();
   }
@@ -191,6 +195,7 @@ export class NamedClient implements NamedAgents {
     const { view, ports } = this.#parts.main.thread;
     return {
       log: ports.log,
+      servers: new Set(),
       call: (kind, key, action, args, options, origin) =>
         this.#invoke(kind, this.#handle(kind, key, options, markAnonymous(origin)), action, args),
       all: async (kind, action, args, options, origin) => {
@@ -330,6 +335,11 @@ export class NamedClient implements NamedAgents {
     return (await reply.catch(() => {})) ?? {};
   }
 
+  /** Logs stored data that the kinds no longer cover. Call it once the mesh runs. Never rejects. */
+  warnOfOrphans(): Promise<void> {
+    return warnOfOrphans(this.#parts);
+  }
+
   rowOf(name: string): number {
     return this.table.rowOf(name);
   }
@@ -371,7 +381,11 @@ export class NamedClient implements NamedAgents {
   }
 
   activity(): Promise<KindActivity[]> {
-    return this.#readActivity(this.#workerTargets(), this.events.hub.counts());
+    return this.#readActivity(
+      this.#workerTargets(),
+      this.events.hub.counts(),
+      this.watches.counts(),
+    );
   }
 
   flush(): Promise<void> {

@@ -320,7 +320,7 @@ export class NamedHost implements NamedRouter {
     const kinds = this.#parts.catalog.entries.map(({ counters }) =>
       [...counters]
         .filter(([, { calls, errors }]) => calls + errors > 0)
-        .map(([action, each]) => each.report(action)),
+        .map(([action, each]) => each.report(action, this.#parts.thread.context.nowMs)),
     );
     return { kinds };
   }

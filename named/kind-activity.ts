@@ -1,10 +1,12 @@
 import type { ActionActivity, KindActivity } from "../api/named/named-agents.ts";
 import { namedRowsOf } from "../coordination/topology/topology.ts";
-import type { ActionReport } from "./action-counters.ts";
+import { type ActionReport, DURATION_BOUNDS_MS } from "./action-counters.ts";
 import type { MainParts } from "./main.ts";
 
 /** Time that a worker gets to report, ms. */
 const REPORT_MS = 800;
+/** An action is failing once its recent failures outnumber its other calls by this many. */
+const FAILING_FROM = 5;
 
 /** A worker's actions that have been called, by the index of their kind. */
 export interface WorkerReport {
@@ -19,6 +21,7 @@ export function activityReader({
 }: MainParts): (
   targets: ReadonlyMap<number, number>,
   subscribers: ReadonlyMap<string, number>,
+  watches: ReadonlyMap<string, number>,
 ) => Promise<KindActivity[]> {
   /** A worker that is blocked counts with its latest report. */
   const latest = new Map<number, WorkerReport>();
@@ -36,7 +39,7 @@ export function activityReader({
     return backlogs;
   }
 
-  return async function read(targets, subscribers) {
+  return async function read(targets, subscribers, watches) {
     const kinds = outline();
     await Promise.all(
       Array.from(targets, async ([worker, target]) => {
@@ -51,29 +54,46 @@ export function activityReader({
     return kinds.map(({ name, actions, remote }, i) => {
       const reports = [...latest.values()].flatMap((report) => report.kinds[i] ?? []);
       const names = remote
-        ? [...new Set(reports.map(([action]) => action))].sort()
+        ? [...new Set(reports.map(({ action }) => action))].sort()
         : Object.keys(actions);
       return {
         name,
         backlog: backlogs[i],
         subscribers: subscribers.get(name) ?? 0,
+        watches: watches.get(name) ?? 0,
         actions: names.flatMap((action) => merged(action, reports) ?? []),
       };
     });
   };
 }
 
-function merged(name: string, reports: readonly ActionReport[]): ActionActivity | undefined {
-  const sum = { calls: 0, errors: 0, timed: 0, totalMs: 0, maxMs: 0 };
-  for (const [action, calls, errors, timed, totalMs, maxMs] of reports) {
-    if (action !== name) continue;
-    sum.calls += calls;
-    sum.errors += errors;
-    sum.timed += timed;
-    sum.totalMs += totalMs;
-    sum.maxMs = Math.max(sum.maxMs, maxMs);
-  }
-  const { calls, errors, timed, totalMs, maxMs } = sum;
-  if (calls + errors === 0) return undefined;
-  return { name, calls, errors, ...(timed > 0 && { meanMs: totalMs / timed, maxMs }) };
+function merged(name: string, all: readonly ActionReport[]): ActionActivity | undefined {
+  const reports = all.filter(({ action }) => action === name);
+  if (reports.length === 0) return undefined;
+  const sum = (of: (report: ActionReport) => number): number =>
+    reports.reduce((total, report) => total + of(report), 0);
+  const [count, sumMs] = [sum(({ timed }) => timed), sum(({ totalMs }) => totalMs)];
+  const [last] = reports
+    .flatMap(({ lastFailure }) => lastFailure ?? [])
+    .sort((a, b) => b.atMs - a.atMs);
+  const isFailing = sum(({ excessFailures }) => excessFailures) >= FAILING_FROM;
+  const [refusals, failedRuns] = [sum((each) => each.refusals), sum((each) => each.failedRuns)];
+  return {
+    name,
+    calls: sum(({ calls }) => calls),
+    errors: sum(({ errors }) => errors),
+    ...(refusals > 0 && { refusals }),
+    ...(failedRuns > 0 && { failedRuns }),
+    ...(isFailing && { failing: { agent: last.agent, error: last.error } }),
+    ...(count > 0 && {
+      meanMs: sumMs / count,
+      maxMs: Math.max(...reports.map(({ maxMs }) => maxMs)),
+      durations: {
+        boundsMs: DURATION_BOUNDS_MS,
+        below: DURATION_BOUNDS_MS.map((_, i) => sum(({ below }) => below[i])),
+        count,
+        sumMs,
+      },
+    }),
+  };
 }

@@ -110,6 +110,8 @@ export interface WatchListener {
 export interface ClientPort {
   /** The mesh's log. */
   readonly log: Log;
+  /** Each server adds itself while it serves clients, so that metrics count its connections. */
+  readonly servers: Set<{ readonly connections: number }>;
   /** Returns what the method of a handle does: a promise, or for a generator action a stream. */
   call(
     kind: string,

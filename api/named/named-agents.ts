@@ -59,9 +59,22 @@ export interface ActionActivity {
   readonly calls: number;
   /** Calls that threw, timed out while they ran, or whose agent could not be loaded. */
   readonly errors: number;
+  /** Those of the errors that were refusals. Absent for none. */
+  readonly refusals?: number;
+  /** Its runs that have ended as failed. Absent for none. */
+  readonly failedRuns?: number;
+  /** The latest error, while recent errors other than refusals outnumber the other calls by five. */
+  readonly failing?: { readonly agent: string; readonly error: string };
   /** Of a sample of the calls, including what they await, ms. Both are absent until one has ended. */
   readonly meanMs?: number;
   readonly maxMs?: number;
+  /** That sample as a histogram: `below` has the number of calls up to each bound. */
+  readonly durations?: {
+    readonly boundsMs: readonly number[];
+    readonly below: readonly number[];
+    readonly count: number;
+    readonly sumMs: number;
+  };
 }
 
 /** What the agents of one kind are doing on this node. */
@@ -71,8 +84,30 @@ export interface KindActivity {
   readonly backlog: number;
   /** Subscriptions that listen on this node. */
   readonly subscribers: number;
+  /** Watches that are open on this node. */
+  readonly watches: number;
   /** The actions that have been called. */
   readonly actions: readonly ActionActivity[];
+}
+
+/** What `ranking` lists. */
+export interface RankingQuery {
+  /** `calls` lists this node's active agents, and `size` all agents. */
+  readonly by: "calls" | "size";
+  /** Default: all kinds. */
+  readonly kind?: string | undefined;
+  /** Default 20, and at most 1,000. */
+  readonly limit?: number | undefined;
+}
+
+/** An agent of a ranking. */
+export interface RankedAgent {
+  readonly name: string;
+  /** Since it was loaded. Both are absent unless it is active on this node. */
+  readonly calls?: number;
+  readonly errors?: number;
+  /** Its stored state, schedule and rows. Only in a ranking by size. */
+  readonly bytes?: number;
 }
 
 /** What the store has of a named agent. */
@@ -147,6 +182,11 @@ export interface NamedAgents extends NamedAccess, AgentTransfer {
   counts(): Promise<Record<string, KindCounts>>;
   /** In the order of `kinds`. Never rejects: a worker that does not answer counts with its previous figures. */
   activity(): Promise<KindActivity[]>;
+  /**
+   * The busiest or the largest agents. Sizes take a scan of the store, whose result is reused for 30 s. Rejects with
+   * InvalidOptionError, MESH_UNKNOWN_KIND or the store's error.
+   */
+  ranking(query: RankingQuery): Promise<RankedAgent[]>;
   /** Writes this node's active agents to the store. Durability does not need it: the journal has their changes. */
   flush(): Promise<void>;
 }

@@ -22,6 +22,8 @@ export interface Live {
   operations(): readonly LiveOperation[];
   /** Running operations that involve any of these agents. With several nodes, only those known to this node. */
   operationsOf(agents: readonly ActorRef[]): AgentOperations;
+  /** The time since the last cascade of this node in which any of these agents was READY, ms; undefined if there was none. */
+  sinceCascadeMs(agents: readonly ActorRef[]): number | undefined;
   /** The last 60 ended operations, oldest first. */
   endedOperations(): readonly EndedOperation[];
   /** Grows by one with each operation that ends. */

@@ -1,6 +1,6 @@
 /**
  * The daily health check: each line has a grade, a finding and a command that fixes it. It reads only shared memory,
- * the conflict log and the data directory, and never queries an agent.
+ * the workers' counters, the conflict log and the data directory, and never queries an agent.
  */
 
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
@@ -74,6 +74,7 @@ export async function healthOf(mesh: Mesh, nowMs: number): Promise<HealthReport>
     breakerLine(mesh),
     ...nodeLines(mesh),
     ...backlogLines(mesh),
+    ...(await actionLines(mesh)),
     ...journalLines(mesh),
     ...storeLines(mesh, nowMs),
     ...storedStateLines(mesh, nowMs),
@@ -229,6 +230,27 @@ function backlogLines(mesh: Mesh): readonly HealthLine[] {
     lines.push(checkLine("overflow", isFull ? "critical" : "attention", found, "top"));
   }
   return lines;
+}
+
+/** Empty for a mesh without kinds. */
+async function actionLines({ named }: Mesh): Promise<readonly HealthLine[]> {
+  if (named === undefined) return [];
+  const failing = (await named.activity())
+    .flatMap(({ name: kind, actions }) =>
+      actions.flatMap(({ name, calls, errors, failing: last }) =>
+        last === undefined ? [] : { label: `${kind}.${name}`, calls, errors, ...last },
+      ),
+    )
+    .sort((a, b) => b.errors - a.errors);
+  if (failing.length === 0) return [checkLine("actions", "ok", "none keeps failing")];
+  const shown = failing
+    .slice(0, NAMED)
+    .map(
+      ({ label, calls, errors, error }) =>
+        `${label} (${formatNumber(errors)} errors in ${formatNumber(Math.max(calls, errors))} calls; last: ${firstLine(error)})`,
+    );
+  const found = `${formatNumber(failing.length)} failing: ${shown.join(", ")}`;
+  return [checkLine("actions", "attention", found, `inspect ${typedAddress(failing[0].agent)}`)];
 }
 
 /** Empty while the journal is writable. */

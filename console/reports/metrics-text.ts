@@ -30,20 +30,30 @@ export function familiesText(families: Families): string {
   return texts.join("");
 }
 
-/** A histogram: cumulative counts for the ascending bounds, the total count, and the sum. */
+/** One series of a histogram: cumulative counts for the ascending bounds, the total count, and the sum. */
+export interface HistogramSeries {
+  readonly labels?: Labels;
+  readonly below: readonly number[];
+  readonly count: number;
+  readonly sum: number;
+}
+
+/** A histogram with one or more series. */
 export function histogramText(
   name: string,
   help: string,
   bounds: readonly number[],
-  { below, count, sum }: { below: readonly number[]; count: number; sum: number },
+  ...series: readonly HistogramSeries[]
 ): string {
-  return [
-    head(name, "histogram", help),
-    ...bounds.map((bound, at) => sample(`${name}_bucket`, { le: numberText(bound) }, below[at])),
-    sample(`${name}_bucket`, { le: "+Inf" }, count),
-    sample(`${name}_sum`, {}, sum),
-    sample(`${name}_count`, {}, count),
-  ].join("");
+  const samples = series.flatMap(({ labels = {}, below, count, sum }) => [
+    ...bounds.map((bound, at) =>
+      sample(`${name}_bucket`, { ...labels, le: numberText(bound) }, below[at]),
+    ),
+    sample(`${name}_bucket`, { ...labels, le: "+Inf" }, count),
+    sample(`${name}_sum`, labels, sum),
+    sample(`${name}_count`, labels, count),
+  ]);
+  return head(name, "histogram", help) + samples.join("");
 }
 
 function head(name: string, type: string, help: string): string {

@@ -1,4 +1,4 @@
-/** Prometheus metrics of a mesh. The finest label is the sector, so cardinality does not grow with the agents. */
+/** Prometheus metrics of a mesh. The finest labels are the sector and the action, so cardinality does not grow with the agents. */
 
 import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
 import type { NodesStatus } from "../../api/mesh/node-api.ts";
@@ -6,7 +6,8 @@ import type { Kpi } from "../../coordination/kpis/kpi.ts";
 import { splitCamelCase } from "../../coordination/primitives/values.ts";
 import { MODES } from "../../coordination/safeguards/operating-mode.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
-import type { KindTable } from "./kind-counts.ts";
+import { actionMetrics } from "./action-metrics.ts";
+import { type KindTable, kindsOf } from "./kind-counts.ts";
 import { type Families, familiesText, histogramText, labelled } from "./metrics-text.ts";
 import { type StatusDocument, statusDocument } from "./status.ts";
 
@@ -17,7 +18,16 @@ const ERROR_BOUNDS_MS = [1, 2.5, 5, 10, 25, 50, 100, 200, 400, 800, 1_600, 3_200
 const LEVELS = ["cluster", "sector", "global"] as const;
 const STATES = ["OPEN", "HALF_OPEN"] as const;
 
-/** The text of `/metrics`. */
+/** The text of `/metrics`, except for access control. Never waits long for a worker or the store. */
+export async function allMetricsOf(mesh: Mesh): Promise<string> {
+  const [kinds, actions = ""] = await Promise.all([
+    kindsOf(mesh),
+    mesh.named && actionMetrics(mesh.named),
+  ]);
+  return metricsOf(mesh, kinds) + actions;
+}
+
+/** The metrics that are in shared memory, and the numbers of agents by kind. */
 export function metricsOf(mesh: Mesh, kinds: KindTable = {}): string {
   // Report only this node's counts, because a scraper sums them over all nodes.
   const status = statusDocument(mesh.status("node"));

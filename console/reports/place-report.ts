@@ -7,7 +7,6 @@ import { formatCount, formatDuration, formatNumber } from "../terminal/format.ts
 import { type Style, styleState } from "../terminal/style.ts";
 import { escapeControls } from "../terminal/text-width.ts";
 import { circuitLine, circuitsAt, frozenAt, frozenLine } from "./barriers.ts";
-import { statusDocument } from "./status.ts";
 
 /** Agents with a higher impedance score (0–1000) count as slow. */
 const SLOW_SCORE = 500;
@@ -84,7 +83,7 @@ export function placeReport(mesh: Mesh, target: string): PlaceReport {
     meanImpedance,
     impedance: gradeOf(meanImpedance, mesh.stats().globalMeanImpedance),
     quarantineReason: reasonOf(mesh, quarantined),
-    lastCascadeMs: statusDocument(mesh.status()).lastCascadeMs,
+    lastCascadeMs: mesh.live.sinceCascadeMs(mesh.select(target)) ?? null,
     notable,
     slow: slow.map(({ agentId, impedanceScore }) => ({
       address: agentId,

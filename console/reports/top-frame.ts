@@ -2,9 +2,10 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Mesh, WorkerStatus } from "../../api/mesh/mesh-api.ts";
+import type { RankedAgent } from "../../api/named/named-agents.ts";
 import { SHORTEST_RATE_MS } from "../../coordination/primitives/count-rates.ts";
 import { workersOf } from "../command/blast-radius.ts";
-import { formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
+import { formatBytes, formatDuration, formatNumber, formatShare } from "../terminal/format.ts";
 import { shownAddress } from "../terminal/names.ts";
 import { type AgentRow, agentColumns, delayOf } from "../terminal/row.ts";
 import { type Style, styleState } from "../terminal/style.ts";
@@ -28,15 +29,23 @@ const AGENT_SORTS = [
   "drift",
 ] as const;
 
+/** These list named agents, with other columns. */
+const NAMED_SORTS = ["calls", "size"] as const;
+
 /** A column that something can be sorted by. */
-export type TopSort = (typeof AGENT_SORTS)[number] | (typeof GROUP_SORTS)[number];
+export type TopSort =
+  | (typeof AGENT_SORTS)[number]
+  | (typeof NAMED_SORTS)[number]
+  | (typeof GROUP_SORTS)[number];
 
 /** All columns of all lists. */
-export const TOP_SORTS: readonly TopSort[] = [...new Set([...AGENT_SORTS, ...GROUP_SORTS])];
+export const TOP_SORTS: readonly TopSort[] = [
+  ...new Set([...AGENT_SORTS, ...NAMED_SORTS, ...GROUP_SORTS]),
+];
 
 /** The sort columns of a list, default first. */
 export function sortsOf(per: TopList): readonly TopSort[] {
-  return per === "agent" ? AGENT_SORTS : GROUP_SORTS;
+  return per === "agent" ? [...AGENT_SORTS, ...NAMED_SORTS] : GROUP_SORTS;
 }
 
 /** Options of a frame. */
@@ -57,6 +66,8 @@ export interface TopFrame {
   /** Only one of `agents` and `groups` is filled, depending on `per`. */
   readonly agents: readonly AgentRow[];
   readonly groups: readonly GroupRow[];
+  /** In place of `agents`, if the sort is by calls or size. */
+  readonly named?: readonly RankedAgent[];
 }
 
 /** The worst agent first, whatever the column. */
@@ -82,6 +93,20 @@ export function topFrame(mesh: Mesh, args: TopArguments): TopFrame {
   const sort = sortIn(GROUP_SORTS, args.sort);
   const groups = groupRows(mesh, per, sort, within, limit);
   return { status, per, sort, within, agents: [], groups };
+}
+
+/** The frame of named agents by calls or size; undefined for another sort. Rejects as `ranking` does. */
+export function namedFrame(
+  mesh: Mesh,
+  { per = "agent", sort, within, limit }: TopArguments,
+): Promise<TopFrame> | undefined {
+  const by = NAMED_SORTS.find((each) => each === sort);
+  if (by === undefined || per !== "agent") return undefined;
+  const ranking = mesh.named?.ranking({ by, kind: within?.replace(/:\*$/, ""), limit });
+  return Promise.resolve(ranking ?? []).then((named) => ({
+    ...{ status: statusDocument(mesh.status()), per, sort: by, within },
+    ...{ agents: [], groups: [], named },
+  }));
 }
 
 /** Like {@link topFrame}, for one-off callers. Samples twice if needed, because rates require two readings. */
@@ -130,10 +155,21 @@ export function renderFrame(frame: TopFrame, style: Style): string {
     "",
     ...workersOf(workerDetails, nodes).map((worker) => workerLine(worker, style)),
     "",
-    per === "agent"
-      ? list(frame.agents, agentColumns(style))
-      : list(frame.groups, groupColumns(per, style)),
+    frame.named !== undefined
+      ? list(frame.named, namedColumns(frame.sort))
+      : per === "agent"
+        ? list(frame.agents, agentColumns(style))
+        : list(frame.groups, groupColumns(per, style)),
   ].join("\n");
+}
+
+function namedColumns(sort: TopSort): Columns<RankedAgent> {
+  return {
+    AGENT: ({ name }) => shownAddress(name),
+    CALLS: { right: ({ calls }) => formatNumber(calls) },
+    ERRORS: { right: ({ errors }) => formatNumber(errors) },
+    ...(sort === "size" && { SIZE: { right: ({ bytes = 0 }: RankedAgent) => formatBytes(bytes) } }),
+  };
 }
 
 function summaryLines({ status, within }: TopFrame, style: Style): string[] {

@@ -193,7 +193,7 @@ export class ConcurrentReads {
     const counters = activation.kind?.counters.get(actionOf(call) as string) as ActionCounters;
     const endSample = counters.begin(thread.context);
     const fail = (error: unknown): never => {
-      counters.errors++;
+      counters.fail(activation.name, error, thread.context.nowMs);
       endSample?.();
       throw error;
     };

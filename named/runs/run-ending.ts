@@ -247,6 +247,8 @@ export function failRun(
     new RunRows(parts, last).delete(record);
     log.legacy?.delete(last);
   }
+  const counters = status === "failed" ? last.kind.counters.get(record.action) : undefined;
+  if (counters !== undefined) last.whenCommitted(() => counters.failedRuns++);
   const next = keepMs > 0 ? record : undefined;
   updateRuns(parts, last, { id: record.id, next, staysAbsent: record.isFirst });
   tellParent(parts, last, run);

@@ -7,7 +7,7 @@ import { type ByteString, blobOf, byteStringOf, type KeyRange } from "./ordered-
 import { KEEP_ROWS, pageLength, readWrites, replacesRows } from "./row-writes.ts";
 import { agentOfSwap, hasSameRecord, matchSwaps, pageOf } from "./rows.ts";
 import { SortedMap } from "./sorted-map.ts";
-import type { AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
+import type { AgentSize, AgentStore, DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 
 /** Default capacity, bytes. */
 const MAX_BYTES = 1024 ** 3;
@@ -154,6 +154,15 @@ export class MemoryStore implements AgentStore {
     if (order.length > 0) this.#nameOrder.set(kind, order);
     const from = after === undefined ? 0 : firstAfter(order, (name) => name > after);
     return order.slice(from, from + limit);
+  }
+
+  async sizes(kind: string, after: string | undefined, limit: number): Promise<AgentSize[]> {
+    return (await this.names(kind, after, limit)).map((name) => {
+      let bytes = this.#get(name)?.record?.length ?? 0;
+      for (const body of this.#bodies.get(name)?.values() ?? []) bytes += body.length;
+      for (const [key, value] of this.#rows.get(name) ?? []) bytes += key.length + value.length;
+      return { name, bytes };
+    });
   }
 
   async counts(): Promise<Record<string, number>> {

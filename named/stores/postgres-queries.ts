@@ -50,7 +50,7 @@ const selectEntries = (order: string): string => `
 
 type Statement =
   | ("rows" | "rowsReversed" | "scanIndex" | "scanIndexReversed" | "countIndex" | "reindex")
-  | ("load" | "loadBody" | "due" | "names" | "counts" | "save" | "swap" | "saveBody")
+  | ("load" | "loadBody" | "due" | "names" | "sizes" | "counts" | "save" | "swap" | "saveBody")
   | ("fence" | "moveFence" | "lockSpace" | "space" | "newSpace" | "setAside" | "leaveCut")
   | ("dumpAgents" | "dumpBody");
 
@@ -78,6 +78,12 @@ export const SQL: Readonly<Record<Statement, string>> = {
     ORDER BY due_ms, name LIMIT $6`,
   names: `
     SELECT name FROM ${AGENTS}.agents WHERE space = ${SPACE} AND name >= $2 AND name < $3 ORDER BY name LIMIT $4`,
+  sizes: `
+    SELECT name, length(record)
+      + coalesce((SELECT sum(length(body)) FROM ${AGENTS}.bodies b WHERE (b.space, b.name) = (a.space, a.name)), 0)
+      + coalesce((SELECT sum(length(key) + length(value)) FROM ${AGENTS}.table_rows r
+          WHERE (r.space, r.name) = (a.space, a.name)), 0) AS bytes
+    FROM ${AGENTS}.agents a WHERE space = ${SPACE} AND name >= $2 AND name < $3 ORDER BY name LIMIT $4`,
   counts: `
     SELECT kind, sum(agents) AS agents FROM ${AGENTS}.counts WHERE space = ${SPACE}
     GROUP BY kind HAVING sum(agents) > 0`,

@@ -30,9 +30,18 @@ import {
   hitOfRow,
   kindRange,
   pageOfRows,
+  sizeOfRow,
   textOf,
 } from "./rows.ts";
-import type { AgentStore, DueAgent, DueQuery, SharedStore, StoredAgent, Swap } from "./store.ts";
+import type {
+  AgentSize,
+  AgentStore,
+  DueAgent,
+  DueQuery,
+  SharedStore,
+  StoredAgent,
+  Swap,
+} from "./store.ts";
 
 /** Timeout of a statement, and the longest wait for the connections to close, ms. */
 const STATEMENT_MS = 60_000;
@@ -176,6 +185,10 @@ export class PostgresStore implements AgentStore, SharedStore {
   async names(kind: string, after: string | undefined, limit: number): Promise<readonly string[]> {
     const rows = await this.#read(SQL.names, ...kindRange(kind, after), limit);
     return rows.map((row) => textOf(row.name));
+  }
+
+  async sizes(kind: string, after: string | undefined, limit: number): Promise<AgentSize[]> {
+    return (await this.#read(SQL.sizes, ...kindRange(kind, after), limit)).map(sizeOfRow);
   }
 
   async counts(): Promise<Record<string, number>> {

@@ -4,7 +4,7 @@ import { hashOf } from "../../actors/thread/names.ts";
 import type { IndexHit } from "./index-entries.ts";
 import { byteStringOf } from "./ordered-keys.ts";
 import { appendWrites, KEEP_ROWS, type Row } from "./row-writes.ts";
-import type { StoredAgent, Swap } from "./store.ts";
+import type { AgentSize, StoredAgent, Swap } from "./store.ts";
 
 /** A blob in memory of its own, so that posting it to a thread does not copy a whole pool. */
 export function bytesOf(blob: unknown): Uint8Array {
@@ -28,6 +28,11 @@ export function agentOfRow(name: string, row: Readonly<Record<string, unknown>>)
     profile: row.profile === null ? undefined : bytesOf(row.profile),
     fields: row.fields ? textOf(row.fields) : undefined,
   };
+}
+
+/** A row that has an agent's name and size. */
+export function sizeOfRow({ name, bytes }: Readonly<Record<string, unknown>>): AgentSize {
+  return { name: textOf(name), bytes: Number(bytes) };
 }
 
 /** A page of rows, encoded as writes, in memory of its own. */

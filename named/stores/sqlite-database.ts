@@ -24,11 +24,12 @@ import {
   hitOfRow,
   kindRange,
   matchSwaps,
+  sizeOfRow,
   textOf,
 } from "./rows.ts";
 import { dumpSteps, selectRows } from "./sqlite-dump.ts";
 import { NO_STORE } from "./sqlite-errors.ts";
-import type { DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
+import type { AgentSize, DueAgent, DueQuery, StoredAgent, Swap } from "./store.ts";
 
 /** The file's format, in `PRAGMA user_version`. */
 const FORMAT = 1;
@@ -270,6 +271,16 @@ export class SqliteAgents {
     return this.#sql("SELECT name FROM agents WHERE name >= ? AND name < ? ORDER BY name LIMIT ?")
       .all(...kindRange(kind, after), limit)
       .map((row) => textOf(row.name));
+  }
+
+  sizes(kind: string, after: string | undefined, limit: number): AgentSize[] {
+    const sumOf = (length: string, table: string): string =>
+      `coalesce((SELECT sum(${length}) FROM ${table} t WHERE t.name = a.name), 0)`;
+    const rows = this.#hasTables ? sumOf("length(key) + length(value)", "table_rows") : 0;
+    const select = this.#sql(`
+      SELECT name, length(record) + ${sumOf("length(body)", "bodies")} + ${rows} AS bytes
+      FROM agents a WHERE name >= ? AND name < ? ORDER BY name LIMIT ?`);
+    return select.all(...kindRange(kind, after), limit).map(sizeOfRow);
   }
 
   counts(): Record<string, number> {

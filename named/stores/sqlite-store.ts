@@ -73,6 +73,7 @@ export async function openSqliteStore(
     scanIndex: method("scanIndex"),
     due: method("due"),
     names: method("names"),
+    sizes: method("sizes"),
     counts: method("counts"),
     nameFilter() {
       filled ??= fillFilter().catch((error) => {

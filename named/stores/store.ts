@@ -35,6 +35,12 @@ export interface Swap {
   readonly record: Uint8Array | undefined;
 }
 
+/** What an agent takes in a store: its record, body and rows, bytes. */
+export interface AgentSize {
+  readonly name: string;
+  readonly bytes: number;
+}
+
 /** An entry of the index of scheduled calls. */
 export interface DueAgent {
   readonly name: string;
@@ -88,6 +94,8 @@ export interface StoreAccess {
  * never has a change that the journal lacks, except for a body that no record refers to yet.
  */
 export interface AgentStore extends StoreAccess {
+  /** The sizes of the agents that `names` lists. */
+  sizes(kind: string, after: string | undefined, limit: number): Promise<readonly AgentSize[]>;
   /** A range of the index: see `stores/index-entries.ts`. */
   scanIndex(range: KeyRange): Promise<readonly IndexHit[]>;
   /**

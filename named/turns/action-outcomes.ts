@@ -13,6 +13,7 @@ import type { Activation } from "../activation.ts";
 import { fieldsOf } from "../calls/call-header.ts";
 import { errorReply, resultReply } from "../calls/calls.ts";
 import type { LargeResults } from "../calls/large-results.ts";
+import type { KindEntry } from "../catalog.ts";
 import { isOutage } from "../events/notices.ts";
 import type { ConcurrentReads } from "../reads/concurrent-reads.ts";
 import { statusOfOpen } from "../runs/child-answers.ts";
@@ -66,6 +67,7 @@ export class ActionOutcomes {
   readonly #thread: NamedThread;
   readonly #steps: Pick<TurnSteps, "runAction">;
   readonly #enqueueCommit: ReturnType<typeof commitQueue>;
+  readonly #goneActions = new Set<string>();
 
   constructor(parts: OutcomeParts, steps: Pick<TurnSteps, "runAction">) {
     this.#parts = parts;
@@ -295,7 +297,10 @@ export class ActionOutcomes {
         fate = "retry";
     }
     const text = fate === "dead letter" ? "is a dead letter" : "will run again";
-    if (fate === "dead letter" || !isCancellation(run, error))
+    if (
+      (fate === "dead letter" || !isCancellation(run, error)) &&
+      !this.#isKnownGone(kind, call.action)
+    )
       this.log(activation, letter, error, `a scheduled call failed, and ${text}`);
     next.schedule = fate === "retry" ? withRetry(schedule, nowMs) : afterRun(schedule, nowMs);
     if (isStored) failRun(this.#parts, next, run, error, fate);
@@ -303,6 +308,15 @@ export class ActionOutcomes {
       next.onCommit = () => deadLetterCall(this.#thread, activation.row, letter);
     // Not as a wake: if this commit fails too, the call stays due.
     return this.apply(next, letter, undefined);
+  }
+
+  /** Whether a scheduled call of an action that is gone has been logged before. Every agent of a kind may have one. */
+  #isKnownGone(kind: KindEntry, action: string): boolean {
+    if (kind.actions.has(action) || action.startsWith("\0")) return false;
+    const label = `${kind.name}.${action}`;
+    const isKnown = this.#goneActions.has(label);
+    this.#goneActions.add(label);
+    return isKnown;
   }
 
   /** Throws if the caller could not be sent the result, which must be known before the commit. */
@@ -380,9 +394,16 @@ export class ActionOutcomes {
   }
 
   /** Counts an error, and marks the turn's span. */
-  observeError({ kind }: Activation, action: unknown, cell: AgentCell, error: unknown): void {
+  observeError(
+    { kind, name, row }: Activation,
+    action: unknown,
+    cell: AgentCell,
+    error: unknown,
+  ): void {
     const counters = kind?.counters.get(action as string);
-    if (counters !== undefined) counters.errors++;
+    counters?.fail(name, error, this.#thread.context.nowMs);
+    // Only the count: the error is the caller's, and must not make the agent look unreliable.
+    if (counters !== undefined) this.#thread.view.registry.failed[row]++;
     this.#thread.spans.failTurn(cell, error);
   }
 

@@ -4,6 +4,7 @@ import { checkKey, sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { resultOf } from "../../api/named/call.ts";
 import type { WatchListener, WatchOrigin } from "../../api/named/client-port.ts";
+import { kindOfName } from "../../api/named/name.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { FetchResult } from "../calls/large-results.ts";
@@ -72,6 +73,14 @@ export class WatchHub {
   /** The agent has no watchers any more, and its worker has been told. */
   onIdle(agent: string): void {
     this.#agents.delete(agent);
+  }
+
+  /** The number of watches by kind. */
+  counts(): Map<string, number> {
+    const counts = new Map<string, number>();
+    for (const [agent, { members }] of this.#agents)
+      counts.set(kindOfName(agent), (counts.get(kindOfName(agent)) ?? 0) + members.size);
+    return counts;
   }
 
   /** See `ClientPort.watch`. */

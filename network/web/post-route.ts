@@ -5,6 +5,7 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { toWire } from "../../client/errors.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
+import { inClientSpan } from "../../named/call-spans.ts";
 import { withCollections } from "../../platform/json-collections.ts";
 import type { Access } from "./access.ts";
 import { TransientError } from "./error-audience.ts";
@@ -31,7 +32,13 @@ const STATUSES = new Map<unknown, number>([
 
 type Usage = { running: number; readonly rate: Rate };
 
-const ALLOWED_HEADERS = ["authorization", "content-type", "idempotency-key"];
+const ALLOWED_HEADERS = [
+  "authorization",
+  "content-type",
+  "idempotency-key",
+  "traceparent",
+  "tracestate",
+];
 
 /** `segments` are the kind, key and action as they are in the URL. A `refusal` is the answer to any call. Never rejects. */
 export type PostRoute = (
@@ -87,7 +94,15 @@ export function postRoute(access: Access, allowHeaders: readonly string[]): Post
       const args = parseArguments(body, headers["content-type"]);
       const idempotencyKey = unquoted(headers["idempotency-key"]);
       const options = access.restrict(principal, { idempotencyKey, timeoutMs: access.timeoutMs });
-      send(response, 200, await access.call(principal, call, args, options));
+      send(
+        response,
+        200,
+        await inClientSpan(
+          call,
+          () => access.call(principal, call, args, options),
+          request.headers,
+        ),
+      );
     } catch (thrown) {
       // The sender has gone before the end of its body.
       if (request.readableAborted) return;

@@ -79,6 +79,7 @@ export function serveClients(
     if (refusal !== undefined) endpoint.closeConnections(refusal);
   });
 
+  named.port.servers.add(endpoint);
   const stopGuarding = guardOpenFiles(server);
   const release = intercept(server, {
     request(request) {
@@ -105,6 +106,7 @@ export function serveClients(
   const close = (): Promise<void> => {
     if (closing !== undefined) return closing;
     release();
+    named.port.servers.delete(endpoint);
     stopGuarding();
     stopWatching();
     stopFollowing();

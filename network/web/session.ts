@@ -12,6 +12,7 @@ import {
 import { ValueDecoder } from "../../api/protocol/json-values.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
 import { defined } from "../../coordination/primitives/values.ts";
+import { inClientSpan } from "../../named/call-spans.ts";
 import type { Access, Principal } from "./access.ts";
 import { errorFrame, resultFrame } from "./answers.ts";
 import type { ClientRequest } from "./api.ts";
@@ -214,7 +215,10 @@ export class WebSession implements Principal {
     calls.set(id, abort);
     this.#admit(request, fail, () => {
       const ticket = { session: this.#secret, number: id, settled };
-      this.#access.call(this, request, args, options, ticket).then(succeed, fail);
+      inClientSpan(request, () => this.#access.call(this, request, args, options, ticket)).then(
+        succeed,
+        fail,
+      );
     });
   }
 
@@ -257,12 +261,14 @@ export class WebSession implements Principal {
         // Only its first step is limited, so that no stream is refused halfway.
         let next = (): Promise<IteratorResult<unknown>> => {
           next = () => values.next();
-          return access.queue(this, request, next);
+          return inClientSpan({ kind, key, action }, () => access.queue(this, request, next));
         };
         return { next: () => next(), return: () => values.return(undefined) };
       }
       const call = { ...request, action };
-      const result = access[type === "all" ? "all" : "call"](this, call, args, options);
+      const result = inClientSpan(call, () =>
+        access[type === "all" ? "all" : "call"](this, call, args, options),
+      );
       return { next: async () => ({ done: true, value: await result }) };
     };
     this.#admit(

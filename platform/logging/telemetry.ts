@@ -16,6 +16,9 @@ const NAME = "mesh-30k";
 export const CONTEXT_BYTES = 25;
 const TRACE_ID_BYTES = 16;
 const SPAN_ID_END = 24;
+/** Version, trace id, span id and flags. Neither id may be zero, and later versions may add fields. */
+const TRACEPARENT =
+  /^(?!ff)[\da-f]{2}-(?!0{32})([\da-f]{32})-(?!0{16})([\da-f]{16})-([\da-f]{2})(?:$|-)/;
 
 /** A span's role; see OpenTelemetry's SpanKind. */
 export type SpanRole = "internal" | "server" | "client" | "producer" | "consumer";
@@ -84,6 +87,19 @@ export class Telemetry {
       traceFlags: bytes[SPAN_ID_END],
       isRemote: true,
     });
+  }
+
+  /** Whether there is an active span, recording or not. */
+  hasSpan(): boolean {
+    return this.#api.trace.getActiveSpan() !== undefined;
+  }
+
+  /** The context in a W3C `traceparent` header; undefined if that is missing or invalid. */
+  contextOfTraceparent(header: unknown): Context | undefined {
+    const [, traceId, spanId, flags] = TRACEPARENT.exec(String(header)) ?? [];
+    return flags === undefined
+      ? undefined
+      : this.contextOf(Buffer.from(traceId + spanId + flags, "hex"));
   }
 
   /** Begins a span in a context, by default the active one. */

@@ -7,6 +7,7 @@ import type {
   MoveRequest,
   Request,
 } from "../../actors/thread/control-requests.ts";
+import { HEADER_VERB } from "../../actors/thread/names.ts";
 import { BY_OPERATOR } from "../../api/services/incident-api.ts";
 import { errorText } from "../../coordination/primitives/values.ts";
 import { OFFLINE, staysDown } from "../../coordination/registry/agent-state.ts";
@@ -14,6 +15,7 @@ import { rowOfRef } from "../../coordination/registry/child-ref.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
 import {
   clusterOf,
+  isNamedRow,
   kindOf,
   sectorOf,
   type Topology,
@@ -30,6 +32,13 @@ import type { Dispatcher } from "./dispatcher.ts";
 
 /** Longest text of a message that is shown. */
 const MAX_MESSAGE_TEXT = 1024;
+
+/** A named call without its header, which has a client's session, and without the ids in a built-in action's arguments. */
+function withoutSecrets(message: unknown): unknown {
+  if (!Array.isArray(message)) return message;
+  const call = message[1] === HEADER_VERB ? message.toSpliced(1, 2) : message;
+  return typeof call[1] === "string" && call[1].startsWith("\0") ? call.slice(0, 2) : call;
+}
 
 /** Agents may only watch, unwatch and abort their own asks; all other requests must come from main. */
 function isOwnBusiness(request: Request, asker: number, topology: Topology): boolean {
@@ -253,7 +262,8 @@ export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word
       const { words, bytes } = isOverflowed(entry) ? overflow.read(entry) : custody;
       const at = (isOverflowed(entry) ? 0 : entry) + SLOT_FRAME;
       const message = payloadReader.decodeAt(words, bytes, at);
-      return printed(message, MAX_MESSAGE_TEXT);
+      const isNamed = isNamedRow(view.topology, Frame.target(words, at));
+      return printed(isNamed ? withoutSecrets(message) : message, MAX_MESSAGE_TEXT);
     } catch (error) {
       return `(cannot be read: ${errorText(error)})`;
     }

@@ -34,7 +34,7 @@ beforeAll(async () => {
     heartbeatMs: 50,
     log: "silent",
   });
-  await mesh.cascade({ payload: { do: "readyNothing" } }, { select: "sector-1" });
+  await mesh.cascade({ payload: { do: "readyNothing" } }, { select: "sector-7/cluster-3" });
   for (const agent of [1, 2, 3])
     mesh.tell(`sector-7/cluster-2/agent-${agent}`, { do: "fail", text: "CONTEXT_DIVERGENCE: x" });
   await until("three in quarantine", () => mesh.status().agents.quarantined === 3);

@@ -23,7 +23,8 @@ function reachableFrom(entries: string[]): string[] {
     const text = read(file);
     names.push(...matches(text, /^(?:(?:async )?function|var(?= \S+ = class\b)) (\w+)/gm));
     for (const path of matches(text, /(?:^import |from |import\()"(\.[^"]+\.js)"/gm))
-      if (!/\/embedded-(server|console)-/.test(path)) files.add(new URL(path, file).href);
+      if (!/\/(embedded-server|embedded-console|metrics)-/.test(path))
+        files.add(new URL(path, file).href);
   }
   return names;
 }
@@ -39,6 +40,7 @@ test("no entry point or thread loads the console until it is used", () => {
   const loaded = loadedBy(entries);
   expect(loaded.filter((name) => !listening.includes(name)).sort()).toEqual([
     "createMesh",
+    "meshMetrics",
     "serveControl",
     "serveMesh",
   ]);

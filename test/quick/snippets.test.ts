@@ -1,4 +1,5 @@
 // Every snippet in the README and the guide is covered: some test handles its kind, and its commands are run.
+
 import {
   existsSync,
   mkdirSync,
@@ -15,6 +16,7 @@ import { fileURLToPath } from "node:url";
 import { afterAll, assert, describe, test } from "vitest";
 import { parse } from "yaml";
 import { readConfig } from "../../console/cli/start/config.ts";
+import { actionMetrics } from "../../console/reports/action-metrics.ts";
 import { metricsOf } from "../../console/reports/metrics.ts";
 import { FakeMesh } from "../support/fake-mesh.ts";
 import { type Block, blocksOf, consoleOf, fileName, PAGES } from "../support/snippets.ts";
@@ -123,13 +125,18 @@ describe("the snippets of README and docs/", () => {
     );
   });
 
-  test("are settings that `start --config` accepts, or alerts on metrics that a mesh exports", () => {
+  test("are settings that `start --config` accepts, or alerts on metrics that a mesh exports", async () => {
     const fake = new FakeMesh();
     fake.status_ = {
       store: { reachable: true, waiting: 0, lost: 0 },
       nodes: { connected: true, copied: true, unhosted: 0, nodes: [] },
     } as never;
-    const metrics = metricsOf(fake.mesh);
+    const named = {
+      kinds: [{ actions: { set: {} } }],
+      activity: async () => [{ name: "lamp", actions: [] }],
+      port: { servers: [] },
+    };
+    const metrics = metricsOf(fake.mesh) + (await actionMetrics(named as never));
     for (const { page, block } of ofLanguage("yaml")) {
       const place = `${page}:${block.line}`;
       const file = fileName(block);

@@ -24,7 +24,8 @@ test("a burst of calls reads the clock only for its sample", () => {
   const thread = { nowMs: 0, ports: { clock: { nowMs: () => ++readings } } };
   const counters = new ActionCounters();
   for (let i = 0; i < 1000; i++) counters.begin(thread)?.();
-  expect([readings, counters.report("a")]).toEqual([2, ["a", 1000, 0, 1, 1, 1]]);
+  expect(readings).toBe(2);
+  expect(counters.report("a", 0)).toMatchObject({ calls: 1000, timed: 1, totalMs: 1, maxMs: 1 });
 });
 
 test("every way to call an action counts once", async () => {

@@ -1,6 +1,10 @@
 // Spans of named agents and model calls, as recorded by the real OpenTelemetry SDK.
+import { once } from "node:events";
+import { createServer } from "node:http";
 import { context, trace } from "@opentelemetry/api";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { connectMesh } from "../../dist/client/node.js";
+import { attachMesh } from "../../dist/index.js";
 import { takeSpans } from "../agents/traced-kinds.mjs";
 import { startChatServer } from "../support/chat-server.ts";
 import { createMesh } from "../support/mesh.ts";
@@ -71,6 +75,25 @@ test("calls between agents stay in the trace, and a scheduled call begins one", 
   await spanWith({ name: "clerk.greet", "mesh.key": "told", parent: id });
   await traced(() => mesh.get("order", "c").failLater());
   await spanWith({ name: "order.fail", "mesh.key": "c", parent: null, error: "declined" });
+});
+
+test("a client's call begins a trace, or continues that of its traceparent", async () => {
+  const server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  await attachMesh(mesh, server, { allow: () => true });
+  const address = `127.0.0.1:${server.address().port}/mesh`;
+  const client = await connectMesh({ url: `ws://${address}` });
+  onTestFinished(() => {
+    client.close();
+    server.close();
+  });
+  await client.get("clerk", "socket").greet();
+  await spanWith({ name: "mesh client", "mesh.key": "socket", parent: null });
+  await spanWith({ name: "clerk.greet", "mesh.key": "socket" });
+  const headers = { traceparent: "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01" };
+  await (await fetch(`http://${address}/clerk/post/greet`, { method: "POST", headers })).text();
+  await spanWith({ name: "mesh client", "mesh.key": "post", parent: "b7ad6b7169203331" });
+  await spanWith({ name: "clerk.greet", "mesh.key": "post" });
 });
 
 test("the spans of all name its action and its agents", async () => {

@@ -39,6 +39,10 @@ export class FakeLive implements Live {
   }
 
   /** Every agent takes part in every pending operation. */
+  sinceCascadeMs(): number | undefined {
+    return undefined;
+  }
+
   operationsOf(): AgentOperations {
     return { count: this.out.length, newest: this.out };
   }

@@ -187,6 +187,10 @@ export function liveMesh(
       return newest.map((gather) => describe(gather));
     },
 
+    sinceCascadeMs(agents: readonly ActorRef[]): number | undefined {
+      const lastMs = scores.lastReadyMs(gathers.sharesOf(Int32Array.from(agents)).values());
+      return lastMs === undefined ? undefined : clock.nowMs() - lastMs;
+    },
     operationsOf(agents: readonly ActorRef[]): AgentOperations {
       const theirs = [...gathers.sharesOf(Int32Array.from(agents)).values()];
       const takesPart = ({ shares }: Gather): boolean =>

@@ -3,8 +3,10 @@ import { KpiStats } from "../../../coordination/kpis/kpis.ts";
 import type { OperationKind } from "../../../coordination/kpis/operation-record.ts";
 import type { QuorumCounts } from "../../../coordination/planning/quorum.ts";
 import { OperationFlag, ROW_ACT_ERROR, ROW_READY_ERROR } from "../../../mailbox/operation-frame.ts";
+import { ProgressMap } from "../sector/sector-progress.ts";
 import type { Ended } from "./ended.ts";
 import { CLOSE_MS } from "./error-summary.ts";
+import { bitsOf, type SectorShare } from "./gather.ts";
 import { errorsOf } from "./gather-outcome.ts";
 
 /** Samples of the count of conflicts: one a minute, for the last hour. */
@@ -33,6 +35,8 @@ export class KpiRecorder extends KpiStats {
   readonly #conflicts: number[] = [0];
   #sampledMs: number;
   #cascadeMs: number | undefined;
+  /** By sector and agent: when the last cascade ended in which it was READY, ms; −Infinity for never. */
+  readonly #readyMs = new Map<number, Float64Array>();
 
   constructor(nowMs: number) {
     super();
@@ -69,7 +73,32 @@ export class KpiRecorder extends KpiStats {
     const achieved = attempts.every(({ outcome }) => outcome.quorum.achieved);
     const times = { elapsedMs, quorumMs, plannedWaitMs: plannedWaitMs(attempts) };
     this.addOperation({ endedMs, kind, achieved, ...sum, ...times }, errors);
-    if (kind === "cascade") this.#cascadeMs = endedMs;
+    if (kind !== "cascade") return;
+    this.#cascadeMs = endedMs;
+    for (const { gather } of attempts)
+      for (const share of gather.shares.values()) this.#noteReady(share, endedMs);
+  }
+
+  #noteReady({ sector, agents, map, maps }: SectorShare, endedMs: number): void {
+    const { DONE, CONFLICT, FAILED, SKIPPED } = ProgressMap;
+    const word = (of: number, at: number): number => maps[of * map.length + at];
+    const ready = map.map(
+      (_, at) => word(DONE, at) & ~(word(CONFLICT, at) | word(FAILED, at) | word(SKIPPED, at)),
+    );
+    const times =
+      this.#readyMs.get(sector) ?? new Float64Array(agents).fill(Number.NEGATIVE_INFINITY);
+    this.#readyMs.set(sector, times);
+    for (const bit of bitsOf(ready)) times[bit] = endedMs;
+  }
+
+  /** When the last cascade ended in which an agent of these shares was READY, ms; undefined if there was none. */
+  lastReadyMs(shares: Iterable<Pick<SectorShare, "sector" | "map">>): number | undefined {
+    let lastMs = Number.NEGATIVE_INFINITY;
+    for (const { sector, map } of shares) {
+      const times = this.#readyMs.get(sector);
+      if (times !== undefined) for (const bit of bitsOf(map)) lastMs = Math.max(lastMs, times[bit]);
+    }
+    return Number.isFinite(lastMs) ? lastMs : undefined;
   }
 
   /** Records a broadcast, sample or delegation, which has neither a T nor a quorum. */

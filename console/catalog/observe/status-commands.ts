@@ -14,6 +14,7 @@ import { renderStatus, type StatusDocument, statusDocument } from "../../reports
 import { showTop } from "../../reports/top.ts";
 import {
   measuredFrame,
+  namedFrame,
   renderFrame,
   sortsOf,
   TOP_LISTS,
@@ -70,7 +71,8 @@ export const topCommand: MeshCommand = meshCommand({
     "Keys: g switches lists (agents, clusters, sectors), space pauses, and q quits. The bottom line shows the " +
     `key that sorts by each column. Agents can be sorted by ${sortsOf("agent").join(", ")}; clusters and sectors ` +
     `by ${sortsOf("sector").join(", ")}. TOTAL is the time until a new message would be handled: latency, queued ` +
-    "work and processing. Agents that have not been measured yet come last. With --json, or if the output is not " +
+    "work and processing. Agents that have not been measured yet come last. Calls lists the active named " +
+    "agents by their calls since they were loaded, and size all named agents by their stored bytes. With --json, or if the output is not " +
     "a terminal, prints a single frame.",
   parameters: {
     per: choiceOption(
@@ -89,7 +91,13 @@ export const topCommand: MeshCommand = meshCommand({
     ),
     limit: countOption(1, 1_000, "lines to list (default: what fits on the screen)"),
   },
-  examples: ["top", "top --sort queue --within sector-7", "top --per sector --sort handled"],
+  examples: [
+    "top",
+    "top --sort calls",
+    "top --sort size --within room:*",
+    "top --sort queue --within sector-7",
+    "top --per sector --sort handled",
+  ],
   changes: false,
   check: ({ per = "agent", sort }, refuse) => {
     const sorts = sortsOf(per);
@@ -98,7 +106,8 @@ export const topCommand: MeshCommand = meshCommand({
     refuse(`sort: ${expected}, got ${JSON.stringify(sort)}`, "sort");
   },
   run: ({ mesh, watch }, args) =>
-    watch?.isWatch === true ? topFrame(mesh, args) : measuredFrame(mesh, args),
+    namedFrame(mesh, args) ??
+    (watch?.isWatch === true ? topFrame(mesh, args) : measuredFrame(mesh, args)),
   render: renderFrame,
   show: showTop,
 });

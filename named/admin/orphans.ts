@@ -1,0 +1,94 @@
+/** Warns at a start about stored data that the code no longer covers, as after a rename. */
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { kindOfName } from "../../api/named/name.ts";
+import { namedRowsOf } from "../../coordination/topology/topology.ts";
+import { completed } from "../loading/whole-record.ts";
+import type { MainParts } from "../main.ts";
+import { readSchedule } from "../schedules/schedule-rows.ts";
+import { NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-table.ts";
+import { type DueAgent, RESERVED_PREFIX } from "../stores/store.ts";
+
+/** Agents whose schedules are checked, of those that are due first. */
+const MAX_SCHEDULES = 10_000;
+const PAGE = 128;
+
+/** Never rejects. It runs in the background, and ends with the mesh. */
+export async function warnOfOrphans(parts: MainParts): Promise<void> {
+  const { log } = parts.main.thread.ports;
+  try {
+    for (const [kind, agents] of await orphanedKinds(parts))
+      log.warn(
+        { kind, agents },
+        `agents of the kind ${kind} are stored, but the module does not export it; if it was renamed, move them with: ` +
+          `mesh-30k export ${kind} --to FILE, then mesh-30k import FILE --as NEW; if it is gone: mesh-30k destroy ${kind}`,
+      );
+    for (const [action, { agents, example }] of await orphanedActions(parts))
+      log.warn(
+        { action, agents, example },
+        `calls of ${action} are scheduled, and will fail because that action is gone; keep its name until they have run`,
+      );
+  } catch (error) {
+    if (parts.main.isRunning)
+      log.warn(
+        { error: thrownMessage(error, 500) },
+        "the stored agents could not be compared with the kinds",
+      );
+  }
+}
+
+/** The number of agents of each kind that is not exported. */
+async function orphanedKinds({
+  main,
+  store,
+  table,
+  kinds,
+}: MainParts): Promise<Map<string, number>> {
+  const { plan, view } = main.thread;
+  const counts = new Map<string, number>();
+  // After a crash, some agents are only in the journal, and so in rows.
+  for (let sector = 0; plan.journal?.restored && sector < view.topology.sectors; sector++) {
+    const { from, to } = namedRowsOf(view.topology, sector);
+    for (let row = from; row < to; row++) {
+      const name = table.kindOf(row) < 0 ? table.nameOf(row) : undefined;
+      if (name !== undefined) counts.set(kindOfName(name), (counts.get(kindOfName(name)) ?? 0) + 1);
+    }
+  }
+  for (const [kind, stored] of Object.entries(await store.counts()))
+    if (!kind.startsWith(RESERVED_PREFIX))
+      counts.set(kind, Math.max(stored, counts.get(kind) ?? 0));
+  for (const { name } of kinds()) counts.delete(name);
+  return counts;
+}
+
+/** By `kind.action`: the agents that have scheduled an action that their kind lacks. */
+async function orphanedActions(
+  parts: MainParts,
+): Promise<Map<string, { agents: number; example: string }>> {
+  const { main, store, kinds } = parts;
+  const found = new Map<string, { agents: number; example: string }>();
+  let after: DueAgent | undefined;
+  for (let seen = 0; seen < MAX_SCHEDULES && main.isRunning; seen += PAGE) {
+    const page = await store.due({ fromHash: 0, toHash: 2 ** 32, after, limit: PAGE });
+    if (page.length === 0) break;
+    after = page.at(-1);
+    for (const stored of await store.load(page.map(({ name }) => name))) {
+      const kind = stored && kinds().find(({ name }) => name === kindOfName(stored.name));
+      if (stored?.record === undefined || kind === undefined) continue;
+      const { calls } = await scheduleIn(parts, stored.record);
+      // The runtime's own calls have negative ids.
+      const gone = calls.filter(({ id, action }) => id > 0 && !Object.hasOwn(kind.actions, action));
+      for (const label of new Set(gone.map(({ action }) => `${kind.name}.${action}`)))
+        found.set(label, { agents: (found.get(label)?.agents ?? 0) + 1, example: stored.name });
+    }
+  }
+  return found;
+}
+
+async function scheduleIn(parts: MainParts, record: Uint8Array): Promise<ScheduleTable> {
+  try {
+    return await readSchedule(parts, (await completed(parts, record))());
+  } catch {
+    // It has been saved again meanwhile, or its next load reports why it cannot be read.
+    return NO_SCHEDULE;
+  }
+}
