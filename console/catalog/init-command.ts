@@ -11,7 +11,11 @@ import { escapeControls } from "../terminal/text-width.ts";
 
 /** The files of each project, under `examples/`, and what its package.json has besides. */
 const KINDS = ["starter/kinds.js", "starter/kinds.test.js"];
-const PLAIN = { sources: [...KINDS, "starter/server.js", "starter/index.html"], manifest: {} };
+const PLAIN = {
+  sources: [...KINDS, "starter/server.js", "starter/index.html"],
+  dockerfile: "starter/Dockerfile",
+  manifest: {},
+};
 const REACT = {
   sources: [
     ...KINDS,
@@ -19,6 +23,7 @@ const REACT = {
       (name) => `starter-react/${name}`,
     ),
   ],
+  dockerfile: "starter-react/Dockerfile",
   manifest: {
     scripts: { start: "node server.js --built", build: "vite build" },
     dependencies: { express: "^5.3.0", react: "^19.3.1", "react-dom": "^19.3.1" },
@@ -29,9 +34,9 @@ const REACT = {
 /** `init [DIRECTORY] [--react]`. Fails with CONSOLE_INIT. */
 export const initCommand: FrontEndCommand = frontEndCommand({
   name: "init",
-  help: "Write a small project: a stored agent, a server, a web page and a test.",
+  help: "Write a small project: a stored agent, a server, a web page, a test and a Dockerfile.",
   details:
-    "Overwrites nothing, and installs nothing. An existing package.json or .gitignore is kept as it is.",
+    "Overwrites nothing, and installs nothing. An existing package.json, Dockerfile or ignore file is kept as it is.",
   parameters: {
     directory: {
       schema: text("the path of a directory").optional(),
@@ -45,8 +50,8 @@ export const initCommand: FrontEndCommand = frontEndCommand({
   run: ({ cwd }, args) => {
     const directory = resolve(cwd, args.directory ?? ".");
     try {
-      const { manifest, sources } = args.react ? REACT : PLAIN;
-      const files = writeProject(directory, sources, manifest);
+      const { manifest, sources, dockerfile } = args.react ? REACT : PLAIN;
+      const files = writeProject(directory, sources, dockerfile, manifest);
       const packages = args.react ? "express react react-dom vite @vitejs/plugin-react " : "";
       const install = args.react && files.includes("package.json") ? "" : ` ${packages}mesh-30k`;
       return {
@@ -67,6 +72,7 @@ export const initCommand: FrontEndCommand = frontEndCommand({
 function writeProject(
   directory: string,
   sources: string[],
+  dockerfile: string,
   more: Partial<typeof REACT.manifest>,
 ): string[] {
   const exists = (name: string): boolean => existsSync(join(directory, name));
@@ -91,12 +97,13 @@ function writeProject(
     devDependencies: more.devDependencies,
   };
   const files = [
-    ...sources.map((path) => [
+    ...[...sources, dockerfile].map((path) => [
       basename(path),
       readFileSync(packageUrl(`examples/${path}`), "utf8"),
     ]),
     ["package.json", `${JSON.stringify(manifest, null, 2)}\n`],
     [".gitignore", "node_modules/\n.mesh-30k/\ndist/\n"],
+    [".dockerignore", "node_modules\n.mesh-30k\ndist\n.git\n.env*\n*.jsonl\n"],
   ].filter(([name]) => !exists(name));
   mkdirSync(directory, { recursive: true });
   for (const [name, content] of files)

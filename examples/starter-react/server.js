@@ -2,13 +2,14 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import express from "express";
-import { attachMesh, createMesh } from "mesh-30k";
+import { attachMesh, createMesh, meshMetrics, notifyReady } from "mesh-30k";
 // The workers load the kinds. This import lets `node --watch` see their changes.
 import "./kinds.js";
 
+const { HOST = "127.0.0.1", PORT = 3000, METRICS_PORT, MESH_DATA = ".mesh-30k" } = process.env;
 const mesh = await createMesh({
   kinds: new URL("./kinds.js", import.meta.url),
-  dataDir: ".mesh-30k",
+  dataDir: MESH_DATA,
   log: "warn",
 });
 // A call creates an agent, and a watch does not.
@@ -16,6 +17,9 @@ for (const key of ["porch", "hall", "attic"]) await mesh.get("lamp", key).status
 
 const app = express();
 const server = createServer(app);
+app.get("/readyz", (_request, response) =>
+  response.sendStatus(mesh.status().state === "running" ? 200 : 503),
+);
 if (process.argv.includes("--built")) app.use(express.static("dist"));
 else {
   const vite = await import("vite");
@@ -32,8 +36,16 @@ else {
 }
 // Every visitor may do what a kind's `allow` admits. Add `authenticate` before you serve other machines.
 await attachMesh(mesh, server, { errors: "refusals" });
-await once(server.listen(Number(process.env.PORT ?? 3000), "127.0.0.1"), "listening");
+await once(server.listen(Number(PORT), HOST), "listening");
+
+// On a separate port, so that visitors cannot read them.
+if (METRICS_PORT)
+  createServer(async (_request, response) => {
+    response.setHeader("content-type", "text/plain; version=0.0.4");
+    response.end(await meshMetrics(mesh));
+  }).listen(Number(METRICS_PORT), HOST);
 
 for (const signal of ["SIGINT", "SIGTERM"])
   process.once(signal, () => mesh.stop().then(() => process.exit()));
+await notifyReady();
 console.log(`Open http://127.0.0.1:${server.address().port}/ in two windows`);

@@ -438,6 +438,10 @@ describe("the systemd unit", () => {
     assert.equal(complaintsAbout(unit), "");
   });
 
+  test("of an app is accepted by systemd", () => {
+    assert.equal(complaintsAbout(read("docs/app.service")), "");
+  });
+
   for (const page of PAGES) {
     for (const { line, text } of blocksOf(page).filter(({ language }) => language === "ini")) {
       test(`is accepted with the overrides from ${page}:${line}`, () => {

@@ -1,23 +1,28 @@
 // The package as its users get it: packed, installed in an empty project, imported, type-checked, run.
+
 import { spawnSync } from "node:child_process";
+import { once } from "node:events";
 import {
   cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   realpathSync,
   rmSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
+import { createServer } from "node:net";
 import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, assert, beforeAll, describe, test } from "vitest";
+import { afterAll, assert, beforeAll, describe, onTestFinished, test, vi } from "vitest";
 import { machineCertificates } from "../support/own-certificates.ts";
+import { startServer } from "../support/pages.ts";
 import { consoleOf } from "../support/snippets.ts";
-import { Terminal } from "../support/terminal.ts";
+import { placed, Terminal } from "../support/terminal.ts";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** Paths that packing must neither copy nor modify, because other tests use this tree's build concurrently. */
@@ -217,6 +222,77 @@ describe("the package, installed in an empty project", () => {
     const { typed } = consoleOf("docs/first-mesh.md", "npx mesh-30k init");
     assert.match(run("sh", ["-c", typed.join(" && ")], cwd), /pass 3\b/);
   });
+
+  test("the runbook and the deployment page work on the starter's server.js", async () => {
+    const [app, state, backups] = ["opt/app", "var/lib/app", "mnt/backups"].map((path) =>
+      join(folder, path),
+    );
+    const units = join(app, "etc/systemd/system");
+    for (const path of [units, state]) mkdirSync(path, { recursive: true });
+    symlinkSync(join(project, "node_modules"), join(app, "node_modules"), "dir");
+    const MESH_PROGRAM = join(project, "node_modules/mesh-30k/runtime/index.js");
+    run(process.execPath, [MESH_PROGRAM, "init"], app);
+    const places = {
+      "/opt/app": app,
+      "/var/lib/app": state,
+      "/mnt/backups": backups,
+      "/etc/systemd/system": units,
+    };
+    const unit = readFileSync(join(ROOT, "docs/app.service"), "utf8");
+    const dockerfile = readFileSync(join(app, "Dockerfile"), "utf8");
+    const [, ...args] = JSON.parse(/^CMD (.*)/m.exec(dockerfile)[1]);
+    assert.include(unit, `ExecStart=/usr/bin/node ${args.join(" ")}\n`);
+    const server = readFileSync(join(app, "server.js"), "utf8");
+    for (const [, name] of `${unit}${dockerfile}`.matchAll(/\b(?!NODE_ENV)([A-Z_]{4,})=/g))
+      assert.include(server, name);
+    const MESH_DATA = placed(/MESH_DATA=(.*)/.exec(unit)[1], places);
+    const probe = createServer().listen(0, "127.0.0.1");
+    await once(probe, "listening");
+    const metricsPort = probe.address().port;
+    await once(probe.close(), "close");
+    vi.stubEnv("MESH_DATA", MESH_DATA).stubEnv("METRICS_PORT", String(metricsPort));
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const type = async (...snippets): Promise<string> => {
+      await using terminal = new Terminal(app, places, { MESH_PROGRAM, MESH_DATA });
+      // Without cron's time and user.
+      const lines = snippets.flatMap(({ typed }) =>
+        typed.map((line) => line.replace(/^(?:[\d*]+ +){5}app +/, "")),
+      );
+      return await terminal.run("set -o pipefail", ...lines);
+    };
+    const colorAt = async (port: number): Promise<string> => {
+      const response = await fetch(`http://127.0.0.1:${port}/mesh/lamp/porch/status`, {
+        method: "POST",
+      });
+      return response.text();
+    };
+
+    const first = await startServer(args, app);
+    assert.equal((await fetch(`http://127.0.0.1:${first.port}/readyz`)).status, 200);
+    const said = await type(
+      consoleOf("docs/deployment.md", "sudo useradd"),
+      consoleOf("docs/deployment.md", "cd /opt/app"),
+      consoleOf("docs/deployment.md", "docker volume create"),
+      consoleOf("docs/operations.md", "npx mesh-30k health"),
+      consoleOf("docs/operations.md", "npx mesh-30k top"),
+      consoleOf("docs/operations.md", "npx mesh-30k dead-letters replay"),
+      consoleOf("docs/deployment.md", "# /etc/cron.d/app"),
+    );
+    for (const expected of [/HEALTHY/, /Kind lamp: 3 active/, /color: 'gray'/, /Imported 1 agent/])
+      assert.match(said, expected);
+    assert.include(
+      await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).text(),
+      'mesh_action_calls_total{kind="lamp",action="set"} 1',
+    );
+    assert.include(await colorAt(first.port), "green");
+    await type({ typed: ["npx mesh-30k ask lamp:porch set gray"] });
+    assert.equal(await first.stop(), 0);
+
+    await type(consoleOf("docs/deployment.md", "mv "));
+    const restored = await startServer(args, app);
+    assert.include(await colorAt(restored.port), "green");
+    assert.equal(await restored.stop(), 0);
+  }, 300_000);
 
   test("it ships its license and changelog, but not its own tests", () => {
     const installed = join(project, "node_modules/mesh-30k");
