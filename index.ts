@@ -99,6 +99,7 @@ export type {
   AllSkipReason,
   KindDelegateOptions,
 } from "./api/named/all.ts";
+export type * from "./api/named/browse.ts";
 export type * from "./api/named/device-access.ts";
 export type * from "./api/named/devices.ts";
 export * from "./api/named/events.ts";

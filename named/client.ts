@@ -1,6 +1,7 @@
 import { coordinatorOfName } from "../actors/thread/addresses.ts";
 import { NameTable } from "../actors/thread/name-table.ts";
 import { MeshError } from "../api/actor/errors.ts";
+import type { BrowsedPage, BrowseQuery } from "../api/named/browse.ts";
 import type { CallOrigin, ClientPort } from "../api/named/client-port.ts";
 import type { SubscribeOptions, Subscription } from "../api/named/events.ts";
 import { NOT_ACTIONS } from "../api/named/handle-display.ts";
@@ -338,6 +339,10 @@ export class NamedClient implements NamedAgents {
   /** Logs stored data that the kinds no longer cover. Call it once the mesh runs. Never rejects. */
   warnOfOrphans(): Promise<void> {
     return warnOfOrphans(this.#parts);
+  }
+
+  async browse(name: string, query: BrowseQuery = {}): Promise<BrowsedPage> {
+    return (await import("./admin/browse.ts")).browse(this.#parts, name, query);
   }
 
   rowOf(name: string): number {

@@ -329,8 +329,9 @@ export class NamedHost implements NamedRouter {
     this.#parts.suspensions.beginStop();
   }
 
-  async flush(isFinal: boolean): Promise<void> {
+  async flush(isFinal: boolean, name?: string): Promise<void> {
     const { wakeups, indexes, writeBehind, loadHooks } = this.#parts;
+    if (name !== undefined) return writeBehind.flush([this.#directory.find(name) ?? []].flat());
     if (isFinal) for (const each of [wakeups, ...indexes.values()]) each.stop();
     await Promise.all([writeBehind.flush(), isFinal && loadHooks.unloadAll()]);
   }

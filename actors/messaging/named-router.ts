@@ -32,7 +32,7 @@ export interface NamedRouter {
   /** The mesh has begun to stop: runs that only wait are suspended, and no run gets an error of the stop. */
   beginStop(): void;
   /** Resolves when the store has this thread's agents. With `isFinal`, scheduled calls stop first. */
-  flush(isFinal: boolean): Promise<void>;
+  flush(isFinal: boolean, name?: string): Promise<void>;
   /** Addresses a call that leaves this thread by name again, because its agent's row is not the same elsewhere. */
   readdress(slot: number): void;
   /**

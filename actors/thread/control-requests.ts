@@ -140,7 +140,7 @@ export type Request =
   | { readonly verb: "watch" | "unwatch"; readonly watcher: number; readonly watched: number }
   | { readonly verb: "inspect" }
   | { readonly verb: "stop-named" }
-  | { readonly verb: "flush-named"; readonly isFinal: boolean }
+  | { readonly verb: "flush-named"; readonly isFinal: boolean; readonly name?: string }
   | ListNamedRequest
   | SyncIndexRequest
   | CheckAccessRequest

@@ -1,4 +1,5 @@
 import type { ImpedanceClass } from "../../coordination/topology/impedance-class.ts";
+import type { BrowsedPage, BrowseQuery } from "./browse.ts";
 import type { ClientPort } from "./client-port.ts";
 import type { CallOptions, NamedAccess, OneWayOptions } from "./handle.ts";
 import type { Match } from "./queries.ts";
@@ -187,6 +188,11 @@ export interface NamedAgents extends NamedAccess, AgentTransfer {
    * InvalidOptionError, MESH_UNKNOWN_KIND or the store's error.
    */
   ranking(query: RankingQuery): Promise<RankedAgent[]>;
+  /**
+   * One level of an agent's committed state, or a page of a table, printed. Rejects with MESH_NOT_FOUND,
+   * MESH_UNKNOWN_KIND, MESH_SECTOR_SILENT or InvalidOptionError.
+   */
+  browse(name: string, query?: BrowseQuery): Promise<BrowsedPage>;
   /** Writes this node's active agents to the store. Durability does not need it: the journal has their changes. */
   flush(): Promise<void>;
 }

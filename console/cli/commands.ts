@@ -14,6 +14,7 @@ import { devicesCommand } from "../catalog/devices-command.ts";
 import { inboxCommand } from "../catalog/inbox-command.ts";
 import { initCommand } from "../catalog/init-command.ts";
 import { broadcastCommand, tellCommand } from "../catalog/message-commands.ts";
+import { browseCommand } from "../catalog/observe/browse-command.ts";
 import { deadLettersCommand } from "../catalog/observe/dead-letter-commands.ts";
 import { findCommand } from "../catalog/observe/find-command.ts";
 import { healthCommand } from "../catalog/observe/health-command.ts";
@@ -91,6 +92,7 @@ const GROUPS: Readonly<Record<string, readonly Command[]>> = {
   "Find the cause of a problem": [
     logsCommand,
     inspectCommand,
+    browseCommand,
     whyCommand,
     traceCommand,
     runsCommand,

@@ -71,6 +71,7 @@ describe("the command table", () => {
       "start",
       "attach",
       "dashboard",
+      "browse",
       "export",
       "import",
       "destroy",

@@ -13,6 +13,7 @@ import type { Operation, Status } from "./model.ts";
 import { type Palette, paletteOf, type View } from "./palette.ts";
 import { agentPanel } from "./panels/panel-agent.ts";
 import { showArrivals } from "./panels/panel-arrivals.ts";
+import { openData } from "./panels/panel-data.ts";
 import { openDevices } from "./panels/panel-devices.ts";
 import { EventsPanel } from "./panels/panel-events.ts";
 import { openFind } from "./panels/panel-find.ts";
@@ -46,6 +47,7 @@ function openDashboard(session: DashboardSession): void {
   let afterCells: (() => void) | undefined;
   let stopBreakers: (() => void) | undefined;
   let showKinds: ((kinds: FeedKinds) => void) | undefined;
+  let showData: ((address: string) => void) | undefined;
   let ended: Operation[] = [];
   let operation: Operation | undefined;
   let nowMs = 0;
@@ -120,7 +122,11 @@ function openDashboard(session: DashboardSession): void {
     openSearch(size, find);
     if (size.kinds === undefined) return;
     showKinds = openKinds();
-    openRuns(session);
+    const browse = openData(session, openRuns(session));
+    const { kinds } = size;
+    showData = (address) => {
+      if (kinds.some(({ name }) => address.startsWith(`${name}:`))) browse(address);
+    };
     openFind(size.kinds, session, find);
     byId<HTMLInputElement>("search-input").placeholder =
       `Open an agent, such as ${size.kinds[0].name}:key`;
@@ -180,6 +186,7 @@ function openDashboard(session: DashboardSession): void {
       field.centre(agent);
     }
     showAgent(address);
+    showData?.(address);
   }
 }
 
@@ -206,7 +213,7 @@ async function start(): Promise<void> {
   } catch (error) {
     const refused = error instanceof RequestRefusedError && error.status === UNAUTHORIZED;
     const sentence = refused
-      ? "This page needs the token: open the URL that `mesh-30k start` printed."
+      ? "This page needs the token: open the URL that `mesh-30k start` or `mesh-30k dashboard` printed."
       : (error as Error).message;
     fill(
       document.querySelector("main") as HTMLElement,

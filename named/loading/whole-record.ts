@@ -31,7 +31,10 @@ export async function completed(
 }
 
 /** The store's whole record of an agent. A save deletes the earlier body, so a missing one is read again. */
-async function storedRecord(store: StoreAccess, name: string): Promise<Uint8Array | undefined> {
+export async function storedRecord(
+  store: StoreAccess,
+  name: string,
+): Promise<Uint8Array | undefined> {
   for (let missing = -1; ; ) {
     const record = (await store.load([name]))[0]?.record;
     const head = record && readHead(record);

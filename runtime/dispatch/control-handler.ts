@@ -88,7 +88,7 @@ export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word
         hooks.named?.beginStop();
         return {};
       case "flush-named":
-        return hooks.named?.flush(request.isFinal);
+        return hooks.named?.flush(request.isFinal, request.name);
       case "renew":
         return deathWatch.renew(request.thread);
       case "deputise":

@@ -115,3 +115,68 @@ testWith("chromium")(
     expect(errors).toEqual([]);
   },
 );
+
+testWith("chromium")("an observer pages through a kind, a state's tree and a table", async () => {
+  const mesh = await startNamed({
+    kinds: new URL("../agents/transfer-kinds.mjs", import.meta.url),
+  });
+  onTestFinished(() => mesh.stop({ deadlineMs: 0 }));
+  const server = await serveMesh(mesh, { tokenRole: "observe" });
+  onTestFinished(() => server.close());
+  const browser = await openBrowser();
+  onTestFinished(() => browser.close());
+  const html = "<img src=x>";
+  await mesh.named.import(
+    Array.from({ length: 110 }, (_, i) => ({
+      kind: i < 55 ? "room" : "note",
+      key: `k${100 + i}`,
+      state: { owner: i, value: null },
+    })),
+  );
+  await mesh.get("room", "lobby").fill({
+    owner: 99,
+    value: {
+      [html]: html,
+      since: new Date(0),
+      seen: new Map([["ada", { tags: ["tea"] }]]),
+      scores: [...Array(60).keys()],
+    },
+    lines: Array.from({ length: 60 }, (_, i) => [i, { by: "ada", text: `line ${i} ${html}` }]),
+    calls: [{ how: "at", args: [html] }],
+  });
+
+  const page = await browser.newPage({ viewport: { width: 1440, height: 1300 } });
+  const errors: string[] = [];
+  page.on("pageerror", ({ message }) => errors.push(message));
+  await page.goto(server.url);
+  const shows = (selector: string, hasText: string | RegExp) =>
+    page.locator(selector, { hasText }).waitFor();
+  await shows("#kinds", "room");
+  for (const [kind, last] of [
+    ["note", "note:k209"],
+    ["room", "room:lobby"],
+  ]) {
+    await page.selectOption("#find-kind", kind);
+    await page.click("#find button");
+    await page.click("#found >> text=Next");
+    await shows("#found", last);
+  }
+  await page.click("#found >> text=room:lobby");
+  for (const key of ["value", "seen", "ada"])
+    await page.click(`#data-state .key:text-is("${key}")`);
+  await shows("#data-state", /1970-01-01.*tags.*tea/s);
+  await page.click("#data .pager >> text=Next");
+  await shows("#data", /ring.*No runs.*page 2.*line 59/s);
+  await page.click("#data td summary >> nth=0");
+  await shows("#data td details[open] .leaf", `line 50 ${html}`);
+  if (process.env.SHOTS) await page.screenshot({ path: `${process.env.SHOTS}/data.png` });
+  await page.click('#data-state .key:text-is("scores")');
+  await page.click("#data-state >> text=Show more");
+  await page.locator('#data-state .key:text-is("59")').waitFor();
+  expect(await page.locator("main img").count()).toBe(0);
+  expect(errors).toEqual([]);
+  await expect(mesh.named.browse("room:nowhere")).rejects.toMatchObject({ code: "MESH_NOT_FOUND" });
+  await expect(mesh.named.browse("room:lobby", { table: "#runs" })).rejects.toThrow(
+    /a table of room/,
+  );
+});

@@ -2,9 +2,9 @@
 
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Match, Where } from "../../../api/named/queries.ts";
-import { defined } from "../../../coordination/primitives/values.ts";
+import { defined, parseJson } from "../../../coordination/primitives/values.ts";
 import { type MeshCommand, meshCommand } from "../../command/command.ts";
-import { argument, countOption, flagOption, textOption } from "../../command/parameters.ts";
+import { argument, countOption, flagOption, option, textOption } from "../../command/parameters.ts";
 import { anything, text } from "../../command/values.ts";
 import { ambiguousFields, type Probe, whereOf, whereOfWords } from "../../command/where.ts";
 import type { Style } from "../../terminal/style.ts";
@@ -37,6 +37,11 @@ export const findCommand: MeshCommand = meshCommand({
     },
     orderBy: textOption("field", "the name of a field", "sort by this field"),
     reverse: flagOption("sort downwards"),
+    after: option(
+      "match",
+      anything("a match of the previous page, as JSON"),
+      "with --order-by: continue after this match, as --json prints it",
+    ),
     limit: countOption(1, 10_000, "maximum number of agents to list (default: 100)"),
   },
   examples: [
@@ -46,7 +51,7 @@ export const findCommand: MeshCommand = meshCommand({
   changes: false,
   run: async (
     { mesh, signal },
-    { kind, where, orderBy, reverse = false, limit = 100 },
+    { kind, where, orderBy, after: given, reverse = false, limit = 100 },
   ): Promise<Found> => {
     if (mesh.named === undefined)
       throw new MeshError(
@@ -61,7 +66,10 @@ export const findCommand: MeshCommand = meshCommand({
     };
     const isWritten = typeof where === "string" || Array.isArray(where);
     const conditions = isWritten ? await whereOf(where, has) : (where as Where);
-    const options = { ...defined({ orderBy }), reverse, limit: limit + 1, signal };
+    const after = (typeof given === "string" ? (parseJson(given) ?? given) : given) as
+      | Match
+      | undefined;
+    const options = { ...defined({ orderBy, after }), reverse, limit: limit + 1, signal };
     const matches: Found["matches"][number][] = [];
     for await (const { key, fields } of mesh.named.find(kind, conditions, options))
       matches.push({ address: `${kind}:${key}`, key, fields });

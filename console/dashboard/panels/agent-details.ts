@@ -31,19 +31,27 @@ export function detailsOf({
 }: AgentDetails): HTMLElement[] {
   const stepRows = steps.map(({ action, name, attempt }) => [action, name, String(attempt)]);
   const fieldRows = Object.entries(fields).map(([name, value]) => [name, JSON.stringify(value)]);
-  const dueRows = schedule.map(({ dueMs, action, args }) => [
-    new Date(dueMs).toLocaleString(),
-    `${action} ${args}`,
-  ]);
   return [
     ...section("Current step", ["action", "step", "attempt"], stepRows),
     ...section("Index", ["field", "value"], fieldRows),
-    ...section("Schedule", ["due", "call"], dueRows),
+    ...section("Schedule", ["due", "call"], dueRows(schedule)),
     ...tables.flatMap(({ name, rows, hasMore }) => {
       const title = `Table ${name}${hasMore ? `, last ${rows.length} rows` : ""}`;
       return section(title, ["key", "value"], rows);
     }),
   ];
+}
+
+/** Its earliest scheduled calls; undefined if it has none. */
+export function scheduleOf({ schedule = [] }: AgentDetails): HTMLElement | undefined {
+  return schedule.length === 0 ? undefined : table(["due", "call"], dueRows(schedule));
+}
+
+function dueRows(schedule: NonNullable<AgentDetails["schedule"]>): string[][] {
+  return schedule.map(({ dueMs, action, args }) => [
+    new Date(dueMs).toLocaleString(),
+    `${action} ${args}`,
+  ]);
 }
 
 function section(

@@ -13,7 +13,7 @@ const STEERING = {
 } as const;
 
 /** The results of the `runs` command. */
-interface Run {
+export interface Run {
   readonly agent: string;
   readonly id: string;
   readonly action: string;
@@ -40,8 +40,21 @@ type Details = Run & {
   readonly history: readonly Entry[];
 };
 
-/** Sets the form up. It asks only on request, because a list has every worker store its runs. */
-export function openRuns(session: DashboardSession): void {
+/** A list of runs, whose buttons call `show`. */
+export function runTable(runs: readonly Run[], show: (run: Run) => unknown): HTMLElement {
+  if (runs.length === 0) return note("empty", "No runs.");
+  const rows = runs.map((run) => [
+    button(run.agent, () => show(run)),
+    ...[run.action, run.status, clockTime(run.startedMs), String(run.failures), run.error ?? "–"],
+  ]);
+  return table(["agent", "action", "status", "started", "failures", "last error"], rows);
+}
+
+/**
+ * Sets the form up, and returns a function that shows a run. It asks only on request, because a list has every worker
+ * store its runs.
+ */
+export function openRuns(session: DashboardSession): (run: Run) => Promise<void> {
   const select = byId<HTMLSelectElement>("runs-status");
   // Numbers the requests, so that a late answer to an older one is dropped.
   let latest = 0;
@@ -61,15 +74,9 @@ export function openRuns(session: DashboardSession): void {
       fill(byId("run"));
       const args = { limit: LISTED, ...(select.value !== "" && { status: select.value }) };
       const found = await session.run<{ runs: Run[]; hasMore: boolean }>("runs", args);
-      if (found.runs.length === 0) return [note("empty", "No runs.")];
       const more = note("caption", `Only the first ${LISTED} are listed.`);
-      const headings = ["agent", "action", "status", "started", "failures", "last error"];
-      return [found.hasMore ? more : undefined, table(headings, found.runs.map(row))];
+      return [found.hasMore ? more : undefined, runTable(found.runs, show)];
     });
-  const row = (run: Run): Content[] => [
-    button(run.agent, () => show(run)),
-    ...[run.action, run.status, clockTime(run.startedMs), String(run.failures), run.error ?? "–"],
-  ];
   const steer = ({ agent, id }: Run, action: keyof typeof STEERING): HTMLElement => {
     const [label, effect] = STEERING[action];
     return button(`${label}…`, () =>
@@ -97,6 +104,7 @@ export function openRuns(session: DashboardSession): void {
     event.preventDefault();
     void list();
   };
+  return (run) => show(run).then(() => byId("run").scrollIntoView({ block: "nearest" }));
 }
 
 /** A bar for each entry, on one axis from the run's start. */
