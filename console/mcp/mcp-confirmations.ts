@@ -31,6 +31,11 @@ export class Confirmations {
     return token;
   }
 
+  /** Makes a token unusable. */
+  withdraw(token: string): void {
+    this.#open.delete(token);
+  }
+
   /** Consumes a token, even a mismatched one. Throws ConsoleError if it is unknown, expired or for another step. */
   redeem(token: string, step: unknown): void {
     const open = this.#open.get(token);

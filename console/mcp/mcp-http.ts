@@ -4,6 +4,7 @@
  *   POST without a session   initialize   ──▶ a new session, its id in the header mcp-session-id
  *   POST, GET with its id    call, listen ──▶ that session; 404 if it has ended, and the client reconnects
  *   DELETE with its id       end
+ *   POST of a stateless revision          ──▶ answered without a session
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
@@ -14,8 +15,16 @@ import { busy, HttpError, SAFE_HEADERS } from "../http/http-answer.ts";
 import type { HttpCommands } from "../http/http-commands.ts";
 import { addressOf } from "../http/principal.ts";
 import type { Authorizer } from "../operator/authorizer.ts";
+import { Confirmations } from "./mcp-confirmations.ts";
 import { loadMcpSdk, type McpHttpEnd, type McpSdk, serveHttp } from "./mcp-sdk.ts";
 import { McpSession } from "./mcp-session.ts";
+import {
+  answerStateless,
+  FIRST_STATELESS_REVISION,
+  loadStatelessSdk,
+  NO_STATELESS_SDK,
+  type StatelessSdk,
+} from "./mcp-stateless.ts";
 
 /** Maximum concurrent sessions. A new one evicts the session that has been idle longest. */
 export const MAX_MCP_SESSIONS = 32;
@@ -56,15 +65,20 @@ export class McpHttp {
   /** Initialized sessions. */
   readonly #open = new Set<Open>();
   #sdk: Promise<McpSdk> | undefined;
+  #statelessSdk: Promise<StatelessSdk | undefined> | undefined;
+  /** Shared by the clients without a session, which cannot be told apart. */
+  readonly #confirmations: Confirmations;
   #sweeping: NodeJS.Timeout | undefined;
   #isClosed = false;
 
   constructor(options: McpHttpOptions) {
     this.#options = options;
+    this.#confirmations = new Confirmations(options.nowMs);
   }
 
   /** Handles a request. Throws HttpError if no session can take it, or CONSOLE_NO_MCP if the SDK is missing. */
   async answer(request: IncomingMessage, response: ServerResponse, mesh: Mesh): Promise<void> {
+    if (isStateless(request)) return this.#answerStateless(request, response, mesh);
     this.#sdk ??= loadMcpSdk();
     const sdk = await this.#sdk;
     this.#sweep();
@@ -101,17 +115,45 @@ export class McpHttp {
       throw new HttpError(400, "CONSOLE_NO_SESSION", message, SESSION_HEADER);
     }
     this.#expectCapacity();
+    const session = this.#session(mesh, () => open.from);
+    const end = await serveHttp(sdk, session, () => this.#keep(open));
+    const open: Open = {
+      end,
+      inFlight: 0,
+      lastMs: this.#options.nowMs(),
+      from: addressOf(request),
+    };
+    return open;
+  }
+
+  async #answerStateless(
+    request: IncomingMessage,
+    response: ServerResponse,
+    mesh: Mesh,
+  ): Promise<void> {
+    this.#statelessSdk ??= loadStatelessSdk();
+    const sdk = await this.#statelessSdk;
+    // After a 400, a client that knows an earlier revision tries that.
+    if (sdk === undefined) throw new HttpError(400, "CONSOLE_NO_MCP", NO_STATELESS_SDK);
+    for (const [name, value] of Object.entries(SAFE_HEADERS)) response.setHeader(name, value);
+    const from = addressOf(request);
+    await answerStateless(
+      sdk,
+      this.#session(mesh, () => from, this.#confirmations),
+      request,
+      response,
+    );
+  }
+
+  #session(mesh: Mesh, from: () => string, confirmations?: Confirmations): McpSession {
     const { commands, runner, authorizer, nowMs } = this.#options;
     const call: MeshConnection["call"] = async (command, args, signal, onProgress) => {
       // For each command, because the token's role can change during a session.
-      const caller = authorizer.tokenCaller("mcp", open.from);
+      const caller = authorizer.tokenCaller("mcp", from());
       return runner.run(mesh, command, args, signal, onProgress, { authorizer, caller });
     };
     const line = { ...localLine(mesh, commands), call };
-    const session = new McpSession({ line, commands, nowMs });
-    const end = await serveHttp(sdk, session, () => this.#keep(open));
-    const open: Open = { end, inFlight: 0, lastMs: nowMs(), from: addressOf(request) };
-    return open;
+    return new McpSession({ line, commands, nowMs, confirmations });
   }
 
   /** Registers a session that its client has initialized. */
@@ -143,4 +185,9 @@ export class McpHttp {
     this.#open.delete(open);
     void open.end.close();
   }
+}
+
+function isStateless({ headers }: IncomingMessage): boolean {
+  const revision = headers["mcp-protocol-version"] ?? "";
+  return headers[SESSION_HEADER] === undefined && revision >= FIRST_STATELESS_REVISION;
 }

@@ -1,5 +1,5 @@
 /**
- * Adapter for the optional MCP SDK. Only this file imports it, and only when MCP is served. The SDK handles the
+ * Adapter for the optional MCP SDK, up to revision 2025-11-25. Only this file imports it, and only when MCP is served. The SDK handles the
  * protocol; mcp-session.ts supplies the content.
  */
 import { randomUUID } from "node:crypto";
@@ -7,7 +7,12 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Server } from "@modelcontextprotocol/sdk/server/index.js";
 import type { RequestHandlerExtra } from "@modelcontextprotocol/sdk/shared/protocol.js";
 import type { Transport } from "@modelcontextprotocol/sdk/shared/transport.js";
-import type { ServerNotification, ServerRequest } from "@modelcontextprotocol/sdk/types.js";
+import type {
+  CompleteRequest,
+  ElicitRequestFormParams,
+  ServerNotification,
+  ServerRequest,
+} from "@modelcontextprotocol/sdk/types.js";
 import { packageVersion } from "../../platform/version.ts";
 import { MAX_BODY_BYTES } from "../http/http-arguments.ts";
 import { ConsoleError, codeOf, errorMessageOf } from "../terminal/exit.ts";
@@ -18,7 +23,7 @@ import type { McpCaller, McpSession } from "./mcp-session.ts";
 import { toolsOf } from "./mcp-tools.ts";
 
 /** Maximum size of a request over stdio, bytes. */
-const MAX_REQUEST_BYTES = 10 * 1_048_576;
+export const MAX_REQUEST_BYTES: number = 10 * 1_048_576;
 /** MCP error code for an unknown resource. */
 const RESOURCE_NOT_FOUND = -32_002;
 
@@ -26,6 +31,13 @@ const INSTRUCTIONS =
   "Manages a running mesh of agents. Start with status; agents have addresses such as " +
   "sector-7/cluster-4/agent-12, and why and inspect describe one. Commands that change the mesh are previewed " +
   "first and run only after confirmation.";
+
+/** The form on which a user confirms a change. */
+export const ANSWER_SCHEMA: ElicitRequestFormParams["requestedSchema"] = {
+  type: "object",
+  properties: { yes: { type: "boolean", title: "Run the command", default: false } },
+  required: ["yes"],
+};
 
 /** The loaded SDK. */
 export type McpSdk = typeof import("@modelcontextprotocol/sdk/types.js") &
@@ -107,10 +119,7 @@ export async function serve(
   transport: Transport,
   onError: (sentence: string) => void,
 ): Promise<McpServer> {
-  const server = new sdk.Server(
-    { name: "mesh-30k", version: packageVersion() },
-    { capabilities: { tools: {}, resources: {}, completions: {} }, instructions: INSTRUCTIONS },
-  );
+  const server = new sdk.Server(...serverOptions());
   addTools(sdk, server, session);
   addResources(sdk, server, session);
   server.onerror = (error) => onError(errorMessageOf(error));
@@ -148,15 +157,36 @@ function addResources(sdk: McpSdk, server: Server, session: McpSession): void {
       return { contents: [{ uri: params.uri, mimeType: "application/json", text }] };
     }),
   );
-  server.setRequestHandler(sdk.CompleteRequestSchema, ({ params }) => {
-    const { ref, argument } = params;
-    const all =
-      ref.type === "ref/resource" && argument.name === "address"
-        ? completions(ref.uri, argument.value, session.line.size)
-        : [];
-    const values = all.slice(0, PAGE);
-    return { completion: { values, total: all.length, hasMore: values.length < all.length } };
-  });
+  server.setRequestHandler(sdk.CompleteRequestSchema, ({ params }) =>
+    completionOf(session, params),
+  );
+}
+
+/** What the server says about itself, as the arguments of an SDK's `Server`. */
+export function serverOptions(): [
+  { name: string; version: string },
+  {
+    capabilities: Record<"tools" | "resources" | "completions", Record<string, never>>;
+    instructions: string;
+  },
+] {
+  return [
+    { name: "mesh-30k", version: packageVersion() },
+    { capabilities: { tools: {}, resources: {}, completions: {} }, instructions: INSTRUCTIONS },
+  ];
+}
+
+/** Completes the address in a resource's URI. */
+export function completionOf(
+  session: McpSession,
+  { ref, argument }: Pick<CompleteRequest["params"], "ref" | "argument">,
+): { completion: { values: string[]; total: number; hasMore: boolean } } {
+  const all =
+    ref.type === "ref/resource" && argument.name === "address"
+      ? completions(ref.uri, argument.value, session.line.size)
+      : [];
+  const values = all.slice(0, PAGE);
+  return { completion: { values, total: all.length, hasMore: values.length < all.length } };
 }
 
 /** Converts errors to protocol errors, because only tool results can carry an error. */
@@ -197,14 +227,7 @@ function callerOf(server: Server, extra: Extra): McpCaller {
 
 async function ask(server: Server, message: string, extra: Extra): Promise<boolean> {
   const { action, content } = await server.elicitInput(
-    {
-      message,
-      requestedSchema: {
-        type: "object",
-        properties: { yes: { type: "boolean", title: "Run the command", default: false } },
-        required: ["yes"],
-      },
-    },
+    { message, requestedSchema: ANSWER_SCHEMA },
     { signal: extra.signal, timeout: CONFIRM_WITHIN_MS, relatedRequestId: extra.requestId },
   );
   return action === "accept" && content?.yes === true;

@@ -37,6 +37,8 @@ export interface McpSessionOptions {
   readonly commands: readonly Command[];
   /** Milliseconds, monotonic. */
   readonly nowMs: () => number;
+  /** For tokens that outlive the session. Default: its own. */
+  readonly confirmations?: Confirmations | undefined;
 }
 
 /** The context and capabilities of a tool call. */
@@ -53,6 +55,8 @@ export interface McpResult {
   readonly text: string;
   readonly data: Record<string, unknown>;
   readonly isError: boolean;
+  /** Present if nothing was done, because the change needs confirmation. */
+  readonly offer?: { readonly token: string; readonly question: string };
 }
 
 /**
@@ -68,10 +72,10 @@ export class McpSession {
   readonly #confirmations: Confirmations;
   #inFlight = 0;
 
-  constructor({ line, commands, nowMs }: McpSessionOptions) {
+  constructor({ line, commands, nowMs, confirmations }: McpSessionOptions) {
     this.line = line;
     this.commands = commands;
-    this.#confirmations = new Confirmations(nowMs);
+    this.#confirmations = confirmations ?? new Confirmations(nowMs);
   }
 
   /** Why there is no tool of this name; undefined when there is one. */
@@ -90,10 +94,14 @@ export class McpSession {
     try {
       return await this.#bounded(() => this.#call(name, given, caller));
     } catch (error) {
-      const problem = problemOf(error);
-      const data = boundedData({ error: problem }).record;
-      return { text: boundedText(problem.message), data, isError: true };
+      return failure(error);
     }
+  }
+
+  /** Withdraws the token of an offer that the user has declined. */
+  decline(name: string, token: string): McpResult {
+    this.#confirmations.withdraw(token);
+    return failure(declined(name));
   }
 
   /** Reads a resource as JSON. Rejects with CONSOLE_NO_RESOURCE if it does not exist. */
@@ -139,8 +147,7 @@ export class McpSession {
       const plan = await dryRun();
       const step = stepOf(command, args, plan);
       if (ask !== undefined) {
-        if (!(await ask(questionOf(command, args, plan))))
-          throw new ConsoleError("CONSOLE_DECLINED", `${name}: not run, the user declined`);
+        if (!(await ask(questionOf(command, args, plan)))) throw declined(name);
         // The change may have become a different one while the user was deciding.
         const now = stepOf(command, args, await dryRun());
         if (JSON.stringify(now) !== JSON.stringify(step)) {
@@ -180,6 +187,7 @@ export class McpSession {
         confirmWithinMs: CONFIRM_WITHIN_MS,
       }).record,
       isError: false,
+      offer: { token, question: questionOf(command, args, plan) },
     };
   }
 }
@@ -204,6 +212,16 @@ function questionOf(command: MeshCommand, args: Record<string, unknown>, plan: u
       ? `${written.slice(0, MAX_WRITTEN)}… and ${formatNumber(rest)} more characters`
       : written;
   return `${shown}\n\n${boundedText(command.render(plan, PLAIN))}\n\nRun this command?`;
+}
+
+function failure(error: unknown): McpResult {
+  const problem = problemOf(error);
+  const data = boundedData({ error: problem }).record;
+  return { text: boundedText(problem.message), data, isError: true };
+}
+
+function declined(name: string): ConsoleError {
+  return new ConsoleError("CONSOLE_DECLINED", `${name}: not run, the user declined`);
 }
 
 function noResource(uri: string, why?: string): ConsoleError {

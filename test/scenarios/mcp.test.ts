@@ -5,6 +5,8 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { Client as StatelessClient } from "@modelcontextprotocol/client";
+import { StdioClientTransport as StatelessTransport } from "@modelcontextprotocol/client/stdio";
 import { Client } from "@modelcontextprotocol/sdk/client/index.js";
 import { StdioClientTransport } from "@modelcontextprotocol/sdk/client/stdio.js";
 import { StreamableHTTPClientTransport } from "@modelcontextprotocol/sdk/client/streamableHttp.js";
@@ -120,4 +122,35 @@ test("it exits with 0 when its client disconnects", async () => {
   await hears(server, /serving/);
   server.stdin?.end();
   assert.deepEqual(await exited, [0, null]);
+});
+
+test("a client of revision 2026-07-28 asks an agent over stdio, once its user has agreed", async () => {
+  await hears(start("start", ...SIZE, "--agent", PUPPETS), /mesh ready/);
+  const client = new StatelessClient(
+    { name: "test", version: "1" },
+    {
+      capabilities: { elicitation: { form: {} } },
+      versionNegotiation: { mode: { pin: "2026-07-28" } },
+    },
+  );
+  client.setRequestHandler("elicitation/create", () => ({
+    action: "accept",
+    content: { yes: true },
+  }));
+  await client.connect(
+    new StatelessTransport({
+      command: process.execPath,
+      args: [BIN, "mcp"],
+      cwd,
+      env,
+      stderr: "ignore",
+    }),
+  );
+  try {
+    const words = { address: AGENT, message: { do: "echo", value: 7 } };
+    const asked = await client.callTool({ name: "ask", arguments: words });
+    assert.deepInclude(asked.structuredContent, { state: 1, value: 7 });
+  } finally {
+    await client.close();
+  }
 });
