@@ -169,11 +169,21 @@ test("one node exports, imports and destroys the agents of both, and both compac
   await until("sectors on both", () => [one, two].every(isBalanced), 60_000);
   const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
   const valueFor = (i) => (i < 2 ? "x".repeat(700_000) : i);
-  for (const [i, key] of keys.entries())
-    await two.get("room", key).fill({ owner: i % 2, value: valueFor(i), lines: [[1, key]] });
+  await two.named.import(
+    keys.flatMap((key, i) =>
+      [
+        { kind: "room", key, state: { owner: i % 2, value: valueFor(i) } },
+        { kind: "room", key, table: "lines", row: 1, value: key },
+      ].map((line) => `${JSON.stringify(line)}\n`),
+    ),
+  );
+  for (const key of keys) await two.get("room", key).contents();
   expect(keys.some((key) => two.named.rowOf(`room:${key}`) >= 0)).toBe(true);
   const copied = await one.named.import(one.named.export("room"), { as: "channel" });
   expect(copied).toEqual({ agents: 20, rows: 20, replaced: 0 });
+  expect(await one.named.ranking({ by: "size", kind: "room", limit: 2 })).toSatisfy(
+    (largest) => largest.length === 2 && largest.every(({ bytes }) => bytes > 700_000),
+  );
   expect(await one.named.destroy("room", { where: { owner: 1 } })).toBe(10);
   await Promise.all([one.named.compact(), two.named.compact()]);
   await two.get("channel", "k5").fill({ value: 5 });
