@@ -350,7 +350,10 @@ afterAll(async () => {
 test("every command has a test case here", () => {
   const names = COMMANDS.map(({ name }) => name);
   // This mesh has no kinds, so `find` and `runs` have a separate test.
-  assert.sameMembers([...Object.keys(TOLD), "find", "runs"], names);
+  const separate = ["find", "runs"];
+  // These are tested in embedded-console, named-transfer and dashboard-named, on meshes with kinds.
+  const elsewhere = ["dashboard", "export", "import", "destroy", "compact", "browse"];
+  assert.sameMembers([...Object.keys(TOLD), ...separate, ...elsewhere], names);
 });
 
 /** Time limit in ms; simulations run at the lowest priority on the machine. */
