@@ -349,6 +349,7 @@ export class Directory {
     const boundMs = this.#thread.ports.clock.nowMs();
     this.#rows.set(name, row);
     table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
+    table.startCount(row, this.#thread.view.registry.handled[row]);
     profiles.clear(row);
     this.#thread.view.gauge.clearRow(row);
     this.#thread.lifecycle.join(row);

@@ -198,7 +198,8 @@ export class StatusReader {
       impedance: this.#row(index, capabilities),
       restarts: registry.restarts[index],
       generation: registry.generation[index],
-      handled: (registry.handled[index] - registry.handledBefore[index]) >>> 0,
+      handled:
+        this.#view.names?.ownCount(index, registry.handled[index]) ?? registry.handled[index],
       failed: registry.failed[index],
       ...(running === undefined ? {} : { current: running }),
       queue: { depth: registry.queueDepth[index], bytes: registry.queueBytes[index] },

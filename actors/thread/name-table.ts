@@ -14,7 +14,9 @@ const SEQUENCE = 0;
 const LENGTH = 1;
 const KIND = 2;
 const HASH = 3;
-const ENTRY_WORDS = 4;
+/** The row's `handled` in the registry when its agent came. */
+const HANDLED_BEFORE = 4;
+const ENTRY_WORDS = 5;
 /** Reads of an entry that keeps changing, or whose writer died, before it counts as empty. */
 const READ_ATTEMPTS = 100;
 
@@ -93,6 +95,17 @@ export class NameTable {
     words[at + KIND] = kind + 1;
     words[at + HASH] = hashOf(name);
     Atomics.store(words, at + SEQUENCE, changing + 1);
+  }
+
+  /** Notes the row's `handled` as that of earlier agents. The counter never falls, because rates and waits compare it. */
+  startCount(row: number, handled: number): void {
+    this.#words[1 + this.#indexOf(row) * ENTRY_WORDS + HANDLED_BEFORE] = handled;
+  }
+
+  /** The part of a row's `handled` that belongs to its present agent. */
+  ownCount(row: number, handled: number): number {
+    if (!isNamedRow(this.#topology, row)) return handled;
+    return (handled - this.#words[1 + this.#indexOf(row) * ENTRY_WORDS + HANDLED_BEFORE]) >>> 0;
   }
 
   /** Empties a row. Until the next agent comes, its name stays for {@link nameOfHash}. */

@@ -45,8 +45,6 @@ export const REGISTRY_LAYOUT = {
   waitsOn: "i32",
   /** Messages whose turn has ended, successfully or not; wraps at 2³². */
   handled: "u32",
-  /** Those of them that were for earlier named agents in this row. */
-  handledBefore: "u32",
   /** Messages whose handler failed; wraps at 2³². */
   failed: "u32",
   /** Incarnations so far: 1 for the first. */

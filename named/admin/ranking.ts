@@ -47,7 +47,7 @@ export function agentRanking(
   }
 
   function callsAt(row: number): number {
-    return (view.registry.handled[row] - view.registry.handledBefore[row]) >>> 0;
+    return table.ownCount(row, view.registry.handled[row]);
   }
 
   function countsAt(row: number): Pick<RankedAgent, "calls" | "errors"> {

@@ -69,13 +69,11 @@ export class Profiles {
       this.#predictor = arrivalColumns(plan.memory.arrivals[view.thread], agents);
   }
 
-  /** Forgets the counts of the row's previous agent, and what the predictor has learned of it. */
+  /** Forgets the failures of the row's previous agent, and what the predictor has learned of it. */
   clear(row: number): void {
     this.noteStored(row, undefined);
     const { registry } = this.#view;
     registry.ownDelayMs[row] = 0;
-    // `handled` itself never falls, because rates and waits compare its readings.
-    registry.handledBefore[row] = registry.handled[row];
     registry.failed[row] = 0;
     this.#evidence.forget(row - this.#firstRow);
     this.#actions.forget(row - this.#firstRow);
