@@ -22,7 +22,7 @@ import { detailsOf } from "./admin/agent-details.ts";
 import { LargeResults } from "./calls/large-results.ts";
 import { callIds } from "./calls/stream-reader.ts";
 import { Stubs } from "./calls/stubs.ts";
-import { Catalog, type KindEntry } from "./catalog.ts";
+import { Catalog } from "./catalog.ts";
 import { Directory } from "./directory.ts";
 import { EventHost } from "./events/event-host.ts";
 import { SubscriptionActions } from "./events/subscription-actions.ts";
@@ -38,6 +38,7 @@ import type { MainRequest } from "./main-requests.ts";
 import { RUNS_FIELD } from "./queries/fields.ts";
 import { IndexBuilder } from "./queries/index-builder.ts";
 import { checkKeys } from "./queries/key-checks.ts";
+import { needsNewerIndex } from "./queries/newer-index.ts";
 import { ConcurrentReads } from "./reads/concurrent-reads.ts";
 import { deviceHost } from "./remote/device-host.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
@@ -261,20 +262,21 @@ export class NamedHost implements NamedRouter {
   }
 
   list(request: ListNamedRequest): object {
-    return this.#parts.leases.list(request, this.#kindOf(request).index);
+    const kind = this.#parts.catalog.find(request.kind);
+    // During an upgrade, only other nodes may have the kind. None of its agents is active here.
+    if (kind === undefined) return { agents: [], listedMs: this.#parts.thread.ports.clock.nowMs() };
+    return this.#parts.leases.list(request, kind.index);
   }
 
-  #kindOf({ kind }: { readonly kind: string }): KindEntry {
-    const entry = this.#parts.catalog.find(kind);
-    if (entry === undefined) throw new Error(`this node has no kind ${kind}`);
-    return entry;
-  }
-
-  syncIndex(request: SyncIndexRequest): Promise<IndexProgress> {
+  async syncIndex(request: SyncIndexRequest): Promise<IndexProgress> {
+    const { thread, indexes } = this.#parts;
     if (request.kind === RUNS_FIELD) return this.#syncRuns(request);
-    const index = this.#parts.indexes.get(request.kind);
-    if (index === undefined) throw new Error(`${request.kind} has no index on this node`);
-    return index.sync(request);
+    if (thread.plan.hasNodes && (await needsNewerIndex(this.#parts, request))) {
+      await pause(thread, request.waitMs);
+      return { isComplete: false, checked: 0 };
+    }
+    // Without an index of the kind, this node has no fields to store.
+    return indexes.get(request.kind)?.sync(request) ?? { isComplete: true, checked: 0 };
   }
 
   /** Stores the agents that may have runs, or have had some, with the histories of the open ones so far. */
@@ -295,7 +297,7 @@ export class NamedHost implements NamedRouter {
   }
 
   async checkAccess(request: CheckAccessRequest): Promise<AllowedKeys> {
-    return checkKeys(this.#parts, this.#kindOf(request), request);
+    return checkKeys(this.#parts, request);
   }
 
   watchReads(request: WatchRequest): Promise<object> {

@@ -74,6 +74,8 @@ export interface SyncIndexRequest {
   readonly kind: string;
   readonly sector: number;
   readonly waitMs: number;
+  /** The fields that the query needs. Absent from a node of 0.3.0 or earlier. */
+  readonly fields?: readonly string[];
 }
 
 /** The reply to it. */

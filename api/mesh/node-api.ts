@@ -235,7 +235,7 @@ export interface SharedConfig {
 export interface NodeCode {
   /** The node's key when it wrote this. */
   readonly key: string;
-  /** By kind: its version and its actions. */
+  /** By kind: its version, its actions, and its index fields, each after a `#`. */
   readonly kinds: Readonly<Record<string, readonly [version: number, ...actions: string[]]>>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A feature is something that a node's code must have to run a call, as text: `kind`, `kind.action`, `kind@version`
- * for a stored state, or `#runtime@format` for the runtime's own stored data. Nodes of every release compare features
+ * A feature is something that a node's code must have to run a call, as text: `kind`, `kind.action`, `kind.#field`
+ * for a field of its index, `kind@version` for a stored state, or `#runtime@format` for the runtime's own stored data. Nodes of every release compare features
  * with the kinds that each node publishes, so the runtime is listed there like a kind.
  */
 import type { NodeCode } from "../../api/mesh/node-api.ts";
@@ -46,6 +46,11 @@ export function actionFeature(kind: string, action: unknown): string {
   return `${kind}.${typeof action === "string" ? action : ""}`;
 }
 
+/** The feature that a query on this field needs. */
+export function fieldFeature(kind: string, field: string): string {
+  return `${kind}.#${field}`;
+}
+
 /** The feature that a stored state of this version needs. */
 export function versionFeature(kind: string, version: number): string {
   return `${kind}@${version}`;
@@ -59,7 +64,10 @@ export function isVersion(feature: string): boolean {
 /** What a node with these kinds publishes. */
 export function publishedKinds(kinds: readonly KindOutline[]): NodeCode["kinds"] {
   return Object.fromEntries([
-    ...kinds.map(({ name, version, actions }) => [name, [version, ...Object.keys(actions)]]),
+    ...kinds.map(({ name, version, actions, index = [] }) => [
+      name,
+      [version, ...Object.keys(actions), ...index.map((field) => `#${field}`)],
+    ]),
     [RUNTIME, [RUNTIME_FORMAT]],
   ]);
 }

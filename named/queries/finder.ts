@@ -58,8 +58,10 @@ export async function* findAgents(
   const after = cursorOf(options);
   const asker = origin ?? userOf(options);
   signal?.throwIfAborted();
+  // Even a query without conditions needs nodes that have an index of the kind.
+  const needed = used.length > 0 ? used : outline.index?.slice(0, 1);
   if (outline.remote !== true)
-    await untilAborted(syncIndex(parts, outline, options), signal ? [signal] : []);
+    await untilAborted(syncIndex(parts, outline, options, needed), signal ? [signal] : []);
   if (limit === 0) return;
   let count = 0;
   const query = { kind: indexedKind(outline), conditions, orderBy, reverse, after, signal };
@@ -97,6 +99,7 @@ export async function syncIndex(
   { main, store }: MainParts,
   { name: kind, index }: Pick<KindOutline, "name" | "index">,
   { timeoutMs = CALL_TIMEOUT_MS, partial, signal }: FindOptions,
+  fields: readonly string[] = [],
 ): Promise<void> {
   if (index === undefined)
     throw new MeshError(
@@ -114,6 +117,7 @@ export async function syncIndex(
         verb: "sync-index",
         kind,
         sector,
+        fields,
         waitMs: partial ? 0 : Math.min(WAIT_MS, leftMs()),
       } as const;
       progress = (await main.requests.ask(target, request, ANSWER_MS)) as typeof progress;

@@ -6,7 +6,6 @@ import { RuleScope } from "../access/rule.ts";
 import { NewerStateError } from "../calls/code-features.ts";
 import { fittingNames } from "../calls/name-batches.ts";
 import { requestFeature } from "../calls/request-feature.ts";
-import type { KindEntry } from "../catalog.ts";
 import { currentState } from "../loading/loader.ts";
 import { completed } from "../loading/whole-record.ts";
 import type { ScheduleTable } from "../schedules/schedule-table.ts";
@@ -23,14 +22,18 @@ const AGAIN_MS = 100;
  */
 export async function checkKeys(
   parts: WorkerParts,
-  kind: KindEntry,
-  { sector, keys, user, request, mayDefer }: AccessQuestion,
+  { kind: kindName, sector, keys, user, request, mayDefer }: AccessQuestion,
 ): Promise<AllowedKeys> {
-  const { thread, codec, directory } = parts;
-  const names = keys.map((key) => `${kind.name}:${key}`);
-  let missing: string | undefined;
+  const { thread, codec, directory, catalog } = parts;
   const askAgain = (): Promise<AllowedKeys> =>
     pause(thread, AGAIN_MS).then(() => ({ verdicts: [] }));
+  const kind = catalog.find(kindName);
+  if (kind === undefined) {
+    if ((await requestFeature(parts, sector, kindName)) === "available") return askAgain();
+    throw new Error(`the sector's node has no kind ${kindName}`);
+  }
+  const names = keys.map((key) => `${kind.name}:${key}`);
+  let missing: string | undefined;
   const verdictOf = (i: number, stored?: () => Buffer): string | null | undefined => {
     const active = directory.find(names[i]);
     if (active?.isLoaded ? !active.exists : !stored) return active?.isLoaded ? null : undefined;

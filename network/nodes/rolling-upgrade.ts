@@ -73,7 +73,14 @@ export function rollingUpgrade(
 
   function onMissing({ sector, feature }: FeatureRequest): FeatureStatus {
     const { code = {} } = node.config;
-    const isListed = Object.values(code).some(({ kinds }) => supports(kinds, feature));
+    // A sector does not go back to older code for a kind or action that this code has dropped: its states would send
+    // it here again.
+    const needed = isVersion(feature)
+      ? [feature]
+      : [feature, ...storedFeatures(publishedKinds(named.kinds))];
+    const isListed = Object.values(code).some(({ kinds }) =>
+      needed.every((each) => supports(kinds, each)),
+    );
     // A state proves that such code exists, and nothing else can run the agent.
     if (isListed || isVersion(feature)) node.require(sector, feature);
     if (isListed || compare().unlisted.some((key) => ageMs(key) < JOINING_MS)) return "available";
