@@ -49,6 +49,8 @@ const GOSSIP_MS = 1_000;
 const FIRST_ROWS_MS = 100;
 /** How long a joining node waits for all sectors to run, here or elsewhere, ms. */
 const JOIN_MS = 60_000;
+/** A node that answers no ping for this long is not receiving this node's messages, ms. */
+const SILENT_MS = 2_500;
 /** How often a node with a sector to move checks whether the mesh has thawed, ms. */
 const FROZEN_MS = 50;
 
@@ -104,6 +106,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
   let expectsHandover = false;
   /** The handovers that the stop should have finished, and did not. */
   let abandoned: readonly HandoverPhase[] = [];
+  let hasUndelivered = false;
   let cancel = (): void => {};
   const { name, bus, endpoint, clock, later, log, options, tail, onLoss } = ports;
   const { sectors } = endpoint.topology;
@@ -436,6 +439,11 @@ export function membership(ports: MembershipPorts): JoinedNode {
         }
         await wait(10);
       }
+      // Sectors move through the shared store, so they may all have left although NATS carries nothing.
+      const isSilent = ({ heardMs }: Peer): boolean => clock.nowMs() - heardMs > SILENT_MS;
+      const isOwing = endpoint.gateway.unfinishedInbound > 0 && leases.held === 0;
+      hasUndelivered =
+        expectsHandover && leases.hasSuccessor && (isOwing || peers.all.some(isSilent));
     },
 
     abandonMoves(): void {
@@ -471,7 +479,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
       if (bus.isStoreUp && hasJoined) await bus.write(leases.leaveWrite());
       await bus.close();
       const hasJournal = tail !== undefined;
-      const failure = hasJoined && stopFailure({ name, abandoned, hasJournal, isCopied });
+      const failure =
+        hasJoined && stopFailure({ name, abandoned, hasUndelivered, hasJournal, isCopied });
       if (!failure) return;
       log.error({ error: failure.message }, "this node did not stop gracefully");
       throw failure;

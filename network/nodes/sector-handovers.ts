@@ -36,6 +36,8 @@ export class SectorHandovers {
   readonly #released = new Map<number, LeaseRecord["states"]>();
   /** Sectors whose handover failed: the number of attempts and the time of the next (Infinity during one). */
   readonly #retained = new Map<number, { readonly tries: number; untilMs: number }>();
+  /** Sectors of a frozen mesh whose states are stored. Their agents stay here, halted, until the node has stopped. */
+  readonly #storedFrozen = new Set<number>();
   /** By sector: the phase of the handover in progress. */
   readonly #phases = new Map<number, HandoverPhase>();
 
@@ -77,7 +79,9 @@ export class SectorHandovers {
   unfinished(): HandoverPhase[] {
     const { leases, endpoint } = this.#ports;
     return Array.from({ length: endpoint.topology.sectors }, (_, sector) => sector)
+      .filter((sector) => endpoint.isHere(sector) || endpoint.rows.leaving.has(sector))
       .filter((sector) => leases.holds(sector) && !this.#released.has(sector))
+      .filter((sector) => !this.#storedFrozen.has(sector))
       .map((sector) => this.#phases.get(sector) ?? "not begun");
   }
 
@@ -154,7 +158,9 @@ export class SectorHandovers {
       try {
         const states = await endpoint.migration.lastStates(sector);
         const location = await sectorStates.leave(sector, states, isInTime);
-        if (isInTime()) this.#released.set(sector, location);
+        if (!isInTime()) return;
+        this.#storedFrozen.add(sector);
+        this.#released.set(sector, location);
       } catch (error) {
         // The sector counts as unfinished, so the stop fails.
         log.error({ sector: sector + 1, error: String(error) }, "could not store a frozen sector");

@@ -11,6 +11,7 @@ import { NatsServer } from "../../bench/harness/nats-server.ts";
 import { createMesh } from "../../dist/index.js";
 import { NODES_SCHEMA } from "../../network/nodes/postgres/schema.ts";
 import { schemaSql } from "../../supervisors/conflicts/store/postgres-schema.ts";
+import { Cable } from "../support/cable.ts";
 import { pause, until } from "../support/mesh.ts";
 import { temporaryDirectory } from "../support/named.ts";
 import { partitionBank } from "../support/partitioned-bank.ts";
@@ -37,7 +38,8 @@ const kindsOf = (
 const state = () => ({ sum: 0 });
 const actions = { add: (ctx, amount) => (ctx.state.sum += amount), sum: (ctx) => ctx.state.sum };
 export const account = defineKind({ state, version: ${version}, migrate: (old) => old,
-  actions: { ...actions, ${version > 1 ? "bonus: (ctx) => (ctx.state.sum += 100)" : ""} } });
+  index: ({ sum }) => ({ sum, ${version > 1 ? "isRich: sum > 0" : ""} }),
+  actions: { ...actions, ${version > 1 ? "bonus: (ctx) => (ctx.state.sum += 100)" : "legacy() {}"} } });
 ${version > 1 ? "export const ledger = defineKind({ state, actions });" : ""}`;
 
 async function startNats(hasJetStream = false) {
@@ -81,10 +83,11 @@ async function newMesh(hasJetStream = false) {
         ...nodes,
       },
     });
-    onTestFinished(() => mesh.stop());
+    // A test that expects its stop to fail has checked that already.
+    onTestFinished(() => mesh.status().state === "stopped" || mesh.stop());
     return mesh;
   }
-  return { start, database, root };
+  return { start, database, root, nats };
 }
 
 const each = (mesh, action, options, kind = "account") =>
@@ -265,6 +268,49 @@ test(
     const back = await start("new", { version: 2 });
     await expectSums(back, 101);
     expect(old.deadLetters.list().filter(({ durable }) => durable)).toEqual([]);
+  },
+  LONG_MS,
+);
+
+test(
+  "direct calls, all and find of a new kind, action or index field succeed while an old node is up",
+  async () => {
+    const { start } = await newMesh();
+    const old = await start("old");
+    await each(old, "add");
+    const upgraded = await start("new", { version: 2 });
+    const patient = { timeoutMs: 90_000 };
+    await upgraded.get("ledger", "k0", patient).add(1);
+    expect([...(await upgraded.all("ledger").add(1)).values]).toEqual([["k0", 2]]);
+    expect(await upgraded.get("account", "k1", patient).bonus()).toBe(101);
+    // Only the old code has the action, and only the new code can read the state.
+    await expect(old.get("account", "k1", patient).legacy()).rejects.toMatchObject({
+      code: "MESH_UNKNOWN_ACTION",
+    });
+    const rich = [];
+    for await (const { key } of upgraded.find("account", { isRich: true }, patient)) rich.push(key);
+    expect(rich.sort()).toEqual([...KEYS].sort());
+  },
+  LONG_MS,
+);
+
+test(
+  "a stop fails if its last messages cannot reach the node that stays",
+  async () => {
+    const { start, nats } = await newMesh();
+    const cable = await Cable.to(nats.port);
+    onTestFinished(() => cable.close());
+    const [leaving, staying] = await Promise.all([
+      start("a", { expected: 2, join: `nats://127.0.0.1:${cable.port}` }),
+      start("b", { expected: 2 }),
+    ]);
+    await each(staying, "add");
+    for (const direction of ["up", "down"]) cable.stall(direction);
+    await pause(1500);
+    await expect(leaving.stop({ deadlineMs: 3000 })).rejects.toMatchObject({
+      code: "MESH_HANDOVER",
+    });
+    await expectSums(staying, 1);
   },
   LONG_MS,
 );

@@ -209,7 +209,10 @@ test("an operation continues when the node that started it is stopped", async ()
   await Promise.all([a.ready, b.ready]);
   const ended = a.do("cascade", { payload: { add: 1 }, at: "in 5s", verb: "act" }).catch(String);
   await until("b has its part", async () => (await b.do<unknown[]>("operations")).length > 0);
-  await a.do("stop", { deadlineMs: 200 });
+  // So short a deadline may end the handover.
+  await a
+    .do("stop", { deadlineMs: 200 })
+    .catch((error) => assert.match(error.message, /MESH_HANDOVER/));
   assert.match(String(await ended), /MESH_STOPPED/);
   const agents = SECTORS.map((sector) => `${sector}/cluster-1/agent-1`);
   await until("all have done it", async () => {
@@ -234,12 +237,12 @@ test.each(["before", "after"])(
     const isAtIt = async (): Promise<boolean> =>
       (await b.do<Inspection>("inspect", agents[0])).current?.suspended === true;
     await until("it is at it", isAtIt);
-    const stopped = b.do("stop", { deadlineMs: back === "before" ? 10_000 : 2_500 });
+    const stopped = b.do("stop", { deadlineMs: back === "before" ? 30_000 : 2_500 }).catch(String);
     await pause(60);
     await server.kill();
     await (back === "before" ? pause(1_500) : stopped);
     await server.start();
-    await stopped;
+    assert.equal(String(await stopped).includes("MESH_HANDOVER"), back === "after");
     const totals = async (): Promise<string> =>
       String((await Promise.all(agents.map((agent) => count(a, agent)))).map(({ total }) => total));
     await until("a has both", async () => (await totals()) === "6,5");
@@ -325,6 +328,8 @@ test("a sector isolated for a threat stays isolated on its next node, until a pe
   await until("c has the sector", async () => (await c.do("hostOf", sector)) === "c");
   await until("isolated after a death", () => isIsolated(c));
   await assertRejects(c.do("resetCircuit", cluster), /held open for a threat/);
+  // If the sector moved before the kill, the dead node's last gossip has the threats too, until it is declared dead.
+  await until("b is gone", async () => (await sectorsOf(c)).c === 4);
   const threats = await c.do<readonly Threat[]>("threats");
   const open = threats.filter(({ state }) => state === "open");
   assert.sameMembers(

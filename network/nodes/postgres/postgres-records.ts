@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../../../api/actor/ports.ts";
 import { parseJson } from "../../../coordination/primitives/values.ts";
+import { systemClock } from "../../../platform/clock.ts";
 import type { PgFailure, PgRow, PgValue } from "../../../platform/databases/postgres.ts";
 import { PgPool } from "../../../platform/databases/postgres-pool.ts";
 import {
@@ -20,6 +21,8 @@ const POLL_MS = 250;
 /** Timeouts of a statement on records, and on logs and handoffs, ms. */
 const RECORD_MS = 2_000;
 const LOG_MS = 10_000;
+/** Minimum interval between reports of an outage, ms. A read-only database fails every other statement. */
+const REPORT_MS = 10_000;
 /** The SQLSTATE of a statement that lost to a concurrent one, on a server whose default isolation is stricter. */
 const NOT_SERIALIZABLE = "40001";
 const SERIALIZATION_TRIES = 20;
@@ -50,6 +53,9 @@ export function postgresRecords(
   let isSyncing = false;
   let isSyncDue = false;
   let isDown = false;
+  /** Whether the present outage is in the log, and when the next one may be. */
+  let isReported = false;
+  let reportAtMs = 0;
   let mayWait = true;
   let isClosed = false;
   const openPool = (name: string, queryMs: number, size: number): PgPool =>
@@ -141,13 +147,18 @@ export function postgresRecords(
           }
         }
       });
-      if (isDown) log.info({}, "the database is back");
+      if (isReported) log.info({}, "the database is back");
+      isReported = false;
       isDown = false;
       return rows;
     } catch (cause) {
       const error = storeError(plan, cause);
-      if (!isDown && !isClosed)
+      const nowMs = systemClock.nowMs();
+      if (!isReported && !isClosed && nowMs >= reportAtMs) {
         log.warn({ error: error.message }, "the database does not answer: calls wait for it");
+        isReported = true;
+        reportAtMs = nowMs + REPORT_MS;
+      }
       isDown = true;
       throw error;
     }
