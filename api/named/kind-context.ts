@@ -200,8 +200,8 @@ export interface KindContext<
   /** Sends to an agent of the fixed topology when the action returns; durably by default if there is a `dataDir`. */
   tell<M>(target: Target<M>, message: M, options?: TellOptions): void;
   /**
-   * Resolves after `delayMs`; rejects at the call's deadline, or if its run is cancelled. Other calls to this agent wait
-   * meanwhile. A run stores the sleep's end, and is unloaded during a long one.
+   * Resolves after `delayMs`, or at once if that is negative; rejects at the call's deadline, or if its run is cancelled.
+   * Other calls to this agent wait meanwhile. A run stores the sleep's end, and is unloaded during a long one.
    */
   sleep(delayMs: number): Promise<void>;
   /** Deletes the state, the tables and the schedule when the action returns. The next call creates the agent again. */

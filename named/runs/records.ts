@@ -135,7 +135,7 @@ export interface Entry extends Outcome {
   isUnchanged?: boolean | undefined;
   /** A step or tool that has changed the transaction, and so runs in every replay. */
   isRepeated?: boolean | undefined;
-  /** When a step's back-off or a call's `timeoutMs` ends, ms since the epoch. */
+  /** When a sleep, a step's back-off or a call's `timeoutMs` ends, ms since the epoch. */
   dueMs?: number | undefined;
   /** The attempts of a step that have failed since it last began. */
   failedAttempts?: number | undefined;

@@ -590,7 +590,8 @@ export class Run {
 
   #departFrom(missing: Entry, instead: Operation | undefined): void {
     const { action, activation } = this.transaction;
-    const what = ({ type, name }: Operation | Entry): string => `${type} ${JSON.stringify(name)}`;
+    const what = ({ type, name }: Operation | Entry): string =>
+      type === "sleep" ? type : `${type} ${JSON.stringify(name)}`;
     const text =
       `${action} of ${activation.name} has had the ${what(missing)}, but now ${instead ? `awaits the ${what(instead)}` : "returns"} ` +
       "without it; deploy code that follows the run's history and replay it, and give changed workflows a new action";

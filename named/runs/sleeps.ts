@@ -7,16 +7,24 @@ import type { Run } from "./run.ts";
 /** A wait of at least this long is written when it begins, so that a replay waits only for the rest, ms. */
 const LONG_WAIT_MS = 1000;
 
-/** `ctx.sleep`. Throws InvalidOptionError. */
-export function sleeping(run: Run, delayMs: number): Operation {
+/** `ctx.sleep`. A negative delay counts as 0. Throws InvalidOptionError. */
+export function sleeping(run: Run, givenMs: number): Operation {
+  // `sleep(date - Date.now())` is negative in the replay that ends it.
+  const delayMs = Number.isFinite(givenMs) && givenMs < 0 ? 0 : givenMs;
   checkDuration("delayMs", delayMs, 0);
   const start = (wait: Wait): Promise<void> => {
     const { entry } = wait;
+    if (entry === undefined) return idleFor(run, wait, delayMs);
     const nowMs = run.wallMs();
-    const wasCutOff = entry !== undefined && entry.attempts > 0 && entry.endedMs === undefined;
-    if (entry !== undefined && !wasCutOff) entry.startedMs = nowMs;
-    const sleptMs = wasCutOff ? Math.max(0, nowMs - entry.startedMs) : 0;
-    return idleFor(run, wait, Math.max(0, delayMs - sleptMs));
+    const wasCutOff = entry.attempts > 0 && entry.endedMs === undefined;
+    if (!wasCutOff) {
+      entry.startedMs = nowMs;
+      entry.dueMs = nowMs + delayMs;
+      return idleFor(run, wait, delayMs);
+    }
+    // Release 0.3.0 stored only the start. A wall clock that was set back does not lengthen the sleep.
+    const dueMs = entry.dueMs ?? entry.startedMs + delayMs;
+    return idleFor(run, wait, Math.max(0, dueMs - Math.max(nowMs, entry.startedMs)));
   };
   return { type: "sleep", name: "", start };
 }
