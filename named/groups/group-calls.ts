@@ -47,6 +47,8 @@ export interface GroupCall {
   readonly tick?: TickCall;
   /** From a run: the idempotency key that each agent gets. */
   readonly key?: string;
+  /** From a run that repeats an `all`: the keys that were selected the first time, whose agents are loaded if need be. */
+  readonly keys?: readonly string[];
   /** From a run's `delegate`: the result is the name of the best agent, which is not called. */
   readonly onlyChooses?: boolean;
 }

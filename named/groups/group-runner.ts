@@ -66,7 +66,7 @@ export function groupRunner(
     const deferred = new Set<string>();
     const keys = await keysOf(call, isOneByOne && interrupts ? deferred : undefined);
     const loads = !isRemote && (options.stored === true || options.where !== undefined);
-    if (isOneByOne && (options.where !== undefined || deferred.size > 0)) {
+    if (isOneByOne && ((call.keys ?? options.where) !== undefined || deferred.size > 0)) {
       const { thresholds } = planGather(settingsOf(options)[1], QUORUM);
       const outcomes = await callMatches(main, call, keys as Set<string>, interrupts);
       for (const key of deferred) if (!showsAdmission(outcomes.get(key))) outcomes.delete(key);
@@ -107,6 +107,7 @@ export function groupRunner(
    */
   async function keysOf(call: GroupCall, deferred?: Set<string>): Promise<Set<string> | undefined> {
     const { kind, action, args, options, origin } = call;
+    if (call.keys !== undefined) return new Set(call.keys);
     const { where, stored, signal } = options as AllOptions;
     const outline = outlineIn(parts.kinds(), kind);
     const isRestricted = hasUser(origin) && (outline.hasRule || origin.admits !== undefined);

@@ -1,6 +1,7 @@
 /** `ctx.all` and `ctx.delegate`, which main carries out. In a run they take effect once at each agent. */
 import { MeshStoppedError } from "../../api/actor/errors.ts";
-import type { AllOptions, AllResult } from "../../api/named/all.ts";
+import type { AllOptions, AllOutcome, AllResult } from "../../api/named/all.ts";
+import { defined } from "../../coordination/primitives/values.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { GroupCall, TaskCall } from "../groups/group-calls.ts";
 import { callMain } from "../groups/group-rpc.ts";
@@ -9,6 +10,7 @@ import { ChildCall, type ChildOptions } from "../runs/child-call.ts";
 import type { Operation, Wait } from "../runs/history.ts";
 import type { Entry } from "../runs/records.ts";
 import type { Run, RunParts } from "../runs/run.ts";
+import { isChildTrouble } from "../runs/trouble.ts";
 
 /** How often a run on several nodes repeats an `all` that some agents have not answered. */
 const NODE_REPEATS = 2;
@@ -36,30 +38,47 @@ export function groupRequest(
 }
 
 function mainRequest(parts: Parts, run: Run, call: GroupCall | TaskCall, name: string): Operation {
-  const { signal: given, ...options } = call.options;
-  const isKeyed = call.verb === "all" && !parts.catalog.find(call.kind)?.remote;
+  const { signal: given, ...options } = call.options as AllOptions;
+  const kind = call.verb === "task" ? undefined : parts.catalog.find(call.kind);
+  const isKeyed = call.verb === "all" && !kind?.remote;
   const isRepeatable = isKeyed || (call.verb === "delegate" && call.onlyChooses === true);
-  let repeats = isKeyed && run.hasNodes && reachesMovedAgents(call.options) ? NODE_REPEATS : 0;
+  // A repeat would be too late for T.
+  let repeats = isKeyed && run.hasNodes && (options.at ?? "now") === "now" ? NODE_REPEATS : 0;
+  const ownTimeoutMs =
+    options.timeoutMs === kind?.outline.timeoutMs ? undefined : options.timeoutMs;
+  let keys: string[] | undefined;
 
   async function request(signal: AbortSignal | undefined, key?: string): Promise<unknown> {
-    const result = await callMain(parts.callMain, parts.newId(), {
-      ...call,
-      ...(isKeyed && key !== undefined && { key }),
-      options: { ...options, ...(signal && { signal }) },
-    });
-    if (!isKeyed || key === undefined) return result;
-    const { ready, failed, selected } = result as AllResult<unknown>;
-    // A stop, or the loss of another node, may be why an agent has no result.
-    if (run.isMeshStopping && ready < selected) throw new MeshStoppedError();
-    return ready + failed < selected && repeats-- > 0 ? request(signal, key) : result;
+    const { clock } = parts.thread.ports;
+    const untilMs = clock.nowMs() + (ownTimeoutMs ?? Number.POSITIVE_INFINITY);
+    for (let { timeoutMs } = options; ; ) {
+      const result = (await callMain(parts.callMain, parts.newId(), {
+        ...call,
+        ...(isKeyed && key !== undefined && { key }),
+        ...(keys !== undefined && { keys }),
+        options: { ...options, ...defined({ signal, timeoutMs }) },
+      })) as AllResult<unknown>;
+      if (!isKeyed || key === undefined) return result;
+      // A stop, or the loss of another node, may be why an agent has no result.
+      if (run.isMeshStopping && result.ready < result.selected) throw new MeshStoppedError();
+      const leftMs = Math.floor(untilMs - clock.nowMs());
+      if (leftMs < 1 || !hasUnanswered(run, result) || repeats-- <= 0) return result;
+      // Not a new selection: the agents of a lost node are not active, and those that have acted may no longer match.
+      keys = [...result.outcomes.keys()];
+      if (ownTimeoutMs !== undefined) timeoutMs = leftMs;
+    }
   }
 
   return requesting(run, name, given, request, isRepeatable);
 }
 
-/** Whether a repeat of `all` finds the agents that a lost node had, and breaks no time that the program has set. */
-function reachesMovedAgents({ stored, where, at, timeoutMs }: AllOptions): boolean {
-  return (stored === true || where !== undefined) && at === undefined && timeoutMs === undefined;
+/** Whether any agent has neither a result nor an error of its own. */
+function hasUnanswered(run: Run, result: AllResult<unknown>): boolean {
+  const { ready, failed, selected } = result;
+  if (ready + failed < selected) return true;
+  const isLost = (outcome: AllOutcome<unknown>): boolean =>
+    outcome.status === "failed" && isChildTrouble(run, outcome.error);
+  return failed > 0 && [...result.outcomes.values()].some(isLost);
 }
 
 /** A run stores the agent that main has chosen, and calls it as a child, so that no other agent gets the call after a crash. */

@@ -18,7 +18,7 @@ const PATIENT = { timeout: 120_000, interval: 200 };
 
 const KINDS = `import { defineKind } from "${PACKAGE}";
 const busy = () => new Promise((resolve) => setTimeout(resolve, 100));
-export const desk = defineKind({ state: () => ({ all: 0, delegate: 0, call: 0 }), actions: {
+export const desk = defineKind({ state: () => ({ all: 0, where: 0, active: 0, delegate: 0, call: 0 }), index: () => ({ isOpen: true }), actions: {
   add: async (ctx, way) => (await busy(), ++ctx.state[way]),
   look: { read: async (ctx) => (await busy(), ctx.state) },
 } });
@@ -26,17 +26,20 @@ const WAYS = {
   read: (ctx, key) => ctx.get(desk, key).look(),
   call: (ctx, key) => ctx.get(desk, key).add("call"),
   delegate: (ctx) => ctx.delegate(desk).add("delegate"),
-  async all(ctx) {
-    const { ready, outcomes } = await ctx.all(desk, { stored: true }).add("all");
-    if (ready !== ${KEYS.length}) throw new Error(JSON.stringify([...outcomes]));
-  },
+  all: (ctx) => all(ctx, "all", { stored: true }, ${KEYS.length}),
+  where: (ctx) => all(ctx, "where", { where: { isOpen: true }, timeoutMs: 100_000 }, ${KEYS.length}),
+  active: (ctx) => all(ctx, "active", {}),
 };
+async function all(ctx, way, options, expected) {
+  const { ready, selected, outcomes } = await ctx.all(desk, options).add(way);
+  if (ready !== (expected ?? selected)) throw new Error(JSON.stringify([...outcomes]));
+}
 export const job = defineKind({ state: () => ({ result: "none" }), actions: {
   async work(ctx, way, keys) {
     await ctx.step("begin", () => {});
     try {
       for (let round = 0; round < ${ROUNDS}; round++)
-        for (const key of way === "all" ? [""] : keys) await WAYS[way](ctx, key);
+        for (const key of ["all", "where", "active"].includes(way) ? [""] : keys) await WAYS[way](ctx, key);
       ctx.state.result = "done";
     } catch (error) {
       ctx.state.result = [way, error.code, error.message].join(" ");
@@ -84,7 +87,8 @@ for (const signal of ["SIGTERM", "SIGKILL"] as const)
     const desks = KEYS.map((key) => mesh.get("desk", key, { timeoutMs: 60_000 }));
     const sumOf = async (way) =>
       (await Promise.all(desks.map((desk) => desk.look()))).reduce((sum, it) => sum + it[way], 0);
-    const jobs = ["read", "call", "delegate", "all"].flatMap((way) => [way, way, way]);
+    const ways = ["read", "call", "delegate", "all", "where", "active"];
+    const jobs = ways.flatMap((way) => [way, way, way]);
     for (const key of KEYS) await mesh.get("desk", key, { idempotencyKey: "first" }).add("call");
     await Promise.all(
       jobs.map((way, i) => mesh.get("job", `j${i}`, { oneWay: true }).work(way, KEYS)),
@@ -96,6 +100,6 @@ for (const signal of ["SIGTERM", "SIGKILL"] as const)
     await expect.poll(results, PATIENT).not.toContain("none");
     expect(await results()).toEqual(jobs.map(() => "done"));
     const calls = 3 * ROUNDS * KEYS.length;
-    const sums = await Promise.all(["call", "delegate", "all"].map(sumOf));
-    expect(sums).toEqual([calls + KEYS.length, calls, calls]);
+    const sums = await Promise.all(["call", "delegate", "all", "where"].map(sumOf));
+    expect(sums).toEqual([calls + KEYS.length, calls, calls, calls]);
   }, 240_000);
