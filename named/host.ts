@@ -143,6 +143,7 @@ function assemble(
   const earlyCalls: EarlyCalls = new EarlyCalls({ ...base, interrupts, results });
   const suspensions: Suspensions = new Suspensions({
     ...base,
+    interrupts,
     hasStreams: (activation) => streams.has(activation),
   });
   const subscriptions = new SubscriptionActions({ ...base, committer }, events);
@@ -232,6 +233,8 @@ export class NamedHost implements NamedRouter {
   #init(row: number): Activation {
     const activation = this.#directory.begin(row);
     this.#parts.devices?.begin(activation);
+    // A restart may have cut off a run whose end the unloader is waiting for.
+    this.#parts.unloader.watch(false);
     return activation;
   }
 
@@ -255,6 +258,18 @@ export class NamedHost implements NamedRouter {
     }
     const { from, to } = namedRowsOf(topology, sectorOf(topology, target));
     for (let row = from; row < to; row++) if (this.#directory.at(row) !== undefined) yield row;
+  }
+
+  hasActed(row: number, slot: number): boolean {
+    const { interrupts, thread } = this.#parts;
+    const activation = this.#directory.at(row);
+    if (activation === undefined) return false;
+    return interrupts.hasHit(activation, thread.view.overflow.rankOf(slot));
+  }
+
+  onAborted(row: number, slot: number): void {
+    const activation = this.#directory.at(row);
+    if (activation !== undefined) this.#parts.earlyCalls.onAborted(slot, activation);
   }
 
   checkClock(): void {

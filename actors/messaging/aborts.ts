@@ -67,7 +67,7 @@ export class Aborts {
     if (!this.isExpecting) this.#forgetLater();
   }
 
-  /** False if the agent does not have the ask. */
+  /** False if the agent does not have the ask, or must keep it. */
   #abortAt(agent: number, isIt: (slot: number) => boolean): boolean {
     const { mailboxes } = this.#parts.thread;
     const cell = this.#parts.cells.cellOf(agent);
@@ -79,9 +79,13 @@ export class Aborts {
     }
     const stash = cell?.extras?.stash ?? [];
     const stashed = stash.findIndex(isIt);
-    const slot = stashed >= 0 ? stash.splice(stashed, 1)[0] : mailboxes.remove(agent, isIt);
-    if (slot !== EMPTY) this.#parts.deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
-    return slot !== EMPTY;
+    const { named } = this.#parts.hooks;
+    const isDropped = (each: number): boolean => isIt(each) && !named?.hasActed(agent, each);
+    const slot = stashed >= 0 ? stash.splice(stashed, 1)[0] : mailboxes.remove(agent, isDropped);
+    if (slot === EMPTY) return false;
+    named?.onAborted(agent, slot);
+    this.#parts.deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
+    return true;
   }
 
   /** Whether the message that has just arrived, or left the overflow, is an ask whose abort came first. */

@@ -15,6 +15,10 @@ export interface NamedRouter {
   route(slot: number): boolean;
   /** The rows that a message sent to `target` may be in. */
   rowsBehind(target: number): Iterable<number>;
+  /** Whether a waiting message has acted before its turn, so that no timeout or abort may drop it. */
+  hasActed(row: number, slot: number): boolean;
+  /** Called before a waiting ask is dropped because its caller has aborted it. */
+  onAborted(row: number, slot: number): void;
   /** Called at each heartbeat: follows a step of the wall clock. */
   checkClock(): void;
   /** The reply to a `list-named` request. */

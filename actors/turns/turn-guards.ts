@@ -20,7 +20,7 @@ const { REVOKED } = RouteMark;
 /** Why the message in `slot` gets no turn: a {@link DeadLetterCode}, or {@link NO_BAR}. */
 export function skipReason(
   thread: ThreadContext,
-  hooks: Pick<Hooks, "operations">,
+  hooks: Pick<Hooks, "operations" | "named">,
   cell: AgentCell,
   slot: number,
 ): number {
@@ -32,8 +32,13 @@ export function skipReason(
   const kind = frameKind(type);
   const deadlineMs = Frame.deadlineMs(doubles, at);
   const isOver = deadlineMs !== 0 && deadlineMs <= nowMs && deadlineOf(view, slot) <= nowMs;
-  if (isOver && !(kind === FrameKind.OPERATION && operations.mayAct(slot, cell.self)))
-    return DeadLetterCode.EXPIRED;
+  if (isOver) {
+    const isStillDue =
+      kind === FrameKind.OPERATION
+        ? operations.mayAct(slot, cell.self)
+        : hooks.named?.hasActed(cell.self, slot);
+    if (!isStillDue) return DeadLetterCode.EXPIRED;
+  }
   if (isRevoked(view.routes.marks, cell, type)) return DeadLetterCode.REVOKED;
   const isWord = kind === FrameKind.TELL || kind === FrameKind.ASK;
   const sender = Frame.source(words, at);

@@ -78,6 +78,7 @@ type TurnRunnerHooks = Pick<
   | "freezeGate"
   | "inbox"
   | "journal"
+  | "named"
   | "operations"
   | "supervisor"
   | "timings"

@@ -14,7 +14,7 @@ import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import { childOriginOf, endedChildReply, needsAttempt, statusOfOpen } from "./child-answers.ts";
 import { type ChildRequest, NO_CHILD, RUNNING, requestIn } from "./child-protocol.ts";
-import { type Interrupts, isInterruptible } from "./interrupts.ts";
+import { type Interrupts, isInterruptible, openRunOf } from "./interrupts.ts";
 import { originOfCall } from "./kept-runs.ts";
 import { CANCEL } from "./records.ts";
 import type { Run } from "./run.ts";
@@ -99,6 +99,18 @@ export class EarlyCalls {
       paused?.resume();
       run?.nudge();
     });
+  }
+
+  /**
+   * Cancels the open run if the aborted call in `slot` is a repeat that was waiting to join it, as a client's call is
+   * after a restart. A parent cancels its child with a request instead.
+   */
+  onAborted(slot: number, activation: Activation): void {
+    const run = openRunOf(activation);
+    if (run === undefined) return;
+    const call = readCall(this.#parts.thread, slot);
+    if (call === undefined || fieldsOf(headerOf(call.message)).parentRun !== undefined) return;
+    if (call.origin === originOfCall(run.transaction, run.transaction.action)) run.cancel();
   }
 
   /** Whether the call in `slot` is a parent's request, or a copy of the call that its agent is running. */

@@ -11,7 +11,8 @@ import { errorReply } from "../calls/calls.ts";
 import { argumentsDigest, storedResultOf } from "../idempotency/keyed-calls.ts";
 import { hasTicket } from "../idempotency/ticketed-calls.ts";
 import { originIdOf, type ScheduleEntry } from "../schedules/schedule-table.ts";
-import { thawed } from "../thread.ts";
+import { fromStore } from "../stores/store-outages.ts";
+import { pause, retryDelayMs, thawed } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import { originOfCall } from "./kept-runs.ts";
@@ -47,6 +48,13 @@ export function isInterruptible(transaction: Transaction): boolean {
   return signal === undefined ? (run as Run | undefined)?.isRun === true : !isCleaningUp;
 }
 
+/** The run that has an agent's turn; undefined if there is none, or it is suspended. */
+export function openRunOf({ awaiting }: Activation): Run | undefined {
+  const during = awaiting as Transaction | undefined;
+  const isRun = during !== undefined && during.signal === undefined && isInterruptible(during);
+  return isRun ? (during.run as Run) : undefined;
+}
+
 /** Judges interrupting calls by `allow` and `input`, and cancels what they hit. */
 export class Interrupts {
   readonly #parts: InterruptParts;
@@ -55,6 +63,11 @@ export class Interrupts {
 
   constructor(parts: InterruptParts) {
     this.#parts = parts;
+  }
+
+  /** Whether the message with this rank has hit something. It then gets its turn even if its caller stops waiting. */
+  hasHit(activation: Activation, rank: number): boolean {
+    return [...(this.#spent.get(activation)?.values() ?? [])].includes(rank);
   }
 
   /** Whether the call of a turn has passed `allow` when it hit something. */
@@ -69,9 +82,25 @@ export class Interrupts {
 
   /**
    * Lets a call in the mailbox hit the action of `during`, or refuses it at once. Resolves with false if that action has
-   * ended first, so that the call has yet to be judged.
+   * ended first, so that the call has yet to be judged. While the store cannot tell whether the call is a repeat, the
+   * call waits and the action continues.
    */
   async hitFromMailbox(during: Transaction, waiting: WaitingCall): Promise<boolean> {
+    const { thread } = this.#parts;
+    for (let failures = 0; ; failures++) {
+      try {
+        return await this.#tryHitFromMailbox(during, waiting);
+      } catch (error) {
+        // The call's own turn reads the same rows, and reports any other error.
+        if (Object(error).code !== "MESH_STORE") return true;
+      }
+      await pause(thread, retryDelayMs(failures));
+      if (!isInterruptible(during)) return false;
+      if (!isWaiting(thread, during.activation.row, waiting)) return true;
+    }
+  }
+
+  #tryHitFromMailbox(during: Transaction, waiting: WaitingCall): Promise<boolean> {
     const { thread } = this.#parts;
     const { activation } = during;
     const { message, origin, rank, frameKind } = waiting;
@@ -142,7 +171,7 @@ export class Interrupts {
 
   /**
    * For a call in its own turn, which `allow` has admitted: whether it cancels the runs that wait for a retry. Without
-   * such runs, it hits a stream that is between two steps.
+   * such runs, it hits a stream that is between two steps. Rejects with MESH_STORE if the call has a caller to tell.
    */
   async hitsInTurn(transaction: Transaction, call: Call, hasRuns: boolean): Promise<boolean> {
     const { activation } = transaction;
@@ -151,7 +180,8 @@ export class Interrupts {
     const spentRank = this.#spent.get(activation)?.get(origin);
     if (spentRank === rank || spentRank === -1) return true;
     const candidate = { call, header: transaction.header, origin };
-    if ((await this.#judge(activation, candidate)) !== "hits") return false;
+    const judge = (): Promise<Judgement> => this.#judge(activation, candidate);
+    if ((await fromStore(this.#parts.thread, transaction.cell, judge)) !== "hits") return false;
     this.#spend(activation, origin, rank);
     if (!hasRuns) this.#parts.interruptStream(activation, interrupted(activation, call));
     return true;
@@ -192,16 +222,12 @@ export class Interrupts {
     return this.#isSpent(activation, origin) ? "repeats" : "hits";
   }
 
-  /** Whether the call has hit something or has committed. While the store fails, it is taken for a new one. */
+  /** Whether the call has hit something or has committed. Rejects with MESH_STORE. */
   async #hasRun(activation: Activation, { call, header, origin }: Candidate): Promise<boolean> {
     if (this.#isSpent(activation, origin)) return true;
     const { idempotencyKey: key, ticket } = fieldsOf(header);
-    try {
-      if (key === undefined) return !!ticket && (await hasTicket(this.#parts, activation, ticket));
-      return !!(await storedResultOf(this.#parts, activation, actionOf(call) as string, key));
-    } catch {
-      return false;
-    }
+    if (key === undefined) return !!ticket && (await hasTicket(this.#parts, activation, ticket));
+    return !!(await storedResultOf(this.#parts, activation, actionOf(call) as string, key));
   }
 
   #hit(during: Transaction, { call, origin }: Candidate, rank: number): void {

@@ -7,6 +7,7 @@ import type { Activation } from "../activation.ts";
 import { fieldsOf, headerOf } from "../calls/call-header.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import { requestIn } from "./child-protocol.ts";
+import type { Interrupts } from "./interrupts.ts";
 import type { Run } from "./run.ts";
 import { readCall, type WaitingCall } from "./waiting-calls.ts";
 
@@ -35,6 +36,7 @@ export class RunSuspension {
 export interface SuspensionParts extends WorkerParts {
   /** An open stream keeps its agent loaded, and may refer to the state that a suspension would roll back. */
   hasStreams(activation: Activation): boolean;
+  readonly interrupts: Pick<Interrupts, "hasHit">;
 }
 
 interface Waiting {
@@ -149,14 +151,16 @@ export class Suspensions {
 
   /** Until when a call in the mailbox waits for the run's end, and so would replay it at once, ms of the mesh clock. */
   #mailboxUntilMs(run: Run): number {
-    const { thread } = this.#parts;
-    const { row } = run.transaction.activation;
+    const { thread, interrupts } = this.#parts;
+    const { activation } = run.transaction;
+    const { row } = activation;
     if (thread.mailboxes.depth[row] > MAX_CHECKED_CALLS) return Number.POSITIVE_INFINITY;
     let untilMs = 0;
     thread.mailboxes.remove(row, (entry) => {
       const call = readCall(thread, entry);
       if (call !== undefined && isHarmless(call, run)) return false;
-      const endMs = isOverflowed(entry) ? Number.POSITIVE_INFINITY : deadlineOf(thread.view, entry);
+      const staysDue = isOverflowed(entry) || (call && interrupts.hasHit(activation, call.rank));
+      const endMs = staysDue ? Number.POSITIVE_INFINITY : deadlineOf(thread.view, entry);
       untilMs = Math.max(untilMs, endMs);
       return false;
     });

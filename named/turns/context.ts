@@ -39,7 +39,7 @@ import { groupRequest } from "./group-requests.ts";
 /** What all contexts of a thread share. */
 export interface ContextParts extends RunParts {
   readonly stubs: Stubs;
-  readonly interrupts: Pick<Interrupts, "wasAdmitted" | "hitsInTurn">;
+  readonly interrupts: Pick<Interrupts, "hasHit" | "wasAdmitted" | "hitsInTurn">;
   readonly events: EventHost;
   readonly newId: () => string;
   readonly model: ThreadModel | undefined;

@@ -151,12 +151,19 @@ export class RunTurns {
   /** Before the action of an interrupting call: cancels the runs that wait for a retry, or else a stream. */
   interruptInTurn(transaction: Transaction, call: Call, run: () => TurnResult): TurnResult {
     const { activation, cell } = transaction;
+    const { interrupts, thread } = this.#parts;
+    // Its cancellation has taken effect, so the rest must not fail for its caller's timeout.
+    const isLate = this.#outcomes.frameKind(cell) === FrameKind.ASK && !cell.isAwaited;
+    if (isLate && interrupts.hasHit(activation, thread.view.overflow.rankOf(cell.slot)))
+      cell.detach(() => {});
     const retrying = [...(activation.runs?.retrying ?? [])].find(({ isCancelled }) => !isCancelled);
     if (retrying === undefined && !this.#parts.streams.has(activation)) return run();
-    const hits = this.#parts.interrupts.hitsInTurn(transaction, call, retrying !== undefined);
+    const hits = interrupts.hitsInTurn(transaction, call, retrying !== undefined);
     const proceed = (isHit: unknown): TurnResult =>
       isHit === true && retrying !== undefined ? this.#first(transaction, retrying, CANCEL) : run();
-    return this.#outcomes.after(cell, hits, proceed, proceed);
+    return this.#outcomes.after(cell, hits, proceed, (error) =>
+      this.#steps.reject(transaction, call, error),
+    );
   }
 
   /** Puts the turn's message back, behind one that resumes or cancels a run. */

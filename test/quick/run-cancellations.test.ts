@@ -1,6 +1,6 @@
 // biome-ignore-all lint/suspicious/noAssignInExpressions: one-line actions
 import { describe, expect, test } from "vitest";
-import { defineKind } from "../../dist/index.js";
+import { defineKind, MeshError } from "../../dist/index.js";
 import { account, down, start, storedRows, trip } from "../support/runs.ts";
 
 const DAY_MS = 86_400_000;
@@ -81,6 +81,47 @@ describe("an interrupting call", () => {
     expect(log).toEqual(["charge", "hotel"]);
   });
 
+  test("with a key hits nothing while the store cannot tell whether it is a repeat", async () => {
+    const { mesh, get, oneWay, log } = await start(trip);
+    const cancel = (idempotencyKey) => get({ idempotencyKey, oneWay: true }).cancel();
+    await cancel("first");
+    await mesh.advance(600_000);
+    await oneWay.work();
+    await mesh.advance(500);
+    const { store } = mesh.named;
+    store.rows = () => Promise.reject(new MeshError("MESH_STORE", "the store is down"));
+    await cancel("first");
+    await mesh.advance(10_000);
+    expect(log).toEqual(["charge", "hotel"]);
+    await cancel("second");
+    await mesh.advance(10_000);
+    delete store.rows;
+    await mesh.advance(10_000);
+    expect(log).toEqual(["charge", "hotel", "refund"]);
+  });
+
+  test.each(["times out", "aborts"])(
+    "that has hit a run runs although its caller %s",
+    async (how) => {
+      const mark = async (ctx) => {
+        await ctx.sleep(100);
+        ctx.state.result = "marked";
+      };
+      const work = (ctx, step) => trip(ctx, step).then(() => ctx.sleep(600_000));
+      const definition = { actions: { mark: { interrupts: true, run: mark } } };
+      const { mesh, get, job, oneWay } = await start(work, { definition });
+      const caller = new AbortController();
+      await oneWay.work();
+      await mesh.advance(500);
+      const marked = codeOf(get({ signal: caller.signal }).mark());
+      await mesh.advance(1000);
+      if (how === "aborts") caller.abort({ code: "aborted" });
+      await mesh.advance(DAY_MS);
+      expect(await marked).toBe(how === "aborts" ? "aborted" : "MESH_TIMEOUT");
+      expect(await job.result()).toBe("marked");
+    },
+  );
+
   test.each(["scheduled", "all", "all at T", "backlog", "backlog and crash"])(
     "comes by way of %s",
     async (way) => {
@@ -150,6 +191,35 @@ describe("an interrupting call", () => {
     await mesh.deadLetters.replayAll();
     await mesh.advance(10_000);
     expect([await job.result(), log]).toEqual(["refunded", ["hotel", "refund", "refund"]]);
+  });
+});
+
+describe("a caller's signal", () => {
+  test("cancels the run of a client's call that was resent after a crash", async () => {
+    const { mesh, job } = await start(trip);
+    const client = await mesh.connect();
+    const caller = new AbortController();
+    client.get("job", "a", { signal: caller.signal }).work().catch(String);
+    await mesh.advance(1000);
+    await mesh.crash();
+    await mesh.advance(10_000);
+    caller.abort();
+    await mesh.advance(10_000);
+    expect(await job.result()).toBe(REFUNDED);
+  });
+
+  test.each([
+    ["the run that its key joins", "k", REFUNDED],
+    ["no other run", "other", "none"],
+  ])("of a waiting call cancels %s", async (_, idempotencyKey, result) => {
+    const { mesh, get, job } = await start(trip);
+    const caller = new AbortController();
+    await get({ idempotencyKey: "k", oneWay: true }).work();
+    get({ idempotencyKey, signal: caller.signal }).work().catch(String);
+    await mesh.advance(1000);
+    caller.abort();
+    await mesh.advance(10_000);
+    expect(await job.result()).toBe(result);
   });
 });
 
