@@ -3,6 +3,8 @@ import { ACTIVE, DEGRADED, STOPPED } from "../../coordination/registry/agent-sta
 import { namedRowsOf, sectorOf } from "../../coordination/topology/topology.ts";
 import type { Activation } from "../activation.ts";
 import type { SectorRows } from "../directory.ts";
+import { openRunOf } from "../runs/interrupts.ts";
+import type { Run } from "../runs/run.ts";
 import { HORIZON_MS, type Wakeups } from "../schedules/wakeups.ts";
 import type { NamedThread } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
@@ -18,7 +20,9 @@ const EVICT_MS = 1;
 const SPARE_SHARE = 1 / 32;
 /** Delay between attempts to free memory while the budget is exceeded, ms. */
 const SHED_RETRY_MS = 250;
-const Timer = { SWEEP: 0, EVICT: 1, SHED: 2, SHED_RETRY: 3 } as const;
+/** Delay between sweeps while every agent is in a run, ms. Frequent ones would make a long sleep slow in virtual time. */
+const RARE_SWEEP_MS = 3_600_000;
+const Timer = { SWEEP: 0, EVICT: 1, SHED: 2, SHED_RETRY: 3, RARE_SWEEP: 4 } as const;
 
 /** What a sector keeps between evictions, so that only one in many scans and sorts its rows. */
 interface Evictions {
@@ -48,6 +52,8 @@ export class Unloader implements TimerTarget {
   readonly #thread: NamedThread;
   readonly #sweepMs: number;
   readonly #isScheduled = Object.values(Timer).map(() => false);
+  /** The runs whose end starts the sweeps again. */
+  readonly #awaitedRuns = new WeakSet<Run>();
   /** By sector. */
   readonly #evictions: (Evictions | undefined)[] = [];
 
@@ -78,7 +84,7 @@ export class Unloader implements TimerTarget {
   onTimer(timer: number, nowMs: number): void {
     const { directory } = this.#parts;
     this.#isScheduled[timer] = false;
-    if (timer === Timer.SWEEP) this.#sweep(nowMs);
+    if (timer === Timer.SWEEP || timer === Timer.RARE_SWEEP) this.#sweep(nowMs);
     else if (timer !== Timer.EVICT) this.#shedNow();
     let isWaiting = false;
     for (const rows of directory.sectors) {
@@ -86,7 +92,24 @@ export class Unloader implements TimerTarget {
       directory.admit(rows);
       isWaiting ||= rows.waiting.size > 0;
     }
-    if (directory.size > 0) this.watch(isWaiting);
+    if (directory.size === 0) return;
+    if (isWaiting || timer === Timer.EVICT || !this.#awaitRuns()) this.watch(isWaiting);
+  }
+
+  /** Pauses the sweeps until a run ends or an agent is loaded. Returns false, and does not, if any agent is not in a run. */
+  #awaitRuns(): boolean {
+    const runs: Run[] = [];
+    for (const activation of this.#parts.directory.activations) {
+      const run = openRunOf(activation);
+      if (run === undefined) return false;
+      runs.push(run);
+    }
+    for (const run of runs.filter((each) => !this.#awaitedRuns.has(each))) {
+      this.#awaitedRuns.add(run);
+      run.onEnd(() => this.watch(false));
+    }
+    this.#schedule(Timer.RARE_SWEEP, RARE_SWEEP_MS);
+    return true;
   }
 
   /** Unloads the agents that were only waiting to be saved. */

@@ -32,6 +32,36 @@ describe("a run that only waits", () => {
     },
   );
 
+  test.each(["a call", "a crash"])(
+    "sleeps until a date that each replay computes again, after %s",
+    async (disturbance) => {
+      const { mesh, job, oneWay } = await start(async (ctx, step) => {
+        const untilMs = await step("date", () => ctx.clock.nowMs() + 100_000);
+        await ctx.sleep(untilMs - ctx.clock.nowMs());
+        return ctx.clock.nowMs() - untilMs;
+      });
+      await oneWay.work();
+      await mesh.advance(disturbance === "a crash" ? 30_000 : 70_000);
+      if (disturbance === "a crash") await mesh.crash();
+      if (disturbance === "a call") await oneWay.peek();
+      await mesh.advance(200_000);
+      expect(Math.abs(await job.result())).toBeLessThan(100);
+    },
+  );
+
+  test("does not wait for a date that has passed", async () => {
+    const { job } = await start((ctx) => ctx.sleep(-5).then(() => "slept"));
+    expect(await job.work()).toBe("slept");
+  });
+
+  test("passes a month with a call behind it, and its agent is then unloaded", async () => {
+    const { mesh, job, oneWay } = await start((ctx) => ctx.sleep(30 * DAY_MS).then(() => "slept"));
+    await oneWay.work();
+    await oneWay.peek();
+    await mesh.advance(30 * DAY_MS + 600_000);
+    expect([await activeJobs(mesh), await job.result()]).toEqual([0, "slept"]);
+  });
+
   test("keeps the count and the time of a step's attempts", async () => {
     const attempts = [];
     const { mesh, job, oneWay } = await start((ctx, step) => {
