@@ -15,6 +15,8 @@ export function sleeping(run: Run, givenMs: number): Operation {
   const start = (wait: Wait): Promise<void> => {
     const { entry } = wait;
     if (entry === undefined) return idleFor(run, wait, delayMs);
+    // Otherwise reports of a stall would name the step before it.
+    if (run.isRun && entry.parent < 0) run.transaction.cell.waitsFor("the end of a sleep");
     const nowMs = run.wallMs();
     const wasCutOff = entry.attempts > 0 && entry.endedMs === undefined;
     if (!wasCutOff) {

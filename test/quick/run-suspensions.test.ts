@@ -54,6 +54,14 @@ describe("a run that only waits", () => {
     expect(await job.work()).toBe("slept");
   });
 
+  test("is reported as sleeping, not as in its last step", async () => {
+    const work = (ctx, step) => step("welcome").then(() => ctx.sleep(DAY_MS));
+    const { mesh, oneWay } = await start(work, { definition: { deadlineMs: 10_000 } });
+    await oneWay.work();
+    await mesh.advance(11_000);
+    expect(JSON.stringify(mesh.incidents())).toContain("(the end of a sleep)");
+  });
+
   test("passes a month with a call behind it, and its agent is then unloaded", async () => {
     const { mesh, job, oneWay } = await start((ctx) => ctx.sleep(30 * DAY_MS).then(() => "slept"));
     await oneWay.work();
