@@ -15,11 +15,12 @@ import { JOURNAL_LOCK } from "../storage/journal/journal.ts";
 import { StoppedJournal } from "../storage/journal/stopped-journal.ts";
 import { openLocalStore } from "./agent-store.ts";
 import { recordedKindsPath, recordKindsPath } from "./kinds-path.ts";
+import { destroyStopped } from "./stopped-destroy.ts";
 
 /** The named agents of a stopped mesh. */
 export interface StoppedDirectory extends AgentTransfer, Pick<TransferPorts, "find"> {
   /** The number of dead letters in its journal. */
-  readonly deadLetters: number;
+  deadLetters(): number;
 }
 
 /**
@@ -39,7 +40,7 @@ export function withStoppedDirectory<T>(
       return new MeshError("MESH_STORE", text);
     });
     try {
-      const { snapshots, deadLetters } = journal.read();
+      const { snapshots } = journal.read();
       let catalog: Promise<Catalog> | undefined;
       const ports = await stoppedPorts({
         store,
@@ -51,7 +52,12 @@ export function withStoppedDirectory<T>(
         compactJournal: async () => journal.compact(),
         catalog: () => (catalog ??= loadKinds(dataDir, kindsPath, codec)),
       });
-      return await use({ ...agentTransfer(ports), find: ports.find, deadLetters });
+      return await use({
+        ...agentTransfer(ports),
+        destroy: (selection, options) => destroyStopped(ports, journal, selection, options),
+        find: ports.find,
+        deadLetters: () => journal.read().deadLetters,
+      });
     } finally {
       await store.close();
     }

@@ -1,13 +1,27 @@
 import { join } from "node:path";
 import { MeshError } from "../../api/actor/errors.ts";
+import { DEAD_LETTER_REASONS } from "../../api/mesh/dead-letter-reasons.ts";
+import { agentOf, isCall } from "../../api/named/call.ts";
 import { createTopology, isNamedRow } from "../../coordination/topology/topology.ts";
-import { ENTRY_BYTES, EntryKind, entryMemory, writeEntry } from "../../mailbox/journal-entry.ts";
+import {
+  DEAD_BYTES,
+  type DeadMark,
+  ENTRY_BYTES,
+  EntryKind,
+  entryMemory,
+  writeDead,
+  writeEntry,
+} from "../../mailbox/journal-entry.ts";
 import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
+import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { SEGMENT_BYTES } from "./journal.ts";
 import { ExtentFile } from "./journal-extent.ts";
 import { JOURNAL_DIRECTORY, openJournalFiles } from "./journal-files.ts";
-import { type RecoveredJournal, recoverJournal } from "./journal-recovery.ts";
+import { messagesOf, type RecoveredJournal, recoverJournal } from "./journal-recovery.ts";
 import { JournalWriter } from "./journal-writer.ts";
+
+/** The id of a durable message that has not finished. */
+export type WaitingCall = Pick<DeadMark, "origin" | "sequence">;
 
 /**
  * The journal of a single node that is stopped. Use it with the data directory locked. Its methods throw
@@ -38,6 +52,36 @@ export class StoppedJournal {
     const entries = Array.from(rows, (row) => {
       const entry = entryMemory(new ArrayBuffer(ENTRY_BYTES));
       writeEntry(entry.words, 0, ENTRY_BYTES, EntryKind.ENDED, row, 0);
+      return entry.bytes;
+    });
+    this.#write(entries, () => {});
+  }
+
+  /** The calls that the next start would deliver, by the name of their agent. */
+  waitingCalls(): ReadonlyMap<string, readonly WaitingCall[]> {
+    const { mesh, live, shapes } = this.#recover();
+    const calls = new Map<string, WaitingCall[]>();
+    if (mesh === undefined) return calls;
+    const topology = createTopology(mesh.topology);
+    const codec = PayloadCodec.ofShapes(shapes);
+    for (const { target, payload, origin, sequence } of messagesOf(live)) {
+      const isForFixedAgent = target < topology.agents && !isNamedRow(topology, target);
+      if (isForFixedAgent || payload === undefined || !("bytes" in payload)) continue;
+      const message = codec.decodeBytes(payload.bytes);
+      if (!isCall(message)) continue;
+      const ofAgent = calls.get(agentOf(message)) ?? [];
+      ofAgent.push({ origin: origin as number, sequence });
+      calls.set(agentOf(message), ofAgent);
+    }
+    return calls;
+  }
+
+  /** Makes these calls dead letters with the reason `stopped`. `atMs` is in ms since the epoch. */
+  makeDeadLetters(calls: readonly WaitingCall[], atMs: number): void {
+    const code = DEAD_LETTER_REASONS.indexOf("stopped");
+    const entries = calls.map((call) => {
+      const entry = entryMemory(new ArrayBuffer(DEAD_BYTES));
+      writeDead(entry, 0, { ...call, code, atMs });
       return entry.bytes;
     });
     this.#write(entries, () => {});

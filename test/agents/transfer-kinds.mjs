@@ -22,6 +22,10 @@ const holding = () => ({
     append(ctx, count) {
       for (let i = 0; i < count; i++) ctx.tables.lines.set(ctx.state.value++, "x".repeat(100));
     },
+    async sleep(ctx) {
+      await ctx.step("before", () => 1);
+      await ctx.sleep(1e10);
+    },
     ring(ctx) {
       ctx.state.value = "rung";
     },

@@ -228,6 +228,29 @@ describe.each(["running", "stopped", "crashed"])("on a %s mesh", (condition) => 
     await expect.poll(() => mesh.get("room", "due").value(), { timeout: 30_000 }).toBe("rung");
   });
 
+  if (condition !== "running")
+    test("the waiting calls and the open run of a destroyed agent do not bring it back", async () => {
+      const { run, reopen } = await prepare(async (mesh) => {
+        for (const key of ["gone", "kept"]) {
+          await mesh.get("room", key).fill({ owner: key });
+          await mesh.get("room", key, { oneWay: true }).sleep();
+          await mesh.get("room", key, { oneWay: true }).ring();
+        }
+        await expect.poll(() => mesh.named.runs.list(), { timeout: 30_000 }).toHaveLength(2);
+      });
+      expect((await run("destroy room:gone --dry-run")).stdout).not.toContain("dead letter");
+      expect((await run("destroy room:gone --yes")).stdout).toContain("2 calls have become dead");
+      expect((await run("compact")).stdout).toContain("2 dead letters have");
+      const mesh = await reopen();
+      expect(mesh.deadLetters.list().map(({ message }) => message)).toEqual([
+        ["room:gone", "sleep"],
+        ["room:gone", "ring"],
+      ]);
+      expect((await run("runs cancel room:kept")).code).toBe(0);
+      await expect.poll(() => mesh.get("room", "kept").value(), { timeout: 30_000 }).toBe("rung");
+      expect(await collect(mesh.find("room", {}))).toMatchObject([{ key: "kept" }]);
+    });
+
   if (condition !== "crashed")
     test("a mistake is named with its line, and nothing is imported", async () => {
       const { run } = await prepare(async () => {});

@@ -81,7 +81,7 @@ function dataCommand<const P extends Parameters, Data>(
         destroy: named.destroy.bind(named),
         compact: named.compact.bind(named),
         find: named.find.bind(named),
-        deadLetters: mesh.deadLetters.list({ limit: Number.MAX_SAFE_INTEGER }).length,
+        deadLetters: () => mesh.deadLetters.list({ limit: Number.MAX_SAFE_INTEGER }).length,
       };
       return spec.run({ agents, dataDir, tell, streams, signal }, args);
     },
@@ -244,6 +244,7 @@ export const destroyCommand: MeshCommand = dataCommand({
   destroys: true,
   needsYes: true,
   run: async (session, { selection, where, dryRun = false }) => {
+    const earlierLetters = session.agents.deadLetters();
     const agents = await session.agents.destroy(selection, {
       ...(await conditionsOf(session, selection, where)),
       dryRun,
@@ -251,10 +252,17 @@ export const destroyCommand: MeshCommand = dataCommand({
       onProgress: (count) =>
         session.tell?.(`${dryRun ? "found" : "destroyed"} ${formatNumber(count)} agents`),
     });
-    return { selection, agents, dryRun };
+    const deadLetters = Math.max(0, session.agents.deadLetters() - earlierLetters);
+    return { selection, agents, dryRun, deadLetters };
   },
-  render: ({ selection, agents, dryRun }) =>
-    `${dryRun ? "Would destroy" : "Destroyed"} ${formatCount(agents, "agent")} (${escapeControls(selection)})`,
+  render: ({ selection, agents, dryRun, deadLetters }, style) =>
+    present([
+      `${dryRun ? "Would destroy" : "Destroyed"} ${formatCount(agents, "agent")} (${escapeControls(selection)})`,
+      deadLetters > 0 &&
+        style.yellow(
+          `${formatCount(deadLetters, "call has become a dead letter", "calls have become dead letters")} meanwhile; see dead-letters`,
+        ),
+    ]).join("\n"),
 });
 
 /** `compact`. */
@@ -273,7 +281,7 @@ export const compactCommand: MeshCommand = dataCommand({
     return {
       dryRun,
       copies: dataDir === undefined ? [] : copiesIn(dataDir),
-      deadLetters: agents.deadLetters,
+      deadLetters: agents.deadLetters(),
     };
   },
   render: ({ dryRun, copies, deadLetters }, style) =>
