@@ -34,6 +34,7 @@ export async function* exportAgents(
   using copies = new AgentCopies(store);
   for await (const names of selectedNames(ports, selection, options)) {
     for (const stored of await store.load(names)) {
+      options.signal?.throwIfAborted();
       if (stored === undefined) continue;
       using spool = new Spool(ports.directory);
       try {
@@ -47,12 +48,14 @@ export async function* exportAgents(
         progress.agents++;
         if (schedule.hasRuns) progress.withRuns++;
         for (const [key, value] of rowsOf(copy, spool)) {
+          options.signal?.throwIfAborted();
           if (!isUserRow(key)) continue;
           const [table, row] = splitRowKey(key);
           yield `${address},"table":${tagged(table)},"row":${tagged(row)},"value":${tagged(codec.decode(value))}}\n`;
           progress.rows++;
         }
       } catch (cause) {
+        options.signal?.throwIfAborted();
         if (cause instanceof MeshError && cause.code.startsWith("MESH_STORE")) throw cause;
         const text = `${stored.name} cannot be exported: ${thrownMessage(cause, 500)}`;
         throw new MeshError("MESH_STATE_UNREADABLE", text, { cause });

@@ -151,6 +151,8 @@ export class LineParser {
       throw unknownAction(outline, action);
     checkMs(`${label}.dueMs`, dueMs, 0);
     if (everyMs !== undefined) checkMs(`${label}.everyMs`, everyMs, 1);
+    if (everyMs !== undefined && expression !== undefined)
+      throw new Error(`${label} has both everyMs and cron; remove one`);
     if (createdMs !== undefined) checkMs(`${label}.createdMs`, createdMs, 0);
     const args = this.#decoded(`${label}.args`, call.args ?? []);
     if (!Array.isArray(args)) throw new InvalidOptionError(`${label}.args`, args, "an array");
@@ -189,7 +191,7 @@ function parseText(bytes: Uint8Array): unknown {
     return text === "" ? undefined : JSON.parse(text);
   } catch (error) {
     throw new Error(
-      `it is not JSON (${(error as Error).message}); write one object on each line, as jq -c does`,
+      `it is not JSON (${(error as Error).message}); write one object on each line, as jq -c does, or repeat the export if the file is cut off`,
     );
   }
 }

@@ -2,7 +2,7 @@
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import { agentOf, type Call, resultOf } from "../../api/named/call.ts";
+import { actionOf, agentOf, type Call, resultOf } from "../../api/named/call.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import type { AgentTransfer } from "../../api/named/transfer.ts";
 import { addressOf } from "../../coordination/topology/address.ts";
@@ -67,6 +67,11 @@ export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
       const answer = await parts.ask(coordinatorOfName(topology, name), message, { timeoutMs });
       return resultOf(answer as Answer, message) === true;
     } catch (error) {
+      if (Object(error).code === "MESH_TIMEOUT") {
+        const outcome = actionOf(message) === DESTROY ? "destroyed" : "imported";
+        const text = `${name} did not answer within ${timeoutMs} ms, and may not have been ${outcome}; if it has an open run, end that with runs cancel, and retry`;
+        throw new MeshError("MESH_TIMEOUT", text, { cause: error });
+      }
       if (Object(error).code !== "MESH_STATE_UNREADABLE") throw withName(error, name);
       const text = `${(error as Error).message}; fix migrate, or stop the mesh and run this command on its data directory`;
       throw new MeshError("MESH_STATE_UNREADABLE", text, { cause: error });

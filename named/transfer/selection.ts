@@ -21,7 +21,8 @@ export async function* selectedNames(
 ): AsyncGenerator<readonly string[]> {
   if (selection !== undefined && (typeof selection !== "string" || selection === ""))
     throw new InvalidOptionError("selection", selection, "a kind, or kind:key");
-  const isOne = selection?.includes(":") === true && keyOfName(selection) !== "*";
+  // There is no wildcard, because a key may come from a user, who could otherwise select the whole kind.
+  const isOne = selection?.includes(":") === true;
   if (where !== undefined && (selection === undefined || isOne))
     throw new InvalidOptionError("selection", selection, "a kind, because where is given");
   signal?.throwIfAborted();

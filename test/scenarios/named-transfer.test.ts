@@ -1,7 +1,17 @@
 // Export, import, destroy and compact, on a running mesh and on a stopped data directory.
 
 import { execFile } from "node:child_process";
-import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -243,8 +253,8 @@ describe.each(["running", "stopped", "crashed"])("on a %s mesh", (condition) => 
       expect((await run("compact")).stdout).toContain("2 dead letters have");
       const mesh = await reopen();
       expect(mesh.deadLetters.list().map(({ message }) => message)).toEqual([
-        ["room:gone", "sleep"],
         ["room:gone", "ring"],
+        ["room:gone", "sleep"],
       ]);
       expect((await run("runs cancel room:kept")).code).toBe(0);
       await expect.poll(() => mesh.get("room", "kept").value(), { timeout: 30_000 }).toBe("rung");
@@ -266,6 +276,10 @@ describe.each(["running", "stopped", "crashed"])("on a %s mesh", (condition) => 
         [room("a", { $: ["Nope", ""] }), "malformed"],
         [room("a", 1, { schedule: [{ action: "gone", dueMs: 1 }] }), "gone"],
         [room("a", 1, { schedule: [{ action: "ring", dueMs: 1, cron: "often" }] }), "cron"],
+        [
+          room("a", 1, { schedule: [{ action: "ring", dueMs: 1, everyMs: 9, cron: "* * * * *" }] }),
+          "both",
+        ],
         [room("k7"), "same agent or row as line 8"],
         [row("k1", 1), "must follow"],
         [{ ...row("k299", 1), table: "#runs" }, "a table of room"],
@@ -332,6 +346,84 @@ test("a watch follows an import, and a change after the check is not overwritten
   await expect.poll(() => watch.value, { timeout: 30_000 }).toBe(2);
   await expect(mesh.named.destroy("room", { where: undefined })).rejects.toThrow(/a condition/);
 });
+
+test("the key * selects one agent in a program, and the kind in the console", async () => {
+  const dataDir = newDirectory();
+  const mesh = await openMesh({ kinds, dataDir });
+  await mesh.named.import([room("*"), room("a"), room("b")]);
+  expect(await collect(mesh.named.export("room:*"))).toHaveLength(1);
+  expect(await mesh.named.destroy("room:*")).toBe(1);
+  await expect(mesh.named.destroy("room:*")).rejects.toMatchObject({ code: "MESH_NOT_FOUND" });
+  expect((await commandLine(dataDir, "export room:*")).stderr).toContain("2 agents");
+  const { stdout } = await commandLine(dataDir, "destroy room:* --where owner=ada --yes");
+  expect(stdout).toContain("Destroyed 2 agents");
+});
+
+test("the output of an export that fails cannot replace an agent", async () => {
+  const dataDir = newDirectory();
+  const mesh = await openMesh({ kinds, dataDir });
+  await mesh.get("room", "big").append(20_000);
+  const chunks: string[] = [];
+  await commandLine(dataDir, "export room:big", { onOutput: (chunk) => chunks.push(chunk) });
+  expect(chunks.length).toBeGreaterThan(3);
+  // If the app stops or crashes meanwhile, only the first chunks arrive.
+  for (const count of [1, 3]) {
+    const input = chunks.slice(0, count).join("");
+    const { stderr } = await commandLine(dataDir, "import - --replace", { input });
+    expect(stderr).toMatch(/not JSON.*Nothing was imported/);
+  }
+  const whole = await commandLine(dataDir, "import - --replace", { input: chunks.join("") });
+  expect(whole.stdout).toContain("20,000 rows");
+});
+
+test("an aborted export ends within an agent's rows", async () => {
+  const mesh = await openMesh({ kinds });
+  await mesh.get("room", "a").append(3);
+  const controller = new AbortController();
+  const lines = mesh.named.export("room", { signal: controller.signal })[Symbol.asyncIterator]();
+  await lines.next();
+  controller.abort(new Error("enough"));
+  await expect(lines.next()).rejects.toThrow(/^enough$/);
+});
+
+test.skipIf(process.platform === "win32")("export --to keeps a link and a pipe", async () => {
+  const [dataDir, directory] = [newDirectory(), newDirectory()];
+  const mesh = await openMesh({ kinds, dataDir });
+  await mesh.named.import([room("a")]);
+  const [line] = await collect(mesh.named.export());
+  const [file, link, pipe, pipeLink] = ["file", "link", "pipe", "pipe-link"].map((name) =>
+    join(directory, name),
+  );
+  symlinkSync(file, link);
+  for (const _ of ["without a file", "with one"]) {
+    expect((await commandLine(dataDir, `export --to ${link}`)).code).toBe(0);
+    expect([lstatSync(link).isSymbolicLink(), readFileSync(file, "utf8")]).toEqual([true, line]);
+  }
+  expect((await commandLine(dataDir, `export rom --to ${link}`)).code).toBe(1);
+  expect(readFileSync(file, "utf8")).toBe(line);
+  await promisify(execFile)("mkfifo", [pipe]);
+  symlinkSync(pipe, pipeLink);
+  for (const path of [pipe, pipeLink]) {
+    const read = readFile(pipe, "utf8");
+    expect((await commandLine(dataDir, `export --to ${path}`)).code).toBe(0);
+    expect([statSync(path).isFIFO(), await read]).toEqual([true, line]);
+  }
+  expect(readdirSync(directory).sort()).toEqual(["file", "link", "pipe", "pipe-link"]);
+});
+
+test("a destroy and an import that wait too long for a run say what to do", async () => {
+  const mesh = await openMesh({ kinds });
+  await mesh.get("room", "a", { oneWay: true }).sleep();
+  await expect.poll(() => mesh.named.runs.list(), { timeout: 30_000 }).toHaveLength(1);
+  await Promise.all([
+    expect(mesh.named.destroy("room:a")).rejects.toThrow(
+      /may not have been destroyed.*runs cancel/,
+    ),
+    expect(mesh.named.import([room("a")], { replace: true })).rejects.toThrow(
+      /may not have been imported.*runs cancel/,
+    ),
+  ]);
+}, 120_000);
 
 test("agents of a kind that is gone can be exported and destroyed", async () => {
   const [dataDir, project] = [newDirectory(), newDirectory()];

@@ -32,6 +32,8 @@ import { escapeControls } from "../../terminal/text-width.ts";
 
 /** Characters of an export that are written at a time. */
 const CHUNK_CHARACTERS = 256 * 1024;
+/** What each line of an export ends in. */
+const LINE_END = "}\n";
 /** The directories in a data directory that hold earlier copies of its agents. */
 const COPIES = /^(backups|frozen|forks|journal\.aside-\d+)$/;
 
@@ -105,6 +107,11 @@ function dataCommand<const P extends Parameters, Data>(
   });
 }
 
+/** In the console `kind:*` selects a kind, whereas for a program `*` is a key like any other. */
+function withoutWildcard(selection: string): string {
+  return selection.replace(/^([^:]+):\*$/, "$1");
+}
+
 /** The option `where` for these conditions. */
 async function conditionsOf(
   { agents }: DataSession,
@@ -148,7 +155,8 @@ export const exportCommand: MeshCommand = dataCommand({
   changes: false,
   leastRole: "admin",
   streams: ({ to = STANDARD_STREAM }) => ({ output: to }),
-  run: async (session, { selection, where }): Promise<ExportProgress> => {
+  run: async (session, { selection: typed, where }): Promise<ExportProgress> => {
+    const selection = typed === undefined ? undefined : withoutWildcard(typed);
     const { agents, signal, tell } = session;
     const streams = session.streams as CommandStreams;
     let progress: ExportProgress = { agents: 0, rows: 0, withRuns: 0 };
@@ -164,8 +172,9 @@ export const exportCommand: MeshCommand = dataCommand({
     })) {
       chunk += line;
       if (chunk.length < CHUNK_CHARACTERS) continue;
-      await streams.write(chunk);
-      chunk = "";
+      // The line's end waits for the next chunk, so that `import` refuses the output of an export that fails.
+      await streams.write(chunk.slice(0, -LINE_END.length));
+      chunk = LINE_END;
     }
     await streams.write(chunk);
     return progress;
@@ -244,9 +253,10 @@ export const destroyCommand: MeshCommand = dataCommand({
   destroys: true,
   needsYes: true,
   run: async (session, { selection, where, dryRun = false }) => {
+    const selected = withoutWildcard(selection);
     const earlierLetters = session.agents.deadLetters();
-    const agents = await session.agents.destroy(selection, {
-      ...(await conditionsOf(session, selection, where)),
+    const agents = await session.agents.destroy(selected, {
+      ...(await conditionsOf(session, selected, where)),
       dryRun,
       signal: session.signal,
       onProgress: (count) =>
