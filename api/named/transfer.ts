@@ -66,7 +66,10 @@ export interface ImportResult extends TransferCounts {
   readonly replaced: number;
 }
 
-/** Copies named agents out of a mesh and into it, and erases them. `selection` is `kind` or `kind:key`. */
+/**
+ * Copies named agents out of a mesh and into it, and erases them. `selection` is `kind` or `kind:key`. Unlike in the
+ * console, `*` is an ordinary key.
+ */
 export interface AgentTransfer {
   /**
    * The selected agents, by default all, as lines of JSON that end in a newline. Each agent is as of one commit, no
