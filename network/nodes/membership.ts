@@ -439,9 +439,12 @@ export function membership(ports: MembershipPorts): JoinedNode {
         }
         await wait(10);
       }
+      const { held: outbound, unfinishedInbound: inbound } = endpoint.gateway;
+      if (expectsHandover)
+        log.warn({ sectors: leases.held, outbound, inbound }, "the stop has reached its deadline");
       // Sectors move through the shared store, so they may all have left although NATS carries nothing.
       const isSilent = ({ heardMs }: Peer): boolean => clock.nowMs() - heardMs > SILENT_MS;
-      const isOwing = endpoint.gateway.unfinishedInbound > 0 && leases.held === 0;
+      const isOwing = inbound > 0 && leases.held === 0;
       hasUndelivered =
         expectsHandover && leases.hasSuccessor && (isOwing || peers.all.some(isSilent));
     },

@@ -49,7 +49,10 @@ export function readLimits(
 }
 
 const EXCEEDED = {
-  maxConnections: ["MESH_BUSY", "connections; retry later"],
+  maxConnections: [
+    "MESH_BUSY",
+    "connections, by this option or its limit on open files; retry later",
+  ],
   maxMessageBytes: ["MESH_PAYLOAD_TOO_LARGE", "bytes in a message; send less"],
   maxCalls: ["MESH_CALL_LIMIT", "running calls; await some"],
   maxStreams: [
