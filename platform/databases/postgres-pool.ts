@@ -17,6 +17,8 @@ export class PgPool {
   /** Failed connections that the server still works for. They count toward the maximum. */
   readonly #discarded = new Set<PgClient>();
   readonly #permits: Semaphore;
+  /** How often work has succeeded. */
+  #successes = 0;
   #isClosed = false;
 
   constructor(config: PgConfig, connections: number) {
@@ -29,16 +31,24 @@ export class PgPool {
     return this.#refusal.error;
   }
 
-  /** Lends a connection to `work`, and closes it if that rejects. Also rejects if none becomes free within 5 s. */
+  /**
+   * Lends a connection to `work`, and closes it if that rejects. Also rejects if, while it waits for a connection, no
+   * work succeeds for 5 s. A long queue at a slow database is no outage.
+   */
   use<T>(work: (client: PgClient) => Promise<T>): Promise<T> {
     if (this.#isClosed) return Promise.reject(new Error("it was closed"));
     const late = new AbortController();
-    const timer = setTimeout(
-      () => late.abort(new Error("timeout while all connections were busy")),
-      CONNECT_MS,
-    );
+    let seen = this.#successes;
+    const timer = setInterval(() => {
+      if (this.#successes > seen) {
+        seen = this.#successes;
+        return;
+      }
+      clearInterval(timer);
+      late.abort(new Error("timeout while all connections were busy"));
+    }, CONNECT_MS);
     const result = this.#permits.enter(late.signal).then(() => {
-      clearTimeout(timer);
+      clearInterval(timer);
       return this.#withClient(work);
     });
     const settled = (): boolean => this.#running.delete(result);
@@ -68,6 +78,7 @@ export class PgPool {
         : this.#take(idle);
     try {
       const result = await work(client);
+      this.#successes++;
       this.#idle.set(client, setTimeout(() => this.#take(client).end(), IDLE_MS).unref());
       this.#permits.leave();
       return result;

@@ -41,6 +41,14 @@ async function newCable() {
   return cable;
 }
 
+test("a queue for a connection that keeps moving is no outage, however long it is", async () => {
+  const query = poolOf(configOf("queue", NEVER_MS));
+  const results = await Promise.all(
+    Array.from({ length: 24 }, () => query("SELECT pg_sleep(0.3)")),
+  );
+  expect(results).toHaveLength(24);
+});
+
 test("the server ends a statement at its limit", async () => {
   const query = poolOf(configOf("limit", 300));
   await expect(query("SELECT pg_sleep(600)")).rejects.toThrow(/timeout/);
