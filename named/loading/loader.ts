@@ -110,8 +110,10 @@ export class Loader {
 
   #completed(snapshot: Buffer, { isBodyInStore }: RecordHead): Promise<() => Buffer> {
     if (!isBodyInStore && !isPatched(snapshot)) return completed(this.#parts, snapshot);
+    // The loads of a burst all begin before there is a backlog, so each checks again when its read is next.
     return this.#bodyReads
       .enter()
+      .then(() => this.#memory.backlog)
       .then(() => completed(this.#parts, snapshot))
       .finally(() => this.#bodyReads.leave());
   }
