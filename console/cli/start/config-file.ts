@@ -40,6 +40,12 @@ const FREE_OPTIONS: ReadonlySet<string> = new Set(["options", "request"]);
 /** In double quotes, the `\t` of `"C:\temp"` is a tab. */
 const QUOTED_WINDOWS_PATH = /^"(?:[a-z]:|\.\.?)\\[^\\]/i;
 
+/** What to do about the library's errors that a value or a pasted file commonly causes. */
+const FIXES: Partial<Record<Yaml.ErrorCode, string>> = {
+  BAD_SCALAR_START: "put the value in single quotes",
+  MULTIPLE_DOCS: "remove the --- line between them",
+};
+
 /** What is known of a value's type. */
 type Expected = "text" | "option" | "anything";
 
@@ -75,7 +81,10 @@ export function readConfigFile(full: string, path: string, problems: string[]): 
   for (const error of document.errors) {
     // The library appends a source excerpt on further lines.
     const [message] = error.message.split("\n");
-    refuse("YAML", `${briefly(path)}: ${message.replace(/:$/, "")}`);
+    const fix = FIXES[error.code];
+    const why =
+      error.code === "MULTIPLE_DOCS" ? "it has several documents" : message.replace(/:$/, "");
+    refuse("YAML", `${briefly(path)}: ${why}${fix === undefined ? "" : `; ${fix}`}`);
   }
   if (document.errors.length > 0 || document.contents === null) return [];
   if (!yaml.isMap(document.contents))
@@ -112,10 +121,15 @@ function misreadingOf(key: string, scalar: Yaml.Scalar, source: string): string 
   if (tag?.startsWith("!")) return "YAML reads a leading ! as a tag";
   if (QUOTED_WINDOWS_PATH.test(source.slice(range?.[0], range?.[1])))
     return "YAML reads a backslash in double quotes as an escape";
-  if (value !== null || scalar.source !== "") return undefined;
-  if (anchor !== undefined) return "YAML reads a leading & as an anchor";
-  // Elsewhere, `workers: #4` is a value that was commented out.
   const isSecret = /(password|secret|token|api-?key)$/i.test(key);
+  if (isSecret && /^(Null|NULL)$/.test(scalar.source ?? "") && value === null)
+    return "YAML reads this word as no value";
+  const isAliased = anchor !== undefined && source.includes(`*${anchor}`);
+  const isEmpty = value === null && scalar.source === "";
+  if (anchor !== undefined && (isEmpty || (isSecret && !isAliased)))
+    return "YAML reads a leading & as an anchor";
+  if (!isEmpty) return undefined;
+  // Elsewhere, `workers: #4` is a value that was commented out.
   return isSecret && /^[ \t]*#[^\s]/.test(source.slice(range?.[0]))
     ? "YAML reads a leading # as a comment"
     : undefined;

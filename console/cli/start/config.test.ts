@@ -77,15 +77,20 @@ test("a setting that is a number takes YAML's spellings, but none that may mean 
   assert.match(problemsOf({ yaml: "total: 30.000" })[0], /^total: .*got 30\.000 /);
 });
 
-test.each(["!hunter2", "!x hunter2", "&hunter2", "#hunter2", '"C:\\temp\\new"'])(
-  "%s, of which YAML would lose characters, is refused with a hint",
-  (typed) => {
-    const [problem] = problemsOf({ yaml: `node: a\njoin-password: ${typed}\n` });
-    assert.match(problem, /^join-password: YAML reads .*:2\); put the value in single quotes$/);
-    assert.notInclude(problem, "hunter2");
-    assert.equal(read({ yaml: `join-password: '${typed}'` }).settings.joinPassword, typed);
-  },
-);
+test.each([
+  "!hunter2",
+  "!x hunter2",
+  "&hunter2",
+  "&x hunter2",
+  "NULL",
+  "#hunter2",
+  '"C:\\temp\\new"',
+])("%s, of which YAML would lose characters, is refused with a hint", (typed) => {
+  const [problem] = problemsOf({ yaml: `node: a\njoin-password: ${typed}\n` });
+  assert.match(problem, /^join-password: YAML reads .*:2\); put the value in single quotes$/);
+  assert.notInclude(problem, "hunter2");
+  assert.equal(read({ yaml: `join-password: '${typed}'` }).settings.joinPassword, typed);
+});
 
 test("a file in UTF-16 is read, and one in Windows-1252 is refused with the fix", () => {
   const text = "node: a\r\njoin-password: Grüße\r\n";
