@@ -36,7 +36,8 @@ const kindsOf = (
   version,
 ) => `import { defineKind } from "${new URL("../../dist/index.js", import.meta.url)}";
 const state = () => ({ sum: 0 });
-const actions = { add: (ctx, amount) => (ctx.state.sum += amount), sum: (ctx) => ctx.state.sum };
+const actions = { add: (ctx, amount) => (ctx.state.sum += amount), sum: (ctx) => ctx.state.sum,
+  async relay(ctx, key) { await ctx.sleep(1000); return ctx.get("account", key).add(1); } };
 export const account = defineKind({ state, version: ${version}, migrate: (old) => old,
   index: ({ sum }) => ({ sum, ${version > 1 ? "isRich: sum > 0" : ""} }),
   actions: { ...actions, ${version > 1 ? "bonus: (ctx) => (ctx.state.sum += 100)" : "legacy() {}"} } });
@@ -63,12 +64,13 @@ async function newMesh(hasJetStream = false) {
       version = 1,
       kinds = join(root, `${version}.mjs`),
       url = postgres.url(database),
+      maxActive = 600,
       ...nodes
     } = {},
   ) {
     const mesh = await createMesh({
       kinds,
-      maxActive: 600,
+      maxActive,
       workers: 1,
       watchdogMs: 60_000,
       log: "silent",
@@ -311,6 +313,21 @@ test(
       code: "MESH_HANDOVER",
     });
     await expectSums(staying, 1);
+  },
+  LONG_MS,
+);
+
+test(
+  "an action that a handover interrupts while its call waits for the same handover makes that call once",
+  async () => {
+    const { start } = await newMesh();
+    // One sector, so the callee leaves with its caller.
+    const small = { maxActive: 8, drainMs: 4000 };
+    const [leaving, staying] = [await start("a", small), await start("b", small)];
+    const relayed = staying.get("account", "k0", { timeoutMs: 90_000 }).relay("k1");
+    await until("the action has begun", () => leaving.named.rowOf("account:k0") >= 0);
+    await leaving.stop({ deadlineMs: 60_000 });
+    expect([await relayed, await staying.get("account", "k1").sum()]).toEqual([1, 1]);
   },
   LONG_MS,
 );

@@ -342,6 +342,21 @@ export class NodeGateway implements Gateway {
     }
   }
 
+  /**
+   * Drops the calls that interrupted turns have made and no agent has received. `turns` has each turn's start by agent,
+   * ms. The turns run again on another node and repeat these calls, which would otherwise take effect twice.
+   */
+  withdrawCallsOf(turns: ReadonlyMap<number, number>): void {
+    if (turns.size === 0) return;
+    const { words, doubles } = this.#thread.view.custody;
+    for (const [id, held] of [...this.#held]) {
+      const at = held.slot + SLOT_FRAME;
+      const beganMs = turns.get(Frame.source(words, at));
+      if (beganMs === undefined || held.isSentCall || !this.#isCall(held)) continue;
+      if (Frame.createdMs(doubles, at) >= beganMs) this.#end(id, held.slot);
+    }
+  }
+
   /** Whether a message is a call of a named agent whose caller awaits the result. */
   #isCall({ slot }: Held): boolean {
     const { custody, topology } = this.#thread.view;

@@ -3,7 +3,12 @@ import type { ThreadContext } from "../../../actors/thread/context.ts";
 import type { NamedRow, Request, SavedState } from "../../../actors/thread/control-requests.ts";
 import { MeshStoppedError, PayloadTooLargeError } from "../../../api/actor/errors.ts";
 import { RouteMark } from "../../../coordination/routing/routes.ts";
-import { clusterOf, leadOf, type Topology } from "../../../coordination/topology/topology.ts";
+import {
+  clusterOf,
+  leadOf,
+  namedRowsOf,
+  type Topology,
+} from "../../../coordination/topology/topology.ts";
 import { controlOf } from "../../../mailbox/lanes.ts";
 import { CONTROL_CURRENT } from "../../../mailbox/layout.ts";
 import { pauseOn } from "../../../platform/promises.ts";
@@ -189,7 +194,9 @@ export class SectorMigration {
     departure.onPhase("draining");
     await this.#quiet(sector, departure.drainMs);
     departure.onPhase("reading states");
+    const interrupted = this.#openNamedTurns(sector);
     const states = await this.#states(sector, true);
+    this.#ports.gateway.withdrawCallsOf(interrupted);
     departure.onPhase("storing states");
     await departure.keep(states);
     departure.onPhase("stopping agents");
@@ -212,6 +219,16 @@ export class SectorMigration {
       return [];
     });
     return (await this.#endDeparture(sector)) ? states : [];
+  }
+
+  /** By named agent of the sector: when its open turn began, ms. */
+  #openNamedTurns(sector: number): Map<number, number> {
+    const { topology, registry } = this.#ports.thread.view;
+    const { from, to } = namedRowsOf(topology, sector);
+    const turns = new Map<number, number>();
+    for (let row = from; row < to; row++)
+      if (registry.currentSinceMs[row] > 0) turns.set(row, registry.currentSinceMs[row]);
+    return turns;
   }
 
   /** From now on, the sector's new messages are held for its next holder. */
