@@ -1,8 +1,10 @@
 /** `destroy` in a stopped data directory, whose journal may still have calls for the destroyed agents. */
+
 import type { DestroyOptions } from "../api/named/transfer.ts";
 import type { TransferPorts } from "../named/transfer/ports.ts";
 import { PAGE_AGENTS } from "../named/transfer/selection.ts";
 import { agentTransfer } from "../named/transfer/transfer.ts";
+import { systemClock, wallNowMs } from "../platform/clock.ts";
 import type { StoppedJournal } from "../storage/journal/stopped-journal.ts";
 
 /**
@@ -28,7 +30,7 @@ export async function destroyStopped(
   // The journal comes first, so that a kill in between leaves agents that a second `destroy` finds.
   journal.makeDeadLetters(
     withCalls.flatMap((name) => waiting.get(name) ?? []),
-    Date.now(),
+    wallNowMs(systemClock),
   );
   for (let at = 0; at < withCalls.length; at += PAGE_AGENTS)
     await Promise.all(withCalls.slice(at, at + PAGE_AGENTS).map((name) => ports.destroy(name)));

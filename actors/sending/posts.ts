@@ -1,7 +1,6 @@
 import { answerPriority, FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import { copyHeader, emptyHeader, type Header, urgency } from "../../mailbox/header.ts";
 import type { Hooks } from "../hooks.ts";
-import { GATEWAY_IDS } from "../messaging/gateway.ts";
 import type { ThreadContext } from "../thread/context.ts";
 import { NO_NAME } from "./call-targets.ts";
 import type { FrameRouter } from "./frame-router.ts";
@@ -145,11 +144,10 @@ export class Posts {
     this.#post(this.#prepare(FrameKind.CONTROL, source, target, request, 3, id, 0, true));
   }
 
-  /** Answers a control request. Main tracks one from another node, even if its asker's sector has since moved here. */
+  /** Answers a control request. */
   replyControl(target: number, asker: number, id: number, value: unknown): void {
-    const receiver = id >= GATEWAY_IDS ? this.#thread.view.topology.orchestrator : asker;
     const priority = answerPriority(3, 1);
-    this.#post(this.#prepare(FrameKind.ANSWER, target, receiver, value, priority, id, 0, true));
+    this.#post(this.#prepare(FrameKind.ANSWER, target, asker, value, priority, id, 0, true));
   }
 
   /** Sends main an agent's answer to an operation. Throws if it cannot be encoded or is too long. */

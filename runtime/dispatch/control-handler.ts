@@ -1,5 +1,6 @@
 import { inspect } from "node:util";
 import { MAX_STATE_TEXT, printed } from "../../actors/inspection/printed.ts";
+import { GATEWAY_IDS } from "../../actors/messaging/gateway.ts";
 import { outsideAsk } from "../../actors/messaging/inbox.ts";
 import type {
   InspectReply,
@@ -273,6 +274,8 @@ export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word
     const target = Frame.target(ring.words, word);
     const asker = Frame.source(ring.words, word);
     const id = Frame.operation(ring.doubles, word);
+    // Main tracks a request from another node, even if its asker's sector has since moved here.
+    const receiver = id >= GATEWAY_IDS ? view.topology.orchestrator : asker;
     try {
       const request = payloadReader.decodeAt(ring.words, ring.bytes, word) as Request;
       if (asker !== view.topology.orchestrator && !isOwnBusiness(request, asker, view.topology))
@@ -283,15 +286,15 @@ export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word
         answer
           .catch((error: unknown) => ({ error: String(error) }))
           .then((value) => {
-            outbox.posts.replyControl(target, asker, id, value);
+            outbox.posts.replyControl(target, receiver, id, value);
             thread.nudge();
           });
       } else {
-        outbox.posts.replyControl(target, asker, id, answer);
+        outbox.posts.replyControl(target, receiver, id, answer);
       }
     } catch (error) {
       ports.log.error({ target, error: String(error) }, "a control request failed");
-      if (id !== 0) outbox.posts.replyControl(target, asker, id, { error: String(error) });
+      if (id !== 0) outbox.posts.replyControl(target, receiver, id, { error: String(error) });
     }
   };
 }
