@@ -5,7 +5,7 @@ import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { BrowsedEntry, BrowsedPage, BrowseQuery } from "../../api/named/browse.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import type { TableKey } from "../../api/named/tables.ts";
-import { notFound } from "../calls/call-header.ts";
+import { NOT_FOUND } from "../calls/call-header.ts";
 import { outlineIn } from "../calls/stubs.ts";
 import { storedRecord } from "../loading/whole-record.ts";
 import type { MainParts } from "../main.ts";
@@ -46,7 +46,7 @@ export async function browse(
       `${name} was not stored in time; its worker is blocked, or the mesh is frozen`,
     );
   const record = await storedRecord(store, name);
-  if (record === undefined) throw notFound(name);
+  if (record === undefined) throw new MeshError(NOT_FOUND, `${name} does not exist`);
   if (table === undefined)
     return {
       ...membersPage(codec.decode(record.subarray(readHead(record).stateAt)), path, from),
