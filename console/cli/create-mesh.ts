@@ -2,6 +2,7 @@ import type { Mesh, MeshOptions, MeshWithKinds } from "../../api/mesh/mesh-api.t
 import type { Devices } from "../../api/named/device-access.ts";
 import type { UntypedKinds } from "../../api/named/handle.ts";
 import { startMesh } from "../../runtime/start-mesh.ts";
+import { warnOfUnloadedBackup } from "./unloaded-backup.ts";
 
 /**
  * Starts a mesh and resolves when all its agents are ready.
@@ -42,6 +43,7 @@ export function createMesh<Kinds = UntypedKinds>(
 ): Promise<MeshWithKinds<Kinds>>;
 export function createMesh(options: MeshOptions): Promise<Mesh>;
 export async function createMesh(options: MeshOptions): Promise<Mesh> {
+  warnOfUnloadedBackup(options);
   const starting = startMesh(options);
   if (options?.dataDir === undefined || options.control === false) return starting;
   // Loads while the workers start. If it cannot, `startMesh` reports why: the package is bundled.

@@ -55,7 +55,7 @@ export const backupCommand: MeshCommand = meshCommand({
     action: choiceArgument(ACTIONS, "now (default) or list"),
     to: {
       schema: text("the path of a directory").optional(),
-      help: "directory for backups (default: backups/ in the data directory)",
+      help: "directory for backups, relative to the mesh's working directory (default: backups/ in the data directory)",
       value: "dir",
       file: "elsewhere",
     },
@@ -207,6 +207,11 @@ export const restoreCommand: FrontEndCommand = frontEndCommand({
       `${style.green(dryRun ? "Would restore" : "Restored")} to ${style.bold(data)}`,
       contentsOf(backup),
       `as of ${new Date(backup.takenMs).toISOString()}`,
-      `To start: mesh-30k start --thaw ${state} --data ${data}`,
+      ...(backup.named === undefined
+        ? [`To start: mesh-30k start --thaw ${state} --data ${data}`]
+        : [
+            `To start: mesh-30k start --kinds FILE --thaw ${state} --data ${data}`,
+            "If your own app runs the mesh, add --run status to load the backup and exit. Without that step, the app starts empty.",
+          ]),
     ].join("\n"),
 });
