@@ -46,8 +46,8 @@ export interface TransferPorts {
    * `mode` forbids that.
    */
   write(agent: ImportedAgent, pages: Iterable<Uint8Array>, mode: ImportMode): Promise<boolean>;
-  /** Resolves to whether the agent existed. */
-  destroy(name: string): Promise<boolean>;
+  /** Resolves to whether the agent existed and was destroyed. One that no longer matches `where` is kept. */
+  destroy(name: string, where?: object): Promise<boolean>;
   /** Rewrites the journal without the entries that have ended. */
   compactJournal(): Promise<void>;
 }

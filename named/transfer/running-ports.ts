@@ -132,11 +132,13 @@ export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
         call([agent.name, IMPORT, mode, ...parcels], CALL_TIMEOUT_MS + parcels.length * PAGE_MS),
       );
     },
-    async destroy(name) {
+    async destroy(name, where) {
       const kind = parts.kinds().find((each) => each.name === kindOfName(name));
       if (kind?.remote)
         throw new MeshError("MESH_UNSUPPORTED", `${name} is a device; see mesh-30k devices --help`);
-      return kind === undefined ? deleteStored(name) : call([name, DESTROY], CALL_TIMEOUT_MS);
+      return kind === undefined
+        ? deleteStored(name)
+        : call([name, DESTROY, where], CALL_TIMEOUT_MS);
     },
     compactJournal: async () => parts.disk?.compactJournal(),
   };

@@ -68,7 +68,7 @@ async function destroyAgents(
   for await (const names of selectedNames(ports, selection, options)) {
     const existed = options.dryRun
       ? names
-      : await Promise.all(names.map((name) => ports.destroy(name)));
+      : await Promise.all(names.map((name) => ports.destroy(name, options.where)));
     count += existed.filter(Boolean).length;
     options.onProgress?.(count);
   }

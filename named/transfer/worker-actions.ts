@@ -3,6 +3,8 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { ActionFunction } from "../catalog.ts";
+import { meets, parseWhere } from "../queries/conditions.ts";
+import { decodeFields } from "../queries/fields.ts";
 import type { StoreAccess } from "../stores/store.ts";
 import type { SideCommitter, Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
@@ -19,7 +21,7 @@ import {
 
 /** A built-in action that takes an {@link ImportMode}, an encoded agent and its pages. Returns whether it existed. */
 export const IMPORT = "\0import";
-/** A built-in action that returns whether the agent existed. */
+/** A built-in action that may take the conditions of a query. Returns whether it has destroyed an existing agent. */
 export const DESTROY = "\0destroy";
 
 /** What the actions need of a worker. */
@@ -38,7 +40,11 @@ export function transferAction(
     return (ctx, mode, ...parcels) =>
       importAgent(parts, transaction, ctx, mode as ImportMode, parcels as Parcel[]);
   if (name !== DESTROY) return undefined;
-  return (ctx) => {
+  return (ctx, where) => {
+    // A call may have changed the agent since the query found it.
+    const { fields } = transaction.kind;
+    if (where && fields && !meets(decodeFields(fields.encode(ctx.state)), parseWhere(where)))
+      return false;
     ctx.destroy();
     return transaction.activation.exists;
   };

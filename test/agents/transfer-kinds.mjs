@@ -6,6 +6,18 @@ const holding = () => ({
   index: (state) => ({ owner: state.owner }),
   tables: { lines: table(), notes: table() },
   actions: {
+    /** Changes the owner once `room:gone` has been destroyed, so after the query of that `destroy`. */
+    async giveAfterDestroy(ctx, owner) {
+      const gone = ctx.get("room", "gone", { create: false });
+      while (
+        await gone.nextId().then(
+          () => true,
+          () => false,
+        )
+      )
+        await ctx.sleep(10);
+      ctx.state.owner = owner;
+    },
     fill(ctx, { owner = null, value = null, lines = [], notes = [], calls = [] }) {
       ctx.state = { owner, value };
       for (const [key, row] of lines) ctx.tables.lines.set(key, row);

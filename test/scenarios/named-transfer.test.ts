@@ -132,6 +132,15 @@ test("random agents are equal after an export and an import into an empty mesh",
   }
 });
 
+test("destroy keeps an agent that stops matching while the deletion waits for its turn", async () => {
+  const mesh = await openMesh({ kinds });
+  await mesh.named.import([jsonLines(room("kept"), room("gone"))]);
+  const given = mesh.get("room", "kept").giveAfterDestroy("bob");
+  await expect(mesh.named.destroy("room", { where: { owner: "ada" } })).resolves.toBe(1);
+  await given;
+  expect(await collect(mesh.find("room"))).toEqual([{ key: "kept", fields: { owner: "bob" } }]);
+});
+
 describe.each(["running", "stopped", "crashed"])("on a %s mesh", (condition) => {
   /** Fills a mesh. `reopen` gives the mesh that has the directory afterwards. */
   async function prepare(fill: (mesh) => Promise<unknown>) {
