@@ -93,7 +93,12 @@ export function namedAdmin(
   async function send(call: Call): Promise<boolean> {
     const target = coordinatorOfName(view.topology, agentOf(call));
     const options = { timeoutMs: CALL_TIMEOUT_MS, priority: 2 } as const;
-    return resultOf((await rows.ask(target, call, options)) as Answer, call) === true;
+    const answer = (await rows.ask(target, call, options)) as Answer;
+    if (answer.state === 0) {
+      const text = `${agentOf(call)} did not answer within ${CALL_TIMEOUT_MS} ms, and may be unchanged; if it has an open run, end that with runs cancel, and retry`;
+      throw new MeshError("MESH_TIMEOUT", text);
+    }
+    return resultOf(answer, call) === true;
   }
 
   /** The name that an address stands for; undefined outside the named rows. Throws for an unused row or a bad key. */
