@@ -49,6 +49,8 @@ export interface GroupCall {
   readonly key?: string;
   /** From a run that repeats an `all`: the keys that were selected the first time, whose agents are loaded if need be. */
   readonly keys?: readonly string[];
+  /** From a run's `all`: the result is the keys of the selected agents, which are not called. */
+  readonly onlySelects?: boolean;
   /** From a run's `delegate`: the result is the name of the best agent, which is not called. */
   readonly onlyChooses?: boolean;
 }

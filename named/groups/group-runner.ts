@@ -65,6 +65,7 @@ export function groupRunner(
     const interrupts = outlineIn(parts.kinds(), kind).actions[call.action]?.interrupts === true;
     const deferred = new Set<string>();
     const keys = await keysOf(call, isOneByOne && interrupts ? deferred : undefined);
+    if (call.onlySelects) return [...(keys as Set<string>)];
     const loads = !isRemote && (options.stored === true || options.where !== undefined);
     if (isOneByOne && ((call.keys ?? options.where) !== undefined || deferred.size > 0)) {
       const { thresholds } = planGather(settingsOf(options)[1], QUORUM);
@@ -111,7 +112,7 @@ export function groupRunner(
     const { where, stored, signal } = options as AllOptions;
     const outline = outlineIn(parts.kinds(), kind);
     const isRestricted = hasUser(origin) && (outline.hasRule || origin.admits !== undefined);
-    if (where === undefined && !isRestricted) return undefined;
+    if (where === undefined && !isRestricted && !call.onlySelects) return undefined;
     const keys = new Set<string>();
     if (where !== undefined) {
       // As the user, or the filter would reveal fields that `find` does not show.

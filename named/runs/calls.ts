@@ -18,7 +18,7 @@ import { outlastTrouble } from "./trouble.ts";
 const UNCERTAIN_RETRIES = 3;
 
 /** `key` is the same in every attempt, and undefined outside a run. */
-type Send<T> = (signal: AbortSignal | undefined, key: string | undefined) => Promise<T>;
+type Send<T> = (signal: AbortSignal | undefined, key: string | undefined, wait: Wait) => Promise<T>;
 
 /** The options of a handle's call. `hasOwnTimeout` is false if `timeoutMs` is the default. */
 export type CallSettings = AskOptions & { readonly hasOwnTimeout?: boolean };
@@ -37,7 +37,7 @@ async function send<T>(
   wait.onAbort((error) => Object(error).code !== "MESH_STEP_TIMEOUT" && own?.cancel(error));
   transaction.openWaits++;
   try {
-    return await how(own?.signal ?? given, key);
+    return await how(own?.signal ?? given, key, wait);
   } finally {
     transaction.endWait();
     if (given !== undefined) own?.cancel();

@@ -197,7 +197,8 @@ function batchOf(changed: ReadonlySet<Entry>): Entry[] {
   return end < 0 ? entries : entries.slice(0, end);
 }
 
-function sizeOf({ name, bytes, error, value }: Entry): number {
+function sizeOf({ name, bytes, error, value, selection = [] }: Entry): number {
   const text = typeof value === "string" ? Buffer.byteLength(value) : 0;
-  return ENTRY_BYTES + name.length + text + (bytes?.length ?? 0) + (error?.length ?? 0);
+  const keys = selection.reduce((sum, key) => sum + Buffer.byteLength(key), 0);
+  return ENTRY_BYTES + name.length + text + keys + (bytes?.length ?? 0) + (error?.length ?? 0);
 }

@@ -14,6 +14,8 @@ import { isChildTrouble } from "../runs/trouble.ts";
 
 /** How often a run on several nodes repeats an `all` that some agents have not answered. */
 const NODE_REPEATS = 2;
+/** Maximum size of the keys that a run stores for one `all`, bytes. A larger selection is made again by a replay. */
+const MAX_SELECTION_BYTES = 8 * 1024 * 1024;
 
 type Parts = RunParts & { readonly newId: () => string };
 
@@ -46,10 +48,49 @@ function mainRequest(parts: Parts, run: Run, call: GroupCall | TaskCall, name: s
   let repeats = isKeyed && run.hasNodes && (options.at ?? "now") === "now" ? NODE_REPEATS : 0;
   const ownTimeoutMs =
     options.timeoutMs === kind?.outline.timeoutMs ? undefined : options.timeoutMs;
-  let keys: string[] | undefined;
+  const storesSelection = isKeyed && !("forecast" in options && options.forecast);
 
-  async function request(signal: AbortSignal | undefined, key?: string): Promise<unknown> {
+  /** Stores the selection before any agent is called: by a replay, agents may have unloaded, appeared or stopped matching. */
+  async function select(entry: Entry, signal: AbortSignal | undefined): Promise<string[]> {
+    const selecting = {
+      ...call,
+      onlySelects: true,
+      options: { ...options, ...defined({ signal }) },
+    };
+    const keys = (await callMain(parts.callMain, parts.newId(), selecting)) as string[];
+    if (keys.reduce((sum, key) => sum + Buffer.byteLength(key), 0) > MAX_SELECTION_BYTES)
+      return keys;
+    entry.selection = keys;
+    run.touch(entry);
+    await run.flushSoon();
+    return keys;
+  }
+
+  async function request(
+    signal: AbortSignal | undefined,
+    key: string | undefined,
+    { entry }: Wait,
+  ): Promise<unknown> {
+    if (!storesSelection || key === undefined || entry === undefined)
+      return callAgents(signal, key);
+    let keys = entry.selection;
+    if (keys === undefined) {
+      const selected = await select(entry, signal);
+      // Without keys, the first attempt reaches the active agents in one operation, which is faster.
+      if (options.where !== undefined) keys = selected;
+    }
+    const result = await callAgents(signal, key, keys);
+    entry.selection = undefined;
+    return result;
+  }
+
+  async function callAgents(
+    signal: AbortSignal | undefined,
+    key?: string,
+    selected?: readonly string[],
+  ): Promise<unknown> {
     const { clock } = parts.thread.ports;
+    let keys = selected;
     const untilMs = clock.nowMs() + (ownTimeoutMs ?? Number.POSITIVE_INFINITY);
     for (let { timeoutMs } = options; ; ) {
       const result = (await callMain(parts.callMain, parts.newId(), {

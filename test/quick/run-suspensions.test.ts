@@ -204,3 +204,38 @@ describe("the runtime's trouble is not a run's outcome", () => {
     expect(mesh.deadLetters.list().map(({ reason }) => reason)).toEqual(["poison", "poison"]);
   });
 });
+
+test.each([{}, { where: { isOpen: true } }])(
+  "a run's all of %o has the same agents and results after a crash",
+  async (options) => {
+    const member = defineKind({
+      state: () => ({ isOpen: true, calls: 0 }),
+      index: ({ isOpen }) => ({ isOpen }),
+      idleMs: 1000,
+      actions: {
+        join: (ctx) => void Object.assign(ctx.state, { hasJoined: true }),
+        calls: (ctx) => ctx.state.calls,
+        async close(ctx) {
+          if (ctx.key === "slow") await ctx.sleep(9000);
+          ctx.state.isOpen = false;
+          return ++ctx.state.calls;
+        },
+      },
+    });
+    const { mesh, job, oneWay } = await start(
+      async (ctx) => [...(await ctx.all("member", options).close()).values].sort(),
+      { kinds: { member } },
+    );
+    for (const key of ["fast", "slow"]) await mesh.get("member", key).join();
+    await oneWay.work();
+    await mesh.advance(5000);
+    await mesh.get("member", "late").join();
+    await mesh.crash();
+    await mesh.advance(60_000);
+    expect(await job.result()).toEqual([
+      ["fast", 1],
+      ["slow", 1],
+    ]);
+    expect(await mesh.get("member", "late").calls()).toBe(0);
+  },
+);
