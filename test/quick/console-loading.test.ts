@@ -43,6 +43,7 @@ test("no entry point or thread loads the console until it is used", () => {
     "meshMetrics",
     "serveControl",
     "serveMesh",
+    "warnOfUnloadedBackup",
   ]);
   for (const name of ["serveConnection", "ControlClient", "tableOf"])
     expect(loaded).not.toContain(name);
