@@ -76,7 +76,8 @@ describe("the tool loop", () => {
       "Error: out of order",
       expect.stringMatching(/^x{50000}\n\[10 more characters were cut]$/),
     ]);
-  });
+    // The file's first test also compiles the runtime's source, which a test mesh loads on demand.
+  }, 240_000);
 
   test("ends at maxSteps, and the action is rolled back", async () => {
     let runs = 0;

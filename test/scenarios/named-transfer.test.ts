@@ -130,7 +130,7 @@ test("random agents are equal after an export and an import into an empty mesh",
       });
     }
   }
-});
+}, 240_000);
 
 test("destroy keeps an agent that stops matching while the deletion waits for its turn", async () => {
   const mesh = await openMesh({ kinds });
