@@ -288,7 +288,7 @@ export function checkAllOptions(options: Omit<AllOptions, "forecast">, nowMs: nu
   planGather(gather, QUORUM);
 }
 
-/** Whether an outcome comes from the action. Any other could reveal an agent to a user whom it would refuse. */
+/** Whether an outcome comes from the action. Any other outcome could reveal an agent to a user that `allow` refuses. */
 function showsAdmission(outcome: AllOutcome<unknown> | undefined): boolean {
   if (outcome?.status === "failed") return !outcome.error.code.startsWith("MESH_");
   return outcome?.status === "ready";

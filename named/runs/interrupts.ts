@@ -22,7 +22,7 @@ import { answerWaiting, isWaiting, type WaitingCall } from "./waiting-calls.ts";
 
 /** Calls of one agent that are remembered in memory as having hit something. */
 const MAX_SPENT = 1024;
-/** The longest that a run stands still while a call is judged, ms. A schema or the store may be slow. */
+/** Maximum pause of a run while an interrupting call is checked, ms. A schema or the store may be slow. */
 const MAX_PAUSE_MS = 2000;
 
 /** A call that has been made before hits nothing, and takes its turn. One that is refused has an error. */

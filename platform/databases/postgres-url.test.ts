@@ -2,7 +2,7 @@ import pg from "pg";
 import { expect, test } from "vitest";
 import { readPostgresUrls, setPassword, withoutPassword } from "./postgres-url.ts";
 
-/** Where the driver would connect, and as whom. */
+/** The server and the user that the driver would connect with. */
 function loginOf(url: URL): string {
   const { user, password, host, port, database } = new pg.Client(url.href);
   return [user, password, host, port, database].join(" | ");
