@@ -1,5 +1,6 @@
 // A node with the kinds of `workflow-kinds.mjs`, in a process that `workflow-nodes.ts` can kill.
 import { createMesh } from "../../dist/index.js";
+import { answerRequests } from "../support/answer-requests.mjs";
 
 const { effects, ...options } = JSON.parse(process.argv[2]);
 process.env.WORKFLOW_EFFECTS = effects;
@@ -18,12 +19,4 @@ const actions = {
   sectors: () => mesh.nodes.status().nodes.find(({ here }) => here)?.sectors,
 };
 
-process.on("message", async ({ id, action, args }) => {
-  try {
-    process.send({ id, value: await actions[action](...args) });
-  } catch (error) {
-    process.send({ id, error: `${error.code} ${error.message}` });
-  }
-});
-process.on("disconnect", () => process.exit());
-process.send({ id: 0 });
+answerRequests(actions);

@@ -2,6 +2,7 @@
 import { createServer } from "node:http";
 import { setTimeout } from "node:timers/promises";
 import { attachMesh, createMesh, readCut, serveMesh } from "../../dist/index.js";
+import { answerRequests } from "./answer-requests.mjs";
 
 const { from, clientPort, ...options } = JSON.parse(process.argv[2]);
 const mesh = await createMesh({
@@ -84,12 +85,4 @@ const actions = {
   stop: () => mesh.stop(),
 };
 
-process.on("message", async ({ id, action, args }) => {
-  try {
-    process.send({ id, value: await actions[action](...args) });
-  } catch (error) {
-    process.send({ id, error: `${error.code} ${error.message}` });
-  }
-});
-process.on("disconnect", () => process.exit());
-process.send({ id: 0 });
+answerRequests(actions);

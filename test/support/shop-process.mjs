@@ -1,6 +1,7 @@
 // A server with the kinds of `shop-kinds.mjs`, as the guide builds one. See `shop.ts`.
 import { createServer } from "node:http";
 import { attachMesh, createMesh } from "../../dist/index.js";
+import { answerRequests } from "./answer-requests.mjs";
 
 const { clientPort, version, ...options } = JSON.parse(process.argv[2]);
 process.env.SHOP_VERSION = String(version);
@@ -18,12 +19,4 @@ const actions = {
   stop: (deadlineMs) => mesh.stop({ deadlineMs }),
 };
 
-process.on("message", async ({ id, action, args }) => {
-  try {
-    process.send({ id, value: await actions[action](...args) });
-  } catch (error) {
-    process.send({ id, error: `${error.code} ${error.message}` });
-  }
-});
-process.on("disconnect", () => process.exit());
-process.send({ id: 0 });
+answerRequests(actions);
