@@ -181,7 +181,10 @@ export class NamedClient implements NamedAgents {
         confirm(sendOneWay(target, call, options), CALL_TIMEOUT_MS),
     };
     const sync = (): Promise<void> => syncIndex(parts, { name: RUNS_FIELD, index: [] }, {});
-    this.runs = runAdmin({ ...parts, caller: this.#caller, sync });
+    this.runs = runAdmin({
+      ...{ ...parts, caller: this.#caller, sync },
+      details: (agent) => this.details(agent),
+    });
     const transfer = lazyTransfer({ ...parts, ask: askInAnyOrder, disk: options.disk });
     this.export = transfer.export;
     this.import = transfer.import;

@@ -18,7 +18,7 @@ import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology/topology.ts";
 import { activeAgentBytes } from "../platform/heap.ts";
 import type { Activation } from "./activation.ts";
-import { detailsOf } from "./admin/agent-details.ts";
+import { detailsOf, printedProgress } from "./admin/agent-details.ts";
 import { LargeResults } from "./calls/large-results.ts";
 import { callIds } from "./calls/stream-reader.ts";
 import { Stubs } from "./calls/stubs.ts";
@@ -40,6 +40,7 @@ import { IndexBuilder } from "./queries/index-builder.ts";
 import { checkKeys } from "./queries/key-checks.ts";
 import { needsNewerIndex } from "./queries/newer-index.ts";
 import { ConcurrentReads } from "./reads/concurrent-reads.ts";
+import { AgentProgress } from "./reads/progress.ts";
 import { deviceHost } from "./remote/device-host.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { EarlyCalls } from "./runs/early-calls.ts";
@@ -111,10 +112,14 @@ function assemble(
       if (isWaiting) suspensions.suspendAll();
     },
     mayCloseCycle: (slot, activation) => earlyCalls.isFromParent(slot, activation),
-    onEnd: (activation) => loadHooks.unload(activation),
+    onEnd(activation) {
+      progress.onEnd(activation);
+      loadHooks.unload(activation);
+    },
     offer: (slot, activation) => reads.take(slot, activation),
   });
-  const base: WorkerParts = { thread, codec, store, catalog, table, directory, callMain };
+  const progress = new AgentProgress(codec, (agent) => watches.onProgress(agent));
+  const base: WorkerParts = { thread, codec, store, catalog, table, directory, progress, callMain };
   const loadHooks = new LoadHooks(base);
   const loader = new Loader(base, profiles, memory);
   const wakeups = new Wakeups(base);
@@ -329,8 +334,12 @@ export class NamedHost implements NamedRouter {
 
   async details(name: string): Promise<object> {
     const activation = this.#directory.find(name);
-    if (activation?.kind === undefined) return {};
-    return detailsOf(this.#parts, activation.kind.outline, activation);
+    const { progress: shown } = this.#parts;
+    const progress = activation?.isLoaded ? shown.of(activation) : shown.ofName(name);
+    return {
+      ...(progress !== undefined && { progress: printedProgress(progress) }),
+      ...(activation?.kind && (await detailsOf(this.#parts, activation.kind.outline, activation))),
+    };
   }
 
   countCalls(): WorkerReport {
@@ -376,5 +385,6 @@ export class NamedHost implements NamedRouter {
   release(sector: number): void {
     this.#directory.close(sector);
     this.#parts.watches.release(sector);
+    this.#parts.progress.release(sector, this.#parts.thread.view.topology.sectors);
   }
 }

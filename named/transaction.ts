@@ -101,6 +101,8 @@ export class Transaction {
   action = "";
   /** For a scheduled call: its entry, and whether it may have run before. */
   scheduled: { readonly call: ScheduleEntry; readonly mayRepeat: boolean } | undefined = undefined;
+  /** Set once its action has assigned `ctx.progress`: what has to be told of its commit or rollback. */
+  progress: { end(transaction: Transaction): void } | undefined = undefined;
   /** Runs in the cycle that commits the transaction. */
   onCommit: (() => void) | undefined = undefined;
   /** The turn has ended while the action still runs, and may still refer to the live state. */

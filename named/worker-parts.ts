@@ -1,5 +1,6 @@
 import type { Directory, DirectoryParts } from "./directory.ts";
 import type { MainRequest } from "./main-requests.ts";
+import type { AgentProgress } from "./reads/progress.ts";
 import type { StoreAccess } from "./stores/store.ts";
 
 /** What all components of named agents on one worker share. */
@@ -7,6 +8,7 @@ export interface WorkerParts
   extends Pick<DirectoryParts, "thread" | "codec" | "catalog" | "table"> {
   readonly store: StoreAccess;
   readonly directory: Directory;
+  readonly progress: AgentProgress;
   /** See `NamedHostOptions.callMain`. */
   readonly callMain: (request: MainRequest) => Promise<unknown>;
 }

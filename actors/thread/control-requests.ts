@@ -114,6 +114,8 @@ export interface WatchRequest {
   /** With the encodings of each one's call and origin. */
   readonly added: readonly (readonly [id: number, call: Uint8Array, origin: Uint8Array])[];
   readonly removed: readonly number[];
+  /** The hub can apply APPEND edits, which one of release 0.3.0 cannot. */
+  readonly readsAppends?: boolean;
 }
 
 /** Asks for bytes of a result that did not fit its answer. */

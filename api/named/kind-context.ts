@@ -144,6 +144,12 @@ export interface KindContext<
    * (MESH_STATE_TOO_LARGE). A handle or an instance with private fields in it fails the action (MESH_UNSUPPORTED_VALUE).
    */
   state: State;
+  /**
+   * Assign any data to show it to reads and watches while the action runs. It is copied and frozen, is never stored, and
+   * becomes undefined with the action's commit or rollback. A function in it throws MESH_UNSUPPORTED_VALUE.
+   */
+  // biome-ignore lint/suspicious/noExplicitAny: each action of a kind may show another type
+  progress: any;
   readonly schedule: Schedule<Name>;
   readonly tables: TablesOf<Declared["tables"]>;
   readonly caller: CallOrigin;
@@ -212,6 +218,8 @@ export interface KindContext<
 export interface ReadContext<State = unknown, Tables = unknown>
   extends Pick<KindContext, "kind" | "key" | "address" | "caller" | "local" | "clock" | "log"> {
   readonly state: State;
+  /** What the running action has assigned to `ctx.progress`; undefined if none runs. */
+  readonly progress: KindContext["progress"];
   readonly tables: ReadonlyTablesOf<Tables>;
 }
 

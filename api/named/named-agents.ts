@@ -139,6 +139,8 @@ export interface AgentDetails {
     readonly args: string;
   }[];
   readonly steps?: readonly RunningStep[];
+  /** Its `ctx.progress`, printed. */
+  readonly progress?: string;
 }
 
 /** The part of an inspection that only named agents have. */

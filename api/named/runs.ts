@@ -56,6 +56,8 @@ export interface RunDetails extends RunSummary {
   readonly args: string;
   /** The agent that called it, if one did. */
   readonly caller?: string;
+  /** The `ctx.progress` of an open run, printed. */
+  readonly progress?: string;
   /** In the order in which they began: the last 1,000. */
   readonly history: readonly RunEntry[];
   /** The number of earlier entries. */

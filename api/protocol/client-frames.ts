@@ -58,6 +58,7 @@ export type WatchFrame = readonly [
   key: string,
   action: string,
   args: Encoded,
+  readsAppends?: boolean,
 ];
 
 /** The first frame. `secret` is random, and the same for all connections of one client. */

@@ -1,9 +1,12 @@
 /** Changes of a value as data. Stored states and watched reads both use them. */
 
-/** `[SET, ...path, value]`, `[DELETE, ...path]` or `[SPLICE, ...path, index, deleted, items]`. They are stored. */
+/**
+ * `[SET, ...path, value]`, `[DELETE, ...path]` or `[SPLICE, ...path, index, deleted, items]`, which are stored, and in
+ * watches also `[APPEND, ...path, text]`.
+ */
 export type Edit = readonly unknown[];
 /** The first element of an {@link Edit}. */
-export const EditType = { SET: 0, DELETE: 1, SPLICE: 2 } as const;
+export const EditType = { SET: 0, DELETE: 1, SPLICE: 2, APPEND: 3 } as const;
 
 /** Items that are passed to one call as arguments. */
 const CHUNK = 8192;
@@ -48,14 +51,26 @@ export function applyEdits(
         list.splice(index + at, 0, ...items.slice(at, at + CHUNK));
       continue;
     }
-    const member = type === EditType.SET ? path.pop() : undefined;
+    const member = type === EditType.DELETE ? undefined : path.pop();
     const key = path.pop();
     const parent = path.reduce<object>(open, root);
     if (type === EditType.SET) put(parent, key, member);
+    else if (type === EditType.APPEND) put(parent, key, `${memberOf(parent, key)}${member}`);
     else if (parent instanceof Map) parent.delete(key);
     else Reflect.deleteProperty(parent, key as string);
   }
   return root.get(0);
+}
+
+/** The edits that lead to `next`, for a reader of release 0.3.0: each APPEND becomes a SET of the whole text. */
+export function withoutAppends(edits: readonly Edit[], next: unknown): readonly Edit[] {
+  if (!edits.some(([type]) => type === EditType.APPEND)) return edits;
+  return edits.map((edit) => {
+    if (edit[0] !== EditType.APPEND) return edit;
+    const path = edit.slice(1, -1);
+    const text = path.reduce((parent, key) => memberOf(parent as object, key), next);
+    return [EditType.SET, ...path, text];
+  });
 }
 
 /** {@link applyEdits} for a value that is shared, and so is frozen. It freezes the edits too. */

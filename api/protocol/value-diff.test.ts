@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { applyFrozen } from "./edits.ts";
+import { applyFrozen, EditType, withoutAppends } from "./edits.ts";
 import { encodeValue } from "./json-values.ts";
 import { diffValues } from "./value-diff.ts";
 
@@ -11,7 +11,7 @@ const { value } = fc.letrec((tie) => {
   return {
     value: fc.oneof(
       { maxDepth: 3 },
-      fc.constantFrom(0, -0, 1, Number.NaN, "x", null, undefined),
+      fc.constantFrom(0, -0, 1, Number.NaN, "x", "xy", "xyz", null, undefined),
       fc.nat(1).chain((n) => fc.constantFrom(new Date(n), new Set([n]), Uint8Array.of(n))),
       fc.array(tie("value"), { maxLength: 7 }),
       entries.map((pairs) => Object.fromEntries(pairs)),
@@ -33,10 +33,20 @@ test("the edits between any two values make the second of the first, and change 
     const [before, after] = [textOf(old), textOf(next)];
     const edits = diffValues(old, next);
     expect([textOf(applyFrozen(old, edits)), textOf(old)]).toEqual([after, before]);
+    const older = withoutAppends(edits, next);
+    expect(older.map(([type]) => type)).not.toContain(EditType.APPEND);
+    expect(textOf(applyFrozen(old, older))).toBe(after);
     expect(edits.length === 0).toBe(before === after);
     expect(diffValues(next, structuredClone(next))).toEqual([]);
   });
   fc.assert(property, { numRuns: 2000 });
+});
+
+test("text that grows at its end is the added part, unless that splits a character", () => {
+  expect(diffValues({ parts: [{ text: "Once" }] }, { parts: [{ text: "Once upon" }] })).toEqual([
+    [EditType.APPEND, "parts", 0, "text", " upon"],
+  ]);
+  expect(diffValues("a\ud83d", "a😀")).toEqual([[EditType.SET, "a😀"]]);
 });
 
 const cards = Array.from({ length: 500 }, (_, id) => ({ id, text: `card ${id}`, tags: ["a"] }));

@@ -2,7 +2,7 @@
 import { type Edit, EditType, memberOf } from "./edits.ts";
 import { encodeValue } from "./json-values.ts";
 
-const { SET, DELETE, SPLICE } = EditType;
+const { SET, DELETE, SPLICE, APPEND } = EditType;
 /** Comparisons for each item of a list that may go into finding where the others have moved. */
 const SEARCHES_AN_ITEM = 4;
 /** When those are used up, the search still looks this far. */
@@ -26,6 +26,10 @@ export function diffValues(old: unknown, next: unknown): Edit[] {
 /** Returns whether any part of `old` is kept. Otherwise one edit replaces it. */
 function compare(old: unknown, next: unknown, path: Path, edits: Edit[]): boolean {
   if (Object.is(old, next)) return true;
+  if (typeof old === "string" && typeof next === "string" && hasGrown(old, next)) {
+    edits.push([APPEND, ...path, next.slice(old.length)]);
+    return true;
+  }
   const from = edits.length;
   let keeps = false;
   if (Array.isArray(old) && Array.isArray(next)) keeps = compareLists(old, next, path, edits);
@@ -36,6 +40,13 @@ function compare(old: unknown, next: unknown, path: Path, edits: Edit[]): boolea
   edits.length = from;
   edits.push([SET, ...path, next]);
   return false;
+}
+
+/** Whether `next` continues `old`. Half of a surrogate pair would not survive as UTF-8. */
+function hasGrown(old: string, next: string): boolean {
+  const endsInHighSurrogate = (old.charCodeAt(old.length - 1) & 0xfc00) === 0xd800;
+  // V8 compares equal strings as memory, and `startsWith` one character at a time.
+  return old !== "" && !endsInHighSurrogate && next.slice(0, old.length) === old;
 }
 
 /** Whether it is an object or Map whose keys can be steps of a path. */

@@ -49,7 +49,7 @@ export class ClientWatches {
     const id = requests.add({
       frame(id) {
         // An older server would close the connection.
-        if (connection.welcome?.maxWatches) return `["watch",${id},${fields}]`;
+        if (connection.welcome?.maxWatches) return `["watch",${id},${fields},true]`;
         throw new MeshError("MESH_UNSUPPORTED", "watch needs a newer mesh-30k on the server");
       },
       receive,

@@ -51,9 +51,9 @@ function storedFacts({ named }: Inspection): Fact[] {
   return named.active ? pairs : [["state", "unloaded; its next call activates it"], ...pairs];
 }
 
-/** A named agent's steps, index fields, schedule and tables. */
+/** A named agent's steps, progress, index fields, schedule and tables. */
 function detailFacts({ named }: Inspection): Fact[] {
-  const { steps = [], fields = {}, schedule = [], tables = [] } = named ?? {};
+  const { steps = [], fields = {}, schedule = [], tables = [], progress } = named ?? {};
   const fact = (label: string, lines: readonly string[]): Fact => [
     escapeControls(label),
     lines.length > 0 &&
@@ -64,6 +64,7 @@ function detailFacts({ named }: Inspection): Fact[] {
       "current step",
       steps.map(({ name, action, attempt }) => `${name} of ${action}, attempt ${attempt}`),
     ),
+    fact("progress", progress === undefined ? [] : [progress]),
     fact(
       "index",
       Object.entries(fields).map(([name, value]) => `${name} = ${JSON.stringify(value)}`),

@@ -11,6 +11,15 @@ import { AgentTable, type TableParts } from "../tables/agent-table.ts";
 /** Items of each list, and characters of each value. */
 const ITEMS = 10;
 const TEXT = 160;
+/** Characters of `ctx.progress`. */
+const PROGRESS_TEXT = 1000;
+
+/** `ctx.progress` as an operator sees it. Of a long text that is the end, where it grows. */
+export function printedProgress(progress: unknown): string {
+  if (typeof progress !== "string") return printed(progress, PROGRESS_TEXT);
+  if (progress.length <= PROGRESS_TEXT) return progress;
+  return `…${progress.slice(1 - PROGRESS_TEXT).toWellFormed()}`;
+}
 
 /** Leaves out what the agent does not have, and what is in rows while the store fails. */
 export async function detailsOf(

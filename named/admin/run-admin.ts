@@ -2,6 +2,7 @@ import { printed } from "../../actors/inspection/printed.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
+import type { AgentDetails } from "../../api/named/named-agents.ts";
 import type { RunDetails, RunEntry, RunQuery, RunSummary, Runs } from "../../api/named/runs.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { callOf, fieldsOf } from "../calls/call-header.ts";
@@ -27,6 +28,8 @@ export interface RunAdminParts extends MainParts {
   readonly caller: Pick<Caller, "oneWay" | "expedite">;
   /** Resolves when the store has the runs of every worker. */
   sync(): Promise<void>;
+  /** What the worker of an active agent knows of it. */
+  details(agent: string): Promise<AgentDetails>;
 }
 
 /** Reads runs from the store, so that looking at them needs no turn of their agents, and sends those agents commands. */
@@ -131,10 +134,12 @@ export function runAdmin(parts: RunAdminParts): Runs {
       // The entries inside a model's answer are its events.
       const entries = all.filter(({ parent }) => byPosition.get(parent)?.type !== "model");
       const { address } = fieldsOf(call.header);
+      const { progress }: AgentDetails = record.status === "open" ? await parts.details(agent) : {};
       return {
         ...summaryOf(agent, record),
         args: printed(call.args, TEXT),
         ...(address !== undefined && { caller: address }),
+        ...(progress !== undefined && { progress }),
         history: entries.slice(-MAX_SHOWN).map((entry) => entryOf(entry, depthOf(entry))),
         shownMs: Math.round(wallNowMs(main.thread.ports.clock)),
         omitted: Math.max(0, entries.length - MAX_SHOWN),

@@ -21,6 +21,7 @@ export class CommittedContext implements ReadContext {
   readonly #activation: Activation;
   readonly #header: CallHeader | undefined;
   #state: unknown;
+  #progress: unknown;
 
   constructor(parts: WorkerParts, activation: Activation, header?: CallHeader) {
     this.#parts = parts;
@@ -41,12 +42,24 @@ export class CommittedContext implements ReadContext {
   }
 
   get state(): unknown {
-    this.#state ??= this.#committedState();
+    if (this.#state === undefined) {
+      this.#state = this.#committedState();
+      // With the state, or a read that awaits could miss both a draft and its committed result.
+      this.#progress = this.#parts.progress.of(this.#activation);
+    }
     return this.#state;
   }
 
   set state(_: unknown) {
     throw readOnly(this.address, "change the state");
+  }
+
+  get progress(): unknown {
+    return this.#state === undefined ? this.#parts.progress.of(this.#activation) : this.#progress;
+  }
+
+  set progress(_: unknown) {
+    throw readOnly(this.address, "assign ctx.progress");
   }
 
   get tables(): object {

@@ -125,6 +125,7 @@ export class ActionOutcomes {
     const { activation, kind, cell, action } = transaction;
     run.abandon();
     transaction.close();
+    if (transaction.progress !== undefined) this.#parts.progress.suspend(transaction, run.id);
     if (transaction.hasState) activation.rollBack();
     const next = new Transaction(activation, kind, cell);
     next.answer = this.#suspendedOutcome(run, wakeMs);
@@ -248,6 +249,7 @@ export class ActionOutcomes {
     const run = transaction.run as Run | undefined;
     run?.close(true);
     transaction.close();
+    transaction.progress?.end(transaction);
     activation.usedMs = this.#thread.context.nowMs;
     this.observeError(activation, transaction.action, cell, error);
     if (hasState) this.#parts.streams.rollBack(transaction);

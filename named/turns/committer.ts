@@ -381,6 +381,7 @@ export class Committer implements SnapshotListener {
       activation.fields = transaction.fields;
       this.#parts.writeBehind.noteFields(activation);
     }
+    transaction.progress?.end(transaction);
     transaction.onCommit?.();
     if (record === undefined && sends === undefined) return this.read(activation, answer);
     return new Commit(answer, snapshot, sends, this.#isDurable, this);

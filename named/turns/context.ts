@@ -81,6 +81,15 @@ export class ActionContext implements KindContext {
     if (!activation.isLiveState(state)) activation.state = this.#parts.codec.clone(state);
   }
 
+  get progress(): unknown {
+    return this.#parts.progress.ownOf(this.#transaction);
+  }
+
+  set progress(progress: unknown) {
+    this.#transaction.checkOpen();
+    this.#parts.progress.set(this.#transaction, progress);
+  }
+
   get schedule(): Schedule {
     return new Scheduler(this.#transaction, this.#parts.codec);
   }

@@ -2,7 +2,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
 import type { CallOrigin } from "../../api/named/kind-context.ts";
-import { EditType } from "../../api/protocol/edits.ts";
+import { type Edit, EditType, withoutAppends } from "../../api/protocol/edits.ts";
 import { diffValues } from "../../api/protocol/value-diff.ts";
 import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
 import { errorReply } from "../calls/calls.ts";
@@ -17,10 +17,20 @@ const NO_VALUE = Symbol("no value");
 export class WatchContext extends CommittedContext {
   /** The read has asked for its caller, so other users cannot share its result. */
   isPersonal = false;
+  hasReadProgress = false;
 
   override get caller(): CallOrigin {
     this.isPersonal = true;
     return super.caller;
+  }
+
+  override get progress(): unknown {
+    this.hasReadProgress = true;
+    return super.progress;
+  }
+
+  override set progress(progress: unknown) {
+    super.progress = progress;
   }
 }
 
@@ -29,11 +39,15 @@ export class WatchView {
   readonly id: number;
   /** It has failed for a reason that may pass without a commit. */
   isTroubled = false;
+  /** Its latest read has used `ctx.progress`. Any other need not run again when only that changes. */
+  showsProgress = false;
   readonly #thread: NamedThread;
+  readonly #sendsAppends: boolean;
   #value: unknown = NO_VALUE;
   #error: string | undefined;
 
-  constructor(thread: NamedThread, id: number) {
+  constructor(thread: NamedThread, id: number, sendsAppends: boolean) {
+    this.#sendsAppends = sendsAppends;
     this.#thread = thread;
     this.id = id;
   }
@@ -43,8 +57,7 @@ export class WatchView {
     try {
       if (isRefusal(result)) throw result;
       const value = this.#retain(result, 0);
-      const edits =
-        this.#value === NO_VALUE ? [[EditType.SET, value]] : diffValues(this.#value, value);
+      const edits = this.#editsTo(value);
       const bytes = edits.length > 0 && new Uint8Array(encodeResult(this.#thread, edits));
       this.#value = value;
       this.#error = undefined;
@@ -65,6 +78,12 @@ export class WatchView {
     this.#error = text;
     this.isTroubled = thrown instanceof MeshError && !isRefusal(thrown);
     return { id: this.id, ...(isNew && { error }) };
+  }
+
+  #editsTo(value: unknown): readonly Edit[] {
+    if (this.#value === NO_VALUE) return [[EditType.SET, value]];
+    const edits = diffValues(this.#value, value);
+    return this.#sendsAppends ? edits : withoutAppends(edits, value);
   }
 
   /** A copy that no later read can change. It shares the frozen parts of the state, which makes the next diff cheap. */

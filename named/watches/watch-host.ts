@@ -30,6 +30,8 @@ import { WatchContext, WatchView } from "./view.ts";
 const EXPIRY_MS = 4 * RENEW_MS;
 /** Reads give the thread back to other work after this time, ms. */
 const SLICE_MS = 20;
+/** A read of `ctx.progress` runs again if a commit came while it awaited, because its rows may be from before that. */
+const MAX_READS = 3;
 
 /** The dependencies of {@link WatchHost}. */
 export interface WatchParts extends WorkerParts {
@@ -64,7 +66,11 @@ class HubWatches {
   isUsed = true;
   /** The agent has committed since the last evaluation began, and the hub has been told. */
   hasChanged = false;
+  /** The same for an assignment of `ctx.progress`. */
+  hasNewProgress = false;
   hasNewWatchers = false;
+  /** See {@link WatchRequest.readsAppends}. */
+  readsAppends = false;
 }
 
 /** A worker's end of watches. They are kept by name and only in memory, so they neither create an agent nor keep it loaded. */
@@ -82,10 +88,19 @@ export class WatchHost {
 
   /** Call it in the cycle of each commit. */
   onCommit(agent: string): void {
-    if (this.#agents.size === 0) return;
+    if (this.#agents.size > 0) this.#notify(agent, "hasChanged");
+  }
+
+  /** Call it when the agent's `ctx.progress` has changed. */
+  onProgress(agent: string): void {
+    this.#notify(agent, "hasNewProgress");
+  }
+
+  #notify(agent: string, change: "hasChanged" | "hasNewProgress"): void {
     for (const [hub, watches] of this.#agents.get(agent) ?? []) {
-      if (!watches.hasChanged) this.#parts.events.post({ agent, hub, notice: { type: "changed" } });
-      watches.hasChanged = true;
+      if (!watches.hasChanged && !watches.hasNewProgress)
+        this.#parts.events.post({ agent, hub, notice: { type: "changed" } });
+      watches[change] = true;
     }
   }
 
@@ -102,7 +117,7 @@ export class WatchHost {
     const isTroubled = (): boolean => [...watches.views.values()].some((view) => view.isTroubled);
     if (
       watches.watchers.size === 0 ||
-      !(watches.hasChanged || watches.hasNewWatchers || isTroubled())
+      !(watches.hasChanged || watches.hasNewProgress || watches.hasNewWatchers || isTroubled())
     )
       return { status: "unchanged" };
     const missing = this.#missingRead(agent, watches);
@@ -145,12 +160,14 @@ export class WatchHost {
   }
 
   /** Undefined if the worker does not have what the hub has told it before. */
-  #register({ agent, hub, id, after, added, removed }: WatchRequest): HubWatches | undefined {
+  #register(request: WatchRequest): HubWatches | undefined {
+    const { agent, hub, id, after, added, removed } = request;
     const { codec } = this.#parts;
     const hubs = this.#agents.get(agent) ?? new Map<string, HubWatches>();
     const watches = after === 0 ? new HubWatches() : hubs.get(hub);
     if (watches?.request !== after) return undefined;
     watches.request = id;
+    watches.readsAppends = request.readsAppends === true;
     watches.isUsed = true;
     watches.hasNewWatchers ||= added.length > 0;
     for (const each of removed) watches.watchers.delete(each);
@@ -186,25 +203,39 @@ export class WatchHost {
 
   async #evaluate(watches: HubWatches, activation: Activation): Promise<WatchReport> {
     const { thread, directory } = this.#parts;
+    const isOnlyProgress = !watches.hasChanged && !watches.hasNewWatchers;
     watches.hasChanged = false;
+    watches.hasNewProgress = false;
     watches.hasNewWatchers = false;
     activation.usedMs = thread.ports.clock.nowMs();
     this.#sliceEndMs = activation.usedMs + SLICE_MS;
     const refused = this.#refuse(watches, activation);
     const earlier = watches.views;
-    const views: ViewReport[] = [];
+    const isCurrent = (view: WatchView | undefined): boolean =>
+      isOnlyProgress && view !== undefined && !view.showsProgress && !view.isTroubled;
+    const outdated = [...watches.watchers.values()].filter(({ view }) => !isCurrent(view));
+    watches.views = new Map([...earlier].filter(([, view]) => isCurrent(view)));
+    const views: ViewReport[] = Array.from(watches.views.values(), ({ id }) => ({ id }));
     const moved: [number, number][] = [];
-    watches.views = new Map();
     /** Runs the read for the first of watchers with equal arguments. Returns those that cannot share its result. */
     const share = async (group: readonly Watcher[]): Promise<Watcher[]> => {
       const [{ call, origin, callKey, userKey }] = group;
       while (thread.ports.clock.nowMs() > this.#sliceEndMs) await this.#nextSlice();
-      const ctx = new WatchContext(this.#parts, activation, origin);
-      let outcome = this.#read(ctx, activation, call);
-      if (outcome instanceof Promise) outcome = await outcome;
+      let ctx: WatchContext;
+      let outcome: Outcome | Promise<Outcome>;
+      let revision: number;
+      let reads = 0;
+      do {
+        ({ revision } = activation);
+        ctx = new WatchContext(this.#parts, activation, origin);
+        outcome = this.#read(ctx, activation, call);
+        if (outcome instanceof Promise) outcome = await outcome;
+      } while (ctx.hasReadProgress && revision !== activation.revision && ++reads < MAX_READS);
       // A read that asks for one user's identity may, after a commit, not ask for the next one's.
       const key = ctx.isPersonal || watches.views.has(callKey) ? callKey + userKey : callKey;
-      const view = earlier.get(key) ?? new WatchView(thread, ++watches.lastView);
+      const view =
+        earlier.get(key) ?? new WatchView(thread, ++watches.lastView, watches.readsAppends);
+      view.showsProgress = ctx.hasReadProgress;
       watches.views.set(key, view);
       views.push("error" in outcome ? view.fail(outcome.error) : view.succeed(outcome.result));
       return group.filter((watcher) => {
@@ -215,7 +246,7 @@ export class WatchHost {
       });
     };
     await Promise.all(
-      groupsOf(watches.watchers.values(), "callKey").map(async (group) =>
+      groupsOf(outdated, "callKey").map(async (group) =>
         Promise.all(groupsOf(await share(group), "userKey").map(share)),
       ),
     );

@@ -310,7 +310,7 @@ export class WebSession implements Principal {
     this.#admit(asked, fail, open, after !== null);
   }
 
-  #watch([, id, kind, key, action, encoded]: WatchFrame): void {
+  #watch([, id, kind, key, action, encoded, readsAppends]: WatchFrame): void {
     const { user } = this;
     const { limits, named, errors } = this.#access;
     this.#watches ??= new Map();
@@ -320,6 +320,7 @@ export class WebSession implements Principal {
     const watch = new ServedWatch(this, id, `${kind}:${key}`, (error) =>
       errors.explain(error, request),
     );
+    watch.readsAppends = readsAppends === true;
     this.#watches.set(id, watch);
     const open = (): (() => void) => {
       this.#access.checkCall(kind, action, args, false);

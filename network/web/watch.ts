@@ -1,6 +1,6 @@
 import type { WatchedResult, WatchListener } from "../../api/named/client-port.ts";
 import type { ClientError } from "../../api/protocol/client-frames.ts";
-import type { Edit } from "../../api/protocol/edits.ts";
+import { type Edit, withoutAppends } from "../../api/protocol/edits.ts";
 import { answerText, errorFrame, errorText } from "./answers.ts";
 import type { WebSession } from "./session.ts";
 
@@ -20,10 +20,21 @@ function updateFrame(id: number, edits: readonly Edit[]): string {
   return known.frame;
 }
 
+/** Edits without APPEND, so that older clients also share one frame. */
+const older = new WeakMap<readonly Edit[], readonly Edit[]>();
+
+function olderEdits(edits: readonly Edit[], { value }: WatchedResult): readonly Edit[] {
+  const known = older.get(edits) ?? withoutAppends(edits, value);
+  older.set(edits, known);
+  return known;
+}
+
 /** One watch on one connection. A client that is behind gets only the latest result. */
 export class ServedWatch implements WatchListener {
   readonly id: number;
   readonly agent: string;
+  /** The client can apply APPEND edits, which one of release 0.3.0 cannot. */
+  readsAppends = false;
   readonly #owner: WebSession;
   readonly #explain: (error: unknown) => ClientError;
   /** The last value that was sent. */
@@ -63,7 +74,8 @@ export class ServedWatch implements WatchListener {
     if (result === undefined) return;
     try {
       if (result instanceof Error) throw result;
-      const edits = result.editsSince(this.#sent);
+      const changes = result.editsSince(this.#sent);
+      const edits = this.readsAppends ? changes : olderEdits(changes, result);
       if (edits.length > 0 || this.#sentError !== undefined)
         this.#owner.send(updateFrame(this.id, edits), this.agent);
       this.#sent = result;

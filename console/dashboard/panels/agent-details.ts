@@ -20,19 +20,22 @@ export interface AgentDetails {
     readonly name: string;
     readonly attempt: number;
   }[];
+  readonly progress?: string;
 }
 
-/** Its current steps, index fields, schedule and tables, without those that are empty. */
+/** Its current steps, progress, index fields, schedule and tables, without those that are empty. */
 export function detailsOf({
   steps = [],
   fields = {},
   schedule = [],
   tables = [],
+  progress,
 }: AgentDetails): HTMLElement[] {
   const stepRows = steps.map(({ action, name, attempt }) => [action, name, String(attempt)]);
   const fieldRows = Object.entries(fields).map(([name, value]) => [name, JSON.stringify(value)]);
   return [
     ...section("Current step", ["action", "step", "attempt"], stepRows),
+    ...progressOf(progress),
     ...section("Index", ["field", "value"], fieldRows),
     ...section("Schedule", ["due", "call"], dueRows(schedule)),
     ...tables.flatMap(({ name, rows, hasMore }) => {
@@ -40,6 +43,12 @@ export function detailsOf({
       return section(title, ["key", "value"], rows);
     }),
   ];
+}
+
+/** The printed `ctx.progress` of its running action, under a heading. */
+export function progressOf(progress: string | undefined): HTMLElement[] {
+  if (progress === undefined) return [];
+  return [element("h3", {}, "Progress"), element("pre", {}, progress)];
 }
 
 /** Its earliest scheduled calls; undefined if it has none. */

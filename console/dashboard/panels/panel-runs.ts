@@ -4,6 +4,7 @@ import { button, byId, type Content, element, errorNote, fill, note, paragraph }
 import type { DashboardSession } from "../session.ts";
 import { table } from "../tables.ts";
 import { clockTime, milliseconds } from "../words.ts";
+import { progressOf } from "./agent-details.ts";
 
 const LISTED = 50;
 /** By action: the label of its button, and its effect. */
@@ -37,6 +38,7 @@ interface Entry {
 type Details = Run & {
   readonly args: string;
   readonly shownMs: number;
+  readonly progress?: string;
   readonly history: readonly Entry[];
 };
 
@@ -67,7 +69,8 @@ export function openRuns(session: DashboardSession): (run: Run) => Promise<void>
     load("run", async () => {
       const { run } = await session.run<{ run: Details }>("runs", { action: "show", agent, id });
       const title = element("h3", {}, `${run.agent} ${run.action} ${run.args}`);
-      return [title, timeline(run), session.may("runs", "operate") ? buttons(run) : undefined];
+      const steering = session.may("runs", "operate") ? buttons(run) : undefined;
+      return [title, timeline(run), ...progressOf(run.progress), steering];
     });
   const list = (): Promise<void> =>
     load("runs", async () => {

@@ -1,0 +1,120 @@
+import { sectorOfName } from "../../actors/thread/names.ts";
+import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
+import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
+import type { Activation } from "../activation.ts";
+import type { StateCodec } from "../state/state-codec.ts";
+import type { Transaction } from "../transaction.ts";
+
+/** The progress that a worker keeps for suspended runs, and what each counts as at least, bytes. The oldest is dropped. */
+const MAX_SUSPENDED_BYTES = 8 * 1024 * 1024;
+const MIN_SUSPENDED_BYTES = 256;
+
+interface Running {
+  readonly transaction: Transaction;
+  readonly value: unknown;
+}
+
+interface Suspended {
+  readonly runId: string;
+  readonly value: unknown;
+  readonly bytes: number;
+}
+
+/** The values of `ctx.progress` on one worker, by agent. They are kept only in memory. */
+export class AgentProgress {
+  readonly #codec: StateCodec;
+  readonly #onChange: (agent: string) => void;
+  readonly #running = new Map<string, Running>();
+  /** A run that sleeps has not ended, so its progress outlasts its turn and the unloading of its agent. */
+  readonly #suspended = new Map<string, Suspended>();
+  #suspendedBytes = 0;
+
+  constructor(codec: StateCodec, onChange: (agent: string) => void) {
+    this.#codec = codec;
+    this.#onChange = onChange;
+  }
+
+  /** What the agent's running action or suspended run has assigned last. It is frozen. */
+  of({ name, runs }: Pick<Activation, "name" | "runs">): unknown {
+    const running = this.#running.get(name);
+    if (running !== undefined) return running.value;
+    const suspended = this.#suspended.get(name);
+    return suspended?.runId === runs?.open?.id ? suspended?.value : undefined;
+  }
+
+  /** The same for an operator, who needs no loaded agent. */
+  ofName(name: string): unknown {
+    return (this.#running.get(name) ?? this.#suspended.get(name))?.value;
+  }
+
+  /** What this attempt has assigned. A replay starts without the value that reads still get. */
+  ownOf(transaction: Transaction): unknown {
+    const running = this.#running.get(transaction.activation.name);
+    return running?.transaction === transaction ? running.value : undefined;
+  }
+
+  /** Shows a copy of `value` until the transaction commits or rolls back. Throws UnsupportedValueError. */
+  set(transaction: Transaction, value: unknown): void {
+    const { name } = transaction.activation;
+    this.#running.set(name, { transaction, value: this.#frozenCopy(value, 0) });
+    this.#forgetSuspended(name);
+    transaction.progress = this;
+    this.#onChange(name);
+  }
+
+  /** Call it in the cycle of the transaction's commit or rollback, so that watches get both in one update. */
+  end(transaction: Transaction): void {
+    const { name } = transaction.activation;
+    if (this.#running.get(name)?.transaction !== transaction) return;
+    this.#running.delete(name);
+    this.#onChange(name);
+  }
+
+  /** Keeps the value of a transaction whose run is being suspended. */
+  suspend(transaction: Transaction, runId: string): void {
+    const { name } = transaction.activation;
+    const value = this.ownOf(transaction);
+    const bytes = Math.max(MIN_SUSPENDED_BYTES, this.#codec.encode(value, "progress"));
+    this.#running.delete(name);
+    this.#suspended.set(name, { runId, value, bytes });
+    this.#suspendedBytes += bytes;
+    for (const oldest of this.#suspended.keys()) {
+      if (this.#suspendedBytes <= MAX_SUSPENDED_BYTES) break;
+      this.#forgetSuspended(oldest);
+      this.#onChange(oldest);
+    }
+  }
+
+  /** The agent has restarted or lost its row, so its action will neither commit nor roll back. */
+  onEnd(activation: Activation): void {
+    const transaction = this.#running.get(activation.name)?.transaction;
+    if (transaction?.activation === activation) this.end(transaction);
+  }
+
+  /** Forgets the suspended runs of a sector that leaves, because they may continue elsewhere. */
+  release(sector: number, sectors: number): void {
+    for (const name of this.#suspended.keys())
+      if (sectorOfName(name, sectors) === sector) this.#forgetSuspended(name);
+  }
+
+  #forgetSuspended(name: string): void {
+    this.#suspendedBytes -= this.#suspended.get(name)?.bytes ?? 0;
+    this.#suspended.delete(name);
+  }
+
+  /** Not through the codec, which would copy a growing text at every assignment. */
+  #frozenCopy(value: unknown, depth: number): unknown {
+    if (typeof value === "function" || typeof value === "symbol")
+      throw new UnsupportedValueError("progress", `has a ${typeof value}; assign only data`);
+    if (typeof value !== "object" || value === null) return value;
+    if (depth > MAX_DEPTH)
+      throw new UnsupportedValueError("progress", "is circular, or nested too deeply");
+    if (Array.isArray(value))
+      return Object.freeze(Array.from(value, (item) => this.#frozenCopy(item, depth + 1)));
+    if (Object.getPrototypeOf(value) !== Object.prototype)
+      return this.#codec.decode(this.#codec.copyOf(value, "progress"));
+    const copy: Record<string, unknown> = { ...value };
+    for (const key in copy) copy[key] = this.#frozenCopy(copy[key], depth + 1);
+    return Object.freeze(copy);
+  }
+}
