@@ -23,13 +23,14 @@ import { isNamedRow, namedRowsOf } from "../../coordination/topology/topology.ts
 import { restartOrder } from "../../supervisors/healing/admin-actions.ts";
 import { NOT_LOADED } from "../activation.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
+import { RESET, UNDO_RESET } from "../calls/protocol.ts";
 import { outlineIn } from "../calls/stubs.ts";
 import type { NamedClient } from "../client.ts";
 import { readHead, withBody } from "../state/record.ts";
 import { StateCodec } from "../state/state-codec.ts";
 import { KEEP_ROWS } from "../stores/row-writes.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
-import { MAX_RESETS, RESET, UNDO_RESET } from "../turns/state-resets.ts";
+import { MAX_RESETS } from "../turns/state-resets.ts";
 import { detailsOf } from "./agent-details.ts";
 
 /** Agents of a kind that are restarted at once. */
@@ -95,7 +96,7 @@ export function namedAdmin(
     const options = { timeoutMs: CALL_TIMEOUT_MS, priority: 2 } as const;
     const answer = (await rows.ask(target, call, options)) as Answer;
     if (answer.state === 0) {
-      const text = `${agentOf(call)} did not answer within ${CALL_TIMEOUT_MS} ms, and may be unchanged; if it has an open run, end that with runs cancel, and retry`;
+      const text = `${agentOf(call)} did not answer within ${CALL_TIMEOUT_MS} ms, and may be unchanged; see what it waits for with why, and retry`;
       throw new MeshError("MESH_TIMEOUT", text);
     }
     return resultOf(answer, call) === true;

@@ -28,6 +28,8 @@ export interface HeaderFields extends CallOrigin {
   readonly timeoutMs?: number;
   /** The parent has had no answer to an earlier copy, so a failed child gives its error instead of another attempt. */
   readonly isJoin?: boolean;
+  /** The agent has stored a run for an earlier copy of this call. If that run is gone, the call must not begin again. */
+  readonly mustJoin?: boolean;
   /** A child of the run `run` has ended. */
   readonly isChildNotice?: boolean;
 }

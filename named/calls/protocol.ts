@@ -34,3 +34,8 @@ export type StreamReply = readonly [step: number, value?: unknown];
 export const UNLOADED = "MESH_UNLOADED";
 /** Refusal of an operation or a delegated task by an agent that has been destroyed. */
 export const DESTROYED = "MESH_DESTROYED";
+
+/** The built-in actions behind `mesh.restart`. Each takes a reset id, and returns whether it changed the agent. */
+export const RESET = "\0reset";
+/** See {@link RESET}. */
+export const UNDO_RESET = "\0undo-reset";

@@ -66,7 +66,8 @@ export function groupRunner(
     const deferred = new Set<string>();
     const keys = await keysOf(call, isOneByOne && interrupts ? deferred : undefined);
     if (call.onlySelects) return [...(keys as Set<string>)];
-    const loads = !isRemote && (options.stored === true || options.where !== undefined);
+    const loads =
+      !isRemote && (options.stored === true || (call.keys ?? options.where) !== undefined);
     if (isOneByOne && ((call.keys ?? options.where) !== undefined || deferred.size > 0)) {
       const { thresholds } = planGather(settingsOf(options)[1], QUORUM);
       const outcomes = await callMatches(main, call, keys as Set<string>, interrupts);

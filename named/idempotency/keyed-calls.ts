@@ -63,7 +63,7 @@ export async function storedResultOf(
 export function onceByKey(
   parts: WorkerParts,
   transaction: Transaction,
-  { idempotencyKey, isRunCall, quota }: HeaderFields,
+  { idempotencyKey, isRunCall, mustJoin, quota }: HeaderFields,
   action: ActionFunction,
 ): ActionFunction {
   const { thread, codec } = parts;
@@ -88,6 +88,10 @@ export function onceByKey(
         first.digest === digestOf(codec.copyOf(args, "arguments"));
       if (isSame) return first.result;
       throw keyReused(transaction.action, ctx.address);
+    }
+    if (mustJoin && transaction.run?.stored === undefined) {
+      const text = `the run of ${transaction.action} was deleted when ${ctx.address} was reset or destroyed; its finished steps were not undone`;
+      throw new MeshError("MESH_RUN_NOT_FOUND", text);
     }
     const used = (quota && (await usage.get(dayOf(nowMs) + quota.owner))) ?? 0;
     // A run that continues is not refused halfway.

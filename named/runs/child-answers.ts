@@ -2,7 +2,7 @@
 import type { Activation } from "../activation.ts";
 import { storedResultOf } from "../idempotency/keyed-calls.ts";
 import type { WorkerParts } from "../worker-parts.ts";
-import { type ChildRequest, type ChildStatus, NO_CHILD, RUNNING } from "./child-protocol.ts";
+import { type ChildRequest, type ChildStatus, NO_CHILD } from "./child-protocol.ts";
 import { originOf } from "./kept-runs.ts";
 import type { RunCall, RunRecord } from "./records.ts";
 import { RunRows } from "./run-rows.ts";
@@ -20,7 +20,8 @@ export function needsAttempt({ cancels }: ChildRequest, child: RunRecord | undef
 
 /** What the parent of an open run is told. */
 export function statusOfOpen({ wakeMs }: Pick<RunRecord, "wakeMs">): ChildStatus {
-  return wakeMs === undefined ? RUNNING : { child: "waiting", untilMs: wakeMs };
+  if (wakeMs === undefined) return { child: "running", isStored: true };
+  return { child: "waiting", isStored: true, untilMs: wakeMs };
 }
 
 /** The error of a child that has failed, marked so that its parent does not take it for the runtime's. */

@@ -55,7 +55,10 @@ export class ChildCall {
     this.#child = entry.child as ChildRef;
     this.#options = options;
     this.#mayHaveBegun = mayBeSent && entry.attempts > 0 && !entry.isUnchanged;
-    if (!this.#mayHaveBegun) entry.startedMs = run.wallMs();
+    if (!this.#mayHaveBegun) {
+      entry.startedMs = run.wallMs();
+      entry.wasChildStored = undefined;
+    }
     run.children.add(wait);
   }
 
@@ -211,11 +214,13 @@ export class ChildCall {
       timeoutMs,
       ...(key === undefined && { isRunCall: true }),
       ...(this.#mayHaveBegun && { isJoin: true }),
+      ...(this.#entry.wasChildStored && { mustJoin: true }),
     };
     return callOf(agent, fields, action, args);
   }
 
   #onAnswer(reply: unknown): unknown {
+    this.#children.noteStatus(this.#entry, reply);
     if (reply === NO_ANSWER || statusOf(reply)?.child === "none") return RESEND;
     const { error, isChildError } = Object(reply);
     if (error === undefined || isChildError) return reply;

@@ -24,8 +24,9 @@ export const REQUEST_PRIORITY = 2;
 
 /** A reply that is no outcome of the child. */
 export type ChildStatus =
-  | { readonly child: "none" | "running" }
-  | { readonly child: "waiting"; readonly untilMs: number };
+  | { readonly child: "none" }
+  | { readonly child: "running"; readonly isStored?: true }
+  | { readonly child: "waiting"; readonly isStored: true; readonly untilMs: number };
 
 /** The child has not begun and never will, or has ended by its cancellation. */
 export const NO_CHILD: ChildStatus = { child: "none" };

@@ -12,6 +12,17 @@ import type { Run, RunParts } from "./run.ts";
 import { sleepFor } from "./sleeps.ts";
 import { isChildTrouble } from "./trouble.ts";
 
+/** The calls of one `ctx.all`. */
+export interface ChildGroup {
+  readonly kind: string;
+  readonly action: string;
+  /** Aborts the calls, and resolves with the keys of the agents that may have begun theirs. */
+  close(): Promise<readonly string[]>;
+}
+
+/** Calls of one group that are being cancelled at a time. */
+const OPEN_CANCELLATIONS = 512;
+
 /** The children of one attempt of a run. */
 export class Children {
   /** Resolves at the next notice that a child has ended. */
@@ -23,6 +34,7 @@ export class Children {
   /** Each resolves with the child's reply if it finished after all, and otherwise with undefined. */
   readonly #stops = new Map<Entry, Promise<unknown>>();
   readonly #stopped = new Set<Entry>();
+  readonly #groups = new Map<Entry, ChildGroup>();
 
   constructor(parts: RunParts, run: Run) {
     this.#parts = parts;
@@ -36,6 +48,12 @@ export class Children {
     const entry = wait.entry as Entry;
     this.#waits.set(entry, wait);
     if (this.#stopped.delete(entry)) this.#stops.delete(entry);
+  }
+
+  /** Notes the wait for an `all`, whose calls are then stopped like children. */
+  addGroup(wait: Wait, group: ChildGroup): void {
+    this.#groups.set(wait.entry as Entry, group);
+    this.add(wait);
   }
 
   onNotice(): void {
@@ -78,15 +96,33 @@ export class Children {
 
   #open(): Entry[] {
     return [...this.#waits.keys()].filter(
-      ({ child, order, attempts }) => child !== undefined && order === undefined && attempts > 0,
+      ({ order, attempts }) => order === undefined && attempts > 0,
     );
   }
 
   /** Cancels a child, and resolves when it has ended: with its reply if it finished after all. Never rejects. */
   stop(entry: Entry): Promise<unknown> {
-    const stop = this.#stops.get(entry) ?? this.#stop(entry);
+    const group = this.#groups.get(entry);
+    const stop =
+      this.#stops.get(entry) ?? (group ? this.#stopGroup(entry, group) : this.#stop(entry));
     this.#stops.set(entry, stop);
     return stop;
+  }
+
+  /** The key stays the same for a later attempt, because some agents may have finished. */
+  async #stopGroup(entry: Entry, { kind, action, close }: ChildGroup): Promise<undefined> {
+    const keys = (await close()).values();
+    const caller = this.#run.transaction.activation.name;
+    const cancelRest = async (): Promise<void> => {
+      for (const key of keys) {
+        const agent = `${kind}:${key}`;
+        if (agent !== caller) await this.#request({ agent, action }, this.keyOf(entry), true);
+      }
+    };
+    await Promise.all(Array.from({ length: OPEN_CANCELLATIONS }, cancelRest));
+    this.#stopped.add(entry);
+    this.#run.continueSoon();
+    return undefined;
   }
 
   async #stop(entry: Entry): Promise<unknown> {
@@ -112,14 +148,28 @@ export class Children {
    * Asks about a child or cancels it, until its agent has answered. Resolves with a status, the child's own reply, or
    * undefined from a node of an earlier release. With `timeoutMs`, no answer in that time counts as no child.
    */
-  async request(
-    entry: Entry,
+  async request(entry: Entry, cancels: boolean, timeoutMs?: number): Promise<unknown> {
+    const child = entry.child as ChildRef;
+    const reply = await this.#request(child, this.keyOf(entry), cancels, timeoutMs);
+    this.noteStatus(entry, reply);
+    return reply;
+  }
+
+  /** Remembers if a reply shows that the entry's child is stored. */
+  noteStatus(entry: Entry, reply: unknown): void {
+    if (entry.wasChildStored || Object(reply).isStored !== true) return;
+    entry.wasChildStored = true;
+    this.#run.touch(entry);
+  }
+
+  async #request(
+    { agent, action }: ChildRef,
+    key: string,
     cancels: boolean,
     timeoutMs: number = Number.POSITIVE_INFINITY,
   ): Promise<unknown> {
     const { transaction, id } = this.#run;
-    const { agent, action } = entry.child as ChildRef;
-    const message = requestMessage(agent, id, { cancels, action, key: this.keyOf(entry) });
+    const message = requestMessage(agent, id, { cancels, action, key });
     for (let failures = 0; !transaction.isOver && transaction.cell.alive; failures++) {
       try {
         const reply = await this.ask(message, { priority: REQUEST_PRIORITY, timeoutMs });

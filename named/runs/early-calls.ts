@@ -1,6 +1,6 @@
 /**
  * Calls that act before their turn, while an action of their agent awaits something: interrupting calls, an operator's
- * cancellation, and the messages between runs and their children.
+ * cancellation or reset, and the messages between runs and their children.
  */
 import { MeshError } from "../../api/actor/errors.ts";
 import { actionOf, type Call, isWake } from "../../api/named/call.ts";
@@ -9,6 +9,7 @@ import type { Activation } from "../activation.ts";
 import { fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
 import { errorReply } from "../calls/calls.ts";
 import type { LargeResults } from "../calls/large-results.ts";
+import { RESET } from "../calls/protocol.ts";
 import { pause, thawed } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
@@ -18,6 +19,7 @@ import { type Interrupts, isInterruptible, openRunOf } from "./interrupts.ts";
 import { originOfCall } from "./kept-runs.ts";
 import { CANCEL } from "./records.ts";
 import type { Run } from "./run.ts";
+import { RunSuspension } from "./suspensions.ts";
 import { answerWaiting, entriesOf, readCall, type WaitingCall } from "./waiting-calls.ts";
 
 /** Messages that are decoded before the thread's other work gets its turn. */
@@ -210,6 +212,10 @@ export class EarlyCalls {
       if (isStream) interrupts.watchSchedule(during);
       return true;
     }
+    if (actionOf(withoutHeader(message)) === RESET) {
+      if (!isStream) await giveUpTurn(during.run as Run);
+      return false;
+    }
     const { run: id, isChildNotice } = fieldsOf(headerOf(message));
     if (id === undefined) return interrupts.hitFromMailbox(during, call);
     const run = during.run as Run;
@@ -235,7 +241,8 @@ export class EarlyCalls {
     const origin = childOriginOf(request);
     if (originOfCall(during, during.action) === origin) {
       await thawed(thread);
-      return !during.isOver && answerWaiting(thread, activation.row, call, RUNNING);
+      const status = activation.runs?.byOrigin.has(origin) ? statusOfOpen({}) : RUNNING;
+      return !during.isOver && answerWaiting(thread, activation.row, call, status);
     }
     await this.#scan(activation, mailbox);
     const child = activation.runs?.byOrigin.get(origin);
@@ -277,11 +284,17 @@ function cancelChild(during: Transaction): void {
   }
 }
 
+/** Suspends a run at once, whatever it awaits, so that the next message gets the turn. */
+async function giveUpTurn(run: Run): Promise<void> {
+  await run.flushSoon();
+  if (run.log !== undefined) run.transaction.deadline?.endTurn(new RunSuspension(run.wallMs()));
+}
+
 function isEarly({ kind }: Activation, message: Call): boolean {
   if (isWake(message)) return kind?.interrupts !== undefined;
   const { run, parentRun, isChildNotice } = fieldsOf(headerOf(message));
   const action = actionOf(withoutHeader(message)) as string;
-  if (run === undefined) return kind?.interrupts?.has(action) === true;
+  if (run === undefined) return action === RESET || kind?.interrupts?.has(action) === true;
   return action === CANCEL || parentRun !== undefined || isChildNotice === true;
 }
 

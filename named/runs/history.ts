@@ -173,6 +173,15 @@ export class RunHistory {
     return earliestMs;
   }
 
+  /**
+   * Whether a stop or a restart has ended the agent, with errors that are not meant for the action. A run continues in
+   * a later attempt, and an action that has returned no longer waits for anything.
+   */
+  get #isCutOff(): boolean {
+    const { transaction, isRun } = this.#run;
+    return !transaction.cell.alive && this.depth === 0 && (isRun || this.#isClosed);
+  }
+
   /** Resolves or rejects with the operation's outcome. */
   perform(operation: Operation): Promise<unknown> {
     const wait = new Wait(operation, this);
@@ -238,7 +247,7 @@ export class RunHistory {
 
   /** Takes the outcome of an operation that was started. Unless `record` has set `isWriting`, its turn may come at once. */
   settle(wait: Wait, isError: boolean, value: unknown): void {
-    if (wait.deliver !== undefined || this.#isSuspended) return;
+    if (wait.deliver !== undefined || this.#isSuspended || this.#isCutOff) return;
     const { entry } = wait;
     wait.deliver = () => (isError ? wait.reject(value) : wait.resolve(value));
     if (entry === undefined || this.#isClosed) wait.deliver();
@@ -321,6 +330,7 @@ export class RunHistory {
     this.#cancelGrace = undefined;
     this.#drain();
     this.#supervision?.onOutcome();
+    this.#run.noteResumed();
     deliver();
     if (entry.type === "cancel") this.#abortSignal(entry);
   }

@@ -140,6 +140,8 @@ export interface Entry extends Outcome {
   /** The attempts of a step that have failed since it last began. */
   failedAttempts?: number | undefined;
   child?: ChildRef | undefined;
+  /** The child's agent has reported that it has stored the child. If it no longer knows the child, that was deleted. */
+  wasChildStored?: boolean | undefined;
   /** The keys of the agents that `all` has selected, until it has its result. A replay calls the same agents. */
   selection?: readonly string[] | undefined;
   /** The child has been told to stop, or is about to be. */

@@ -3,6 +3,7 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { argumentsOf, type Call } from "../../api/named/call.ts";
 import type { RunEntryType } from "../../api/named/runs.ts";
 import type { RunningStep } from "../../api/named/steps.ts";
+import { CONTROL_RESUMED } from "../../mailbox/layout.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { afterMicrotasks } from "../../platform/scheduler.ts";
 import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
@@ -434,6 +435,7 @@ export class Run {
   #launch(wait: Wait, start: (wait: Wait) => unknown): void {
     const { history, entry } = wait;
     if (wait.deliver !== undefined) return;
+    this.noteResumed();
     // The operation sees its entry as the last attempt has left it.
     new Promise((resolve) => resolve(start(wait))).then(
       (value) => history.settle(wait, false, value),
@@ -503,6 +505,11 @@ export class Run {
   /** Calls `then` after `delayMs`; returns a function that cancels that. */
   later(delayMs: number, onTimer: () => void): () => void {
     return this.#parts.thread.later(delayMs, onTimer);
+  }
+
+  /** Tells the watchdog that this action's code runs next, so that it names this agent if that code hangs. */
+  noteResumed(): void {
+    this.#parts.thread.view.control[CONTROL_RESUMED] = this.transaction.activation.row + 1;
   }
 
   /** Tells the thread that an action has continued. */

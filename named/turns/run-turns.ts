@@ -6,7 +6,7 @@ import { FrameKind } from "../../mailbox/frame.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import type { Activation } from "../activation.ts";
 import { callOf, fieldsOf, type HeaderFields } from "../calls/call-header.ts";
-import { Verb } from "../calls/protocol.ts";
+import { RESET, Verb } from "../calls/protocol.ts";
 import { SUBSCRIBE } from "../events/notices.ts";
 import { argumentsDigest, keyReused } from "../idempotency/keyed-calls.ts";
 import { childOriginOf, needsAttempt, statusOfOpen, storedErrorOf } from "../runs/child-answers.ts";
@@ -20,7 +20,6 @@ import { afterRun, dueOf, originIdOf, withFirst } from "../schedules/schedule-ta
 import { fromStore } from "../stores/store-outages.ts";
 import type { Transaction } from "../transaction.ts";
 import type { ActionOutcomes, OutcomeParts } from "./action-outcomes.ts";
-import { RESET } from "./state-resets.ts";
 import type { TurnResult, TurnSteps } from "./turn-result.ts";
 
 /** What {@link RunTurns.take} returns for a call that takes an ordinary turn. */

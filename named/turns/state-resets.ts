@@ -1,6 +1,7 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import type { KindContext } from "../../api/named/kind-context.ts";
 import type { Table } from "../../api/named/tables.ts";
+import { RESET, UNDO_RESET } from "../calls/protocol.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { withRuns } from "../runs/records.ts";
 import { sizeOfSchedule } from "../schedules/schedule-rows.ts";
@@ -9,10 +10,6 @@ import { ownCopy, stateAt } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { Transaction } from "../transaction.ts";
 
-/** The built-in actions behind `mesh.restart`. Each takes a reset id, and returns whether it changed the agent. */
-export const RESET = "\0reset";
-/** See {@link RESET}. */
-export const UNDO_RESET = "\0undo-reset";
 /** Resets that can be undone. */
 export const MAX_RESETS = 100;
 /** Bytes of copies beyond which the oldest resets are forgotten. */

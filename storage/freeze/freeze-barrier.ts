@@ -29,6 +29,8 @@ export class FreezeBarrier implements FreezeGate {
   readonly #hooks: Pick<Hooks, "cycle">;
   readonly #outbox: Outbox;
   readonly #resourceSnapshots: ResourceSnapshots;
+  /** How often this thread has been frozen. */
+  freezes = 0;
   /** Number of the current freeze; 0 while the thread runs. */
   #number = 0;
   /** The agents' timers, children and watches have been saved in custody. */
@@ -108,6 +110,7 @@ export class FreezeBarrier implements FreezeGate {
     releases.stop(nowMs);
     this.#hasUndrainedFrames = false;
     this.#kept = false;
+    this.freezes++;
     this.#number = view.control[CONTROL_FREEZE];
     Atomics.store(view.control, CONTROL_FROZEN, this.#number);
   }

@@ -169,6 +169,22 @@ describe("the runtime's trouble is not a run's outcome", () => {
     expect([await job.result(), await balance()]).toEqual(["paid", 89]);
   });
 
+  test("a stop, for the catch of a run and for what it has not awaited", async () => {
+    const caught = [];
+    const { mesh, job, oneWay } = await start(async (ctx, step) => {
+      void ctx.sleep(DAY_MS);
+      await step("slow", () => ctx.sleep(60_000)).catch((error) => caught.push(error));
+      return "done";
+    });
+    await oneWay.work();
+    await mesh.advance(100);
+    await mesh.redeploy();
+    await mesh.advance(100_000);
+    // This also unloads the agent, with the sleep that it has left behind.
+    await mesh.advance(DAY_MS / 2);
+    expect([await job.result(), caught]).toEqual(["done", []]);
+  });
+
   test("results that exceed one commit together", async () => {
     const { mesh, job, oneWay, log } = await start(async (_, step) => {
       const download = (_, i) => step(`file ${i}`, () => Buffer.alloc(3_000_000, i));

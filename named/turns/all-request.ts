@@ -1,0 +1,138 @@
+/** `ctx.all` on named agents. In a run it takes effect once at each agent, and ends before a cancelled run continues. */
+import { MeshStoppedError } from "../../api/actor/errors.ts";
+import type { AllForecastOptions, AllOptions, AllOutcome, AllResult } from "../../api/named/all.ts";
+import { readArrivalTime } from "../../coordination/planning/arrival-time.ts";
+import { defined } from "../../coordination/primitives/values.ts";
+import type { GroupCall } from "../groups/group-calls.ts";
+import { callMain } from "../groups/group-rpc.ts";
+import { linked } from "../linked-signal.ts";
+import { requesting } from "../runs/calls.ts";
+import type { Operation, Wait } from "../runs/history.ts";
+import type { Entry } from "../runs/records.ts";
+import type { Run, RunParts } from "../runs/run.ts";
+import { isChildTrouble } from "../runs/trouble.ts";
+import { thawed } from "../thread.ts";
+
+/** How often a run on several nodes repeats an `all` that some agents have not answered. */
+const NODE_REPEATS = 2;
+/** Maximum size of the keys that a run stores for one `all`, bytes. A larger selection is made again by a replay. */
+const MAX_SELECTION_BYTES = 8 * 1024 * 1024;
+
+type Parts = RunParts & { readonly newId: () => string };
+
+/** What differs between the requests that one `all` sends to main. */
+type Changes = Pick<GroupCall, "key" | "keys" | "onlySelects">;
+
+/** The operation for a call. Nothing else may refer to its arguments. */
+export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string): Operation {
+  const { kind, action } = call;
+  const { signal: given, ...options } = call.options as AllOptions;
+  const isForecast = (call.options as AllForecastOptions).forecast === true;
+  const defaultTimeoutMs = parts.catalog.find(kind)?.outline.timeoutMs;
+  const ownTimeoutMs = options.timeoutMs === defaultTimeoutMs ? undefined : options.timeoutMs;
+  // With a T, an agent that has not answered may only be slow, and must not act late.
+  let nodeRepeats = run.hasNodes && (options.at ?? "now") === "now" ? NODE_REPEATS : 0;
+
+  function send(changes: Changes, own: AllOptions): Promise<unknown> {
+    return callMain(parts.callMain, parts.newId(), { ...call, ...changes, options: own });
+  }
+
+  async function request(
+    outer: AbortSignal | undefined,
+    key: string | undefined,
+    wait: Wait,
+  ): Promise<unknown> {
+    const { entry } = wait;
+    if (isForecast || key === undefined || entry === undefined)
+      return send(defined({ key }), { ...options, ...defined({ signal: outer }) });
+    const { signal, cancel } = linked([outer]);
+    let selection = entry.selection;
+    const work = (async (): Promise<unknown> => {
+      if (selection !== undefined) return callAgents(key, selection, optionsOfRepeat(), signal);
+      selection = await select(entry, signal);
+      // Without keys, the first attempt reaches the active agents in one operation, which is faster.
+      return callAgents(key, options.where === undefined ? undefined : selection, options, signal);
+    })();
+    const ended = Promise.allSettled([work]);
+    async function close(): Promise<readonly string[]> {
+      cancel();
+      await ended;
+      return selection ?? [];
+    }
+    run.children.addGroup(wait, { kind, action, close });
+    await ended;
+    cancel();
+    // The interruption settles the wait, once the agents have ended their calls.
+    if (run.children.isStopping(entry)) return new Promise(() => {});
+    const result = await work;
+    entry.selection = undefined;
+    return result;
+  }
+
+  /** Stores the selection before any agent is called: by a replay, agents may have unloaded, appeared or stopped matching. */
+  async function select(entry: Entry, signal: AbortSignal): Promise<string[]> {
+    const keys = (await send({ onlySelects: true }, { ...options, signal })) as string[];
+    if (keys.reduce((sum, key) => sum + Buffer.byteLength(key), 0) > MAX_SELECTION_BYTES)
+      return keys;
+    entry.selection = keys;
+    run.touch(entry);
+    await run.flushSoon();
+    return keys;
+  }
+
+  /** If the runtime's trouble has outlasted T, the agents that have not acted do so at once. */
+  function optionsOfRepeat(): AllOptions {
+    const { at = "now", ...rest } = options;
+    const nowMs = run.wallMs();
+    const arrival = readArrivalTime(at, nowMs);
+    return arrival.kind === "time" && arrival.atMs <= nowMs ? rest : options;
+  }
+
+  async function callAgents(
+    key: string,
+    selected: readonly string[] | undefined,
+    first: AllOptions,
+    signal: AbortSignal,
+  ): Promise<AllResult<unknown>> {
+    const { ports, freezeBarrier } = parts.thread;
+    let [keys, own] = [selected, first];
+    let sinceMs = ports.clock.nowMs();
+    for (;;) {
+      const { freezes } = freezeBarrier;
+      const changes = defined({ key, keys });
+      const result = (await send(changes, { ...own, signal })) as AllResult<unknown>;
+      // A stop, a freeze or the loss of another node may be why an agent has no result.
+      if (run.isMeshStopping && result.ready < result.selected) throw new MeshStoppedError();
+      if (!hasUnanswered(run, result)) return result;
+      if (freezeBarrier.isFrozen || freezeBarrier.freezes !== freezes) {
+        await thawed(parts.thread);
+        sinceMs = ports.clock.nowMs();
+        own = optionsOfRepeat();
+      } else {
+        const spentMs = ports.clock.nowMs() - sinceMs;
+        const leftMs = Math.floor((ownTimeoutMs ?? Number.POSITIVE_INFINITY) - spentMs);
+        if (leftMs < 1 || nodeRepeats-- <= 0) return result;
+        if (ownTimeoutMs !== undefined) own = { ...own, timeoutMs: leftMs };
+      }
+      // Not a new selection: the agents of a lost node are not active, and those that have acted may no longer match.
+      keys = [...result.outcomes.keys()];
+    }
+  }
+
+  return {
+    ...requesting(run, name, given, request, true),
+    adopt(wait) {
+      const close = async (): Promise<readonly string[]> => wait.entry?.selection ?? [];
+      run.children.addGroup(wait, { kind, action, close });
+    },
+  };
+}
+
+/** Whether any agent has neither a result nor an error of its own. */
+function hasUnanswered(run: Run, result: AllResult<unknown>): boolean {
+  const { ready, failed, selected } = result;
+  if (ready + failed < selected) return true;
+  const isLost = (outcome: AllOutcome<unknown>): boolean =>
+    outcome.status === "failed" && isChildTrouble(run, outcome.error);
+  return failed > 0 && [...result.outcomes.values()].some(isLost);
+}
