@@ -324,8 +324,10 @@ export class AgentCell implements ActorContext {
     };
   }
 
-  waitsFor(what: string): void {
-    if (this.slot !== 0) this.more.waitsFor = String(what).slice(0, MAX_WAITS_FOR);
+  waitsFor(what: string, options?: { readonly isQueued?: boolean }): void {
+    if (this.slot === 0) return;
+    this.more.waitsFor = String(what).slice(0, MAX_WAITS_FOR);
+    this.host.thread.view.registry.isQueued[this.self] = options?.isQueued === true ? 1 : 0;
   }
 
   async passOn(given: Uint8Array | string, tokenRequest: TokenRequest): Promise<Uint8Array> {
@@ -339,8 +341,10 @@ export class AgentCell implements ActorContext {
 
   /** Call when a turn or `init` has ended: asks that are still open no longer block the agent. */
   endWaits(): void {
-    if (this.extras?.hasAsked !== true) return;
+    if (this.extras === undefined) return;
     const { waits, registry } = this.host.thread.view;
+    registry.isQueued[this.self] = 0;
+    if (!this.extras.hasAsked) return;
     this.extras.hasAsked = false;
     waits.endAll(this.self);
     registry.waitsOn[this.self] = -1;

@@ -93,8 +93,8 @@ export class ChildContext implements ActorContext {
     this.#cell.become(behavior);
   }
 
-  waitsFor(what: string): void {
-    this.#cell.waitsFor(what);
+  waitsFor(what: string, options?: { readonly isQueued?: boolean }): void {
+    this.#cell.waitsFor(what, options);
   }
 
   passOn(token: Uint8Array | string, grant: TokenRequest): Promise<Uint8Array> {

@@ -14,6 +14,8 @@ const STALL_MS = 10_000;
 const USUAL_TURNS = 3;
 /** Agents that the status names, and that get an incident in one tick. */
 const NAMED_AGENTS = 10;
+/** Agents that are followed along their waits, which may form a cycle. */
+const MAX_CHAIN = 20;
 /** A full overflow is reported again only after it has drained to this share. */
 const RECOVERED_FILL = 0.5;
 
@@ -51,7 +53,11 @@ export class StallMonitor {
     const { queueDepth, presence } = registry;
     this.#checkOverflow(nowMs);
     const isWaiting = (row: number): boolean =>
-      !isFrozen && queueDepth[row] > 0 && placement[row] !== 0 && presence[row] === PRESENT;
+      !isFrozen &&
+      queueDepth[row] > 0 &&
+      placement[row] !== 0 &&
+      presence[row] === PRESENT &&
+      !this.#isQueued(row);
     for (const row of this.#watches.keys()) if (!isWaiting(row)) this.#watches.delete(row);
     const stalled: number[] = [];
     for (let row = 0, end = rowsInUse(registry); row < end; row++)
@@ -69,6 +75,19 @@ export class StallMonitor {
       ...(messages > 0 && { overflow: { messages, bytes, limitBytes, isFull: fill >= 1 } }),
       ...(rows.length > 0 && { stalled: { count: rows.length, agents } }),
     };
+  }
+
+  /** Whether the agent, or one that it awaits, waits in line for a limited resource. */
+  #isQueued(row: number): boolean {
+    const { topology, registry } = this.#ports.view;
+    const { isQueued, waitsOn } = registry;
+    if (takesCalls(topology, row)) {
+      const { from, to } = namedRowsOf(topology, row - topology.coordinatorBase);
+      return isQueued.subarray(from, to).includes(1);
+    }
+    for (let next = row, depth = 0; next >= 0 && depth < MAX_CHAIN; next = waitsOn[next], depth++)
+      if (isQueued[next] === 1) return true;
+    return false;
   }
 
   #hasJustStalled(row: number, nowMs: number): boolean {

@@ -76,7 +76,8 @@ export class ScriptedModel {
   }
 
   async #answer(body: string, exchange: ChatExchange, sleep: Sleep): Promise<boolean> {
-    const { signal, timeoutMs, onChunk } = exchange;
+    const { signal, onChunk, silenceMs = Number.POSITIVE_INFINITY } = exchange;
+    const timeoutMs = Math.min(exchange.timeoutMs, silenceMs);
     const number = ++this.#requests;
     const request: ScriptedRequest = JSON.parse(body);
     exchange.onSend();

@@ -151,7 +151,13 @@ export class VirtualProcess
       facts,
       journal.plan,
     );
-    this.#adapterServices = new AdapterServices(modules, settings.moduleOptions, log, time);
+    this.#adapterServices = new AdapterServices(
+      modules,
+      settings.moduleOptions,
+      log,
+      time,
+      (delayMs, act) => time.later(delayMs, act),
+    );
     const { trace, oracle, chance } = machine;
     this.#host = new SimulatedHost({
       time,

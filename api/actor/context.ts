@@ -226,7 +226,13 @@ export interface ActorContext<Message = unknown, State = unknown> {
    * Describes what the current turn is waiting for ("GPU memory"). `why` and `inspect` show the text until the turn
    * ends or replaces it. At most 200 characters are kept.
    */
-  waitsFor(what: string): void;
+  waitsFor(
+    what: string,
+    options?: {
+      /** The turn waits in line for a limited resource, and is not reported as stalled until the next `waitsFor`. */
+      readonly isQueued?: boolean;
+    },
+  ): void;
   /**
    * Delegates all or part of a token that this agent holds to another agent. A token that exceeds its parent's
    * permissions is rejected when used. Rejects with MESH_TOKEN if this agent is not the holder, and with MESH_KEYS if

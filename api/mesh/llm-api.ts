@@ -34,8 +34,8 @@ export interface LlmAgentOptions {
   /** Further fields of every request, such as `tools` or `reasoning_effort`. A message's own fields replace them. */
   readonly request?: Readonly<Record<string, unknown>>;
   /**
-   * Maximum completion tokens, unless the message overrides it, 1 to 1,000,000. Default 512, or 16,384 once the model
-   * has used up the 512 by reasoning, or in a tool call or structured output.
+   * Maximum completion tokens, unless the message overrides it, 1 to 1,000,000. Default: no limit. Under a `budget` it
+   * is 512, or 16,384 once the model has used up the 512 by reasoning, or in a tool call or structured output.
    */
   readonly maxTokens?: number;
   /** The name that is tried first for that parameter. Default `max_tokens`. */
@@ -61,18 +61,21 @@ export interface LlmAgentOptions {
   };
   /** Time per prompt token relative to a completion token, 0 to 1. Default 0.05. */
   readonly promptCost?: number;
-  /** How long one request may take, ms, 1 to 3,600,000. Default: 100 per token of `maxTokens`, at least 120,000. */
+  /**
+   * How long one request may take once it has a slot, ms, 1 to 3,600,000. Default: 100 per token of its limit, at least
+   * 120,000. Without a limit it is an hour, and a stream also ends after five minutes of silence.
+   */
   readonly timeoutMs?: number;
   /** Attempts for a message without a deadline, 1 to 1,000. Rate limits do not count. Default 10. */
   readonly attempts?: number;
   /** Wait before the second attempt, ms; it doubles, with jitter, up to `maxBackoffMs`. Default 500 and 30,000. */
   readonly backoffMs?: number;
   readonly maxBackoffMs?: number;
-  /** Maximum size of a whole response stream, bytes, 1 to 64 MiB. Default: 4 MiB plus 2 KiB per token of `maxTokens`. */
+  /** Maximum size of a whole response stream, bytes, 1 to 64 MiB. Default: 4 MiB plus 2 KiB per token of the limit, or of 131,072. */
   readonly maxResponseBytes?: number;
   /**
-   * Concurrent calls per thread, 1 to 10,000, of which at most 1,024 run at once. Further calls queue; their
-   * `timeoutMs` has not started and they reserve no budget. Default 64.
+   * A ceiling on the requests in flight per thread, 1 to 10,000. Below it, and by default, the mesh finds the limit
+   * that the endpoint allows (docs/many-agents.md). Calls that wait reserve no budget.
    */
   readonly connections?: number;
   /** Default `["llm"]`. */

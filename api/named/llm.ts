@@ -31,7 +31,7 @@ export interface LlmRequest<Schemas = Record<string, unknown>, Output = undefine
 /** The outcome of a request. Tokens and cost are the sums of all steps; the rest is of the last answer. */
 export interface LlmResult<Output = undefined> {
   readonly text: string;
-  /** The finish reason: `stop`, or `length` if `maxTokens` cut the text off. */
+  /** The finish reason: `stop`, or `length` if a limit on tokens cut the text off. */
   readonly finish: string;
   /** Why the model, or the endpoint's content filter, declined to answer. */
   readonly refusal?: string;
@@ -64,8 +64,10 @@ export type LlmEvent =
       readonly content: string;
       readonly isError: boolean;
     }
-  /** Only in a run, after the replay of an answer that was cut off: drop its text so far, because it begins again. */
+  /** Only in a run, after the replay of an answer that was interrupted: drop its text so far, because it begins again. */
   | { readonly type: "restart" }
+  /** The answer so far has reached `maxTokens`, a budget's limit or the model's own, and ends here. */
+  | { readonly type: "cut-off"; readonly completionTokens: number }
   /** The text so far did not fit `output`, and the model answers again. */
   | { readonly type: "invalid-output"; readonly problem: string };
 

@@ -71,6 +71,8 @@ export const REGISTRY_LAYOUT = {
   isProgram: "u8",
   /** 1 when its last incarnation ended by `ctx.stop()`, and not by a failure. */
   stoppedItself: "u8",
+  /** 1 while its turn waits in line for a limited resource, such as a slot at a model's endpoint. That is no stall. */
+  isQueued: "u8",
   /** The FLAG_… bits below. */
   flags: "u8",
   /** Its status in its most recent operation: see `operation-mark.ts`. For display only. */

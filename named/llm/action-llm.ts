@@ -38,7 +38,10 @@ export function actionLlm(
       signal,
       agent: transaction.activation.row,
       random: ctx.random,
-      waitsFor: (what: string) => ctx.waitsFor(what),
+      priority: ctx.envelope.priority,
+      waitsFor(what: string, isQueued: boolean): void {
+        if (!transaction.isOver) transaction.cell.waitsFor(what, { isQueued });
+      },
       ...(sleep && { sleep }),
     };
     transaction.openWaits++;

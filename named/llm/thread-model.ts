@@ -83,12 +83,12 @@ export function openThreadModel(plan: ModelPlan, host: AgentHost & ModelPorts): 
 export function attendWithModel(
   serve: (request: unknown) => Promise<unknown>,
 ): NonNullable<AgentModule["attend"]> {
-  return (mesh, options, { shared, module, clock, log }) => {
+  return (mesh, options, { module, ...host }) => {
     const { llm: plan } = options as { readonly llm?: ModelPlan };
     if (plan === undefined || plan.module !== undefined) return { call: serve };
-    const offset = offsetOf(plan, shared, mesh.topology);
+    const offset = offsetOf(plan, host.shared, mesh.topology);
     const name = String(module);
-    const model = attendModel(FIELD, mesh, plan.options, { shared, offset, name, clock, log });
+    const model = attendModel(FIELD, mesh, plan.options, { ...host, offset, name });
     return {
       call: async (request) => (isModelRequest(request) ? model.call?.(request) : serve(request)),
       close: () => model.close?.(),

@@ -21,6 +21,9 @@ const MAX_STEPS = 1000;
 
 const RESTART: LlmEvent = Object.freeze({ type: "restart" });
 
+/** The clients that have logged an answer that was cut off. */
+const warned = new WeakSet<ModelClient>();
+
 type Answer = Awaited<ReturnType<ModelClient["complete"]>>;
 
 /** What a loop runs on. */
@@ -69,6 +72,10 @@ export async function* runToolLoop(
     spent.completionTokens += answer.completionTokens;
     spent.usd += answer.usd;
     messages.push(withValidCalls(answer));
+    if (finish === "length") {
+      if (!parts.isStreamed) warnOfCut(parts, fields, answer);
+      yield { type: "cut-off", completionTokens: answer.completionTokens };
+    }
     if (toolCalls.length > 0) {
       if (finish === "length" && toolCalls.some(({ input }) => input === undefined))
         throw cutOff(toolCalls);
@@ -167,6 +174,16 @@ async function* askModel(
     // A generator action is in a new turn by now.
     ctx.waitsFor("the model");
   }
+}
+
+/** `complete` has no events, so the first answer that a limit other than the user's cuts off is logged. */
+function warnOfCut({ ctx, client }: LoopParts, fields: LlmMessage, answer: Answer): void {
+  const { maxTokens, max_tokens, max_completion_tokens } = fields;
+  const own = maxTokens ?? max_tokens ?? max_completion_tokens ?? client.settings.chat.maxTokens;
+  if (own !== undefined || warned.has(client)) return;
+  warned.add(client);
+  const text = `the model's answer was cut off after ${answer.completionTokens} tokens, and its \`finish\` is "length"; set maxTokens to allow more`;
+  ctx.log.warn({}, text);
 }
 
 function firstMessages(prompt: unknown, earlier: unknown = []): LlmChatMessage[] {

@@ -23,6 +23,8 @@ interface Tool {
 
 /** The names that OpenAI and Anthropic accept. */
 const TOOL_NAME = /^[\w-]{1,64}$/;
+const FUNCTION_FIELDS = ["description", "input", "parameters", "run"];
+const ACTION_FIELDS = ["description", "input", "parameters", "kind", "action", "key"];
 /** Calls of one answer that are run; the others get an error. */
 const MAX_CALLS = 64;
 /** A longer result is cut, characters. */
@@ -93,6 +95,7 @@ function toolOf(ctx: KindContext, field: string, given: unknown): Tool {
   const tool = (typeof given === "function" ? { run: given } : Object(given)) as
     | FunctionTool
     | ActionTool;
+  checkFields(field, tool);
   const { description, parameters } = tool;
   const schemaOf = (input: unknown): ModelSchema =>
     new ModelSchema(`${field}.input`, input, parameters, "parameters");
@@ -118,6 +121,19 @@ function toolOf(ctx: KindContext, field: string, given: unknown): Tool {
       return hasArgument ? agent[action](input === undefined ? written : value) : agent[action]();
     },
   };
+}
+
+/** A field that is ignored may be one that was to keep the tool from running. */
+function checkFields(field: string, tool: object): void {
+  if ("needsApproval" in tool && tool.needsApproval !== undefined) {
+    const expected =
+      "no such field, because ctx.llm runs tools at once; for approvals, use defineChat of mesh-30k/ai";
+    throw new InvalidOptionError(`${field}.needsApproval`, tool.needsApproval, expected);
+  }
+  const known = "action" in tool && !("run" in tool) ? ACTION_FIELDS : FUNCTION_FIELDS;
+  for (const [name, value] of Object.entries(tool))
+    if (value !== undefined && !known.includes(name))
+      throw new InvalidOptionError(field, name, `only the fields ${known.join(", ")}`);
 }
 
 function textOf(value: unknown): string {

@@ -101,11 +101,12 @@ export class ActionDeadline implements TimerTarget {
     const { kind, waitsUntilMs, openWaits } = this.#transaction;
     const dueMs = (openWaits > 0 ? Math.max(nowMs, waitsUntilMs) : waitsUntilMs) + kind.deadlineMs;
     if (kind.definition.deadlineMs !== undefined || dueMs <= nowMs) return false;
-    if (!this.#isReported) {
+    const isQueued = this.#thread.view.registry.isQueued[this.#transaction.activation.row] === 1;
+    if (!this.#isReported && !isQueued) {
       const text = `${this.#describe(nowMs)}, and continues because it sleeps or calls; set the kind's deadlineMs to limit that`;
       this.#report(text, "watch");
+      this.#isReported = true;
     }
-    this.#isReported = true;
     this.#wakeAt(dueMs);
     return true;
   }

@@ -71,6 +71,11 @@ export class HttpConnections {
     throw proxyError(PROXY_LOGIN_REQUIRED, proxy, target);
   }
 
+  /** Loads undici. */
+  async prepare(): Promise<void> {
+    await this.#dispatcher(undefined);
+  }
+
   /** Closes all connections and fails their requests. */
   async close(): Promise<void> {
     const open = [...this.#dispatchers.values()];

@@ -36,6 +36,8 @@ export interface HttpReply {
 export interface FetchBounds {
   /** Time until the end of the response, ms. Default: no limit. */
   readonly timeoutMs?: number | undefined;
+  /** The longest wait for the headers or for more of the body, ms. Default: no limit. */
+  readonly silenceMs?: number | undefined;
   /** Default: the pool's. */
   readonly maxResponseBytes?: number | undefined;
   /** See {@link Outgoing}. */
@@ -123,6 +125,11 @@ export class HttpPool {
     return () => line.leave();
   }
 
+  /** Loads the code that the first request would otherwise wait for. */
+  prepare(): Promise<void> {
+    return this.#connections.prepare();
+  }
+
   /** Closes all connections and fails their requests. */
   close(): Promise<void> {
     return this.#connections.close();
@@ -130,19 +137,24 @@ export class HttpPool {
 
   async #open(
     outgoing: Outgoing,
-    { timeoutMs, maxResponseBytes = this.#bounds.maxResponseBytes }: FetchBounds,
+    { timeoutMs, silenceMs, maxResponseBytes = this.#bounds.maxResponseBytes }: FetchBounds,
     signal: AbortSignal | undefined,
   ): Promise<OpenResponse> {
     // Aborts the request at its deadline, or earlier if its turn ends.
     const deadline = new AbortController();
     const abort = (): void => deadline.abort(signal?.reason);
-    const expire = (): void => {
-      const message = `${originOf(outgoing.url)} has not answered within ${timeoutMs} ms`;
-      deadline.abort(new MeshError("MESH_REMOTE_TIMEOUT", message));
+    const expireAfter = (delayMs: number | undefined, what: string): NodeJS.Timeout | undefined => {
+      if (delayMs === undefined) return undefined;
+      return setTimeout(() => {
+        const message = `${originOf(outgoing.url)} ${what} ${delayMs} ms`;
+        deadline.abort(new MeshError("MESH_REMOTE_TIMEOUT", message));
+      }, delayMs);
     };
-    const timer = timeoutMs === undefined ? undefined : setTimeout(expire, timeoutMs);
+    const timer = expireAfter(timeoutMs, "has not answered within");
+    const silence = expireAfter(silenceMs, "has sent nothing for");
     const clear = (): void => {
       clearTimeout(timer);
+      clearTimeout(silence);
       signal?.removeEventListener("abort", abort);
     };
     if (signal?.aborted) abort();
@@ -153,7 +165,7 @@ export class HttpPool {
       // Errors reach the reader through the iterator, but there may be no reader yet.
       body.on("error", () => {});
       const chunks = carriesResult(status)
-        ? resultChunks(body, maxResponseBytes, outgoing.url, deadline.signal)
+        ? resultChunks(body, maxResponseBytes, outgoing.url, deadline.signal, silence)
         : errorPageChunks(body, signal);
       const finish = (): void => {
         clear();
@@ -170,16 +182,18 @@ export class HttpPool {
   }
 }
 
-/** A body that is needed whole. Throws MESH_REMOTE_TOO_LONG after `most` bytes. */
+/** A body that is needed whole. Throws MESH_REMOTE_TOO_LONG after `most` bytes. Each chunk restarts `silence`. */
 async function* resultChunks(
   body: Incoming["body"],
   most: number,
   url: string,
   deadline: AbortSignal,
+  silence: NodeJS.Timeout | undefined,
 ): AsyncGenerator<Uint8Array, void> {
   let bytes = 0;
   try {
     for await (const chunk of body.iterator({ destroyOnReturn: false })) {
+      silence?.refresh();
       bytes += chunk.length;
       if (bytes > most) {
         const message = `${originOf(url)} answers with more than ${most} bytes (maxResponseBytes)`;

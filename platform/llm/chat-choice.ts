@@ -27,6 +27,8 @@ const FILTERED: ReadonlySet<string> = new Set(["content_filter", "refusal"]);
 export class ChatChoice {
   /** The finish reason; empty until the endpoint gives one. */
   finish = "";
+  /** What Gemini adds to the reason after a colon, such as `PROHIBITED_CONTENT`. */
+  finishDetail = "";
   /** The message came in one piece, not as deltas. */
   hasWholeMessage = false;
   readonly #emit: (delta: LlmDelta) => void;
@@ -58,7 +60,13 @@ export class ChatChoice {
     this.#piece("refusal", textOf(rest.refusal));
     this.#addContent(content);
     for (const call of listOf(calls)) this.#addCall(call, isWhole);
-    this.finish = textOf(choice.finish_reason) || this.finish;
+    const reason = textOf(choice.finish_reason);
+    if (reason !== "") [this.finish, this.finishDetail = ""] = reason.split(/:\s*/);
+  }
+
+  /** The finish reason with its detail. */
+  get reason(): string {
+    return this.finishDetail === "" ? this.finish : `${this.finish}: ${this.finishDetail}`;
   }
 
   /** The completion. `wantsJson` parses its text. */
@@ -71,7 +79,7 @@ export class ChatChoice {
     const refusal =
       textOf(this.#message.refusal) ||
       partsOf("refusal") ||
-      (FILTERED.has(finish) ? `the endpoint withheld the answer (${finish})` : "");
+      (FILTERED.has(finish) ? `the endpoint withheld the answer (${this.reason})` : "");
     const calls = this.#calls.map(({ index: _, ...call }, place) => this.#completed(call, place));
     const legacy = this.#message.function_call;
     const toolCalls = (isRecord(legacy) ? [{ id: "call_0", function: legacy }] : calls).map(

@@ -27,8 +27,8 @@ export interface ChatDefaults {
 
 /** A prepared chat request. */
 export interface ChatRequest {
-  /** The request body, without the `omitted` fields. The limit takes its other name if its first is omitted. */
-  readonly body: (maxTokens: number, omitted: ReadonlySet<string>) => Fields;
+  /** The request body, without the `omitted` fields. The limit, if any, takes its other name if its first is omitted. */
+  readonly body: (maxTokens: number | undefined, omitted: ReadonlySet<string>) => Fields;
   readonly model: string;
   /** Upper bound on prompt tokens: a token is at least one byte, and each message adds a few framing tokens. */
   readonly mostPromptTokens: number;
@@ -41,7 +41,7 @@ export interface ChatRequest {
   readonly weight: number;
 }
 
-/** The limit on completion tokens if the user has set none. */
+/** The limit on completion tokens under a budget, if the user has set none. */
 export const DEFAULT_MAX_TOKENS = 512;
 /** The highest limit on completion tokens. */
 export const MAX_TOKENS = 1_000_000;
@@ -82,7 +82,7 @@ export function chatRequest(message: unknown, defaults: ChatDefaults): ChatReque
   const maxTokens = limit === undefined ? undefined : count("maxTokens", limit, MAX_TOKENS);
   const limitField = newLimit ? "max_completion_tokens" : defaults.maxTokensField;
   const expected = Math.min(
-    maxTokens ?? DEFAULT_MAX_TOKENS,
+    maxTokens ?? MAX_TOKENS,
     count("expectedTokens", expectedTokens ?? USUAL_TOKENS, MAX_TOKENS),
   );
   const bytes = promptBytes(conversation, fields);
@@ -102,7 +102,7 @@ export function chatRequest(message: unknown, defaults: ChatDefaults): ChatReque
           stream,
           stream_options: { ...Object(streaming), include_usage: true },
         }),
-        ...(name !== undefined && { [name]: tokens }),
+        ...(name !== undefined && tokens !== undefined && { [name]: tokens }),
       };
       return Object.fromEntries(Object.entries(body).filter(([field]) => !omitted.has(field)));
     },

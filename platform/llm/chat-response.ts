@@ -13,8 +13,9 @@ export interface Usage {
   readonly reasoningTokens: number;
 }
 
-/** Finish reasons of a completion that the endpoint gave up. The second is DeepSeek's. */
-const FAILED: ReadonlySet<string> = new Set(["error", "insufficient_system_resource"]);
+/** Finish reasons of a completion that the endpoint gave up: the usual one, DeepSeek's, and Gemini's for a garbled tool call. */
+const FAILED =
+  /^(?:error|insufficient_system_resource|function_call_filter|malformed_function_call)$/i;
 /** Used to estimate the token count of a non-streamed answer. */
 const LETTERS_PER_TOKEN = 4;
 
@@ -60,9 +61,14 @@ export class ChatResponse {
     this.usage = usageOf(fieldsOf(usage)) ?? this.usage;
   }
 
+  /** The finish reason, if the endpoint gave up on a completion. */
+  get failure(): string | undefined {
+    return this.#choices.find(({ finish }) => FAILED.test(finish))?.reason;
+  }
+
   /** Whether the answer is complete, even if the stream failed afterwards. */
   get isWhole(): boolean {
-    if (this.#choices.some(({ finish }) => FAILED.has(finish))) return false;
+    if (this.failure !== undefined) return false;
     if (this.#choices.every(({ finish }) => finish !== "")) return true;
     const [{ finish, hasWholeMessage }] = this.#choices;
     return this.isDone && (this.estimatedTokens > 0 || finish !== "" || hasWholeMessage);

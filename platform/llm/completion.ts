@@ -1,6 +1,6 @@
 /**
- * One call to a model, with all its attempts. An attempt waits for a connection, then for the shared pause, and then
- * reserves its maximum cost, of which the unused part is refunded.
+ * One call to a model, with all its attempts. An attempt waits for a connection, then for a slot at the endpoint, and
+ * then reserves its maximum cost, of which the unused part is refunded.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import type { Clock, Log, Random } from "../../api/actor/ports.ts";
@@ -9,6 +9,7 @@ import { backOffMs } from "../back-off.ts";
 import { originOf } from "../http/http-pool.ts";
 import { isRetryableError, isTooLong, TOO_LONG, wasNeverSent } from "../http/http-retry.ts";
 import { untilAborted } from "../until-aborted.ts";
+import { BudgetError } from "./budget-error.ts";
 import type { ModelChoice } from "./chat-choice.ts";
 import {
   amountOf,
@@ -20,11 +21,14 @@ import {
 import { ChatResponse } from "./chat-response.ts";
 import { EndpointError } from "./endpoint-error.ts";
 import type { Fields } from "./json-fields.ts";
-import type { Amount, BudgetTree, Refusal } from "./llm-budget.ts";
+import type { RequestOutcome } from "./limit/adaptive-limit.ts";
+import type { Slot, TakeSlot } from "./limit/slot-client.ts";
+import type { Amount, BudgetTree } from "./llm-budget.ts";
 import { HOUR_MS, type ModelSettings, NANO_USD } from "./model-settings.ts";
 import { CallerError, type ChatTransport, NOT_A_COMPLETION } from "./openai-transport.ts";
 import type { OutputFormat, OutputRequest } from "./output-formats.ts";
 import type { SharedBackoff } from "./shared-backoff.ts";
+import { askUnderBudget, askUnlimited, type LimitTraits } from "./token-limits.ts";
 
 /** What a client uses for all its calls. */
 export interface ModelPorts {
@@ -34,6 +38,8 @@ export interface ModelPorts {
   readonly budget?: BudgetTree;
   /** Resolves when what has been spent and reserved would survive a crash. */
   readonly saveSpending?: (() => Promise<unknown>) | undefined;
+  /** Absent if only the connections limit the requests in flight. */
+  readonly takeSlot?: TakeSlot;
   /** Absent if a rate limit concerns only the call that meets it, and counts as one of its attempts. */
   readonly pause?: {
     readonly shared: SharedBackoff;
@@ -59,8 +65,10 @@ export interface ModelCall {
   readonly omitsToolDeltas?: boolean;
   /** Asks for JSON, in a form that the endpoint accepts. */
   readonly output?: OutputRequest | undefined;
-  /** Told what the call waits for. */
-  readonly waitsFor?: (what: string) => void;
+  /** Calls with a higher priority get their slots first, 0 to 3. Default 1. */
+  readonly priority?: number;
+  /** Told what the call waits for. `isQueued`: it waits for its turn at the endpoint, which is no stall. */
+  readonly waitsFor?: (what: string, isQueued: boolean) => void;
   /** Default: a real timer. */
   readonly sleep?: (delayMs: number, signal: AbortSignal) => Promise<void>;
   /** For jitter. Default: `Math.random`. */
@@ -68,33 +76,15 @@ export interface ModelCall {
 }
 
 /** What a client has learned about a model. */
-export interface ModelTraits {
+export interface ModelTraits extends LimitTraits {
   /** Request fields that it refuses. */
   readonly omitted: Set<string>;
-  /** It has used up the default limit by reasoning, or in a tool call or JSON. */
-  needsHigherLimit: boolean;
+  /** It has accepted a `response_format` and not followed it. */
+  ignoresFormat: boolean;
   /** By schema, the format in which it has last accepted that. */
   readonly outputFormats: Map<string, OutputFormat>;
   /** The most by which it has exceeded a limit. xAI's limit does not cover reasoning. */
   overrunTokens: number;
-}
-
-/** The call does not fit into what is left of a budget. */
-export class BudgetError extends LlmError {
-  /** The budget and what is left of it. */
-  readonly expected: string;
-  /** The call's maximum cost. */
-  readonly received: string;
-  readonly left: Amount;
-
-  constructor({ node, left }: Refusal, most: Amount) {
-    const expected = `within the budget of ${node}: ${format(left)} left`;
-    const received = `a call of up to ${format(most)}`;
-    super("MESH_LLM_BUDGET", `${received} is not ${expected}`);
-    this.expected = expected;
-    this.received = received;
-    this.left = left;
-  }
 }
 
 type Answered = LlmAnswer & ModelChoice;
@@ -106,11 +96,12 @@ interface Failed {
   readonly body: Fields;
 }
 
-/** The default limit for a model that has used up {@link DEFAULT_MAX_TOKENS} without a usable answer. */
-const HIGHER_LIMIT = 16_384;
 /** The default limits of a request grow with `maxTokens`, so that every answer within it arrives. */
 const MIN_TIMEOUT_MS = 120_000;
 const TIMEOUT_MS_PER_TOKEN = 100;
+/** Without a limit, a request gets the time and size of this many tokens, and a stream ends after this silence, ms. */
+const UNLIMITED_TOKENS = 131_072;
+const UNLIMITED_SILENCE_MS = 300_000;
 const MIN_RESPONSE_BYTES = 4_194_304;
 const RESPONSE_BYTES_PER_TOKEN = 2_048;
 const RESPONSE_BYTES_PER_LOGPROB = 256;
@@ -137,7 +128,7 @@ export function runCompletion(
   request: ChatRequest,
   call: ModelCall,
 ): Promise<Answered> {
-  const { transport, clock, budget, saveSpending, pause } = ports;
+  const { transport, clock, budget, saveSpending, pause, takeSlot } = ports;
   const { attempts, backOff } = settings;
   const { mostPromptTokens, choices } = request;
   const { signal } = call;
@@ -149,47 +140,23 @@ export function runCompletion(
   /** The caller has output that it cannot discard. */
   let isCommitted = false;
   let pauseReason = "too many calls";
+  /** Refusals for lack of capacity or quota. They do not count as attempts. */
+  let refusals = 0;
 
-  /** Without a limit from the user, an answer that is cut off and therefore useless gets more tokens. */
-  async function run(): Promise<Answered> {
-    const { maxTokens } = request;
-    if (maxTokens !== undefined) return retry(maxTokens);
-    if (traits.needsHigherLimit) return withHigherLimit(DEFAULT_MAX_TOKENS);
-    const first = retry(DEFAULT_MAX_TOKENS);
-    const isUseless = (answer: Answered): boolean =>
-      ranOutReasoning(answer) ||
-      (answer.finish === "length" && Boolean(answer.toolCalls ?? call.output));
-    const ranOut = await first.then(isUseless, (error) => error?.cause?.isOutOfTokens);
-    const hasLimit = LIMIT_FIELDS.some((field) => !traits.omitted.has(field));
-    if (!ranOut || !hasLimit || isCommitted) return first;
-    try {
-      const answer = await withHigherLimit(2 * DEFAULT_MAX_TOKENS);
-      traits.needsHigherLimit = true;
-      return answer;
-    } catch (error) {
-      const isTooMuch =
-        error instanceof BudgetError || (error as LlmError)?.code === CODES.rejected;
-      if (isTooMuch) return first;
-      throw error;
-    }
+  function run(): Promise<Answered> {
+    if (request.maxTokens !== undefined) return retry(request.maxTokens);
+    const hasBudget = Object.values(settings.limits).some(Boolean);
+    return (hasBudget ? askUnderBudget : askUnlimited)({
+      traits,
+      mostPromptTokens,
+      wantsOutput: call.output !== undefined,
+      ask: retry,
+      mostOf,
+      canRepeat: () => !isCommitted && LIMIT_FIELDS.some((field) => !traits.omitted.has(field)),
+    });
   }
 
-  /** Asks for {@link HIGHER_LIMIT}, or for half of what the budget has left, but for at least `least`. */
-  async function withHigherLimit(least: number): Promise<Answered> {
-    for (let maxTokens = HIGHER_LIMIT; ; ) {
-      try {
-        return await retry(maxTokens);
-      } catch (error) {
-        if (!(error instanceof BudgetError)) throw error;
-        const { nanoUsd, tokens } = mostOf(maxTokens);
-        const share = Math.min(error.left.tokens / tokens, error.left.nanoUsd / (nanoUsd || 1));
-        if (share >= 1 || maxTokens === least) throw error;
-        maxTokens = Math.max(least, Math.floor((maxTokens * share) / 2));
-      }
-    }
-  }
-
-  async function retry(maxTokens: number): Promise<Answered> {
+  async function retry(maxTokens: number | undefined): Promise<Answered> {
     for (let attempt = 1; ; ) {
       const outcome = await attemptOnce(maxTokens);
       if (!("error" in outcome)) return outcome;
@@ -201,21 +168,27 @@ export function runCompletion(
         new LlmError(code, text, { cause: error, status: said?.status });
       if (isTooLong(error)) throw failure(TOO_LONG, why);
       if (kind === "rejected" && said && omitRefusedField(said, body)) continue;
-      if (kind !== "transient" && kind !== "rate-limited")
+      if (kind !== "transient" && kind !== "quota" && kind !== "busy")
         throw failure(CODES[kind], `${origin}: ${why}`);
       const askedMs = said?.waitMs(clock.nowMs());
-      const isPaused = kind === "rate-limited" && pause !== undefined;
-      if (isPaused) beginPause(pause, askedMs, why);
       if (isCommitted)
         throw failure("MESH_REMOTE_BROKEN", `${origin} broke off its answer: ${why}`);
-      if (isPaused) continue;
+      if (kind !== "transient" && pause !== undefined) {
+        refusals++;
+        // A quota has paused all calls, so this one waits for its next slot like any other.
+        if (kind === "busy") {
+          const waitMs = askedMs ?? backOffMs(backOff, refusals, chance());
+          await wait(waitMs, `${origin}: too many calls: ${why}`, true);
+        }
+        continue;
+      }
       if (!call.hasDeadline && attempt >= attempts) {
         const text = `${origin} has not answered in ${attempt} attempts: ${why}`;
         throw failure("MESH_REMOTE_UNAVAILABLE", text);
       }
       const waitMs = askedMs ?? backOffMs(backOff, attempt, chance());
       attempt++;
-      await wait(waitMs, `${origin}: ${why}`);
+      await wait(waitMs, `${origin}: ${why}`, false);
     }
   }
 
@@ -239,34 +212,73 @@ export function runCompletion(
     return refused !== undefined;
   }
 
-  async function attemptOnce(maxTokens: number): Promise<Answered | Failed> {
+  async function attemptOnce(maxTokens: number | undefined): Promise<Answered | Failed> {
     signal.throwIfAborted();
-    // Wait for a connection first, so that queued calls reserve no budget.
-    const leave = await transport.enter(signal);
-    let slot: number | undefined;
+    const isPaused = pause !== undefined && pause.shared.waitMs(clock.nowMs()) > 0;
+    call.waitsFor?.(isPaused ? `${origin}: ${pauseReason}` : `a slot at ${origin}`, true);
+    let leave: (() => void) | undefined;
+    let slot: Slot | undefined;
+    let outcome: RequestOutcome = { type: "other" };
+    try {
+      // These come first, so that queued calls reserve no budget.
+      leave = await transport.enter(signal);
+      // A call that was refused has waited its turn once.
+      slot = await takeSlot?.(2 * (call.priority ?? 1) + Math.min(1, refusals), signal);
+      await waitOutPause();
+      const result = await sendPaid(maxTokens, slot);
+      outcome = "error" in result ? noteFailure(result.error) : { type: "answered" };
+      return result;
+    } finally {
+      slot?.release(outcome);
+      leave?.();
+      call.waitsFor?.("the model", false);
+    }
+  }
+
+  /** What an error says about the endpoint's load. Begins the pause for a quota, before the slot goes to another call. */
+  function noteFailure(error: unknown): RequestOutcome {
+    if (Object(error).code === "MESH_REMOTE_TIMEOUT") return { type: "timed-out" };
+    if (!(error instanceof EndpointError) || pause === undefined) return { type: "other" };
+    const [kind, waitMs] = [error.kind(clock.nowMs()), error.waitMs(clock.nowMs())];
+    if (kind === "busy") return { type: "busy", waitMs };
+    if (kind !== "quota") return { type: "other" };
+    beginPause(pause, waitMs, reasonOf(error));
+    return { type: "quota", pauseMs: pause.shared.waitMs(clock.nowMs()) };
+  }
+
+  /** Makes one request under a reservation of its maximum cost. */
+  async function sendPaid(
+    maxTokens: number | undefined,
+    slot: Slot | undefined,
+  ): Promise<Answered | Failed> {
+    // Without a limit there is no budget either, and the amount only estimates a request that reports no usage.
+    const most = mostOf(maxTokens ?? DEFAULT_MAX_TOKENS);
+    const reserved = budget && (await reserve(budget, most));
     const bill = { cost: NOTHING };
     try {
-      await waitOutPause();
-      const most = mostOf(maxTokens);
-      slot = budget && (await reserve(budget, most));
+      call.waitsFor?.("the model", false);
       if (saveSpending) await untilAborted(saveSpending(), [signal]);
-      return await send(maxTokens, most, bill);
+      const onFirstToken = (timeMs: number): void =>
+        slot?.onFirstToken(timeMs, reserved?.hasWaited === true);
+      return await send(maxTokens, most, bill, onFirstToken);
     } finally {
-      if (slot !== undefined) budget?.settle(slot, bill.cost);
+      if (reserved !== undefined) budget?.settle(reserved.call, bill.cost);
       // Until the refund is saved, a crash only counts too much.
-      if (slot !== undefined) saveSpending?.().catch(() => {});
-      leave();
+      if (reserved !== undefined) saveSpending?.().catch(() => {});
     }
   }
 
   /** Makes one request, and keeps `bill` at what it may have cost so far. */
   async function send(
-    maxTokens: number,
+    limit: number | undefined,
     most: Amount,
     bill: { cost: Amount },
+    onFirstToken: (timeMs: number) => void,
   ): Promise<Answered | Failed> {
-    const body = request.body(maxTokens, fieldsToOmit());
+    const maxTokens = limit ?? UNLIMITED_TOKENS;
+    const body = request.body(limit, fieldsToOmit());
     const response = new ChatResponse(choices, clock, (delta) => show(delta, response));
+    const isOpenEnded = limit === undefined && settings.timeoutMs === undefined;
     const bytesPerToken =
       RESPONSE_BYTES_PER_TOKEN + RESPONSE_BYTES_PER_LOGPROB * (Number(body.top_logprobs) || 0);
     const {
@@ -280,6 +292,7 @@ export function runCompletion(
       response.isDone = await transport.send(body, {
         signal,
         timeoutMs,
+        silenceMs: isOpenEnded && body.stream === true ? UNLIMITED_SILENCE_MS : undefined,
         maxResponseBytes,
         onSend: () => {
           sentMs = clock.nowMs();
@@ -287,7 +300,9 @@ export function runCompletion(
         },
         onChunk: (chunk) => {
           signal.throwIfAborted();
+          const hadToken = response.firstMs !== undefined;
           response.add(chunk);
+          if (!hadToken && response.firstMs !== undefined) onFirstToken(response.firstMs - sentMs);
         },
       });
     } catch (thrown) {
@@ -305,7 +320,9 @@ export function runCompletion(
     signal.throwIfAborted();
     // A complete answer has been billed, so it is used even if the stream failed afterwards.
     if (isWhole) return answered(response, bill.cost, sentMs, maxTokens);
-    return { error: error ?? new Error("the stream ended prematurely"), body };
+    const { failure } = response;
+    const why = failure ? `the answer ended with ${failure}` : "the stream ended prematurely";
+    return { error: error ?? new Error(why), body };
   }
 
   /** This call's own finding about the limit's name takes precedence over an earlier one. */
@@ -370,16 +387,19 @@ export function runCompletion(
     return amountOf(settings.chat, mostPromptTokens, completionTokens);
   }
 
-  /** Returns the call's slot. Waits while other calls' reservations are in the way. Throws BudgetError. */
-  async function reserve(budget: BudgetTree, most: Amount): Promise<number> {
+  /** Returns the reservation. Waits while other calls' reservations are in the way. Throws BudgetError. */
+  async function reserve(
+    budget: BudgetTree,
+    most: Amount,
+  ): Promise<{ readonly call: number; readonly hasWaited: boolean }> {
     const untilMs = clock.nowMs() + (settings.timeoutMs ?? MIN_TIMEOUT_MS);
-    for (;;) {
+    for (let hasWaited = false; ; hasWaited = true) {
       const reserved = budget.reserve(call.agent ?? 0, most);
-      if ("call" in reserved) return reserved.call;
+      if ("call" in reserved) return { call: reserved.call, hasWaited };
       const { refusal } = reserved;
       if (refusal.final || clock.nowMs() >= untilMs) throw new BudgetError(refusal, most);
       const why = `budget of ${refusal.node}: calls in flight have reserved the remainder`;
-      await wait(LOOK_MS * (1 + 4 * chance()), why);
+      await wait(LOOK_MS * (1 + 4 * chance()), why, true);
     }
   }
 
@@ -400,20 +420,20 @@ export function runCompletion(
       log.warn({ why, pauses: strikes }, `${origin} keeps rate-limiting; calls are waiting`);
   }
 
-  /** Waits out the shared pause, plus jitter so that calls do not all resume at once. */
+  /** Waits out a pause that began after the slot was given, plus jitter so that calls do not all resume at once. */
   async function waitOutPause(): Promise<void> {
     for (;;) {
       const waitMs = pause?.shared.waitMs(clock.nowMs()) ?? 0;
       if (waitMs === 0) return;
       const spreadMs = chance() * Math.min(MAX_SPREAD_MS, waitMs / 10);
-      await wait(waitMs + spreadMs, `${origin}: ${pauseReason}`);
+      await wait(waitMs + spreadMs, `${origin}: ${pauseReason}`, true);
     }
   }
 
-  async function wait(delayMs: number, why: string): Promise<void> {
+  async function wait(delayMs: number, why: string, isQueued: boolean): Promise<void> {
     const { sleep, waitsFor } = call;
     signal.throwIfAborted();
-    waitsFor?.(why);
+    waitsFor?.(why, isQueued);
     await untilAborted(sleep?.(delayMs, signal) ?? delay(delayMs, undefined, { signal }), [signal]);
   }
 
@@ -422,14 +442,6 @@ export function runCompletion(
   }
 
   return run();
-}
-
-/** Whether reasoning, rather than the answer, used most of the tokens before the limit was reached. */
-function ranOutReasoning(answer: Answered): boolean {
-  const { finish, text, toolCalls, reasoning = "", reasoningTokens = 0, completionTokens } = answer;
-  if (finish !== "length") return false;
-  const written = text.length + (toolCalls?.[0].arguments.length ?? 0);
-  return written === 0 || reasoning.length > written || 2 * reasoningTokens > completionTokens;
 }
 
 /** Whether a failure without any output shows that the model did not work on the request. */
@@ -449,11 +461,4 @@ function reasonOf(error: unknown): string {
   const { message, code } = Object(error);
   // A JSON error quotes the response.
   return String(message || code).replaceAll(/\p{Cc}/gu, " ");
-}
-
-function format({ nanoUsd, tokens }: Amount): string {
-  return [
-    ...(Number.isFinite(nanoUsd) ? [`${nanoUsd / NANO_USD} USD`] : []),
-    ...(Number.isFinite(tokens) ? [`${tokens} tokens`] : []),
-  ].join(" and ");
 }

@@ -8,7 +8,8 @@ import { type Fields, fieldsOf, textOf } from "./json-fields.ts";
  * - `rejected`: this request is invalid or too large.
  * - `no-credit`: the account cannot pay.
  * - `refused`: the URL, the model or the key is wrong.
- * - `rate-limited`: all callers should wait.
+ * - `quota`: a quota is used up, so all callers should wait.
+ * - `busy`: the endpoint has no capacity for this request.
  * - `transient`: another attempt may succeed.
  */
 
@@ -41,6 +42,17 @@ const STATUS_BY_NAME: readonly (readonly [RegExp, number])[] = [
 /** How endpoints say that they do not know a field, as opposed to disliking its value. */
 const UNKNOWN_FIELD =
   /unsupported|not support|unrecognized|unknown|unexpected|extra|not (?:permitted|allowed)|be verified|please remove/i;
+/** How endpoints name a quota for a period of time, and a limit on requests in flight. */
+const QUOTA =
+  /quota|per[ _-]?(?:sec|min|hour|day|month)|\/(?:s|min|minute|hour|day)\b|\b[IO]?[RT]P[SMD]\b|(?:call|token) rate limit|(?:minute|hourly|daily) (?:rate )?limit/i;
+const CONCURRENCY = /concurren|simultaneous|parallel|at once/i;
+/** The headers in which OpenAI, Anthropic and gateways say what is left of a quota. */
+const QUOTA_LEFT = /ratelimit.*remaining/;
+/** vLLM's and OpenAI's words for the context window, and vLLM's older and newer ones for the prompt's length. */
+const WINDOW = /maximum context length is (\d+)/i;
+const PROMPT_LENGTH = /(\d+) (?:input tokens|in the messages)/i;
+const LIMIT_NAME = /max_(?:completion_|output_|new_)?tokens/i;
+const REQUIRED = /required|missing|must be (?:set|provided|specified)/i;
 /** Gemini and OpenAI name the wait in the message. */
 const WAIT_IN_TEXT = /(?:retry|try again) in (\d+(?:\.\d+)?)(m?s)\b/i;
 
@@ -75,7 +87,7 @@ export class EndpointError extends Error {
   }
 
   /** What the error means at time `nowMs`. */
-  kind(nowMs: number): "rejected" | "no-credit" | "refused" | "rate-limited" | "transient" {
+  kind(nowMs: number): "rejected" | "no-credit" | "refused" | "quota" | "busy" | "transient" {
     const { status, text } = this;
     const hasWait = this.waitMs(nowMs) !== undefined;
     if (NO_CREDIT.test(text)) return "no-credit";
@@ -83,7 +95,8 @@ export class EndpointError extends Error {
     if (status === 402) return hasWait ? "transient" : "no-credit";
     if (REJECTED.has(status) || TOO_LARGE.test(text)) return "rejected";
     if (this.#headers?.get("x-should-retry") === "false") return "refused";
-    if (status === 429 || (OVERLOADED.has(status) && hasWait)) return "rate-limited";
+    if (status === 429 || (OVERLOADED.has(status) && hasWait))
+      return this.#namesQuota() ? "quota" : "busy";
     return isRetryableStatus(status) || ALSO_TRANSIENT.has(status) ? "transient" : "refused";
   }
 
@@ -105,6 +118,30 @@ export class EndpointError extends Error {
     if (!this.text.split(/\W+/).includes(field.replace(/^messages\./, ""))) return false;
     // Its value cannot be wrong, so any complaint is about the field.
     return field === "stream_options" || UNKNOWN_FIELD.test(this.text);
+  }
+
+  /** Whether the endpoint demands a limit on completion tokens. */
+  get demandsLimit(): boolean {
+    return LIMIT_NAME.test(this.text) && REQUIRED.test(this.text);
+  }
+
+  /** Whether a lower limit on completion tokens may be accepted. */
+  get objectsToLimit(): boolean {
+    return LIMIT_NAME.test(this.text) || WINDOW.test(this.text);
+  }
+
+  /** The model's context window and the prompt's length, in tokens, if the error names both. */
+  get context(): { readonly window: number; readonly prompt: number } | undefined {
+    const [window, prompt] = [WINDOW, PROMPT_LENGTH].map((it) => Number(it.exec(this.text)?.[1]));
+    return window > 0 && prompt > 0 ? { window, prompt } : undefined;
+  }
+
+  #namesQuota(): boolean {
+    if (CONCURRENCY.test(this.text)) return false;
+    const headers = [...(this.#headers ?? [])];
+    return (
+      QUOTA.test(this.text) || headers.some(([name, left]) => QUOTA_LEFT.test(name) && left === "0")
+    );
   }
 
   /** OpenAI's way to say that a reasoning model used up its tokens. They are billed. */

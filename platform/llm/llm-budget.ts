@@ -25,7 +25,7 @@ export interface Amount {
 }
 
 /** Maximum concurrent calls per thread. */
-export const CALLS = 1024;
+export const CALLS = 4096;
 
 /** Money and tokens. */
 const KINDS = 2;
@@ -67,6 +67,8 @@ export class BudgetTree {
   readonly #firstCall: number;
   /** Number of purses. Order: mesh, sectors, clusters; for each, money then tokens. */
   readonly purses: number;
+  /** Where the search for a free call slot begins. */
+  #nextCall = 0;
 
   /** Attaches to the shared memory. Reservations of an earlier incarnation of `thread` become spent. */
   constructor(
@@ -218,8 +220,11 @@ export class BudgetTree {
   }
 
   #freeCall(): number {
-    for (let call = 0; call < CALLS; call++)
+    for (let tried = 0; tried < CALLS; tried++) {
+      const call = this.#nextCall;
       if (this.#words[this.#firstCall + call * CALL_WORDS + CALL_CLUSTER] === 0n) return call;
+      this.#nextCall = (call + 1) % CALLS;
+    }
     return -1;
   }
 

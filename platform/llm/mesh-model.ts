@@ -1,11 +1,16 @@
-/** Connects a model client to the budgets and the rate-limit pause that all threads and nodes of a mesh share. */
+/** Connects a model client to what a mesh shares: the budgets, the pause for a quota, and the slots at the endpoint. */
 import { join } from "node:path";
 import type { AdapterService, AgentHost } from "../../api/mesh/agent-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
+import { connectionLimit } from "../files/open-files.ts";
+import { originOf } from "../http/http-pool.ts";
+import { type Scheduler, systemLater } from "../scheduler.ts";
 import { broadcastBackoff } from "./backoff-broadcast.ts";
 import { limitedPurses, shareBudgets } from "./budget-shares.ts";
-import { BudgetTree, budgetBytes } from "./llm-budget.ts";
+import { slotClient } from "./limit/slot-client.ts";
+import { SlotQueue, type SlotRequest } from "./limit/slot-queue.ts";
+import { BudgetTree, budgetBytes, CALLS } from "./llm-budget.ts";
 import { ModelClient } from "./model-client.ts";
 import { readModelSettings } from "./model-settings.ts";
 import { type ChatTransport, openAiTransport } from "./openai-transport.ts";
@@ -17,14 +22,18 @@ const [PAUSED, SPENT] = ["paused", "spent"];
 
 /** Whether a worker's request is for the service of {@link attendModel}. */
 export function isModelRequest(request: unknown): boolean {
-  return request === PAUSED || request === SPENT;
+  return request === PAUSED || request === SPENT || isSlotRequest(request);
+}
+
+function isSlotRequest(request: unknown): request is SlotRequest {
+  return typeof Object(request).slot === "string";
 }
 
 /** The thread that a client is opened on. */
 export interface ModelHost
   extends Pick<AgentHost, "thread" | "topology" | "shared" | "clock" | "log"> {
   /** Has main run `call` of {@link attendModel}'s service. */
-  call(request: string): Promise<unknown>;
+  call(request: string | SlotRequest): Promise<unknown>;
   /** Where the model's memory begins in `shared`, bytes; a multiple of 8. Default 0. */
   readonly offset?: number;
   /** Replaces the network, for tests. */
@@ -35,6 +44,8 @@ export interface ModelHost
 export interface ModelServiceHost extends Pick<ModelHost, "shared" | "offset" | "clock" | "log"> {
   /** Identifies the budgets and the pause; the same on all nodes. */
   readonly name: string;
+  /** Replaces real timers. */
+  readonly later?: Scheduler | undefined;
 }
 
 /** Bytes of shared memory for the pause and the budgets of all threads. */
@@ -53,19 +64,20 @@ export function openModel(field: string, options: unknown, host: ModelHost): Mod
     transport: host.transport ?? openAiTransport(settings.endpoint),
     clock,
     budget: new BudgetTree(shared, offset + PAUSE_BYTES, topology, settings.limits, thread),
+    takeSlot: slotClient(thread, (request) => host.call(request)),
     pause: { shared: new SharedBackoff(shared, offset), log, onBegin },
     saveSpending: isLimited ? () => host.call(SPENT) : undefined,
   });
 }
 
-/** The main-thread side: funds this node's budgets and shares the pause with the other nodes. */
+/** The main-thread side: funds this node's budgets, gives out its slots, and shares the pause with the other nodes. */
 export function attendModel(
   field: string,
   { topology, nodes, dataDir }: Pick<Mesh, "topology" | "nodes" | "dataDir">,
   options: unknown,
-  { shared, offset = 0, name, log, clock }: ModelServiceHost,
+  { shared, offset = 0, name, log, clock, later = systemLater }: ModelServiceHost,
 ): AdapterService {
-  const { limits, period = "" } = readModelSettings(field, options);
+  const { endpoint, limits, period = "" } = readModelSettings(field, options);
   const budget = new BudgetTree(shared, offset + PAUSE_BYTES, topology, limits, 0);
   const isLasting = dataDir !== undefined && Object.values(limits).some(Boolean);
   // Next to the journal, so that `fresh` sets it aside too.
@@ -81,9 +93,21 @@ export function attendModel(
   if (!isShared && !save) for (const purse of purses) budget.put(purse, budget.limitOf(purse) ?? 0);
   const pause = new SharedBackoff(shared, offset);
   const broadcast = nodes && broadcastBackoff(pause, nodes, name, clock);
+  // Half of the open files are left to the application's own connections.
+  const slots = new SlotQueue(Math.min(CALLS, Math.ceil(connectionLimit() / 2)), {
+    clock,
+    later,
+    pausedUntilMs: () => pause.untilMs,
+    onKeepsRefusing: (refusals) =>
+      log.warn({ refusals }, `${originOf(endpoint.url)} refuses every request; calls are waiting`),
+  });
   return {
-    call: async (request) => (request === SPENT ? save?.() : broadcast?.tell()),
+    async call(request) {
+      if (isSlotRequest(request)) return slots.serve(request);
+      return request === SPENT ? save?.() : broadcast?.tell();
+    },
     close: async () => {
+      slots.close();
       broadcast?.close();
       shares?.close();
       await save?.().catch(({ message }) =>

@@ -10,6 +10,7 @@ import { PAUSE_BYTES } from "./shared-backoff.ts";
 
 const USED = { prompt_tokens: 9, completion_tokens: 1, total_tokens: 10 };
 const TOOLS = [{ type: "function", function: { name: "weather", parameters: { type: "object" } } }];
+const BUDGET = { budget: { mesh: { tokens: 1_000_000 } } };
 const NEVER = { signal: new AbortController().signal };
 const topology = createTopology({ sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 });
 const log = { debug() {}, info() {}, warn() {}, error() {} };
@@ -53,9 +54,13 @@ async function endpoint(replies, { path = "/v1", ...more } = {}) {
   const shared = new SharedArrayBuffer(modelBytes(topology, 2));
   const ports = { shared, clock: systemClock, log };
   const onPause = vi.fn();
-  const call = async (request) => request === "paused" && onPause();
+  const service = attendModel("llm", { topology, nodes: undefined }, options, {
+    ...ports,
+    name: "llm",
+  });
+  onTestFinished(() => service.close());
+  const call = async (request) => (request === "paused" ? onPause() : service.call(request));
   const client = openModel("llm", options, { ...ports, thread: 1, topology, call });
-  attendModel("llm", { topology, nodes: undefined }, options, { ...ports, name: "llm" });
   const ask = (message = "hello", call = {}) => client.complete(message, { ...NEVER, ...call });
   const spent = () => new BudgetTree(shared, PAUSE_BYTES, topology, {}, 0).spentFrom(1);
   return { client, ask, requests, onPause, spent };
@@ -121,14 +126,17 @@ describe("the request", () => {
       stream: "Your organization must be verified to stream this model.",
     };
     const whole = { choices: [{ message: { content: "ok" }, finish_reason: "stop" }], usage: USED };
-    const { ask, requests, spent } = await endpoint([
-      (response, body) => {
-        const field = Object.keys(refusals).find((each) => each in body);
-        (field ? status(400, { error: { message: refusals[field] } }) : status(200, whole))(
-          response,
-        );
-      },
-    ]);
+    const { ask, requests, spent } = await endpoint(
+      [
+        (response, body) => {
+          const field = Object.keys(refusals).find((each) => each in body);
+          (field ? status(400, { error: { message: refusals[field] } }) : status(200, whole))(
+            response,
+          );
+        },
+      ],
+      { maxTokens: 100 },
+    );
     for (const answer of await Promise.all([ask(), ask(), ask()])) assert.equal(answer.text, "ok");
     const before = requests.length;
     await ask();
@@ -269,7 +277,7 @@ describe("the answer", () => {
   });
 });
 
-describe("a model that reasons for 600 tokens", () => {
+describe("a model that reasons for 600 tokens under a budget", () => {
   const reasons = (response, { max_tokens: limit }) =>
     stream(
       limit > 600
@@ -282,7 +290,7 @@ describe("a model that reasons for 600 tokens", () => {
     ["an empty answer", reasons],
     ["an error", status(400, "Could not finish the message because max_tokens was reached")],
   ])("gets a higher default limit after %s", async (_, first) => {
-    const { ask, requests, spent } = await endpoint([first, reasons]);
+    const { ask, requests, spent } = await endpoint([first, reasons], BUDGET);
     assert.equal((await ask()).text, "ok");
     await ask();
     assert.deepEqual(limits(requests), [512, 16_384, 16_384]);
@@ -337,7 +345,8 @@ describe("partial output", () => {
   test.each([429, 500])("an abort ends the wait after a %i", async (code) => {
     const { ask } = await endpoint([status(code, "", { "retry-after": "3000" })]);
     const stop = new AbortController();
-    const waitsFor = () => setImmediate(() => stop.abort(new Error("enough")));
+    const waitsFor = (what) =>
+      what.includes(`${code}`) && setImmediate(() => stop.abort(new Error("enough")));
     await expect(ask("hi", { signal: stop.signal, waitsFor })).rejects.toThrow("enough");
   });
 });
@@ -385,9 +394,13 @@ describe("an error", () => {
   });
 
   test.each([
-    ["Azure's header", status(429, "", { "retry-after-ms": "200" })],
+    ["Azure's header", status(429, "exceeded call rate limit", { "retry-after-ms": "200" })],
+    ["a header", status(429, "", { "retry-after": "0.2", "x-ratelimit-remaining-tokens": "0" })],
     ["Gemini's text", status(429, [{ error: { message: `${QUOTA} Please retry in 0.2s.` } }])],
-    ["a stream", inStream({ code: 429, message: "Please try again in 200ms." })],
+    [
+      "a stream",
+      inStream({ code: 429, message: "Limit on tokens per min (TPM). Try again in 200ms." }),
+    ],
   ])("pauses all calls for the time given in %s", async (_, reply) => {
     const { ask, onPause } = await endpoint([reply, OK], { attempts: 1 });
     const beganMs = systemClock.nowMs();
@@ -395,6 +408,96 @@ describe("an error", () => {
     assert.isAtLeast(systemClock.nowMs() - beganMs, 199);
     assert.lengthOf(onPause.mock.calls, 1);
   });
+
+  test.each([
+    ["a bare 429", status(429, "", { "retry-after": "3000" })],
+    [
+      "a limit on concurrency",
+      status(429, "quota of concurrent requests", { "retry-after": "3000" }),
+    ],
+    ["a 503", status(503, "", { "retry-after": "3000" })],
+  ])("delays only its own call: %s", async (_, reply) => {
+    const { ask, onPause } = await endpoint([reply, OK], { attempts: 1 });
+    const stop = new AbortController();
+    const waitsFor = vi.fn();
+    const refused = ask("hi", { signal: stop.signal, waitsFor });
+    await vi.waitUntil(() => /too many calls/.test(waitsFor.mock.lastCall?.[0]), 20_000);
+    assert.equal((await ask()).text, "ok");
+    assert.isEmpty(onPause.mock.calls);
+    stop.abort(new Error("enough"));
+    await expect(refused).rejects.toThrow("enough");
+  });
+});
+
+describe("the limit on tokens", () => {
+  const limits = (requests) => requests.map(({ body }) => body.max_tokens);
+
+  test("is not sent unless the endpoint demands one, and is lowered until it is accepted", async () => {
+    const { ask, requests } = await endpoint([
+      (response, { max_tokens: limit }) => {
+        if (limit === undefined) return status(400, "max_tokens: Field required")(response);
+        return (limit > 5_000 ? status(400, `max_tokens: ${limit} > 5000`) : OK)(response);
+      },
+    ]);
+    assert.equal((await ask()).text, "ok");
+    assert.deepEqual(limits(requests), [undefined, 16_384, 8_192, 4_096]);
+  });
+
+  const vllm =
+    (window, words) =>
+    (response, { messages, max_tokens: limit }) => {
+      const read = Math.ceil(messages[0].content.length / 4);
+      const text = `This model's maximum context length is ${window} tokens${words(read, limit)}`;
+      if (read + limit > window) return status(400, { error: { message: text } })(response);
+      const isCut = messages[0].content === "think" && limit < 900;
+      return (isCut ? stream([delta({}, "length")]) : OK)(response);
+    };
+
+  test.each([
+    ["newer", (read) => ` and your request has ${read} input tokens.`],
+    [
+      "older",
+      (read, limit) =>
+        `. However, you requested ${read + limit} tokens (${read} in the messages, ${limit} in the completion).`,
+    ],
+  ])("of a budget fits into the window of a %s vLLM", async (_, words) => {
+    const { ask, requests } = await endpoint([vllm(8_192, words)], BUDGET);
+    assert.equal((await ask("think")).text, "ok");
+    assert.equal((await ask("think")).text, "ok");
+    assert.lengthOf(requests, 4);
+    assert.equal((await ask("word".repeat(8_000))).text, "ok");
+    assert.deepEqual(limits(requests).slice(4), [16_384, 192]);
+    await expect(ask("word".repeat(9_000))).rejects.toThrow(/maximum context length/);
+    await expect(ask({ prompt: "hi", maxTokens: 9_000 })).rejects.toThrow(/maximum context/);
+    assert.lengthOf(requests, 8);
+  });
+});
+
+describe("Gemini", () => {
+  test("blocks an answer, which is a refusal", async () => {
+    const { ask } = await endpoint([stream([delta({}, "content_filter: PROHIBITED_CONTENT")])]);
+    expect(await ask()).toMatchObject({
+      finish: "content_filter",
+      refusal: expect.stringContaining("PROHIBITED_CONTENT"),
+    });
+  });
+
+  test("garbles a tool call, which is retried and then named", async () => {
+    const garbled = stream([delta({}, "function_call_filter: MALFORMED_FUNCTION_CALL")]);
+    const { ask } = await endpoint([garbled, OK, garbled]);
+    assert.equal((await ask()).text, "ok");
+    await expect(ask()).rejects.toThrow(/in 3 attempts: .*MALFORMED_FUNCTION_CALL/);
+  });
+});
+
+test("an endpoint that ignores the format gets the schema in the prompt, also from calls that were waiting", async () => {
+  const { ask, requests } = await endpoint(
+    [(response, { messages }) => stream(says(messages.length > 1 ? "{}" : "Well…"))(response)],
+    { connections: 1 },
+  );
+  const output = { schema: { type: "object" }, isEnforced: true, isDescribed: false };
+  await Promise.all(Array.from({ length: 10 }, () => ask({ prompt: "hi" }, { output })));
+  assert.isAtMost(requests.filter(({ body }) => body.messages.length === 1).length, 2);
 });
 
 describe("the budget", () => {

@@ -50,6 +50,9 @@ export class ModelClient {
     const traits = this.#traits.get(model) ?? {
       omitted: new Set(omitted),
       needsHigherLimit: false,
+      demandsLimit: false,
+      contextTokens: Number.POSITIVE_INFINITY,
+      ignoresFormat: false,
       outputFormats: new Map(),
       overrunTokens: 0,
     };
@@ -60,15 +63,27 @@ export class ModelClient {
       );
     const { output } = call;
     if (output === undefined) return run(request);
-    const runAs = (format: OutputFormat): Promise<ModelAnswer> =>
-      run(chatRequest(withOutput(fieldsOf(message), output, format, chat.system), chat));
+    const requestAs = (format: OutputFormat, isDescribed: boolean): ChatRequest => {
+      const wanted = { ...output, isDescribed };
+      return chatRequest(withOutput(fieldsOf(message), wanted, format, chat.system), chat);
+    };
+    const runAs = (format: OutputFormat): Promise<ModelAnswer> => {
+      const [plain, described] = [requestAs(format, output.isDescribed), requestAs(format, true)];
+      // Chosen when the request leaves, so that calls that wait for a slot profit from the first answers.
+      const body: ChatRequest["body"] = (...args) =>
+        (traits.ignoresFormat ? described : plain).body(...args);
+      return run({ ...described, body });
+    };
     if (!output.isEnforced) return runAs("prompt");
+    // The caller describes the schema after an answer that did not fit.
+    traits.ignoresFormat ||= output.isDescribed;
     // A refusal may be about this schema alone, or about a format together with tools.
     const key = JSON.stringify([output.schema, "tools" in fieldsOf(message)]);
     for (let i = OUTPUT_FORMATS.indexOf(traits.outputFormats.get(key) ?? "json_schema"); ; i++) {
       try {
         const answer = await runAs(OUTPUT_FORMATS[i]);
         if (i > 0) setNewest(traits.outputFormats, key, OUTPUT_FORMATS[i], MAX_SCHEMAS);
+        traits.ignoresFormat ||= isProse(answer);
         return answer;
       } catch (error) {
         if (i === OUTPUT_FORMATS.length - 1 || !refusesFormat(error)) throw error;
@@ -116,4 +131,9 @@ export class ModelClient {
       left.abort();
     }
   }
+}
+
+/** Whether a finished answer to a request for JSON is something else, as at Anthropic's compatible endpoint. */
+function isProse({ finish, json, refusal, toolCalls }: LlmAnswer): boolean {
+  return finish === "stop" && (json ?? refusal ?? toolCalls) === undefined;
 }

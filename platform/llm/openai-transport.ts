@@ -13,6 +13,8 @@ import { responsesBody, responsesReader } from "./responses-api.ts";
 export interface ChatExchange {
   readonly signal: AbortSignal;
   readonly timeoutMs: number;
+  /** The longest time without any data, ms; undefined if only `timeoutMs` applies. */
+  readonly silenceMs?: number | undefined;
   readonly maxResponseBytes: number;
   /** Called when the request leaves. A request that fails before that is not billed. */
   onSend(): void;
@@ -79,6 +81,7 @@ export function openAiTransport(endpoint: Endpoint): ChatTransport & Pick<HttpPo
     const [{ OpenAI, APIError }, { Stream }] = await Promise.all([
       import("openai"),
       import("openai/streaming"),
+      pool.prepare(),
     ]);
     const { origin, pathname, search } = new URL(endpoint.url);
     const client = new OpenAI({
@@ -108,7 +111,13 @@ export function openAiTransport(endpoint: Endpoint): ChatTransport & Pick<HttpPo
   }
 
   return {
-    enter: (signal) => pool.enter(endpoint.url, signal),
+    async enter(signal) {
+      // Requests that got their slots while the packages load would all leave at once.
+      loading ??= loadSdk();
+      await loading;
+      signal.throwIfAborted();
+      return pool.enter(endpoint.url, signal);
+    },
     close: () => pool.close(),
     async send(body: Fields, exchange: ChatExchange): Promise<boolean> {
       loading ??= loadSdk();

@@ -98,6 +98,7 @@ function resetRows(dispatcher: Dispatcher): void {
     registry.queueBytes[row] = 0;
     registry.currentSinceMs[row] = 0;
     registry.waitsOn[row] = -1;
+    registry.isQueued[row] = 0;
     const state = registry.state[row];
     if (state === NOT_STARTED || isOver(state)) continue;
     if (row < topology.spawnBase || dispatcher.resourceSnapshots.willRestore(row)) {

@@ -1,6 +1,7 @@
 import type { Clock, Log } from "../../api/actor/ports.ts";
 import type { AdapterService } from "../../api/mesh/agent-api.ts";
 import type { Mesh } from "../../api/mesh/mesh-api.ts";
+import { type Scheduler, systemLater } from "../../platform/scheduler.ts";
 import type { MainModule } from "../modules/behavior-modules.ts";
 
 /** The main-thread services of the agent modules, one per module. They are open while the mesh runs. */
@@ -11,10 +12,18 @@ export class AdapterServices {
   readonly #options: readonly unknown[];
   readonly #log: Log;
   readonly #clock: Clock;
+  readonly #later: Scheduler;
   #services: readonly AdapterService[] = [];
   #open: (services: readonly AdapterService[]) => void = () => {};
 
-  constructor(modules: readonly MainModule[], options: readonly unknown[], log: Log, clock: Clock) {
+  constructor(
+    modules: readonly MainModule[],
+    options: readonly unknown[],
+    log: Log,
+    clock: Clock,
+    later: Scheduler = systemLater,
+  ) {
+    this.#later = later;
     this.#log = log;
     this.#clock = clock;
     this.#modules = modules;
@@ -25,7 +34,8 @@ export class AdapterServices {
   }
 
   open(mesh: Mesh): void {
-    const host = { log: this.#log, clock: this.#clock };
+    // Only built-in modules know of `later`, which keeps their timers in a test's virtual time.
+    const host = { log: this.#log, clock: this.#clock, later: this.#later };
     this.#services = this.#modules.map(
       ({ module, shared }, place) =>
         module.attend?.(mesh, this.#options[place], { ...host, module: place, shared }) ?? {},

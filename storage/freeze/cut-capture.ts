@@ -63,6 +63,7 @@ const PASSING: ReadonlySet<string> = new Set([
   "remoteQueueDepth",
   "presence",
   "waitsOn",
+  "isQueued",
   "currentMessage",
   "isProgram",
   "capabilitiesLow",

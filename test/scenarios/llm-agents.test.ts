@@ -165,14 +165,16 @@ describe("a message to a language model", () => {
     assert.lengthOf(chat.calls, before + 3);
   });
 
-  test("waits on all threads when the endpoint has rate-limited one of them", async () => {
+  test("waits on all threads when the endpoint has told one of them that a quota is used up", async () => {
     const before = chat.calls.length;
     const pauseMs = 1000;
     let saidMs = 0;
     chat.intercept = (response) => {
       if (saidMs > 0) return false;
       saidMs = performance.now();
-      response.writeHead(429, { "retry-after": String(pauseMs / 1000) }).end();
+      response
+        .writeHead(429, { "retry-after": String(pauseMs / 1000) })
+        .end("3 requests per minute");
       return true;
     };
     const first = ask(mesh, ONE, "me first");

@@ -49,13 +49,7 @@ test("askLlm reports every piece before it resolves", async () => {
   const answer = readyValue(await askLlm(mesh, ONE, "say 3 words", { ...PATIENT, onDelta }));
   assert.deepEqual(pieces, ["word", " word", " word"]);
   assert.equal(answer.text, pieces.join(""));
-  assert.hasAllKeys(chat.calls.at(-1).json, [
-    "model",
-    "messages",
-    "stream",
-    "stream_options",
-    "max_tokens",
-  ]);
+  assert.hasAllKeys(chat.calls.at(-1).json, ["model", "messages", "stream", "stream_options"]);
 });
 
 test("an abort after the first piece stops the request, and restarts nothing", async () => {

@@ -12,6 +12,7 @@ import { kindsModule, startNamed, temporaryDirectory } from "../support/named.ts
 
 const weather = { input: z.object({ city: z.string() }), run: () => "rain" };
 const output = z.object({ sky: z.string() });
+const BUDGET = { budget: { mesh: { tokens: 1_000_000 } } };
 const OSLO = '{"city":"Oslo"}';
 
 const says = (message, finish_reason = "stop", usage = undefined) => ({
@@ -101,8 +102,8 @@ describe.each(["length", "tool_calls"])("a tool call that is cut off with %s", (
     return says(calls('{"city":"Os'), finish, { completion_tokens: body.max_tokens });
   };
 
-  test.each(["complete", "stream"])("gets more tokens in %s", async (method) => {
-    const { bot } = await botAt(answer, { tools: { weather } });
+  test.each(["complete", "stream"])("gets more tokens under a budget in %s", async (method) => {
+    const { bot } = await botAt(answer, { tools: { weather } }, BUDGET);
     expect((await bot[method]()).text).toBe("rain");
   });
 
@@ -170,7 +171,7 @@ describe("the Responses API", () => {
         completionTokens: 10,
       });
       expect(requests[1]).toEqual({
-        ...{ url: "/v1/responses", model: "m", stream: true, store: false, max_output_tokens: 512 },
+        ...{ url: "/v1/responses", model: "m", stream: true, store: false },
         include: ["reasoning.encrypted_content"],
         reasoning: { effort: "low" },
         tools: [
@@ -234,7 +235,11 @@ describe("the Responses API", () => {
         },
       ],
     ];
-    const { bot, requests } = await botAt(() => replies.shift(), { output }, { api: "responses" });
+    const { bot, requests } = await botAt(
+      () => replies.shift(),
+      { output },
+      { api: "responses", ...BUDGET },
+    );
     expect((await bot.complete()).output).toEqual({ sky: "rain" });
     expect(requests[1]).toMatchObject({
       max_output_tokens: 16_384,

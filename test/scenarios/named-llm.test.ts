@@ -247,10 +247,12 @@ test("calls that wait minutes for the model work with default timeouts", async (
   expect(mesh.status().restarts.agents).toBe(0);
 });
 
-test("agents share the budget, and one's 429 pauses the others", async () => {
+test("agents share the budget, and a used-up quota pauses the others", async () => {
   const askedMs: number[] = [];
   const script = () =>
-    askedMs.push(mesh.nowMs) === 1 ? { status: 429, text: "try again in 20s" } : "word ".repeat(80);
+    askedMs.push(mesh.nowMs) === 1
+      ? { status: 429, text: "3 per minute: try again in 20s" }
+      : "word ".repeat(80);
   const llm = { script, maxTokens: 100, budget: { mesh: { tokens: 400 } } };
   const { mesh, agent } = await meshOf(llm, async (ctx) => (await ctx.llm.complete("hi")).steps);
   const first = agent.run();

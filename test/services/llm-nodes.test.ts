@@ -56,7 +56,7 @@ test("when one node is rate-limited, the other waits too", async () => {
     assert.equal((await ask(other, 20_000)).state, 1);
     chat.intercept = (response) => {
       chat.intercept = undefined;
-      response.writeHead(429, { "retry-after": "3600" }).end();
+      response.writeHead(429, { "retry-after": "3600" }).end("quota exceeded");
       return true;
     };
     assert.notEqual((await ask(one)).state, 1);

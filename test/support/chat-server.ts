@@ -64,7 +64,7 @@ export async function startChatServer(speed = 1): Promise<ChatServer> {
     if (chat.intercept?.(response, call)) return;
     running++;
     const wanted = Number(/say (\d+) words/.exec(prompt)?.[1] ?? 3);
-    const tokens = Math.min(wanted, json.max_tokens);
+    const tokens = Math.min(wanted, json.max_tokens ?? wanted);
     response.writeHead(200, { "content-type": "text/event-stream" });
     await pause(firstTokenMs / speed);
     for (let i = 0; i < tokens; i++) {

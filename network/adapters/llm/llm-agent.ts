@@ -9,7 +9,7 @@ import { type LlmAgentOptions, type LlmAnswer, LlmError } from "../../../api/mes
 import type { Mesh } from "../../../api/mesh/mesh-api.ts";
 import { isRecord } from "../../../coordination/primitives/values.ts";
 import type { Topology } from "../../../coordination/topology/topology.ts";
-import { BudgetError } from "../../../platform/llm/completion.ts";
+import { BudgetError } from "../../../platform/llm/budget-error.ts";
 import { attendModel, modelBytes, openModel } from "../../../platform/llm/mesh-model.ts";
 import type { ModelAnswer, ModelClient } from "../../../platform/llm/model-client.ts";
 import { answerChannel, CHANNEL_FIELD } from "../../../platform/llm-channel.ts";
@@ -63,7 +63,8 @@ async function receive(
         hasDeadline: Number.isFinite(ctx.envelope.deadlineMs),
         onDelta: channel?.post,
         canRestart: true,
-        waitsFor: (what) => ctx.waitsFor(what),
+        priority: ctx.envelope.priority,
+        waitsFor: (what, isQueued) => ctx.waitsFor(what, { isQueued }),
         sleep: (delayMs) => ctx.timers.sleep(delayMs),
         random: ctx.random,
       }),

@@ -1,0 +1,218 @@
+/**
+ * Finds how many requests an endpoint can take at once, and how fast they may start. Like TCP's congestion window, the
+ * limit grows quickly until the endpoint objects, and then stays near that level and probes above it.
+ */
+import { backOffMs } from "../../back-off.ts";
+import { QueueDetector } from "./queue-detector.ts";
+import { QuotaPace } from "./quota-pace.ts";
+
+/** How a request ended. */
+export type RequestOutcome =
+  | { readonly type: "answered" | "timed-out" }
+  /** A failure or a cancellation that says nothing about the endpoint's load. */
+  | { readonly type: "other" }
+  /** The endpoint refused it for lack of capacity. `waitMs` is the wait that it named. */
+  | { readonly type: "busy"; readonly waitMs?: number | undefined }
+  /** A quota is used up, and all requests pause. */
+  | { readonly type: "quota"; readonly pauseMs: number };
+
+/** A request in flight. */
+export interface Flight {
+  /** Its place in the order of starts. */
+  readonly number: number;
+  readonly startedMs: number;
+  /** When its first token arrived, ms. */
+  firstTokenAtMs: number | undefined;
+}
+
+const FIRST_LIMIT = 32;
+/** Until the endpoint has reacted at all, the limit doubles at this interval, up to {@link MAX_UNTESTED_LIMIT}. */
+const UNTESTED_DOUBLING_MS = 1_000;
+const MAX_UNTESTED_LIMIT = 128;
+/** Growth for each prompt first token. At the maximum the limit triples in the time of one answer. */
+const MAX_GROWTH = 2;
+/** A queue shows later than a refusal, so the limit approaches it more slowly. */
+const QUEUED_GROWTH = 0.4;
+/** At the minimum, an endpoint with fixed slots refuses one request in 25. */
+const MIN_GROWTH = 1 / 25;
+/** Starts are spread at this multiple of the rate that the limit allows, so that a refusal arrives before many more leave. */
+const PACE = 3;
+const MAX_GAP_MS = 10;
+/** Starts that may leave together after a quiet time: this many, or those of {@link BURST_MS} if that is more. */
+const BURST = 12;
+const BURST_MS = 20;
+/** After this many refusals in a row the endpoint takes no request at all, and is tried with single ones. */
+const CLOSED_AFTER = 3;
+/** The time between those doubles, up to the wait that the endpoint names or else to this maximum, ms. */
+const FIRST_CLOSED_GAP_MS = 250;
+const MAX_CLOSED_GAP_MS = 4_000;
+/** Weight of a new sample in the moving average. */
+const SMOOTHING = 0.05;
+
+/** The limit for one endpoint. It has no timers: every method is given the time, in ms. */
+export class AdaptiveLimit {
+  readonly #maxLimit: number;
+  readonly #queue = new QueueDetector();
+  readonly #quota = new QuotaPace();
+  #limit = FIRST_LIMIT;
+  #inFlight = 0;
+  #next = 0;
+  /** When the first request started; undefined before that, and once the endpoint has reacted. */
+  #untestedSinceMs: number | undefined;
+  /** The requests in flight when the endpoint last objected; undefined while the limit grows freely. */
+  #capacity: number | undefined;
+  /** Refusals since the limit last grew freely. Each makes the next probe later. */
+  #objections = 0;
+  /** The number of the first request after the last refusal. */
+  #firstAfterRefusal = 0;
+  #firstAfterTimeout = 0;
+  #refusalsInRow = 0;
+  #limitBeforeRefusals = FIRST_LIMIT;
+  /** Moving average of the duration of answered requests, ms. */
+  #durationMs = Number.POSITIVE_INFINITY;
+  #nextStartMs = Number.NEGATIVE_INFINITY;
+
+  constructor(maxLimit: number) {
+    this.#maxLimit = maxLimit;
+  }
+
+  /** How many requests in a row the endpoint has refused. */
+  get refusalsInRow(): number {
+    return this.#refusalsInRow;
+  }
+
+  /** The earliest start of another request; Infinity if one in flight has to answer or end first. */
+  nextStartMs(): number {
+    const allowed = Math.min(this.#maxLimit, Math.floor(this.#limit));
+    if (this.#inFlight < allowed) return this.#nextStartMs;
+    const ceiling = Math.min(this.#maxLimit, MAX_UNTESTED_LIMIT);
+    if (this.#untestedSinceMs === undefined || this.#inFlight >= ceiling)
+      return Number.POSITIVE_INFINITY;
+    const doublings = 1 + Math.floor(Math.log2(this.#inFlight / FIRST_LIMIT));
+    return Math.max(this.#nextStartMs, this.#untestedSinceMs + doublings * UNTESTED_DOUBLING_MS);
+  }
+
+  /** Starts no request before `untilMs`, and no burst then. */
+  holdUntil(untilMs: number): void {
+    this.#nextStartMs = Math.max(this.#nextStartMs, untilMs);
+  }
+
+  /** Starts a request, at {@link nextStartMs} or later. */
+  start(nowMs: number): Flight {
+    const number = this.#next++;
+    if (number === 0) this.#untestedSinceMs = nowMs;
+    this.#limit = Math.max(this.#limit, ++this.#inFlight);
+    this.#queue.onStart(number, this.#inFlight);
+    const ownGapMs = Math.min(MAX_GAP_MS, this.#durationMs / (PACE * this.#limit));
+    const quotaGapMs = Math.max(this.#quota.onStart(number, nowMs), this.#closedGapMs());
+    const creditMs = quotaGapMs > ownGapMs ? BURST_MS : Math.max(BURST_MS, BURST * ownGapMs);
+    const dueMs = Math.max(this.#nextStartMs, nowMs - creditMs);
+    this.#nextStartMs = dueMs + Math.max(ownGapMs, quotaGapMs);
+    return { number, startedMs: nowMs, firstTokenAtMs: undefined };
+  }
+
+  /** Notes a first token, `timeMs` after the request was sent. The limit grows only if more requests `areWaiting`. */
+  onFirstToken(flight: Flight, timeMs: number, areWaiting: boolean, nowMs: number): void {
+    flight.firstTokenAtMs = nowMs;
+    this.#untestedSinceMs = undefined;
+    if (flight.number >= this.#firstAfterRefusal) {
+      if (this.#closedGapMs() > 0) this.#nextStartMs = Math.min(this.#nextStartMs, nowMs);
+      this.#refusalsInRow = 0;
+    }
+    this.#judgeQueue(flight, timeMs);
+    if (!areWaiting || 2 * this.#inFlight < this.#limit) return;
+    const mostGrowth = this.#queue.hasQueued ? QUEUED_GROWTH : MAX_GROWTH;
+    const growth = this.#queue.isPrompt(timeMs) ? Math.min(mostGrowth, this.#growth()) : MIN_GROWTH;
+    this.#limit = Math.min(this.#maxLimit, this.#limit + growth);
+  }
+
+  /** Ends a request. */
+  end(flight: Flight, outcome: RequestOutcome, nowMs: number): void {
+    const { number, startedMs, firstTokenAtMs } = flight;
+    this.#inFlight--;
+    if (firstTokenAtMs === undefined) this.#judgeQueue(flight, undefined);
+    switch (outcome.type) {
+      case "answered": {
+        const tookMs = nowMs - startedMs;
+        const usualMs = Number.isFinite(this.#durationMs) ? this.#durationMs : tookMs;
+        this.#durationMs = usualMs + SMOOTHING * (tookMs - usualMs);
+        this.#queue.onAnswered(nowMs - (firstTokenAtMs ?? nowMs));
+        break;
+      }
+      case "busy":
+        this.#countRefusal(number);
+        this.#onBusy(number, outcome.waitMs, nowMs);
+        break;
+      case "quota":
+        this.#countRefusal(number);
+        this.#quota.onExhausted(number, this.#next, outcome.pauseMs, nowMs);
+        break;
+      case "timed-out":
+        if (firstTokenAtMs === undefined) this.#onTimeout(number);
+        break;
+      case "other":
+        break;
+    }
+  }
+
+  /** Slow at the level at which the endpoint objected, and faster the further the limit has passed it. */
+  #growth(): number {
+    if (this.#capacity === undefined) return MAX_GROWTH;
+    if (this.#limit < this.#capacity) return Math.min(MAX_GROWTH, this.#capacity - this.#limit);
+    const probe = Math.max(MIN_GROWTH, 2 ** -(1 + this.#objections));
+    const passed = Math.max(0, Math.floor(this.#limit) - this.#capacity - 1) / this.#capacity;
+    if (probe + passed < MAX_GROWTH) return probe + passed;
+    this.#growFreely();
+    return MAX_GROWTH;
+  }
+
+  #growFreely(): void {
+    this.#capacity = undefined;
+    this.#objections = 0;
+  }
+
+  #judgeQueue({ number }: Flight, timeMs: number | undefined): void {
+    const enough = this.#queue.onFirstToken(number, timeMs);
+    if (enough !== undefined) this.#limit = Math.min(this.#limit, Math.max(2, Math.ceil(enough)));
+  }
+
+  #countRefusal(number: number): void {
+    this.#untestedSinceMs = undefined;
+    // Requests that left before the last refusal was known belong to that refusal.
+    if (number < this.#firstAfterRefusal) return;
+    if (number > this.#firstAfterRefusal) this.#refusalsInRow = 0;
+    if (this.#refusalsInRow++ === 0) this.#limitBeforeRefusals = this.#limit;
+    this.#firstAfterRefusal = this.#next;
+    this.#objections++;
+  }
+
+  #onBusy(number: number, waitMs: number | undefined, nowMs: number): void {
+    const closedMs = this.#closedGapMs(waitMs);
+    if (closedMs === 0) {
+      this.#quota.onRefused(number);
+      // The endpoint has accepted the others that are in flight, or their refusals will follow.
+      this.#capacity = Math.max(1, this.#inFlight);
+      this.#limit = Math.min(this.#limit, this.#capacity);
+      return;
+    }
+    // Fewer requests have not helped, so this is an outage or a quota that the endpoint does not name.
+    this.holdUntil(nowMs + closedMs);
+    this.#quota.onExhausted(number, this.#next, closedMs, nowMs);
+    this.#limit = Math.max(this.#limit, this.#limitBeforeRefusals);
+    this.#growFreely();
+  }
+
+  /** The time between single requests to an endpoint that refuses all of them, ms; otherwise 0. */
+  #closedGapMs(mostMs = MAX_CLOSED_GAP_MS): number {
+    const tries = this.#refusalsInRow - CLOSED_AFTER + 1;
+    return tries < 1 ? 0 : backOffMs({ firstMs: FIRST_CLOSED_GAP_MS, mostMs }, tries);
+  }
+
+  /** A request that timed out without a token may have waited in the endpoint's queue all that time. */
+  #onTimeout(number: number): void {
+    if (number < this.#firstAfterTimeout) return;
+    this.#firstAfterTimeout = this.#next;
+    this.#untestedSinceMs = undefined;
+    this.#limit = Math.max(1, this.#limit / 2);
+  }
+}
