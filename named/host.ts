@@ -177,7 +177,7 @@ function assemble(
   return {
     ...contextParts,
     ...{ loader, loadHooks, reads, wakeups, streams, devices, results, subscriptions },
-    ...{ inspectState, unloader, writeBehind, indexes, leases, watches, earlyCalls },
+    ...{ inspectState, memory, unloader, writeBehind, indexes, leases, watches, earlyCalls },
   };
 }
 

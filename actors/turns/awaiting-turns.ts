@@ -24,7 +24,7 @@ class Suspension {
   /** The next unused one. */
   next: Suspension | undefined = undefined;
   readonly #turns: AwaitingTurns;
-  #cell!: AgentCell;
+  #cell: AgentCell | undefined = undefined;
   #slot = 0;
   readonly #onValue = (value: unknown): void => this.#settle(value, undefined);
   readonly #onError = (error: unknown): void =>
@@ -44,7 +44,10 @@ class Suspension {
   }
 
   #settle(value: unknown, error: unknown): void {
-    this.#turns.end(this, this.#cell, this.#slot, value, error);
+    const cell = this.#cell as AgentCell;
+    // Otherwise the pool would keep the states of agents that have been unloaded.
+    this.#cell = undefined;
+    this.#turns.end(this, cell, this.#slot, value, error);
   }
 }
 

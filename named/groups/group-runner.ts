@@ -8,10 +8,16 @@ import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import type { Forecast, GatherOptions, Operation } from "../../api/mesh/operation-api.ts";
-import type { AllForecastOptions, AllOptions, AllOutcome, AllResult } from "../../api/named/all.ts";
+import type {
+  Forecast,
+  GatherOptions,
+  GatherResult,
+  Operation,
+} from "../../api/mesh/operation-api.ts";
+import type { AllForecastOptions, AllOptions, AllOutcome } from "../../api/named/all.ts";
 import { type Call, resultOf } from "../../api/named/call.ts";
 import { keyOfName, kindOfName } from "../../api/named/name.ts";
+import type { QuorumThresholds } from "../../coordination/planning/quorum.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
 import { allowedKeys, DEFERRED } from "../access/allowed-keys.ts";
@@ -42,6 +48,13 @@ const LEASE_MS = 120_000;
 
 const OFFLINE = Object.freeze({ status: "skipped", reason: "offline" } as const);
 const OVERRUN = Object.freeze({ status: "skipped", reason: "overrun" } as const);
+
+/** What the operation of an `all` has gathered. `rows` and `result` are undefined if it reached no agent. */
+interface Scattered {
+  readonly rows: RowOutcomes | undefined;
+  readonly result: GatherResult | undefined;
+  readonly thresholds: QuorumThresholds;
+}
 
 /** Carries out `all` as a scatter-gather and `delegate` as a delegation, on main. */
 export function groupRunner(
@@ -75,11 +88,16 @@ export function groupRunner(
       return allResult(outcomes, undefined, undefined, thresholds, clock.nowMs() - startedMs);
     }
     const isMeant = (name: string): boolean => keys?.has(keyOfName(name)) !== false;
-    // With `where`, other agents of the kind must be able to give up their rows until the matches are loaded.
-    if (keys !== undefined && loads)
-      await loadAll(await inactiveOf(kind, new Roster(kind, [], []), keys), new Map(), options);
+    // Before the lease, so that agents of the kind can still give up their rows and their memory.
+    if (loads && (keys !== undefined || isOneByOne)) {
+      const active = isOneByOne ? await selections.roster(kind) : new Roster(kind, [], []);
+      await loadAll(await inactiveOf(kind, active, keys), new Map(), options);
+    }
+    /** The agents that did not stay in memory. They are called one by one after the others. */
+    let surplus: readonly string[] = [];
     const lease = loads ? { id: parts.newId(), ms: LEASE_MS } : undefined;
     const outcomes: Outcomes = new Map();
+    let scattered: Scattered;
     try {
       // With the lease first, every agent is in this roster or already in the store.
       const fleet = isRemote
@@ -88,7 +106,8 @@ export function groupRunner(
       let roster = fleet?.roster ?? (await selections.roster(kind, lease));
       for (const name of fleet?.offline.filter(isMeant) ?? [])
         outcomes.set(keyOfName(name), OFFLINE);
-      if (lease !== undefined) {
+      if (lease !== undefined && isOneByOne) surplus = await inactiveOf(kind, roster, keys);
+      else if (lease !== undefined) {
         await loadAll(await inactiveOf(kind, roster, keys), outcomes, options);
         roster = await selections.roster(kind, lease);
         roster.forEach((_, key) => void outcomes.delete(key));
@@ -97,10 +116,17 @@ export function groupRunner(
       if (keys !== undefined) roster = roster.without((_, key) => !keys.has(key));
       if (tick !== undefined) roster = withoutBehind(roster, tick, outcomes);
       if (options.forecast === true) return await forecastOf(call, roster);
-      return await scatter(call, roster, outcomes, startedMs);
+      scattered = await scatter(call, roster);
     } finally {
       if (lease !== undefined) selections.roster(kind, { ...lease, ms: 0 }).catch(() => {});
     }
+    if (surplus.length > 0) {
+      const rest = new Set(surplus.map(keyOfName));
+      for (const [key, outcome] of await callMatches(main, call, rest, interrupts, startedMs))
+        outcomes.set(key, outcome);
+    }
+    const { rows, result, thresholds } = scattered;
+    return allResult(outcomes, rows, result, thresholds, clock.nowMs() - startedMs);
   }
 
   /**
@@ -192,12 +218,7 @@ export function groupRunner(
     }
   }
 
-  async function scatter(
-    call: GroupCall,
-    roster: Roster,
-    outcomes: Outcomes,
-    startedMs: number,
-  ): Promise<AllResult<unknown>> {
+  async function scatter(call: GroupCall, roster: Roster): Promise<Scattered> {
     const { kind, action, args, options, tick } = call;
     const [operation, settings] = settingsOf(
       tick ? dueIn(tick.dueMs - clock.nowMs(), options) : options,
@@ -223,8 +244,7 @@ export function groupRunner(
             if (error?.skippedBy?.offline !== roster.size) throw error;
             return undefined;
           });
-    const { thresholds } = planGather(gather, QUORUM);
-    return allResult(outcomes, rows, result, thresholds, clock.nowMs() - startedMs);
+    return { rows, result, thresholds: planGather(gather, QUORUM).thresholds };
   }
 
   async function forecastOf(

@@ -14,17 +14,20 @@ import { type GroupCall, groupHeader } from "./group-calls.ts";
 
 const OPEN_CALLS = 512;
 
-/** Calls the agents with these keys, unless they have been destroyed. Rejects with the reason of the call's signal. */
+/**
+ * Calls the agents with these keys, unless they have been destroyed. The call's `timeoutMs` counts from `startedMs`, ms
+ * of the mesh clock. Rejects with the reason of the call's signal.
+ */
 export async function callMatches(
   main: NamedMain,
   call: GroupCall,
   keys: ReadonlySet<string>,
   interrupts: boolean,
+  startedMs: number = main.thread.ports.clock.nowMs(),
 ): Promise<Outcomes> {
   const { kind, action, args, caller } = call;
   const { priority = 1, signal, timeoutMs: totalMs } = call.options as AllOptions;
   const { view, ports } = main.thread;
-  const startedMs = ports.clock.nowMs();
   const header = { ...fieldsOf(groupHeader(call)), mustExist: true };
   const outcomeOf = async (name: string): Promise<AllOutcome<unknown> | undefined> => {
     const timeoutMs =

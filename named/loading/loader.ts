@@ -1,7 +1,6 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { kindOfName } from "../../api/named/name.ts";
-import { answerBatch, type BatchedRequest } from "../../platform/batch-queue.ts";
 import { Semaphore } from "../../platform/http/semaphore.ts";
 import type { Activation } from "../activation.ts";
 import { NEWER_RUNTIME, NewerStateError, versionFeature } from "../calls/code-features.ts";
@@ -19,17 +18,15 @@ import {
 } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import { NameFilter } from "../stores/name-filter.ts";
-import type { StoredAgent } from "../stores/store.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
 import type { Profiles } from "./profiles.ts";
+import { RecordRequests } from "./record-requests.ts";
 import { completed } from "./whole-record.ts";
 
 /** Loads that find nothing before the store is asked for its filter, which costs it a scan of all names. */
 const MISSES_FOR_FILTER = 256;
-/** Agents in one request to the store. */
-const BATCH = 512;
 /** Large states that are read at a time, so that a burst of calls loads them no faster than others are unloaded. */
 const BODY_READS = 16;
 const NOTHING = new Uint8Array(0);
@@ -41,12 +38,13 @@ export class Loader {
   readonly #profiles: Profiles;
   readonly #memory: MemoryBudget;
   readonly #bodyReads = new Semaphore(BODY_READS);
-  readonly #wanted: BatchedRequest<string, StoredAgent | undefined>[] = [];
+  readonly #records: RecordRequests;
   #filter: NameFilter | undefined;
   #misses = 0;
 
   constructor(parts: WorkerParts, profiles: Profiles, memory: MemoryBudget) {
     this.#memory = memory;
+    this.#records = new RecordRequests(parts.store, memory);
     this.#parts = parts;
     this.#codec = parts.codec;
     this.#profiles = profiles;
@@ -85,7 +83,7 @@ export class Loader {
     if (this.#memory.backlog !== undefined) await this.#memory.backlog;
     const isStored = activation.snapshot === undefined;
     if (isStored) {
-      const stored = await this.#fetch(name).catch(failed);
+      const stored = await this.#records.fetch(name).catch(failed);
       activation.dueMs = Number.POSITIVE_INFINITY;
       if (stored === undefined && ++this.#misses === MISSES_FOR_FILTER) void this.#getFilter();
       if (stored?.record !== undefined) {
@@ -170,20 +168,6 @@ export class Loader {
       // Loads report the store's error. It is asked again after as many more misses.
       this.#misses = 0;
     }
-  }
-
-  /** The turns of one cycle share a request. */
-  #fetch(request: string): Promise<StoredAgent | undefined> {
-    return new Promise((resolve, reject) => {
-      if (this.#wanted.push({ request, resolve, reject }) === 1)
-        queueMicrotask(() => this.#request());
-    });
-  }
-
-  #request(): void {
-    const wanted = this.#wanted.splice(0);
-    for (let from = 0; from < wanted.length; from += BATCH)
-      void answerBatch(wanted.slice(from, from + BATCH), (names) => this.#parts.store.load(names));
   }
 }
 

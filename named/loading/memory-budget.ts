@@ -35,7 +35,11 @@ export class MemoryBudget {
   #roomBytes: number;
   /** The states of the agents that were surplus since the last collection, bytes. */
   #garbageBytes = 0;
+  /** What the commits take that wait for the disk or the store, bytes. */
+  #committingBytes = 0;
   #isExceeded = false;
+  /** The store is behind the agents that are leaving, or the agents have outgrown the budget since they were weighed. */
+  #isUnloadingBehind = false;
   #backlog: Deferred<void> | undefined;
 
   /** `onSpent` is called at each growth until {@link surplusOf} has been called. */
@@ -55,9 +59,19 @@ export class MemoryBudget {
     if (bytes > 0) this.#spend(COPIES * bytes);
   }
 
+  /** Notes that the commit of a record of `bytes` has begun to wait, or with negative `bytes` that it has ended. */
+  noteWaitingCommit(bytes: number): void {
+    this.#committingBytes += COPIES * bytes;
+    this.#updateBacklog();
+  }
+
   #spend(bytes: number): void {
     this.#roomBytes -= bytes;
-    if (this.#roomBytes < 0) this.#onSpent();
+    if (this.#roomBytes >= 0) return;
+    // One cycle can run thousands of turns before the agents are weighed.
+    this.#isUnloadingBehind ||= -this.#roomBytes > this.#maxBytes * SPARE_SHARE;
+    this.#updateBacklog();
+    this.#onSpent();
   }
 
   /**
@@ -73,7 +87,8 @@ export class MemoryBudget {
     const spareBytes = this.#maxBytes * SPARE_SHARE;
     const goalBytes = this.#maxBytes - spareBytes;
     let bytes = totalWeight(staying);
-    this.#setBacklog(totalWeight(all) - bytes > spareBytes);
+    this.#isUnloadingBehind = totalWeight(all) - bytes > spareBytes;
+    this.#updateBacklog();
     const idle = bytes > goalBytes ? staying.filter(mayLeave) : [];
     const surplus: Activation[] = [];
     for (const activation of idle.sort((a, b) => a.usedMs - b.usedMs)) {
@@ -97,15 +112,15 @@ export class MemoryBudget {
   }
 
   /**
-   * Defined while the store is too far behind the agents that are leaving, and resolves when it has caught up. No agent
-   * should be loaded until then. Busy agents never cause this, because they may be waiting for one that is not loaded.
+   * Defined while unloading or the disk is too far behind, and resolves when it has caught up. No agent should be loaded
+   * until then. Running actions never cause this, because they may be waiting for an agent that is not loaded.
    */
   get backlog(): Promise<void> | undefined {
     return this.#backlog?.promise;
   }
 
-  #setBacklog(hasBacklog: boolean): void {
-    if (hasBacklog) {
+  #updateBacklog(): void {
+    if (this.#isUnloadingBehind || this.#committingBytes > this.#maxBytes * SPARE_SHARE) {
       this.#backlog ??= new Deferred();
       return;
     }

@@ -4,6 +4,7 @@ import { firstAfter } from "../../coordination/primitives/quantile.ts";
 import { type Dump, DumpWriter, FIRST_ROWS } from "./dump.ts";
 import { changedEntries, type IndexHit } from "./index-entries.ts";
 import { type ByteString, blobOf, byteStringOf, type KeyRange } from "./ordered-keys.ts";
+import { loadUpTo } from "./partial-loads.ts";
 import { KEEP_ROWS, pageLength, readWrites, replacesRows } from "./row-writes.ts";
 import { agentOfSwap, hasSameRecord, matchSwaps, pageOf } from "./rows.ts";
 import { SortedMap } from "./sorted-map.ts";
@@ -68,8 +69,11 @@ export class MemoryStore implements AgentStore {
     this.#maxBytes = maxBytes;
   }
 
-  async load(names: readonly string[]): Promise<readonly (StoredAgent | undefined)[]> {
-    return names.map((name) => {
+  async load(
+    names: readonly string[],
+    maxBytes?: number,
+  ): Promise<readonly (StoredAgent | undefined)[]> {
+    return loadUpTo(names, maxBytes, (name) => {
       const agent = this.#get(name);
       if (!(agent instanceof SmallAgent)) return agent;
       // Getters are not copied to a worker.

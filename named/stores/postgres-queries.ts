@@ -50,13 +50,30 @@ const selectEntries = (order: string): string => `
 
 type Statement =
   | ("rows" | "rowsReversed" | "scanIndex" | "scanIndexReversed" | "countIndex" | "reindex")
-  | ("load" | "loadBody" | "due" | "names" | "sizes" | "counts" | "save" | "swap" | "saveBody")
+  | (
+      | "load"
+      | "loadFirst"
+      | "loadBody"
+      | "due"
+      | "names"
+      | "sizes"
+      | "counts"
+      | "save"
+      | "swap"
+      | "saveBody"
+    )
   | ("fence" | "moveFence" | "lockSpace" | "space" | "newSpace" | "setAside" | "leaveCut")
   | ("dumpAgents" | "dumpBody");
 
 /** The statements by name. `save` and `saveBody` return the sectors that no fence refused. */
 export const SQL: Readonly<Record<Statement, string>> = {
   load: `SELECT ${COLUMNS} FROM ${AGENTS}.agents WHERE space = ${SPACE} AND name = ANY($2::bytea[])`,
+  /** Like `load`, but the record is null once those before it have `$3` bytes. */
+  loadFirst: `
+    SELECT name, hash, revision, due_ms, profile, fields,
+      CASE WHEN sum(octet_length(record)) OVER (ORDER BY place) - octet_length(record) < $3::bigint THEN record END AS record
+    FROM unnest($2::bytea[]) WITH ORDINALITY given(name, place) JOIN ${AGENTS}.agents USING (name)
+    WHERE space = ${SPACE}`,
   loadBody: `SELECT body FROM ${AGENTS}.bodies WHERE space = ${SPACE} AND name = $2 AND revision = $3`,
   rows: selectRows("ASC"),
   rowsReversed: selectRows("DESC"),

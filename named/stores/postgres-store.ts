@@ -104,10 +104,17 @@ export class PostgresStore implements AgentStore, SharedStore {
     return refusal === undefined ? undefined : storeError(this.#options.plan, refusal).message;
   }
 
-  async load(names: readonly string[]): Promise<readonly (StoredAgent | undefined)[]> {
+  async load(
+    names: readonly string[],
+    maxBytes?: number,
+  ): Promise<readonly (StoredAgent | undefined)[]> {
     const keys = names.map((name) => Buffer.from(name));
-    const rows = new Map((await this.#read(SQL.load, keys)).map((row) => [textOf(row.name), row]));
-    return names.map((name) => {
+    const found = await (maxBytes === undefined || names.length === 1
+      ? this.#read(SQL.load, keys)
+      : this.#read(SQL.loadFirst, keys, maxBytes));
+    const rows = new Map(found.map((row) => [textOf(row.name), row]));
+    const end = names.findIndex((name) => rows.get(name)?.record === null);
+    return (end < 0 ? names : names.slice(0, end)).map((name) => {
       const row = rows.get(name);
       return row && agentOfRow(name, row);
     });

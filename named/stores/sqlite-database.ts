@@ -15,6 +15,7 @@ import { changedEntries, type IndexHit } from "./index-entries.ts";
 import { NameFilter } from "./name-filter.ts";
 import { blobOf, type KeyRange } from "./ordered-keys.ts";
 import { type PackedAgents, unpackAgents } from "./packed-agents.ts";
+import { loadUpTo } from "./partial-loads.ts";
 import { KEEP_ROWS, readWrites, replacesRows } from "./row-writes.ts";
 import {
   agentOfRow,
@@ -135,12 +136,12 @@ export class SqliteAgents {
     this.#convertIfMostlyFree();
   }
 
-  load(names: readonly string[]): (StoredAgent | undefined)[] {
+  load(names: readonly string[], maxBytes?: number): (StoredAgent | undefined)[] {
     // libsql takes a lone buffer for an object of named parameters, hence the limit.
     const select = this.#sql(
       `SELECT hash, revision, due_ms, profile, record${this.#hasTables ? ", fields" : ""} FROM agents WHERE name = ? LIMIT ?`,
     );
-    return names.map((name) => {
+    return loadUpTo(names, maxBytes, (name) => {
       const row = select.get(Buffer.from(name), 1);
       return row && agentOfRow(name, row);
     });

@@ -58,8 +58,11 @@ export interface DueQuery {
 
 /** The part of a store that workers use. Calls take effect in the order in which they are made. */
 export interface StoreAccess {
-  /** The agents in the order of `names`; undefined for one that is not stored. */
-  load(names: readonly string[]): Promise<readonly (StoredAgent | undefined)[]>;
+  /**
+   * The agents in the order of `names`; undefined for one that is not stored. With `maxBytes`, `names` must differ, and the
+   * result may end early once its records have that size. It always has the first agent.
+   */
+  load(names: readonly string[], maxBytes?: number): Promise<readonly (StoredAgent | undefined)[]>;
   /**
    * Writes or deletes agents in one durable transaction, skipping any whose stored revision is higher. Deletes each
    * agent's bodies of lower revisions, and a deleted agent's rows. Resolves to the names that a fence refused.

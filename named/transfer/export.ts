@@ -13,6 +13,7 @@ import {
 } from "../schedules/schedule-table.ts";
 import { hasSchedule, readHead, scheduleIn } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
+import { loadEach } from "../stores/partial-loads.ts";
 import { type Row, readWrites } from "../stores/row-writes.ts";
 import { AgentCopies, type AgentCopy } from "./agent-copies.ts";
 import type { TransferPorts } from "./ports.ts";
@@ -33,7 +34,7 @@ export async function* exportAgents(
   const progress = { agents: 0, rows: 0, withRuns: 0 };
   using copies = new AgentCopies(store);
   for await (const names of selectedNames(ports, selection, options)) {
-    for (const stored of await store.load(names)) {
+    for await (const stored of loadEach(store, names)) {
       options.signal?.throwIfAborted();
       if (stored === undefined) continue;
       using spool = new Spool(ports.directory);

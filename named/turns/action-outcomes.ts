@@ -15,6 +15,7 @@ import { errorReply, resultReply } from "../calls/calls.ts";
 import type { LargeResults } from "../calls/large-results.ts";
 import type { KindEntry } from "../catalog.ts";
 import { isOutage } from "../events/notices.ts";
+import type { MemoryBudget } from "../loading/memory-budget.ts";
 import type { ConcurrentReads } from "../reads/concurrent-reads.ts";
 import { statusOfOpen } from "../runs/child-answers.ts";
 import type { EarlyCalls } from "../runs/early-calls.ts";
@@ -56,6 +57,7 @@ export interface OutcomeParts extends ContextParts {
   readonly earlyCalls: EarlyCalls;
   readonly results: LargeResults;
   readonly committer: Committer;
+  readonly memory: MemoryBudget;
   readonly streams: StreamHost;
   /** Only in a test. */
   readonly inspectState: StateInspector | undefined;
@@ -217,10 +219,16 @@ export class ActionOutcomes {
   #commitLater(pending: PendingCommit, message: Call): TurnEnd {
     const { transaction } = pending;
     const { cell } = transaction;
-    const { committer } = this.#parts;
+    const { committer, memory } = this.#parts;
     const end = new TurnEnd();
+    const bytes = pending.record?.length ?? 0;
+    memory.noteWaitingCommit(bytes);
+    const settle = (step: () => unknown): void => {
+      memory.noteWaitingCommit(-bytes);
+      end.settleWith(step);
+    };
     const fail = (error: unknown): void =>
-      end.settleWith(() => cell.alive && this.fail(transaction, message, error));
+      settle(() => cell.alive && this.fail(transaction, message, error));
     const attempt = (saved: PendingCommit): boolean => {
       const next = cell.alive ? committer.retry(saved) : undefined;
       const fault = this.#thread.journal?.fault;
@@ -228,7 +236,7 @@ export class ActionOutcomes {
         // The record has the state now, so a large one need not stay in the heap.
         if (next !== undefined && transaction.hasState && !transaction.isDestroying)
           this.#detachState(transaction, false);
-        end.settleWith(() => next);
+        settle(() => next);
       } else if (next !== saved) save(next);
       else if (fault !== undefined && !waitsOutOutages(this.#thread, cell)) fail(fault);
       else return false;

@@ -117,17 +117,23 @@ export class ActionRunner implements TurnSteps {
           ? loadRuns(this.#parts, activation)
           : this.#parts.events.load(activation);
       }),
-      () => {
-        // The store's time is not the agent's, and must not be learned as its processing time.
-        this.#thread.view.registry.currentSinceMs[activation.row] =
-          this.#thread.context.refreshClock();
-        this.#parts.wakeups.arm(activation);
-        if (activation.record !== undefined)
-          this.#outcomes.setListed(activation, !activation.isAbsent);
-        return this.#run(activation, kind, message, cell);
-      },
+      () => this.#runLoaded(activation, kind, message, cell),
       (error) => this.#unloadable(activation, message, cell, error),
     );
+  }
+
+  /** The loads of a burst end together, and their actions may each make a large state, so those wait for memory too. */
+  #runLoaded(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnResult {
+    const { backlog } = this.#parts.memory;
+    if (backlog !== undefined) {
+      const retry = (): TurnResult => this.#runLoaded(activation, kind, message, cell);
+      return this.#outcomes.after(cell, backlog, retry, retry);
+    }
+    // The store's time is not the agent's, and must not be learned as its processing time.
+    this.#thread.view.registry.currentSinceMs[activation.row] = this.#thread.context.refreshClock();
+    this.#parts.wakeups.arm(activation);
+    if (activation.record !== undefined) this.#outcomes.setListed(activation, !activation.isAbsent);
+    return this.#run(activation, kind, message, cell);
   }
 
   /** A joined agent takes any message, except a call that names another agent. */

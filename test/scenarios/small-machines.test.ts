@@ -47,6 +47,49 @@ test.each([
   expect(ended).toEqual({ code: 0, stdout: `${given.count}\n`, stderr: "" });
 });
 
+test("a burst of calls, and all of the stored agents, keep only some of them in memory", async () => {
+  const { node } = projectWith({
+    "limit.cjs": "process.constrainedMemory = () => 200 * 2 ** 20;",
+    "kinds.js": `import { defineKind } from "mesh-30k";
+      let [loaded, most] = [0, 0];
+      export const note = defineKind({
+        state: () => ({ text: "", calls: 0 }),
+        onLoad: () => void (most = Math.max(most, ++loaded)),
+        onUnload: () => void loaded--,
+        actions: {
+          write: (ctx) => void (ctx.state.text = ctx.key.padEnd(200_000, ".")),
+          count: (ctx) => ++ctx.state.calls,
+        },
+      });
+      export const probe = defineKind({
+        state: () => ({}),
+        actions: {
+          measure() {
+            gc();
+            gc();
+            return { most, mib: process.memoryUsage().arrayBuffers / 2 ** 20 };
+          },
+        },
+      });`,
+    "app.js": `import { createMesh } from "mesh-30k";
+      const mesh = await createMesh({ kinds: "./kinds.js", dataDir: "data", workers: 1, watchdogMs: 30_000, log: "warn" });
+      const notes = Array.from({ length: 400 }, (_, i) => mesh.get("note", "n" + i));
+      for (const note of notes) await note.write();
+      await Promise.all(notes.map((note) => note.count()));
+      const { values } = await mesh.all("note", { stored: true }).count();
+      const twice = [...values.values()].filter((calls) => calls === 2).length;
+      console.log(JSON.stringify({ twice, ...(await mesh.get("probe", "p").measure()) }));
+      await mesh.stop();`,
+  });
+  const ended = await node("--expose-gc", "--require", "./limit.cjs", "app.js");
+  expect(ended).toMatchObject({ code: 0, stderr: "" });
+  // The budget of 16 MiB is about 40 agents. All 400 states would take 76 MiB.
+  const { twice, most, mib } = JSON.parse(ended.stdout);
+  expect(twice).toBe(400);
+  expect(most).toBeLessThan(150);
+  expect(mib).toBeLessThan(50);
+});
+
 test("surplus connections are refused, and the journal can still open its next file", async () => {
   const { directory } = projectWith({
     "kinds.js": KINDS,

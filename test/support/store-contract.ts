@@ -68,6 +68,20 @@ export function storeContract(open, declare = test) {
     }
   });
 
+  withStore("loads the agents that fit into a limit, and at least the first", async (store) => {
+    const names = ["a:3", "a:absent", "a:1", "a:2"];
+    const existing = names.filter((name) => name !== "a:absent");
+    await store.save(existing.map((name) => stored(name, 1, name.padEnd(1000, "."))));
+    for (const maxBytes of [1, 1500, 1e6]) {
+      const found = (await store.load(names, maxBytes)).map((agent) =>
+        text(agent?.record)?.slice(0, 3),
+      );
+      expect(found).toEqual(["a:3", undefined, "a:1", "a:2"].slice(0, found.length));
+      const count = found.filter(Boolean).length;
+      expect(count).toBe(Math.min(3, Math.ceil(maxBytes / 1000)));
+    }
+  });
+
   withStore("writes rows with their agent, and deletes them with it", async (store) => {
     await store.save([
       withRows("a:1", 1, { c: "1", a: "1", b: "1" }),

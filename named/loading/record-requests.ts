@@ -1,0 +1,72 @@
+import type { Waiter } from "../../platform/pending-requests.ts";
+import type { StoreAccess, StoredAgent } from "../stores/store.ts";
+import type { MemoryBudget } from "./memory-budget.ts";
+
+/** Limits of one request to the store. */
+const BATCH_AGENTS = 512;
+const BATCH_BYTES = 1024 * 1024;
+/** Requests that are open at a time. */
+const OPEN_REQUESTS = 4;
+
+type Request = Waiter<StoredAgent | undefined> & { readonly name: string };
+
+/**
+ * Reads agents' records from the store in batches. It keeps only a few MiB in flight and pauses while unloading is
+ * behind, so a burst of calls loads agents no faster than others leave memory.
+ */
+export class RecordRequests {
+  readonly #store: StoreAccess;
+  readonly #memory: MemoryBudget;
+  /** By name, the oldest first. An agent that restarts during its load is requested twice. */
+  readonly #waiting = new Map<string, Request[]>();
+  #readers = 0;
+
+  constructor(store: StoreAccess, memory: MemoryBudget) {
+    this.#store = store;
+    this.#memory = memory;
+  }
+
+  /** Resolves to undefined if the agent is not stored. Rejects with the store's error. */
+  fetch(name: string): Promise<StoredAgent | undefined> {
+    return new Promise((resolve, reject) => {
+      const earlier = this.#waiting.get(name) ?? [];
+      this.#waiting.set(name, [...earlier, { name, resolve, reject }]);
+      if (this.#readers < OPEN_REQUESTS) void this.#read();
+    });
+  }
+
+  async #read(): Promise<void> {
+    this.#readers++;
+    for (;;) {
+      // Also without a backlog, so that the turns of one cycle share a request.
+      await this.#memory.backlog;
+      let batch = this.#takeBatch();
+      if (batch.length === 0) break;
+      while (batch.length > 0) batch = await this.#answer(batch);
+    }
+    this.#readers--;
+  }
+
+  #takeBatch(): Request[][] {
+    const batch: Request[][] = [];
+    for (const [name, requests] of this.#waiting) {
+      this.#waiting.delete(name);
+      if (batch.push(requests) === BATCH_AGENTS) break;
+    }
+    return batch;
+  }
+
+  /** Resolves to the part of the batch that did not fit into the store's reply. */
+  async #answer(batch: Request[][]): Promise<Request[][]> {
+    try {
+      const names = batch.map(([{ name }]) => name);
+      const agents = await this.#store.load(names, BATCH_BYTES);
+      for (const [i, agent] of agents.entries()) for (const { resolve } of batch[i]) resolve(agent);
+      if (agents.length < batch.length) await this.#memory.backlog;
+      return batch.slice(agents.length);
+    } catch (error) {
+      for (const { reject } of batch.flat()) reject(error);
+      return [];
+    }
+  }
+}
