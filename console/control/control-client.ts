@@ -192,7 +192,9 @@ async function connectTo(path: string): Promise<Socket> {
 function unreachable(error: NodeJS.ErrnoException, data: string, path: string): Error {
   const advice = "start one with your app or `mesh-30k start`, or name its directory with --data";
   if (error.code === "ENOENT" || error.code === "ENOTDIR") {
-    return new NoMeshError(`no mesh is running in ${data}: ${advice}`);
+    return new NoMeshError(
+      `no mesh is running in ${data}: ${advice}. An app with control: false cannot be reached`,
+    );
   }
   if (error.code === "ECONNREFUSED") {
     return new NoMeshError(`the mesh that ran in ${data} has died: ${advice}`);

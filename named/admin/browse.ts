@@ -57,7 +57,13 @@ export async function browse(
     { activation: { name, rows: new PendingRows(KEEP_ROWS, 0) } },
     table,
   );
-  if (row !== undefined) return { ...membersPage(await rows.get(row), path, from), tables };
+  if (row !== undefined) {
+    // Not `get`, because a row's value may be undefined.
+    const [found] = await rows.list({ from: row, limit: 1 });
+    if (found?.[0] !== row)
+      throw new MeshError(NOT_FOUND, `${name} has no row ${JSON.stringify(row)} in ${table}`);
+    return { ...membersPage(found[1], path, from), tables };
+  }
   const listed = await rows.list({ ...(from !== undefined && { from }), limit: PAGE + 1 });
   const entries = listed.slice(0, PAGE).map(([key, value]) => entryOf(key, key, value));
   return {

@@ -187,11 +187,28 @@ function parseText(bytes: Uint8Array): unknown {
   if (!isUtf8(bytes)) throw new Error("it is not UTF-8; save the file in that encoding");
   // This also removes a byte order mark and a carriage return.
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString().trim();
+  let value: unknown;
   try {
-    return text === "" ? undefined : JSON.parse(text);
+    value = text === "" ? undefined : JSON.parse(text);
   } catch (error) {
     throw new Error(
       `it is not JSON (${(error as Error).message}); write one object on each line, as jq -c does, or repeat the export if the file is cut off`,
+    );
+  }
+  checkIntegers(text);
+  return value;
+}
+
+/** Throws if valid JSON has an integer that `JSON.parse` rounds, such as a 64-bit id from another system. */
+function checkIntegers(json: string): void {
+  if (!/\d{16}/.test(json)) return;
+  const withoutStrings = json.replaceAll(/\\./g, "").replaceAll(/"[^"]*"/g, "");
+  for (const [written] of withoutStrings.matchAll(/(?<![\d.eE+-])-?\d{16,}(?![\d.eE])/g)) {
+    const number = Number(written);
+    const isExact = Number.isFinite(number) && BigInt(number) === BigInt(written);
+    if (isExact || String(number) === written) continue;
+    throw new Error(
+      `the integer ${written.slice(0, 40)} would become ${number}; write it in quotes, to import it as text`,
     );
   }
 }

@@ -1,5 +1,5 @@
 // Backing up a running mesh, and starting a mesh from the backup. Uses the commands of the built package.
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -158,4 +158,20 @@ test("a frozen mesh is backed up as it is, and a frozen part stays frozen", asyn
 test("a dry run of a backup writes nothing", async () => {
   expect(await run("backup", { dryRun: true })).toMatchObject({ agents: { touched: 40 } });
   expect(await readdir(join(data, "backups"))).toHaveLength(1);
+});
+
+test("a backup deletes the unfinished ones that a crash left over a day ago, and nothing else", async () => {
+  const folder = join(root, "cleaned");
+  const [old, recent, foreign] = [
+    "2026-01-01T00-00-00.000Z.part",
+    "2026-01-02T00-00-00.000Z.part",
+    "photos.part",
+  ];
+  for (const name of [old, recent, foreign]) await mkdir(join(folder, name), { recursive: true });
+  for (const name of [old, foreign]) await utimes(join(folder, name), 0, 0);
+  await run("backup", { to: folder });
+  expect((await readdir(folder)).filter((name) => name.endsWith(".part")).sort()).toEqual([
+    recent,
+    foreign,
+  ]);
 });

@@ -277,6 +277,10 @@ describe.each(["running", "stopped", "crashed"])("on a %s mesh", (condition) => 
       for (const [bad, problem] of [
         ["{", "not JSON"],
         ["[]", "one object"],
+        [
+          '{"kind":"room","key":"\\"9007199254740995","state":[1e21,123456789012345670000,-9007199254740993]}',
+          "-9007199254740993 would become",
+        ],
         [{ kind: "rom", key: "a", state: 1 }, "rom"],
         [{ kind: "room", key: 1, state: 1 }, "key"],
         [{ kind: "room", key: "a" }, "state is missing"],

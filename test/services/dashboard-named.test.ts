@@ -176,6 +176,9 @@ testWith("chromium")("an observer pages through a kind, a state's tree and a tab
   expect(await page.locator("main img").count()).toBe(0);
   expect(errors).toEqual([]);
   await expect(mesh.named.browse("room:nowhere")).rejects.toMatchObject({ code: "MESH_NOT_FOUND" });
+  await expect(mesh.named.browse("room:lobby", { table: "lines", row: -1 })).rejects.toThrow(
+    "room:lobby has no row -1 in lines",
+  );
   await expect(mesh.named.browse("room:lobby", { table: "#runs" })).rejects.toThrow(
     /a table of room/,
   );

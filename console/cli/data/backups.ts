@@ -35,6 +35,9 @@ import { formatBytes } from "../../terminal/format.ts";
 
 const STATE = "state.mesh";
 const MANIFEST = "manifest.json";
+/** The name of a backup that is being written, and the age at which it counts as abandoned, ms. */
+const UNFINISHED = /^\d{4}-\d\d-\d\dT[\d.-]+Z(-\d+)?\.part$/;
+const ABANDONED_MS = 86_400_000;
 const VERSION = 1;
 /** Maximum size of a manifest, bytes. */
 const MAX_MANIFEST_BYTES = 1024 * 1024;
@@ -93,6 +96,7 @@ export async function writeBackup(
 ): Promise<Backup> {
   const name = new Date(cut.takenMs).toISOString().replaceAll(":", "-");
   await makeFolder(folder, 0o700);
+  await removeUnfinished(folder, cut.takenMs);
   const { path, part } = await newPlace(join(folder, name));
   try {
     const bytes = await writeCut(join(part, STATE), cut, (written, total) =>
@@ -246,6 +250,17 @@ async function fileAt(path: string): Promise<Omit<BackupFile, "name">> {
     bytes += piece.length;
   }
   return { bytes, sha256: hash.digest("hex") };
+}
+
+/** Deletes what crashes have left of earlier backups. A recent one may belong to another mesh that is still writing it. */
+async function removeUnfinished(folder: string, nowMs: number): Promise<void> {
+  for (const name of await readdir(folder)) {
+    if (!UNFINISHED.test(name)) continue;
+    const path = join(folder, name);
+    // It may have been completed since it was listed.
+    const changedMs = (await stat(path).catch(() => undefined))?.mtimeMs ?? nowMs;
+    if (nowMs - changedMs > ABANDONED_MS) await rm(path, { recursive: true, force: true });
+  }
 }
 
 /** Reserves an unused backup name by creating its temporary `.part` directory. */

@@ -144,12 +144,12 @@ function settingsOf({ agent, workers, config }: Overrides, mesh?: Mesh): Variabl
 export function agentOf({ modules, agentOptions, named }: Mesh): Variables {
   const [module, ...others] = modules;
   const isTrace = module === traceAgent().href;
-  if (
-    others.length > 0 ||
-    named !== undefined ||
-    !module.startsWith("file:") ||
-    (agentOptions !== undefined && !isTrace)
-  )
+  if (named !== undefined)
+    throw new ConsoleError(
+      "CONSOLE_FORK",
+      "fork: this mesh is part of your app, which fork cannot start: take a backup, restore it into another directory, and start the app there",
+    );
+  if (others.length > 0 || !module.startsWith("file:") || (agentOptions !== undefined && !isTrace))
     throw new ConsoleError(
       "CONSOLE_FORK",
       "fork: this mesh was created by a program, so its agent modules are unknown: give them with --agent or --config",
