@@ -3,7 +3,7 @@ export { InvalidOptionError, MeshError } from "../api/actor/errors.ts";
 export type { DeviceKind } from "../api/named/devices.ts";
 export type { SubscribeOptions, Subscription } from "../api/named/events.ts";
 export type { Kind } from "../api/named/kind.ts";
-export type { Watch, WatchOptions } from "../api/named/watches.ts";
+export type { Watch, WatchFindOptions, WatchOptions } from "../api/named/watches.ts";
 export type * from "./api.ts";
 export { JoinError } from "./errors.ts";
 export { type KeyStore, type WebStorage, webKeyStore } from "./key-store.ts";

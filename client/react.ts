@@ -1,4 +1,4 @@
-/** `mesh-30k/react`: hooks for watches, calls and events. */
+/** `mesh-30k/react`: hooks for watches, queries, calls and events. */
 import {
   createContext,
   createElement,
@@ -13,24 +13,33 @@ import type { EventHandlers, SubscribeOptions, Subscription } from "../api/named
 import type {
   AgentHandle,
   ArgumentsOf,
+  CallOptions,
   KindAt,
   KindName,
+  OneWayHandle,
+  OneWayOptions,
   ResultOf,
   UntypedKinds,
 } from "../api/named/handle.ts";
-import { NOT_ACTIONS } from "../api/named/handle-display.ts";
-import type { ReadName, Watch } from "../api/named/watches.ts";
+import type { FieldsOf, IndexFields, Where } from "../api/named/queries.ts";
+import type { ListOptions, MatchesOf, ReadName } from "../api/named/watches.ts";
 import type { MeshClient } from "./mesh/api.ts";
+import { ProvidedClient } from "./react/provided-client.ts";
+import { findIdOf, idOf, type WatchSource, type WatchState } from "./react/shared-watches.ts";
 
-/** What `useWatch` returns. */
-export interface WatchState<Value> {
-  /** Undefined until the first result, unless the provider has an `initial` one. */
-  readonly value: Value | undefined;
-  /** As that of a `Watch`. */
-  readonly error: Watch["error"];
-  /** "loading" until the server has answered, and then that of the `Watch`. */
-  readonly status: "loading" | Watch["status"];
+export type { WatchState };
+
+/** The long form of `useWatch`'s third argument. */
+export interface ReadOptions<Read> {
+  readonly read: Read;
+  /** While a watch with new arguments is "loading", `value` stays that of the earlier ones. Default false. */
+  readonly keepPrevious?: boolean;
 }
+
+/** Options of `useFind`. */
+export interface UseFindOptions<Fields = IndexFields>
+  extends ListOptions<Fields>,
+    Pick<ReadOptions<never>, "keepPrevious"> {}
 
 /** The action of a kind with this name. */
 type ActionAt<Kinds, Name extends keyof Kinds, Read> = KindAt<Kinds, Name>["actions"][Read &
@@ -46,12 +55,24 @@ export type InitialValue<Kinds> = {
   }[ReadName<KindAt<Kinds, Name>>];
 }[KindName<Kinds>];
 
+/** The matches that a server has found. `find` has the arguments of the `useFind` that they are for. */
+export type InitialMatches<Kinds> = {
+  [Name in KindName<Kinds>]: {
+    readonly find: readonly [
+      Name,
+      Where<FieldsOf<KindAt<Kinds, Name>>>,
+      ListOptions<FieldsOf<KindAt<Kinds, Name>>>?,
+    ];
+    readonly value: MatchesOf<KindAt<Kinds, Name>>;
+  };
+}[KindName<Kinds>];
+
 /** The props of `MeshProvider`. */
 export interface MeshProviderProps<Kinds> {
   /** What `connectMesh` returns, or resolves to. It must be the same in each render. Undefined on a server. */
   readonly client?: MeshClient<Kinds> | PromiseLike<MeshClient<Kinds>> | undefined;
   /** What a server renders, and a browser until its watches have their first values. */
-  readonly initial?: readonly InitialValue<Kinds>[] | undefined;
+  readonly initial?: readonly (InitialValue<Kinds> | InitialMatches<Kinds>)[] | undefined;
   readonly children?: ReactNode;
 }
 
@@ -62,11 +83,27 @@ export interface MeshHooks<Kinds> {
   useWatch<Name extends KindName<Kinds>, Read extends ReadName<KindAt<Kinds, Name>>>(
     kind: Name,
     key: string | undefined,
-    read: Read,
+    read: Read | ReadOptions<Read>,
     ...args: ArgumentsOf<ActionAt<Kinds, Name, Read>>
   ): WatchState<ResultOf<ActionAt<Kinds, Name, Read>>>;
-  /** A handle that is the same in each render. Its calls wait until the client has connected. */
-  useAgent<Name extends KindName<Kinds>>(kind: Name, key: string): AgentHandle<KindAt<Kinds, Name>>;
+  /** The live matches of a query. Components with equal arguments share a watch. With an undefined `where` it stays "loading". */
+  useFind<Name extends KindName<Kinds>>(
+    kind: Name,
+    where: Where<FieldsOf<KindAt<Kinds, Name>>> | undefined,
+    options?: UseFindOptions<FieldsOf<KindAt<Kinds, Name>>>,
+  ): WatchState<MatchesOf<KindAt<Kinds, Name>>>;
+  /** A handle with the options of `get`, which is the same while those are equal. Its calls wait until the client has connected. */
+  useAgent<Name extends KindName<Kinds>>(
+    kind: Name,
+    key: string,
+    options?: CallOptions,
+  ): AgentHandle<KindAt<Kinds, Name>>;
+  /** The same for one-way calls. */
+  useAgent<Name extends KindName<Kinds>>(
+    kind: Name,
+    key: string,
+    options: OneWayOptions,
+  ): OneWayHandle<KindAt<Kinds, Name>, Promise<void>>;
   /** Subscribes while the component is mounted and has a key. The functions of the latest render are called. */
   useEvents<Name extends KindName<Kinds>>(
     kind: Name,
@@ -76,91 +113,11 @@ export interface MeshHooks<Kinds> {
   ): void;
 }
 
-type Watched = readonly [kind: string, key: string, read: string, ...args: unknown[]];
-
-interface SharedWatch {
-  state: WatchState<unknown>;
-  readonly listeners: Set<() => void>;
-  readonly abort: AbortController;
-}
-
-/** The client of one provider, and the watches that its components share. */
-class ProvidedClient {
-  /** Undefined until it has connected. */
-  client: MeshClient | undefined;
-  readonly connected: Promise<MeshClient>;
-  readonly watches = new Map<string, SharedWatch>();
-
-  constructor(given: MeshProviderProps<UntypedKinds>["client"]) {
-    if (given !== undefined && !("then" in given)) this.client = given;
-    this.connected = Promise.resolve(given).then((client) => {
-      if (client === undefined) throw new Error("MeshProvider has no client");
-      this.client = client;
-      return client;
-    });
-    // The hooks report it.
-    this.connected.catch(() => {});
-  }
-
-  subscribe(
-    id: string,
-    watched: Watched,
-    first: WatchState<unknown>,
-    listener: () => void,
-  ): () => void {
-    const { listeners, abort } = this.watches.get(id) ?? this.#open(id, watched, first);
-    listeners.add(listener);
-    return () => {
-      listeners.delete(listener);
-      // StrictMode, and a component that replaces another, subscribe again at once.
-      queueMicrotask(() => {
-        if (listeners.size > 0 || abort.signal.aborted) return;
-        this.watches.delete(id);
-        abort.abort();
-      });
-    };
-  }
-
-  #open(id: string, [kind, key, read, ...args]: Watched, state: WatchState<unknown>): SharedWatch {
-    const shared: SharedWatch = { state, listeners: new Set(), abort: new AbortController() };
-    const { signal } = shared.abort;
-    let watch: Watch | undefined;
-    const show = (next: Partial<WatchState<unknown>>): void => {
-      shared.state = { ...shared.state, ...next };
-      for (const listener of shared.listeners) listener();
-    };
-    const onStatus = (status: Watch["status"]): unknown => watch && show({ status });
-    const open = async (): Promise<void> => {
-      const client = await this.connected;
-      const opened = await client
-        .watch(kind, key, { signal, onStatus, allowError: true })
-        [read](...args);
-      watch = opened;
-      opened.subscribe((value, error) =>
-        show({ error, status: opened.status, ...(!error && { value }) }),
-      );
-    };
-    open().catch((error) => show({ error, status: "closed" }));
-    this.watches.set(id, shared);
-    return shared;
-  }
-}
-
-/** Equal for equal arguments, also of the types that JSON lacks. */
-function idOf(watched: readonly unknown[]): string {
-  return JSON.stringify(watched, function (this: Record<string, unknown>, key, value) {
-    const given = this[key];
-    if (given instanceof Map || given instanceof Set) return [given.constructor.name, ...given];
-    const isExact = typeof given === "string" || (typeof given === "object" && given === value);
-    return isExact ? value : `\0${typeof given} ${value}`;
-  });
-}
-
 /**
  * Makes a provider and hooks that are typed by the kinds. Call it once, in a module of its own.
  *
  * @example
- * export const { MeshProvider, useWatch, useAgent, useEvents } = meshHooks<typeof kinds>();
+ * export const { MeshProvider, useWatch, useFind, useAgent, useEvents } = meshHooks<typeof kinds>();
  */
 export function meshHooks<Kinds = UntypedKinds>(): MeshHooks<Kinds> {
   type Provided = readonly [
@@ -180,49 +137,64 @@ export function meshHooks<Kinds = UntypedKinds>(): MeshHooks<Kinds> {
   function MeshProvider({ client, initial, children }: MeshProviderProps<UntypedKinds>): ReactNode {
     const mesh = useMemo(() => new ProvidedClient(client), [client]);
     const value = useMemo((): Provided => {
-      const values = new Map(initial?.map(({ watch, value }) => [idOf(watch), value]));
+      const values = new Map(
+        initial?.map((each) => [
+          "watch" in each ? idOf(each.watch) : findIdOf(each.find),
+          each.value,
+        ]),
+      );
       return [mesh, values, client !== undefined];
     }, [mesh, client, initial]);
     return createElement(context.Provider, { value }, children);
   }
 
-  function useWatch(...watched: Watched): WatchState<unknown> {
+  /** `source` is undefined while there is nothing to watch. */
+  function useShared(source: WatchSource | undefined, keepPrevious: boolean): WatchState<unknown> {
     const [mesh, initial, hasClient] = useProvided();
-    const id = idOf(watched);
-    const value = initial.get(id);
-    // `id` stands for `watched`, and a later initial value is no news.
-    const [subscribe, latest, first] = useMemo(() => {
-      const state: WatchState<unknown> = { value, error: undefined, status: "loading" };
-      const isWanted = hasClient && watched[1] !== undefined;
-      return [
-        (listener: () => void) =>
-          isWanted ? mesh.subscribe(id, watched, state, listener) : () => {},
-        () => mesh.watches.get(id)?.state ?? state,
-        () => state,
-      ] as const;
-    }, [mesh, id]);
-    return useSyncExternalStore(subscribe, latest, first);
+    const id = source?.id;
+    // `id` stands for `source`, and a later initial value is no news.
+    const { subscribe, current, first } = useMemo(
+      () => mesh.watches.storeFor(source, initial, hasClient),
+      [mesh, id],
+    );
+    const state = useSyncExternalStore(subscribe, current, first);
+    const previous = useRef<unknown>(undefined);
+    const isLoading = state.status === "loading" && state.value === undefined && id !== undefined;
+    const value = keepPrevious && isLoading ? previous.current : state.value;
+    useEffect(() => {
+      previous.current = value;
+    });
+    return useMemo(() => (value === state.value ? state : { ...state, value }), [state, value]);
   }
 
-  function useAgent(kind: string, key: string): object {
+  function useWatch(
+    kind: string,
+    key: string | undefined,
+    given: string | ReadOptions<string>,
+    ...args: unknown[]
+  ): WatchState<unknown> {
+    const { read, keepPrevious = false } = typeof given === "string" ? { read: given } : given;
+    const open: WatchSource["open"] = (client, options) =>
+      client.watch(kind, key as string, options)[read](...args);
+    const source = { id: idOf([kind, key, read, ...args]), agent: `${kind}:${key}`, open };
+    return useShared(key === undefined ? undefined : source, keepPrevious);
+  }
+
+  function useFind(
+    kind: string,
+    where: Where | undefined,
+    { keepPrevious = false, ...list }: UseFindOptions = {},
+  ): WatchState<unknown> {
+    const open: WatchSource["open"] = (client, options) =>
+      client.watchFind(kind, where, { ...list, ...options });
+    return useShared(where && { id: findIdOf([kind, where, list]), open }, keepPrevious);
+  }
+
+  function useAgent(kind: string, key: string, options?: CallOptions): object {
     const [mesh] = useProvided();
-    return useMemo(() => {
-      const call = (action: string, args: unknown[]): unknown => {
-        if (mesh.client !== undefined) return mesh.client.get(kind, key)[action](...args);
-        // Only the server knows whether the action is a stream.
-        const result = mesh.connected.then(() => call(action, args));
-        return Object.assign(result, {
-          async *[Symbol.asyncIterator]() {
-            yield* (await result) as AsyncIterable<unknown>;
-          },
-        });
-      };
-      const get = (plain: object, action: string | symbol): unknown =>
-        typeof action === "string" && !NOT_ACTIONS.includes(action)
-          ? (...args: unknown[]) => call(action, args)
-          : Reflect.get(plain, action);
-      return new Proxy({}, { get });
-    }, [mesh, kind, key]);
+    const { signal, ...rest } = options ?? {};
+    // The id of the options stands for them.
+    return useMemo(() => mesh.handle(kind, key, options), [mesh, kind, key, signal, idOf(rest)]);
   }
 
   function useEvents(
@@ -263,5 +235,5 @@ export function meshHooks<Kinds = UntypedKinds>(): MeshHooks<Kinds> {
     }, [mesh, hasClient, kind, key, names]);
   }
 
-  return { MeshProvider, useWatch, useAgent, useEvents } as never;
+  return { MeshProvider, useWatch, useFind, useAgent, useEvents } as never;
 }

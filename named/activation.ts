@@ -64,6 +64,8 @@ export class Activation {
   rows: PendingRows | undefined = undefined;
   /** The JSON of its committed index fields, if it is known. */
   fields: string | undefined = undefined;
+  /** Belongs to the `ListHost`: what its kind's watched queries have seen of it. */
+  listing: object | undefined = undefined;
   /** What three of the runtime's tables hold, once it has been needed. */
   subscribers: Subscribers | undefined = undefined;
   tickets: TicketBook | undefined = undefined;

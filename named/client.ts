@@ -17,19 +17,22 @@ import type {
 import type { FindOptions } from "../api/named/queries.ts";
 import type { Runs } from "../api/named/runs.ts";
 import type { AgentTransfer } from "../api/named/transfer.ts";
-import type { WatchOptions } from "../api/named/watches.ts";
+import type { WatchFindOptions, WatchOptions } from "../api/named/watches.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
 import { threadTelemetry } from "../platform/logging/telemetry.ts";
+import { withinMs } from "../platform/promises.ts";
 import { afterMicrotasks } from "../platform/scheduler.ts";
 import { warnOfOrphans } from "./admin/orphans.ts";
 import { agentRanking } from "./admin/ranking.ts";
 import { runAdmin } from "./admin/run-admin.ts";
+import { ArgumentSender } from "./arguments/argument-sender.ts";
+import { ArgumentStore } from "./arguments/argument-store.ts";
 import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
 import type { FeatureRequest, FeatureStatus } from "./calls/code-features.ts";
-import { type FetchResult, resultFetcher } from "./calls/large-results.ts";
+import { resultFetcher } from "./calls/large-results.ts";
 import { oneWaySender } from "./calls/one-way-calls.ts";
 import { Verb } from "./calls/protocol.ts";
 import { callIds, streamNeedsReader } from "./calls/stream-reader.ts";
@@ -46,6 +49,7 @@ import { type GroupCall, groupHandle } from "./groups/group-calls.ts";
 import { groupServer } from "./groups/group-rpc.ts";
 import { groupRunner } from "./groups/group-runner.ts";
 import { type EnrolmentSource, KindSelections } from "./groups/kind-selections.ts";
+import { withLargeArguments } from "./groups/large-group-values.ts";
 import { everyHandle } from "./groups/ticker.ts";
 import { activityReader } from "./kind-activity.ts";
 import type { MainParts, NamedMain } from "./main.ts";
@@ -59,6 +63,7 @@ import { wheelScheduler } from "./thread.ts";
 import { lazyTransfer } from "./transfer/lazy-transfer.ts";
 import type { RunningTransferParts } from "./transfer/running-ports.ts";
 import { markAnonymous } from "./users.ts";
+import { ListHub } from "./watches/lists/list-hub.ts";
 import { LocalWatches } from "./watches/local-watches.ts";
 import { WatchHub } from "./watches/watch-hub.ts";
 
@@ -103,8 +108,9 @@ export class NamedClient implements NamedAgents {
   readonly import: AgentTransfer["import"];
   readonly destroy: AgentTransfer["destroy"];
   readonly compact: AgentTransfer["compact"];
+  readonly #lists: ListHub;
   readonly #localWatches: LocalWatches;
-  readonly #fetchResult: FetchResult;
+  readonly #argumentStore: ArgumentStore;
   readonly #confirm: NonNullable<NamedClientOptions["confirm"]>;
   readonly #parts: MainParts;
   readonly #readActivity: ReturnType<typeof activityReader>;
@@ -122,12 +128,21 @@ export class NamedClient implements NamedAgents {
     const codec = new StateCodec();
     const newId = callIds(ports);
     const later = wheelScheduler(main.thread);
-    const parts: MainParts = { main, store, table, codec, later, newId, kinds: () => this.kinds };
+    const fetchResult = resultFetcher(main.requests, plan.maxPayloadBytes);
+    const kinds = (): readonly KindOutline[] => this.kinds;
+    const parts: MainParts = { main, store, table, codec, later, newId, fetchResult, kinds };
+    this.#argumentStore = new ArgumentStore(parts);
+    const sender = new ArgumentSender({
+      thread: main.thread,
+      writer: this.#argumentStore,
+      later,
+      newId,
+    });
     this.table = table;
     this.store = store;
     this.selections = new KindSelections(parts, options.enrolments);
     this.#parts = parts;
-    const run = groupRunner(parts, this.selections);
+    const run = withLargeArguments(parts, sender, groupRunner(parts, this.selections));
     // T may be far away: a takeover counts from the start, but the time to confirm only from the result.
     const confirmed = (result: unknown): Promise<unknown> =>
       confirm(Promise.resolve(result), CALL_TIMEOUT_MS);
@@ -138,9 +153,9 @@ export class NamedClient implements NamedAgents {
       main.ingress.ask(target, call, given) as ReturnType<Caller["ask"]>;
     const askInAnyOrder: Caller["ask"] = (target, call, given) =>
       confirm(send(target, call, given), given.timeoutMs ?? CALL_TIMEOUT_MS);
-    const fetchResult = resultFetcher(main.requests, plan.maxPayloadBytes);
-    const watches = new WatchHub({ ...parts, fetchResult, hubId: () => this.events.relay.id });
-    this.#fetchResult = fetchResult;
+    const hubId = (): string => this.events.relay.id;
+    this.#lists = new ListHub({ ...parts, hubId });
+    const watches = new WatchHub({ ...parts, hubId, lists: this.#lists });
     this.watches = watches;
     this.#localWatches = new LocalWatches(() => this.port, later);
     this.events = openEvents({
@@ -164,21 +179,24 @@ export class NamedClient implements NamedAgents {
         return completeAnswer(answers, answer, call, waited) ?? answer;
       });
     };
-    const ask = options.confirm ? askConfirmed : askInAnyOrder;
+    const askAgent = options.confirm ? askConfirmed : askInAnyOrder;
+    const ask: Caller["ask"] = (target, call, given) => sender.send(askAgent, target, call, given);
+    const tell: typeof sendOneWay = (target, call, given) =>
+      confirm(sendOneWay(target, call, given), CALL_TIMEOUT_MS);
     this.#caller = {
       newId,
       complete: (answer, call) =>
         options.confirm ? undefined : completeAnswer(answers, answer, call),
       isStopping: () => !main.isRunning,
-      expedite: (target, call, priority) => main.dispatcher.outbox.expedite(target, call, priority),
+      expedite: (target, call, priority) =>
+        sender.afterHeld(call, () => main.dispatcher.outbox.expedite(target, call, priority)),
       ask: (target, call, options) => {
         const telemetry = threadTelemetry();
         return telemetry === undefined
           ? ask(target, call, options)
           : inCallSpan(telemetry, call, ask.bind(undefined, target, call, options));
       },
-      oneWay: (target, call, options) =>
-        confirm(sendOneWay(target, call, options), CALL_TIMEOUT_MS),
+      oneWay: (target, call, options) => sender.send(tell, target, call, options, true),
     };
     const sync = (): Promise<void> => syncIndex(parts, { name: RUNS_FIELD, index: [] }, {});
     this.runs = runAdmin({
@@ -219,6 +237,8 @@ export class NamedClient implements NamedAgents {
       },
       listen: this.events.listen,
       watch: (kind, ...rest) => this.watches.watch(this.#outlineOf(kind), ...rest),
+      watchFind: (kind, where, options, origin, listener) =>
+        this.#lists.watch(this.#outlineOf(kind), where, options, markAnonymous(origin), listener),
     };
   }
 
@@ -277,11 +297,17 @@ export class NamedClient implements NamedAgents {
     return this.#localWatches.handle(kind, key, options);
   }
 
+  watchFind(kind: string, where?: unknown, options?: WatchFindOptions): Promise<never> {
+    return this.#localWatches.find(kind, where, options) as Promise<never>;
+  }
+
   /** Carries out a worker's `ctx.all` or `ctx.delegate`, or passes on its events. */
   async serve(request: ClientRequest): Promise<unknown> {
     if (request.type === "missing feature") return this.#onFeature(request);
     if (request.type === "group") return this.#serveGroup(request);
-    if (request.type === "fetch result") return this.#fetchResult(request.target, request.reply);
+    if (request.type === "fetch result")
+      return this.#parts.fetchResult(request.target, request.reply);
+    if (request.type === "arguments") return this.#argumentStore.serve(request);
     if (request.type === "deliver") this.#readAnswers();
     // Notices may have waited at their worker throughout a takeover.
     const oldest =
@@ -339,9 +365,9 @@ export class NamedClient implements NamedAgents {
     return (await reply.catch(() => {})) ?? {};
   }
 
-  /** Logs stored data that the kinds no longer cover. Call it once the mesh runs. Never rejects. */
-  warnOfOrphans(): Promise<void> {
-    return warnOfOrphans(this.#parts);
+  /** Logs stored data that the kinds no longer cover, and deletes expired arguments. Call it once the mesh runs. Never rejects. */
+  async checkStore(): Promise<void> {
+    await Promise.all([warnOfOrphans(this.#parts), this.#argumentStore.sweep()]);
   }
 
   async browse(name: string, query: BrowseQuery = {}): Promise<BrowsedPage> {
@@ -431,6 +457,9 @@ export class NamedClient implements NamedAgents {
       const text = `worker-${worker} did not store its agents within ${timeoutMs} ms`;
       throw new MeshError("MESH_TIMEOUT", text);
     });
-    await Promise.all(workers);
+    await Promise.all([
+      ...workers,
+      withinMs(this.#argumentStore.settled(), timeoutMs, this.#parts.later),
+    ]);
   }
 }

@@ -5,6 +5,7 @@ import type {
   CheckAccessRequest,
   IndexProgress,
   ListNamedRequest,
+  ListRequest,
   NamedRow,
   ResultPartRequest,
   SyncIndexRequest,
@@ -19,6 +20,7 @@ import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology/t
 import { activeAgentBytes } from "../platform/heap.ts";
 import type { Activation } from "./activation.ts";
 import { detailsOf, printedProgress } from "./admin/agent-details.ts";
+import { WorkerArguments } from "./arguments/worker-arguments.ts";
 import { LargeResults } from "./calls/large-results.ts";
 import { callIds } from "./calls/stream-reader.ts";
 import { Stubs } from "./calls/stubs.ts";
@@ -59,6 +61,7 @@ import type { StateInspector } from "./turns/action-outcomes.ts";
 import { ActionRunner } from "./turns/action-runner.ts";
 import { Committer } from "./turns/committer.ts";
 import { StreamHost } from "./turns/stream-host.ts";
+import { ListHost } from "./watches/lists/list-host.ts";
 import { WatchHost } from "./watches/watch-host.ts";
 import type { WorkerParts } from "./worker-parts.ts";
 import { WriteBehind } from "./write-behind.ts";
@@ -119,7 +122,12 @@ function assemble(
     offer: (slot, activation) => reads.take(slot, activation),
   });
   const progress = new AgentProgress(codec, (agent) => watches.onProgress(agent));
-  const base: WorkerParts = { thread, codec, store, catalog, table, directory, progress, callMain };
+  const newId = callIds(ports);
+  const largeArguments = new WorkerArguments({ thread, codec, store, callMain, newId });
+  const base: WorkerParts = {
+    ...{ thread, codec, store, catalog, table, directory },
+    ...{ progress, largeArguments, callMain },
+  };
   const loadHooks = new LoadHooks(base);
   const loader = new Loader(base, profiles, memory);
   const wakeups = new Wakeups(base);
@@ -131,7 +139,6 @@ function assemble(
     if (kind.fields !== undefined)
       indexes.set(kind.name, new IndexBuilder({ ...base, contentsOf, writeBehind }, kind));
   const events = new EventHost(base);
-  const newId = callIds(ports);
   const results = new LargeResults(thread.context, newId);
   const watches: WatchHost = new WatchHost({
     ...{ ...base, events, results },
@@ -140,7 +147,8 @@ function assemble(
     isOnDisk: (activation) => committer.isOnDisk(activation),
   });
   const onChange = (agent: string): void => watches.onCommit(agent);
-  const committer = new Committer({ ...base, writeBehind, wakeups, events, onChange });
+  const lists = new ListHost({ ...base, events, results });
+  const committer = new Committer({ ...base, writeBehind, wakeups, events, lists, onChange });
   const interrupts = new Interrupts({
     ...base,
     interruptStream: (...args) => streams.interrupt(...args),
@@ -177,7 +185,7 @@ function assemble(
   return {
     ...contextParts,
     ...{ loader, loadHooks, reads, wakeups, streams, devices, results, subscriptions },
-    ...{ inspectState, memory, unloader, writeBehind, indexes, leases, watches, earlyCalls },
+    ...{ inspectState, memory, unloader, writeBehind, indexes, leases, watches, lists, earlyCalls },
   };
 }
 
@@ -228,7 +236,10 @@ export class NamedHost implements NamedRouter {
   /** `sectors` have just been opened. */
   #begin(sectors: readonly number[]): void {
     // A hub that misses this finds out when it renews its watches.
-    if (sectors.length > 0 && this.#parts.catalog.entries.some(({ reads }) => reads !== undefined))
+    if (
+      sectors.length > 0 &&
+      this.#parts.catalog.entries.some(({ reads, fields }) => reads ?? fields)
+    )
       this.#parts.callMain({ type: "restarted", sectors }).catch(() => {});
     this.#parts.unloader.watch(false);
     this.#parts.wakeups.rescan();
@@ -324,6 +335,10 @@ export class NamedHost implements NamedRouter {
     return this.#parts.watches.answer(request);
   }
 
+  watchLists(request: ListRequest): Promise<object> {
+    return this.#parts.lists.answer(request);
+  }
+
   resultPart(request: ResultPartRequest): object {
     return this.#parts.results.part(request);
   }
@@ -356,10 +371,14 @@ export class NamedHost implements NamedRouter {
   }
 
   async flush(isFinal: boolean, name?: string): Promise<void> {
-    const { wakeups, indexes, writeBehind, loadHooks } = this.#parts;
+    const { wakeups, indexes, writeBehind, loadHooks, largeArguments } = this.#parts;
     if (name !== undefined) return writeBehind.flush([this.#directory.find(name) ?? []].flat());
     if (isFinal) for (const each of [wakeups, ...indexes.values()]) each.stop();
-    await Promise.all([writeBehind.flush(), isFinal && loadHooks.unloadAll()]);
+    await Promise.all([
+      writeBehind.flush(),
+      isFinal && loadHooks.unloadAll(),
+      largeArguments.settled(),
+    ]);
   }
 
   readdress(slot: number): void {
@@ -371,6 +390,7 @@ export class NamedHost implements NamedRouter {
     const { from, to } = namedRowsOf(this.#parts.thread.view.topology, sector);
     for (let row = from; !hasStates && row < to; row++) this.#parts.thread.checkpoints.forget(row);
     this.#directory.open(sector, false);
+    this.#parts.lists.onSectorsChanged();
     this.#begin([sector]);
   }
 
@@ -383,6 +403,7 @@ export class NamedHost implements NamedRouter {
   }
 
   release(sector: number): void {
+    if (this.#directory.isOpen(sector)) this.#parts.lists.onSectorsChanged();
     this.#directory.close(sector);
     this.#parts.watches.release(sector);
     this.#parts.progress.release(sector, this.#parts.thread.view.topology.sectors);

@@ -1,4 +1,5 @@
 /** What a worker asks of the main thread. */
+import type { ArgumentRequest } from "./arguments/argument-store.ts";
 import type { FeatureRequest } from "./calls/code-features.ts";
 import type { FetchRequest } from "./calls/large-results.ts";
 import type { EventRequest } from "./events/notices.ts";
@@ -9,7 +10,12 @@ import type { StoreAccess } from "./stores/store.ts";
 import { type StoreRequest, serveStore } from "./stores/store-rpc.ts";
 
 /** The requests that `NamedClient.serve` answers. */
-export type ClientRequest = GroupRequest | EventRequest | FeatureRequest | FetchRequest;
+export type ClientRequest =
+  | ArgumentRequest
+  | GroupRequest
+  | EventRequest
+  | FeatureRequest
+  | FetchRequest;
 
 /** Every request. */
 export type MainRequest = ClientRequest | StoreRequest | DeviceRequest | ClassWarning;

@@ -11,6 +11,7 @@ import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import type { DelegationResult, GatherResult, Operation } from "../api/mesh/operation-api.ts";
 import type { KindOutline } from "../api/named/named-agents.ts";
 import type { Scheduler } from "../platform/scheduler.ts";
+import type { FetchResult } from "./calls/large-results.ts";
 import type { StateCodec } from "./state/state-codec.ts";
 import type { AgentStore } from "./stores/store.ts";
 
@@ -41,5 +42,6 @@ export interface MainParts {
   readonly later: Scheduler;
   /** An id that no other stream, lease or subscription has. */
   newId(): string;
+  readonly fetchResult: FetchResult;
   kinds(): readonly KindOutline[];
 }

@@ -22,11 +22,14 @@ import { sizeOfWrite } from "./stores/row-writes.ts";
 import type { RowWrites } from "./tables/pending-rows.ts";
 import { scheduleClock } from "./thread.ts";
 import type { TurnAnswer } from "./turns/turn-result.ts";
+import { digestOf } from "./users.ts";
 
 /** Limits on the one-way calls and tells of one action, which must fit into the journal's ring together. */
 const MAX_SENDS = 10_000;
 /** This includes the caller's address in each call. */
 const MAX_SEND_BYTES = 4 * 1024 * 1024;
+/** Limit on those of their arguments that travel through the store, bytes. */
+const MAX_LARGE_SEND_BYTES = 64 * 1024 * 1024;
 /** Limit on the rows that one action writes, bytes. */
 const MAX_ROW_BYTES = 16 * 1024 * 1024;
 
@@ -66,6 +69,8 @@ export class Transaction {
   /** Set by the commit: the calls of {@link newSchedule} are stored as rows. */
   isScheduleLong = false;
   sends: PendingSend[] | undefined = undefined;
+  /** By id, the large arguments of {@link sends}. Each becomes undefined when the store has it. */
+  largeArguments: Map<string, Uint8Array | undefined> | undefined = undefined;
   rowWrites: RowWrites | undefined = undefined;
   rowWriteCount = 0;
   /** Undefined until the action awaits something through `ctx`. */
@@ -204,6 +209,7 @@ export class Transaction {
     this.stateChange = undefined;
     this.newSchedule = undefined;
     this.sends = undefined;
+    this.largeArguments = undefined;
     this.events = undefined;
     this.volatile = undefined;
     this.#sendBytes = 0;
@@ -254,6 +260,22 @@ export class Transaction {
     this.#sendBytes += send.bytes;
     if (this.sends === undefined) this.sends = [send];
     else this.sends.push(send);
+  }
+
+  /** Keeps a one-way call's arguments for the commit, and returns their id. Throws MESH_SEND_LIMIT beyond 64 MiB. */
+  addLargeArguments(bytes: Uint8Array): string {
+    const { activation, originId, sends } = this;
+    const all = this.largeArguments ?? new Map<string, Uint8Array | undefined>();
+    const total = [...all.values()].reduce((sum, each) => sum + (each?.length ?? 0), bytes.length);
+    if (total > MAX_LARGE_SEND_BYTES) {
+      const text = `the one-way calls of an action of ${activation.name} may have ${MAX_LARGE_SEND_BYTES} bytes of large arguments; continue in a scheduled call`;
+      throw new MeshError("MESH_SEND_LIMIT", text);
+    }
+    // Not random, because a repeated turn recognizes its earlier sends by their bytes.
+    const place = [activation.name, activation.revision, originId, sends?.length];
+    const id = digestOf(JSON.stringify([...place, digestOf(bytes)]));
+    this.largeArguments = all.set(id, bytes);
+    return id;
   }
 
   /** Sets or deletes a row, until the commit. Throws MESH_TABLE_LIMIT beyond 16 MiB. */

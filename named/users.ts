@@ -47,7 +47,7 @@ export function scopedTo(identity: string, text: string): string {
   return digestOf(JSON.stringify([identity, text]));
 }
 
-/** 144 bits of a text's hash, in 24 characters. */
-export function digestOf(text: string): string {
-  return createHash("sha256").update(text).digest().toString("base64url", 0, 18);
+/** 144 bits of a hash, in 24 characters. */
+export function digestOf(data: string | Uint8Array): string {
+  return createHash("sha256").update(data).digest().toString("base64url", 0, 18);
 }

@@ -1,3 +1,4 @@
+import type { WorkerArguments } from "./arguments/worker-arguments.ts";
 import type { Directory, DirectoryParts } from "./directory.ts";
 import type { MainRequest } from "./main-requests.ts";
 import type { AgentProgress } from "./reads/progress.ts";
@@ -8,6 +9,7 @@ export interface WorkerParts
   extends Pick<DirectoryParts, "thread" | "codec" | "catalog" | "table"> {
   readonly store: StoreAccess;
   readonly directory: Directory;
+  readonly largeArguments: WorkerArguments;
   readonly progress: AgentProgress;
   /** See `NamedHostOptions.callMain`. */
   readonly callMain: (request: MainRequest) => Promise<unknown>;

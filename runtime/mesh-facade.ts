@@ -130,6 +130,10 @@ export abstract class MeshFacade {
     return this.#namedFor("watch").watch(kind, key, options);
   }
 
+  async watchFind(kind: string, where?: unknown, options?: object): Promise<unknown> {
+    return this.#namedFor("watchFind").watchFind(kind, where, options);
+  }
+
   tell<M>(target: Target<M>, message: M, options?: TellOptions): Receipt {
     return this.#services.actors.tell(target, message, options);
   }

@@ -306,7 +306,7 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     if (this.#watch !== undefined) this.#reloads.watch(this.#watch);
     main.setState("running");
     main.resumePending();
-    void this.named?.warnOfOrphans();
+    void this.named?.checkStore();
     await this.nodes?.matchFrozenState();
     await this.#deviceParts?.connectBrokers();
   }

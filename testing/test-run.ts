@@ -2,7 +2,7 @@ import { InvalidOptionError, MeshError, MeshStoppedError } from "../api/actor/er
 import type { ActorRef } from "../api/actor/ref.ts";
 import type { Mesh, MeshEvents } from "../api/mesh/mesh-api.ts";
 import type { ClientPort } from "../api/named/client-port.ts";
-import type { WatchOptions } from "../api/named/watches.ts";
+import type { WatchFindOptions, WatchOptions } from "../api/named/watches.ts";
 import { isOccupiedAtStart } from "../coordination/topology/topology.ts";
 import { configureKinds } from "../named/named-agent.ts";
 import { MemoryStore } from "../named/stores/memory-store.ts";
@@ -139,6 +139,8 @@ export class TestRun {
           const handle = this.#watches.handle(kind, key, options);
           return drivenMesh({}, () => handle, driven);
         },
+        watchFind: (kind: string, where?: unknown, options?: WatchFindOptions) =>
+          driven.calls.watch(this.#watches.find(kind, where, options)),
       }),
       endFaults: async () => {
         this.faults.isEnded = true;

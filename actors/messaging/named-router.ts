@@ -3,6 +3,7 @@ import type {
   CheckAccessRequest,
   IndexProgress,
   ListNamedRequest,
+  ListRequest,
   NamedRow,
   ResultPartRequest,
   SyncIndexRequest,
@@ -26,6 +27,7 @@ export interface NamedRouter {
   syncIndex(request: SyncIndexRequest): Promise<IndexProgress>;
   checkAccess(request: CheckAccessRequest): Promise<AllowedKeys>;
   watchReads(request: WatchRequest): Promise<object>;
+  watchLists(request: ListRequest): Promise<object>;
   resultPart(request: ResultPartRequest): object;
   /** The reply to an `inspect-named` request. */
   details(name: string): Promise<object>;

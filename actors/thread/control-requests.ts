@@ -118,6 +118,18 @@ export interface WatchRequest {
   readonly readsAppends?: boolean;
 }
 
+/** Tells a sector's worker which watched queries have come and gone at a hub, and asks which entries have changed. */
+export interface ListRequest {
+  readonly verb: "watch-lists";
+  readonly hub: string;
+  readonly sector: number;
+  /** Names a series of requests, which `isNew` begins. A later one has a higher number. */
+  readonly link: number;
+  readonly isNew: boolean;
+  readonly added: readonly (readonly [id: number, definition: Uint8Array])[];
+  readonly removed: readonly number[];
+}
+
 /** Asks for bytes of a result that did not fit its answer. */
 export interface ResultPartRequest extends IndexRange {
   readonly verb: "result-part";
@@ -149,6 +161,7 @@ export type Request =
   | SyncIndexRequest
   | CheckAccessRequest
   | WatchRequest
+  | ListRequest
   | ResultPartRequest
   | { readonly verb: "check-import"; readonly agents: Uint8Array | string }
   | { readonly verb: "inspect-named"; readonly name: string }

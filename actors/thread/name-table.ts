@@ -66,6 +66,17 @@ export class NameTable {
     return protocol === 0 || protocol > 2;
   }
 
+  /** False while a node of version 0.3.0 or earlier has joined, which knows no stored arguments or large results of `all`. */
+  get peersTakeLargeValues(): boolean {
+    const protocol = this.#words[this.#words.length - 1];
+    return protocol === 0 || protocol > 3;
+  }
+
+  /** The same for watched queries, which came with the same release. */
+  get peersWatchQueries(): boolean {
+    return this.peersTakeLargeValues;
+  }
+
   /** Sets the lowest `protocol` among the nodes. It is the last word, and 0 without nodes. */
   setPeerProtocol(protocol: number): void {
     this.#words[this.#words.length - 1] = protocol;

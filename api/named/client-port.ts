@@ -1,8 +1,10 @@
 /** What a server for clients needs of the mesh, beyond its public methods. */
+
 import type { Log } from "../actor/ports.ts";
 import type { Edit } from "../protocol/edits.ts";
 import type { CallOptions, OneWayOptions } from "./handle.ts";
 import type { FindOptions, Match } from "./queries.ts";
+import type { ListOptions } from "./watches.ts";
 
 /** How long an agent remembers a client's call, ms. A client must stop resending it well before. */
 export const RESEND_WINDOW_MS = 300_000;
@@ -29,6 +31,8 @@ export interface CallOrigin {
   readonly address?: string | undefined;
   /** With it, a repeated call takes effect once and returns its first result. Not for streams and `all`. */
   readonly ticket?: CallTicket | undefined;
+  /** Set by the mesh: the id under which the store has the call's arguments, which are too large for a message. */
+  readonly storedArguments?: string | undefined;
 }
 
 /** On whose behalf `all` or `find` runs. */
@@ -102,7 +106,7 @@ export interface WatchedResult {
 export interface WatchListener {
   /** The latest result, or why there is none for now. */
   onResult(result: WatchedResult | Error): void;
-  /** The kind's `allow` has ended the watch. */
+  /** The kind's `allow` has ended the watch, or its query names an unknown field. */
   onEnd(error: Error): void;
 }
 
@@ -151,6 +155,14 @@ export interface ClientPort {
     action: string,
     args: readonly unknown[],
     origin: WatchOrigin,
+    listener: WatchListener,
+  ): () => void;
+  /** Watches a query, until the returned function is called. Its results are arrays of matches. */
+  watchFind(
+    kind: string,
+    where: unknown,
+    options: ListOptions,
+    origin: GroupOrigin,
     listener: WatchListener,
   ): () => void;
 }

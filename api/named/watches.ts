@@ -1,9 +1,11 @@
 // Kept in the declarations: they use AsyncDisposable, which the default libraries of tsc lack.
 /// <reference lib="esnext.disposable" preserve="true" />
+
 import type { ArgumentsOf, KindAt, KindName, ResultOf, UntypedKinds } from "./handle.ts";
 import type { Kind } from "./kind.ts";
+import type { FieldsOf, FindOptions, IndexFields, Match, Where } from "./queries.ts";
 
-/** The result of a `read` action, kept up to date. It is a Svelte store. */
+/** The result of a `read` action or a query, kept up to date. It is a Svelte store. */
 export interface Watch<Value = unknown> extends AsyncDisposable {
   /** The latest result. It is frozen, and the parts that a change leaves alone keep their identity. */
   readonly value: Value;
@@ -31,6 +33,19 @@ export interface WatchOptions {
   readonly user?: unknown;
 }
 
+/** What a watched query shows of its matches. */
+export interface ListOptions<Fields = IndexFields>
+  extends Pick<FindOptions<Fields>, "orderBy" | "reverse" | "after"> {
+  /** Most matches, up to 1,000. Default 100. */
+  readonly limit?: number;
+}
+
+/** Options of `watchFind`. */
+export interface WatchFindOptions<Fields = IndexFields> extends ListOptions<Fields>, WatchOptions {}
+
+/** The value of a watched query of the kind `Of`. */
+export type MatchesOf<Of> = readonly Match<FieldsOf<Of>>[];
+
 /** The names of a kind's `read` actions. */
 export type ReadName<Of extends Kind> = string extends keyof Of["actions"]
   ? string
@@ -47,7 +62,7 @@ export type WatchHandle<Of extends Kind, Missing = never> = {
   ) => Promise<Watch<ResultOf<Of["actions"][Name]> | Missing>>;
 };
 
-/** Access to the reads of named agents as live values. */
+/** Access to the reads and queries of named agents as live values. */
 export interface WatchAccess<Kinds = UntypedKinds> {
   /**
    * A handle whose calls resolve with a {@link Watch} of a `read` action, once it has its first value. They create no
@@ -68,4 +83,23 @@ export interface WatchAccess<Kinds = UntypedKinds> {
     key: string,
     options: WatchOptions,
   ): WatchHandle<KindAt<Kinds, Name>, undefined>;
+  /**
+   * The matches of `find` as a {@link Watch}, which follows the agents that come, change and go. Rejects with
+   * InvalidOptionError, MESH_NO_INDEX, MESH_FORBIDDEN, MESH_WATCH_LIMIT or MESH_TIMEOUT.
+   *
+   * @example
+   * const threads = await client.watchFind("thread", { owner: "ada" }, { orderBy: "updatedMs", reverse: true });
+   * threads.subscribe(show);
+   */
+  watchFind<Name extends KindName<Kinds>>(
+    kind: Name,
+    where?: Where<FieldsOf<KindAt<Kinds, Name>>>,
+    options?: WatchFindOptions<FieldsOf<KindAt<Kinds, Name>>> & { readonly allowError?: false },
+  ): Promise<Watch<MatchesOf<KindAt<Kinds, Name>>>>;
+  /** The same for a watch that may have no value yet. */
+  watchFind<Name extends KindName<Kinds>>(
+    kind: Name,
+    where: Where<FieldsOf<KindAt<Kinds, Name>>> | undefined,
+    options: WatchFindOptions<FieldsOf<KindAt<Kinds, Name>>>,
+  ): Promise<Watch<MatchesOf<KindAt<Kinds, Name>> | undefined>>;
 }

@@ -61,6 +61,15 @@ export type WatchFrame = readonly [
   readsAppends?: boolean,
 ];
 
+/** Watches a query until it is cancelled or the connection ends. */
+export type WatchFindFrame = readonly [
+  type: "watch-find",
+  id: number,
+  kind: string,
+  where: Encoded,
+  options: Encoded,
+];
+
 /** The first frame. `secret` is random, and the same for all connections of one client. */
 export type ClientHelloFrame = readonly [
   type: "hello",
@@ -76,6 +85,7 @@ export type RequestFrame =
   | StreamFrame
   | SubscribeFrame
   | WatchFrame
+  | WatchFindFrame
   | readonly [type: "read", id: number, consumed: number]
   | readonly [type: "resume", id: number, consumed: number, received: number]
   | readonly [type: "cancel", id: number];
@@ -89,6 +99,8 @@ export interface ClientWelcome {
   readonly maxCalls: number;
   /** Absent if the server has no watches. */
   readonly maxWatches?: number;
+  /** Absent if the server cannot watch queries. */
+  readonly watchesQueries?: true;
   /** The default timeout of a call. */
   readonly timeoutMs: number;
   /** The generator actions, as `kind:action`. */

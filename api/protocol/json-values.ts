@@ -19,7 +19,13 @@ const OBJECT_SIZE = 2;
 type Fields = Record<string, unknown>;
 
 const globals = globalThis as unknown as Record<string, new (buffer?: ArrayBuffer) => object> & {
-  readonly Buffer?: { isBuffer(value: unknown): boolean; from(buffer: ArrayBuffer): object };
+  readonly Buffer?: {
+    isBuffer(value: unknown): boolean;
+    from(
+      data: ArrayBuffer | Uint8Array | string,
+      encoding?: string,
+    ): Uint8Array & { toString(encoding: string): string };
+  };
 };
 
 const tagged = (tag: string, items: readonly unknown[] = []): object => ({ $: [tag, ...items] });
@@ -134,10 +140,7 @@ class Encoder {
       throw new ValueProblem(`is a ${type}, which cannot be copied; send data instead`);
     const { buffer = value, byteOffset, byteLength } = value as Uint8Array;
     const bytes = new Uint8Array(buffer as ArrayBuffer, byteOffset, byteLength);
-    let text = "";
-    for (let at = 0; at < byteLength; at += CHUNK)
-      text += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + CHUNK));
-    return tagged(globals.Buffer?.isBuffer(value) ? "Buffer" : type, [btoa(text)]);
+    return tagged(globals.Buffer?.isBuffer(value) ? "Buffer" : type, [toBase64(bytes)]);
   }
 }
 
@@ -238,13 +241,29 @@ export class ValueDecoder {
       delete error.stack;
       return withPairs(error, items, ["name", "message", "cause", "errors"]);
     }
-    const text = atob(checked(first, "string"));
-    const bytes = new Uint8Array(text.length).map((_, i) => text.charCodeAt(i));
+    const bytes = fromBase64(checked(first, "string"));
     if (tag === "ArrayBuffer") return bytes.buffer;
     if (tag === "Buffer") return globals.Buffer?.from(bytes.buffer) ?? bytes;
     if (!VIEW.test(tag)) throw new TypeError();
     return new globals[tag](bytes.buffer);
   }
+}
+
+function toBase64(bytes: Uint8Array): string {
+  if (globals.Buffer) return globals.Buffer.from(bytes).toString("base64");
+  let text = "";
+  for (let at = 0; at < bytes.length; at += CHUNK)
+    text += Reflect.apply(String.fromCharCode, null, bytes.subarray(at, at + CHUNK));
+  return btoa(text);
+}
+
+/** Throws for text that is not base64. */
+function fromBase64(base64: string): Uint8Array<ArrayBuffer> {
+  // Node's decoder is many times as fast, which a server needs for a file. It skips what is not base64.
+  const fast = globals.Buffer?.from(base64, "base64");
+  if (fast?.toString("base64") === base64) return new Uint8Array(fast);
+  const text = atob(base64);
+  return new Uint8Array(text.length).map((_, i) => text.charCodeAt(i));
 }
 
 function checked<Type extends "string" | "number">(

@@ -15,7 +15,7 @@ import { call, type Target } from "./call.ts";
 import { type ConnectionPorts, MeshConnection } from "./connection.ts";
 import { FrameOrder } from "./frame-order.ts";
 import { guarded } from "./guarded.ts";
-import { SUBSCRIBE_RULES, WATCH_RULES } from "./options.ts";
+import { SUBSCRIBE_RULES, splitFindOptions, WATCH_RULES } from "./options.ts";
 import { proxyHandle } from "./proxy-handle.ts";
 import { Requests } from "./requests.ts";
 import { readStream } from "./stream.ts";
@@ -123,6 +123,13 @@ class Client implements MeshClient {
     return proxyHandle(target.name, (read, args) =>
       this.#watches.open(target, read, args, options),
     );
+  }
+
+  async watchFind(kind: string, where?: object, options: object = {}): Promise<never> {
+    const [list, own] = splitFindOptions(options);
+    const { timeoutMs = this.#welcome.timeoutMs } = own;
+    const target = { ...this.#target(kind, "", list as object), timeoutMs };
+    return this.#watches.find(target, where, own) as Promise<never>;
   }
 
   async close(): Promise<void> {

@@ -1,6 +1,7 @@
 /** The options of `connectMesh` and of its `subscribe` and `watch`. */
+import type { ListOptions, WatchFindOptions, WatchOptions } from "../../api/named/watches.ts";
 import { MAX_READ_AHEAD } from "../../api/protocol/client-frames.ts";
-import { CALL_RULES, type checkOptions, FUNCTION, GATEWAY_RULES } from "../options.ts";
+import { CALL_RULES, checkOptions, FUNCTION, GATEWAY_RULES } from "../options.ts";
 
 type Rules = Parameters<typeof checkOptions>[1];
 
@@ -14,6 +15,24 @@ export const WATCH_RULES: Rules = {
   allowError: ["true or false", (value) => typeof value === "boolean"],
   onStatus: FUNCTION,
 };
+
+const FOR_THE_QUERY: Rules[string] = ["", () => true];
+
+/** Splits the options of `watchFind`. The mesh checks the values of the query's. Throws InvalidOptionError. */
+export function splitFindOptions(
+  options: WatchFindOptions,
+  rules: Rules = WATCH_RULES,
+): [ListOptions, WatchOptions] {
+  const forList = {
+    orderBy: FOR_THE_QUERY,
+    reverse: FOR_THE_QUERY,
+    after: FOR_THE_QUERY,
+    limit: FOR_THE_QUERY,
+  };
+  checkOptions(options, { ...forList, ...rules });
+  const { orderBy, reverse, after, limit, ...watch } = options;
+  return [{ orderBy, reverse, after, limit } as ListOptions, watch];
+}
 
 /** The rules for `ConnectOptions`. A function, so that a bundler can drop them. */
 export function connectRules(): Rules {

@@ -16,7 +16,11 @@ const WORKER_BATCH = 256;
 const HOOK_BATCH = 32;
 
 /** With `mayDefer`, a worker may answer {@link DEFERRED}. */
-export type AccessQuestion = CheckAccessRequest & { readonly mayDefer?: boolean };
+export interface AccessQuestion extends CheckAccessRequest {
+  readonly mayDefer?: boolean;
+  /** The id of the request's arguments, if the store has them. */
+  readonly storedArguments?: string | undefined;
+}
 
 /** The verdict on an agent whose committed state refuses, but whose open run may have changed that. Its call decides. */
 export const DEFERRED = "?";
@@ -28,13 +32,13 @@ export const DEFERRED = "?";
 export async function allowedKeys(
   main: NamedMain,
   outline: KindOutline,
-  { user, admits }: GroupOrigin,
+  { user, admits, storedArguments }: GroupOrigin,
   keys: Iterable<string>,
   request: AccessRequest,
   mayDefer = false,
 ): Promise<Map<string, string>> {
   const allowed = outline.hasRule
-    ? await askWorkers(main, { kind: outline.name, user, request, mayDefer }, keys)
+    ? await askWorkers(main, { kind: outline.name, user, request, mayDefer, storedArguments }, keys)
     : new Map(Array.from(keys, (key) => [key, ""]));
   if (admits === undefined) return allowed;
   const rest = allowed.keys();
@@ -47,7 +51,7 @@ export async function allowedKeys(
 
 async function askWorkers(
   { thread: { view, plan, codec, ports }, requests }: NamedMain,
-  question: Pick<AccessQuestion, "kind" | "user" | "request" | "mayDefer">,
+  question: Pick<AccessQuestion, "kind" | "user" | "request" | "mayDefer" | "storedArguments">,
   keys: Iterable<string>,
 ): Promise<Map<string, string>> {
   const { topology } = view;

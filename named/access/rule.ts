@@ -9,6 +9,7 @@ import type { AccessRequest, CallOrigin, RuleContext } from "../../api/named/kin
 import type { Activation } from "../activation.ts";
 import type { CallHeader } from "../calls/call-header.ts";
 import { Verb } from "../calls/protocol.ts";
+import type { KindEntry } from "../catalog.ts";
 import type { NamedThread } from "../thread.ts";
 import { forbidden, hasUser } from "../users.ts";
 import type { WorkerParts } from "../worker-parts.ts";
@@ -19,6 +20,15 @@ import { ReadOnlyView } from "./read-only-view.ts";
 export const NO_ACTION: AccessRequest = Object.freeze({});
 
 const errorLogs = new WeakMap<NamedThread, ErrorLog>();
+
+const clockReaders = new WeakMap<KindEntry, boolean>();
+
+/** Whether a kind's rule has used `ctx.clock` or names `Date`, so that its verdict may change without a commit. */
+export function readsClock(kind: KindEntry): boolean {
+  if (!clockReaders.has(kind))
+    clockReaders.set(kind, /\bDate\b/.test(String(kind.definition.allow)));
+  return clockReaders.get(kind) === true;
+}
 
 /** One state of one agent, about which the rule can be asked. It is also the rule's `ctx`. */
 export class RuleScope implements RuleContext {
@@ -56,6 +66,7 @@ export class RuleScope implements RuleContext {
   }
 
   get clock(): Clock {
+    if (this.#agent.kind !== undefined) clockReaders.set(this.#agent.kind, true);
     return this.#thread.ports.clock;
   }
 

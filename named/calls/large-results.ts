@@ -9,7 +9,7 @@ import type { LargeReply } from "../../api/named/call.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { SerialTasks } from "../../platform/promises.ts";
 import { MAX_STATE_BYTES } from "../state/record.ts";
-import type { WorkerParts } from "../worker-parts.ts";
+import type { StateCodec } from "../state/state-codec.ts";
 
 /** What a reply may have besides a result or a part, bytes. */
 export const ENVELOPE_BYTES = 256;
@@ -19,6 +19,9 @@ const MAX_KEPT_BYTES = 256 * 1024 * 1024;
 const KEEP_MS = 30_000;
 /** Parts of one result that are asked for at a time, and how long each may take, ms. */
 const [WINDOW, PART_MS] = [4, 10_000];
+
+/** Results of an operation are not wrapped, so a large one is an object with this key. */
+const LARGE_OUTCOME = "\0large";
 
 /** A worker asks main to fetch a result for one of its actions. */
 export interface FetchRequest {
@@ -42,9 +45,19 @@ export function largeReplyOf(answer: Answer): LargeReply | undefined {
     : undefined;
 }
 
+/** The reply that an agent's result in `all` stands for, if it has to be fetched. */
+export function largeOutcomeOf(result: unknown): LargeReply | undefined {
+  return typeof result === "object" && result !== null
+    ? Reflect.get(result, LARGE_OUTCOME)
+    : undefined;
+}
+
 /** For an action: the answer that a {@link LargeReply} from the coordinator `target` stands for. */
 export async function fetchedAnswer(
-  { callMain, codec }: WorkerParts,
+  {
+    callMain,
+    codec,
+  }: { readonly codec: StateCodec; callMain(request: FetchRequest): Promise<unknown> },
   target: number,
   reply: LargeReply,
 ): Promise<Answer> {
@@ -83,6 +96,16 @@ export class LargeResults {
     if (view.names?.peersReadPatches === false)
       throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
     return { ...this.keep(encodeResult(this.#thread, reply)), position };
+  }
+
+  /** The same for an agent's result in `all`: see {@link largeOutcomeOf}. */
+  fitOutcome(result: unknown): unknown {
+    const { codec, plan, view } = this.#thread;
+    const length = codec.encode(result, "answer");
+    if (length <= plan.maxPayloadBytes) return result;
+    if (view.names?.peersTakeLargeValues === false)
+      throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
+    return { [LARGE_OUTCOME]: this.keep(encodeResult(this.#thread, result)) };
   }
 
   /** Keeps a copy until it has been fetched. Throws MESH_BUSY. */

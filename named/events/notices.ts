@@ -42,9 +42,10 @@ export interface EventNotice {
   readonly replayFor?: string;
 }
 
-/** A watched agent has committed; or these sectors have a new worker, which knows no watches. */
+/** A watched agent has committed; a worker has changes for a hub's lists; or these sectors have a new worker, which knows no watches. */
 export type WatchNotice =
   | { readonly type: "changed" }
+  | { readonly type: "lists changed"; readonly link: number }
   | { readonly type: "restarted"; readonly sectors: readonly number[] };
 
 /** One message of an agent to a hub. */
@@ -83,7 +84,9 @@ export function isOutage(error: unknown): boolean {
 
 /** Whether a notice is for the hub's watches, and not its subscriptions. */
 export function isForWatches(notice: Notice): notice is WatchNotice {
-  return notice.type === "changed" || notice.type === "restarted";
+  return (
+    notice.type === "changed" || notice.type === "lists changed" || notice.type === "restarted"
+  );
 }
 
 /** An upper estimate of a notice's encoded size, bytes. */

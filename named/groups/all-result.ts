@@ -10,13 +10,14 @@ import { describeError } from "../../api/actor/error-details.ts";
 import { dataOf, isRefusal } from "../../api/actor/refusal.ts";
 import type { GatherResult, SkipReason } from "../../api/mesh/operation-api.ts";
 import type { AllOutcome, AllResult, AllSkipReason } from "../../api/named/all.ts";
-import { type ErrorReply, errorIn } from "../../api/named/call.ts";
+import { type ErrorReply, errorIn, type LargeReply } from "../../api/named/call.ts";
 import {
   decideQuorum,
   type QuorumDecision,
   type QuorumThresholds,
 } from "../../coordination/planning/quorum.ts";
 import { ROW_ACT_ERROR, ROW_FLOATS } from "../../mailbox/operation-frame.ts";
+import { largeOutcomeOf } from "../calls/large-results.ts";
 import { DESTROYED, UNLOADED } from "../calls/protocol.ts";
 import type { Roster } from "./roster.ts";
 
@@ -94,6 +95,22 @@ export class RowOutcomes {
           : TRANSIT,
       );
     }
+  }
+
+  /** Replaces the results that were too large for a message. One that cannot be fetched makes its agent failed. */
+  async fetchLarge(fetch: (name: string, reply: LargeReply) => Promise<unknown>): Promise<void> {
+    const fetches: Promise<unknown>[] = [];
+    this.#roster.forEach((row, key) => {
+      const large = largeOutcomeOf(this.#values.get(row));
+      if (large === undefined) return;
+      fetches.push(
+        fetch(`${this.#roster.kind}:${key}`, large).then(
+          (value) => this.#values.set(row, value),
+          (error) => this.#others.set(row, failedOutcome(error)),
+        ),
+      );
+    });
+    await Promise.all(fetches);
   }
 
   /** Adds the results of the agents that are ready, by key. */

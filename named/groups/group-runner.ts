@@ -31,6 +31,7 @@ import { hasUser } from "../users.ts";
 import { allResult, failedOutcome, type Outcomes, RowOutcomes } from "./all-result.ts";
 import { type GroupCall, groupHeader, type TaskCall, type TickCall } from "./group-calls.ts";
 import type { KindSelections } from "./kind-selections.ts";
+import { fetchValue, wholeResultOf } from "./large-group-values.ts";
 import { callMatches } from "./matched-calls.ts";
 import { Roster } from "./roster.ts";
 
@@ -83,7 +84,7 @@ export function groupRunner(
       !isRemote && (options.stored === true || (call.keys ?? options.where) !== undefined);
     if (isOneByOne && ((call.keys ?? options.where) !== undefined || deferred.size > 0)) {
       const { thresholds } = planGather(settingsOf(options)[1], QUORUM);
-      const outcomes = await callMatches(main, call, keys as Set<string>, interrupts);
+      const outcomes = await callMatches(parts, call, keys as Set<string>, interrupts);
       for (const key of deferred) if (!showsAdmission(outcomes.get(key))) outcomes.delete(key);
       return allResult(outcomes, undefined, undefined, thresholds, clock.nowMs() - startedMs);
     }
@@ -122,7 +123,7 @@ export function groupRunner(
     }
     if (surplus.length > 0) {
       const rest = new Set(surplus.map(keyOfName));
-      for (const [key, outcome] of await callMatches(main, call, rest, interrupts, startedMs))
+      for (const [key, outcome] of await callMatches(parts, call, rest, interrupts, startedMs))
         outcomes.set(key, outcome);
     }
     const { rows, result, thresholds } = scattered;
@@ -244,6 +245,7 @@ export function groupRunner(
             if (error?.skippedBy?.offline !== roster.size) throw error;
             return undefined;
           });
+    await rows?.fetchLarge((name, reply) => fetchValue(parts, name, reply));
     return { rows, result, thresholds: planGather(gather, QUORUM).thresholds };
   }
 
@@ -283,7 +285,7 @@ export function groupRunner(
       throw new MeshError("MESH_NO_CAPABLE_AGENT", text);
     }
     const isPlain = selections.isRemote(kind) || main.thread.view.names?.hasOldPeers;
-    const task = callOf(kind, isPlain ? undefined : caller, action, args);
+    const task = callOf(kind, isPlain ? undefined : groupHeader(call), action, args);
     if (call.onlyChooses)
       return roster.nameAt(
         await main.ingress.choose(task, { ...options, to: selectionOf(roster) }),
@@ -293,7 +295,10 @@ export function groupRunner(
       ...options,
       to: selectionOf(roster),
     });
-    return resultOf(answer, [roster.nameAt(indexOfAddress(topology, agent)) ?? kind, action]);
+    return wholeResultOf(parts, answer, [
+      roster.nameAt(indexOfAddress(topology, agent)) ?? kind,
+      action,
+    ]);
   }
 
   return function run(call: GroupCall | TaskCall): Promise<unknown> {

@@ -4,13 +4,13 @@ import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
 import type { AllOptions, AllOutcome } from "../../api/named/all.ts";
-import { resultOf } from "../../api/named/call.ts";
 import { callOf, fieldsOf, NOT_FOUND } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
-import type { NamedMain } from "../main.ts";
+import type { MainParts } from "../main.ts";
 import { FORBIDDEN, forbidden } from "../users.ts";
 import { failedOutcome, type Outcomes, TRANSIT } from "./all-result.ts";
 import { type GroupCall, groupHeader } from "./group-calls.ts";
+import { wholeResultOf } from "./large-group-values.ts";
 
 const OPEN_CALLS = 512;
 
@@ -19,14 +19,15 @@ const OPEN_CALLS = 512;
  * of the mesh clock. Rejects with the reason of the call's signal.
  */
 export async function callMatches(
-  main: NamedMain,
+  parts: MainParts,
   call: GroupCall,
   keys: ReadonlySet<string>,
   interrupts: boolean,
-  startedMs: number = main.thread.ports.clock.nowMs(),
+  startedMs: number = parts.main.thread.ports.clock.nowMs(),
 ): Promise<Outcomes> {
   const { kind, action, args, caller } = call;
   const { priority = 1, signal, timeoutMs: totalMs } = call.options as AllOptions;
+  const { main } = parts;
   const { view, ports } = main.thread;
   const header = { ...fieldsOf(groupHeader(call)), mustExist: true };
   const outcomeOf = async (name: string): Promise<AllOutcome<unknown> | undefined> => {
@@ -42,7 +43,7 @@ export async function callMatches(
       const answer = (await asked) as Answer;
       return answer.state === 0
         ? TRANSIT
-        : { status: "ready", value: resultOf(answer, [name, action]) };
+        : { status: "ready", value: await wholeResultOf(parts, answer, [name, action]) };
     } catch (thrown) {
       signal?.throwIfAborted();
       const { code, message } = Object(thrown);

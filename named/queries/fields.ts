@@ -25,6 +25,8 @@ export interface KindIndex {
   readonly signature: string;
   /** The JSON of a state's fields. Throws what `index` throws, and as {@link encodeFields} does. */
   encode(state: unknown): string;
+  /** The fields in such JSON, with the mesh's own. Those that were encoded last need no parsing. */
+  parse(json: string): Fields;
 }
 
 /** Undefined for a kind without `index`. */
@@ -32,7 +34,17 @@ export function kindIndexOf(name: string, { index, version = 1 }: Kind): KindInd
   if (index === undefined) return undefined;
   const signature = createHash("sha256").update(`${version} ${index}`).digest("base64").slice(0, 8);
   const label = `${name}.index`;
-  return { signature, encode: (state) => encodeFields(label, index(state), signature) };
+  let latest: Fields = {};
+  let latestJson = "{}";
+  return {
+    signature,
+    encode(state) {
+      latest = checkedFields(label, index(state), signature);
+      latestJson = JSON.stringify(latest);
+      return latestJson;
+    },
+    parse: (json) => (json === latestJson ? latest : JSON.parse(json)),
+  };
 }
 
 /** The kind under which the store has a kind's fields. A device's tags are a record of the mesh. */
@@ -42,12 +54,16 @@ export function indexedKind({ name, remote }: Pick<KindOutline, "name" | "remote
 
 /** The JSON of up to 16 fields. Throws InvalidOptionError, which names `label`. */
 export function encodeFields(label: string, given: unknown, signature = ""): string {
+  return JSON.stringify(checkedFields(label, given, signature));
+}
+
+function checkedFields(label: string, given: unknown, signature: string): Fields {
   if (!isPlainObject(given) || Object.keys(given).length > MAX_FIELDS)
     throw new InvalidOptionError(label, given, `an object with at most ${MAX_FIELDS} fields`);
   const fields: Fields = { [SIGNATURE]: signature };
   for (const name of Object.keys(given))
     fields[checkedField(label, name)] = scalarOf(`${label}.${name}`, given[name] ?? null);
-  return JSON.stringify(fields);
+  return fields;
 }
 
 /** The inverse of {@link encodeFields}. */

@@ -25,7 +25,9 @@ const COUNT = [
   "a whole number from 0 up",
   (value: unknown) => typeof value === "number" && value >= 0 && Math.floor(value) === value,
 ] as const;
-const OPTIONS: Parameters<typeof checkOptions>[1] = {
+
+/** The rules for `FindOptions`. */
+export const FIND_RULES: Parameters<typeof checkOptions>[1] = {
   orderBy: ["the name of a field", (value) => typeof value === "string"],
   reverse: BOOLEAN,
   after: ["a match of the previous page", (value) => typeof Object(value).key === "string"],
@@ -48,9 +50,9 @@ export async function* findAgents(
     throw new InvalidOptionError(
       "options",
       options,
-      `an object with ${Object.keys(OPTIONS).join(", ")}`,
+      `an object with ${Object.keys(FIND_RULES).join(", ")}`,
     );
-  checkOptions(options, OPTIONS);
+  checkOptions(options, FIND_RULES);
   const { orderBy, reverse = false, limit = Number.POSITIVE_INFINITY, signal } = options;
   const conditions = parseWhere(where);
   const used = conditions.map(({ field }) => field);
@@ -67,7 +69,7 @@ export async function* findAgents(
   const query = { kind: indexedKind(outline), conditions, orderBy, reverse, after, signal };
   for await (const page of scanIndex(parts.store, query))
     for (const found of hasUser(asker)
-      ? await visible(parts.main, outline, asker, page, query)
+      ? await visibleMatches(parts.main, outline, asker, page, query)
       : page) {
       yield found;
       if (++count === limit) return;
@@ -76,7 +78,7 @@ export async function* findAgents(
 }
 
 /** The matches that a user may see, with the fields of the state that the rule has seen: the index may be older. */
-async function visible(
+export async function visibleMatches(
   main: NamedMain,
   outline: KindOutline,
   origin: GroupOrigin,
@@ -101,11 +103,7 @@ export async function syncIndex(
   { timeoutMs = CALL_TIMEOUT_MS, partial, signal }: FindOptions,
   fields: readonly string[] = [],
 ): Promise<void> {
-  if (index === undefined)
-    throw new MeshError(
-      "MESH_NO_INDEX",
-      `${kind} has no index; give it one, such as index: (state) => ({ status: state.status })`,
-    );
+  if (index === undefined) throw noIndex(kind);
   const { view, ports } = main.thread;
   const untilMs = ports.clock.nowMs() + timeoutMs;
   const leftMs = (): number => Math.max(0, untilMs - ports.clock.nowMs());
@@ -152,8 +150,14 @@ export async function syncIndex(
   );
 }
 
-/** A misspelt field would otherwise look like a query without matches. */
-async function checkFields(
+/** The error for a query of a kind without `index`. */
+export function noIndex(kind: string): MeshError {
+  const text = `${kind} has no index; give it one, such as index: (state) => ({ status: state.status })`;
+  return new MeshError("MESH_NO_INDEX", text);
+}
+
+/** A misspelt field would otherwise look like a query without matches. Rejects with InvalidOptionError. */
+export async function checkFields(
   { store }: MainParts,
   { name, index = [] }: KindOutline,
   used: readonly string[],
@@ -169,8 +173,8 @@ async function checkFields(
   }
 }
 
-/** Throws InvalidOptionError. */
-function cursorOf({ after, orderBy }: FindOptions): string | undefined {
+/** The position of the option `after`. Throws InvalidOptionError. */
+export function cursorOf({ after, orderBy }: FindOptions): string | undefined {
   if (after === undefined) return undefined;
   if (orderBy === undefined)
     throw new InvalidOptionError("orderBy", orderBy, "a field, because after needs an order");

@@ -3,6 +3,7 @@
 import type { AllowedKeys } from "../../actors/thread/control-requests.ts";
 import { type AccessQuestion, DEFERRED } from "../access/allowed-keys.ts";
 import { RuleScope } from "../access/rule.ts";
+import { readArguments } from "../arguments/argument-store.ts";
 import { NewerStateError } from "../calls/code-features.ts";
 import { fittingNames } from "../calls/name-batches.ts";
 import { requestFeature } from "../calls/request-feature.ts";
@@ -22,7 +23,7 @@ const AGAIN_MS = 100;
  */
 export async function checkKeys(
   parts: WorkerParts,
-  { kind: kindName, sector, keys, user, request, mayDefer }: AccessQuestion,
+  { kind: kindName, sector, keys, user, request: asked, mayDefer, storedArguments }: AccessQuestion,
 ): Promise<AllowedKeys> {
   const { thread, codec, directory, catalog } = parts;
   const askAgain = (): Promise<AllowedKeys> =>
@@ -31,6 +32,11 @@ export async function checkKeys(
   if (kind === undefined) {
     if ((await requestFeature(parts, sector, kindName)) === "available") return askAgain();
     throw new Error(`the sector's node has no kind ${kindName}`);
+  }
+  let request = asked;
+  if (storedArguments !== undefined && asked.action !== undefined) {
+    const args = codec.decode(await readArguments(parts.store, storedArguments)) as unknown[];
+    request = { action: asked.action, args };
   }
   const names = keys.map((key) => `${kind.name}:${key}`);
   let missing: string | undefined;
@@ -79,7 +85,7 @@ function mayHaveOpenRun({ codec }: WorkerParts, record: Buffer): boolean {
 }
 
 /** The whole records of agents that are not loaded, by name. One that does not exist has none. */
-async function recordsOf(
+export async function recordsOf(
   parts: WorkerParts,
   names: readonly string[],
 ): Promise<Map<string, () => Buffer>> {

@@ -10,6 +10,7 @@ import { withDeadline } from "../../platform/promises.ts";
 import { admits, forbiddenCall } from "../access/rule.ts";
 import type { ActionCounters } from "../action-counters.ts";
 import type { Activation } from "../activation.ts";
+import { storedArgumentsOf } from "../arguments/worker-arguments.ts";
 import { fieldsOf, headerOf, notFound, withoutHeader } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS, errorReply, mayBeBuiltIn, resultReply } from "../calls/calls.ts";
 import type { LargeResults } from "../calls/large-results.ts";
@@ -24,7 +25,7 @@ import { CommittedContext, runRead } from "./read-context.ts";
 
 /** Reads of one agent that are tracked at once. Further ones wait in its mailbox. */
 const MAX_READS = 1024;
-/** The action ended before a subscription could begin, which then takes a turn. */
+/** The action ended before a subscription could begin, or a read had its arguments. The call then takes a turn. */
 const TOO_LATE = Symbol("too late");
 
 interface AgentReads {
@@ -153,7 +154,11 @@ export class ConcurrentReads {
     await thawed(thread);
     try {
       // A read that awaits nothing is answered at once, ahead of the next commit.
-      reply = this.#run(slot, activation, during);
+      let message = this.#callIn(slot, activation) as Call;
+      const isStored = storedArgumentsOf(message) !== undefined;
+      if (isStored)
+        message = await this.#parts.largeArguments.load(message).finally(() => thawed(thread));
+      reply = isStored && during.isOver ? TOO_LATE : this.#run(message, activation, during);
       if (reply instanceof Promise)
         reply = await withDeadline(reply, CALL_TIMEOUT_MS, late, later).finally(() =>
           thawed(thread),
@@ -175,9 +180,8 @@ export class ConcurrentReads {
   }
 
   /** Returns the reply, or a promise of it. */
-  #run(slot: number, activation: Activation, during: Transaction): unknown {
+  #run(message: Call, activation: Activation, during: Transaction): unknown {
     const { thread, results } = this.#parts;
-    const message = this.#callIn(slot, activation) as Call;
     const call = withoutHeader(message);
     const header = headerOf(message);
     const ctx = new CommittedContext(this.#parts, activation, header);

@@ -87,7 +87,12 @@ export function calling(
     let answer: Answer;
     try {
       answer = await send(run, wait, options.signal, (signal) =>
-        cell.ask(target, message, signal === undefined ? options : { ...options, signal }),
+        parts.largeArguments.ask(
+          cell,
+          target,
+          message,
+          signal === undefined ? options : { ...options, signal },
+        ),
       );
       const large = largeReplyOf(answer);
       if (large !== undefined) answer = await fetchedAnswer(parts, target, large);

@@ -191,7 +191,7 @@ export class Children {
     const target = coordinatorOfName(this.#parts.thread.view.topology, message[0]);
     transaction.openWaits++;
     try {
-      let answer = await transaction.cell.ask(target, message, options);
+      let answer = await this.#parts.largeArguments.ask(transaction.cell, target, message, options);
       const large = largeReplyOf(answer);
       if (large !== undefined) answer = await fetchedAnswer(this.#parts, target, large);
       return answer.state === 1 ? answer.value : NO_ANSWER;

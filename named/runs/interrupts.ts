@@ -1,4 +1,5 @@
 /** Calls of `interrupts` actions. Each is judged once, and then hits one run or stream. */
+
 import { MeshError } from "../../api/actor/errors.ts";
 import { actionOf, argumentsOf, type Call } from "../../api/named/call.ts";
 import { evictOldest } from "../../coordination/primitives/bounded-map.ts";
@@ -6,6 +7,7 @@ import { FrameKind } from "../../mailbox/frame.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { admits, forbiddenCall } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
+import { storedArgumentsOf } from "../arguments/worker-arguments.ts";
 import { type CallHeader, fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
 import { errorReply } from "../calls/calls.ts";
 import { argumentsDigest, storedResultOf } from "../idempotency/keyed-calls.ts";
@@ -100,10 +102,15 @@ export class Interrupts {
     }
   }
 
-  #tryHitFromMailbox(during: Transaction, waiting: WaitingCall): Promise<boolean> {
-    const { thread } = this.#parts;
+  async #tryHitFromMailbox(during: Transaction, waiting: WaitingCall): Promise<boolean> {
+    const { thread, largeArguments } = this.#parts;
     const { activation } = during;
-    const { message, origin, rank, frameKind } = waiting;
+    const { origin, rank, frameKind } = waiting;
+    let { message } = waiting;
+    if (storedArgumentsOf(message) !== undefined) {
+      message = await largeArguments.load(message);
+      if (!isInterruptible(during)) return false;
+    }
     const candidate = { call: withoutHeader(message), header: headerOf(message), origin };
     return this.#whilePaused(during, async () => {
       const judgement = await this.#judge(activation, candidate, during);

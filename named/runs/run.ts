@@ -571,6 +571,8 @@ export class Run {
     if (this.#storedArguments) return codec.decode(this.#storedArguments) as unknown[];
     const { scheduled, operation, cell } = this.transaction;
     if (scheduled !== undefined) return codec.decode(scheduled.call.args) as unknown[];
+    const large = this.#parts.largeArguments.copyFor(this.transaction.header);
+    if (large !== undefined) return large;
     const call = operation ?? (thread.payloadReader.decodeSlot(cell.slot) as Call);
     return argumentsOf(withoutHeader(call));
   }

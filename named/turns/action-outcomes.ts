@@ -3,7 +3,7 @@ import { deadlineOf } from "../../actors/current-message.ts";
 import { TurnEnd } from "../../actors/turn-end.ts";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
-import { MeshError, MeshStoppedError, PayloadTooLargeError } from "../../api/actor/errors.ts";
+import { MeshError, MeshStoppedError } from "../../api/actor/errors.ts";
 import { isRefusal, RefusalError } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
 import { type Call, isWake } from "../../api/named/call.ts";
@@ -187,6 +187,11 @@ export class ActionOutcomes {
     const { activation } = transaction;
     transaction.close();
     activation.usedMs = this.#thread.context.nowMs;
+    if (
+      transaction.largeArguments !== undefined &&
+      [...transaction.largeArguments.values()].some(Boolean)
+    )
+      return this.#storeArguments(transaction, message, result);
     try {
       this.#parts.events.revokeForbidden(transaction);
       transaction.answer = this.resultOutcome(transaction, result);
@@ -200,6 +205,23 @@ export class ActionOutcomes {
     } catch (error) {
       return this.fail(transaction, message, error);
     }
+  }
+
+  /** Commits when the store has the large arguments of the transaction's one-way calls. */
+  #storeArguments(transaction: Transaction, message: Call, result: unknown): TurnEnd {
+    const { cell, largeArguments: all } = transaction;
+    const store = async (): Promise<void> => {
+      for (const [id, bytes] of all ?? []) {
+        if (bytes !== undefined) await this.#parts.largeArguments.put(id, bytes, true);
+        all?.set(id, undefined);
+      }
+    };
+    return this.after(
+      cell,
+      fromStore(this.#thread, cell, store),
+      () => this.apply(transaction, message, result),
+      (error) => this.fail(transaction, message, error),
+    );
   }
 
   #inspectState({ activation, kind }: Transaction): void {
@@ -260,6 +282,8 @@ export class ActionOutcomes {
     transaction.progress?.end(transaction);
     activation.usedMs = this.#thread.context.nowMs;
     this.observeError(activation, transaction.action, cell, error);
+    for (const [id, unstored] of transaction.largeArguments ?? [])
+      if (unstored === undefined) this.#parts.largeArguments.release(id);
     if (hasState) this.#parts.streams.rollBack(transaction);
     // After an outage the hub asks again, and the hook must then run.
     if (fallback !== undefined && !isOutage(error)) {
@@ -348,10 +372,7 @@ export class ActionOutcomes {
       const reply = isMarked ? { result, isUnchanged: true } : resultReply(result, position);
       return ready(this.#parts.results.fit(reply, position));
     }
-    const { codec, plan } = this.#thread;
-    const bytes = codec.encode(result, "answer");
-    if (bytes > plan.maxPayloadBytes) throw new PayloadTooLargeError(bytes, plan.maxPayloadBytes);
-    return ready(result);
+    return ready(this.#parts.results.fitOutcome(result));
   }
 
   /** An error as the answer of an ask, or as the refusal of any other message. */

@@ -1,7 +1,8 @@
 import type { AgentCell } from "../../actors/cell.ts";
+import { Postponed } from "../../actors/commit.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
 import type { TurnEnd } from "../../actors/turn-end.ts";
-import { refuse } from "../../api/actor/refusal.ts";
+import { isRefusal, refuse } from "../../api/actor/refusal.ts";
 import { ready } from "../../api/actor/result.ts";
 import { actionOf, agentOf, argumentsOf, type Call, isCall, isWake } from "../../api/named/call.ts";
 import { kindOfName } from "../../api/named/name.ts";
@@ -10,6 +11,7 @@ import { SLOT_DEATHS } from "../../mailbox/layout.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { admits, forbiddenCall } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
+import { storedArgumentsOf } from "../arguments/worker-arguments.ts";
 import { nameTurn } from "../call-spans.ts";
 import { type HeaderFields, headerOf, notFound, withoutHeader } from "../calls/call-header.ts";
 import { actionFeature, NewerStateError } from "../calls/code-features.ts";
@@ -100,11 +102,30 @@ export class ActionRunner implements TurnSteps {
       return this.#misdirected(activation, message, cell);
     activation.usedMs = this.#thread.context.nowMs;
     activation.isLeaving = false;
+    if (storedArgumentsOf(message) !== undefined)
+      return this.#loadArguments(activation, message, cell);
     if (activation.isLoaded) return this.#run(activation, kind, message, cell);
     if (!this.#parts.loader.loadNew(activation))
       return this.#loadAndRun(activation, kind, message, cell);
     this.#parts.wakeups.arm(activation);
     return this.#run(activation, kind, message, cell);
+  }
+
+  /** The sender of an awaited call deletes its stored arguments. A dead letter keeps them, for its replay. */
+  #loadArguments(activation: Activation, message: Call, cell: AgentCell): TurnEnd {
+    const { largeArguments } = this.#parts;
+    const end = this.#outcomes.after(
+      cell,
+      fromStore(this.#thread, cell, () => largeArguments.load(message)),
+      (whole) => this.receive(activation, whole, cell),
+      (error) => this.#unloadable(activation, message, cell, error),
+    );
+    const release = (result: unknown): void => {
+      if (cell.alive && !isRefusal(result) && !(result instanceof Postponed))
+        largeArguments.release(storedArgumentsOf(message) as string);
+    };
+    if (this.#outcomes.frameKind(cell) === FrameKind.TELL) end.onSettled(release, () => {});
+    return end;
   }
 
   /** Apart from {@link receive}, where its closures would cost every turn an allocation. */
@@ -165,7 +186,8 @@ export class ActionRunner implements TurnSteps {
 
   #unloadable(activation: Activation, call: Call, cell: AgentCell, error: unknown): TurnResult {
     // The store has not said whether it exists, and a later call to all of its kind must not create it.
-    if (activation.snapshot === undefined) this.#outcomes.setListed(activation, false);
+    if (activation.snapshot === undefined && !activation.exists)
+      this.#outcomes.setListed(activation, false);
     const fail = (): TurnResult => {
       if (++this.#failedLoads <= LOGGED_LOADS)
         this.#outcomes.log(

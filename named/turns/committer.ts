@@ -26,6 +26,7 @@ import { fromStore, waitsOutOutages } from "../stores/store-outages.ts";
 import { adoptWrites, nextRows } from "../tables/row-commits.ts";
 import { type NamedThread, pause } from "../thread.ts";
 import { Transaction } from "../transaction.ts";
+import type { ListHost } from "../watches/lists/list-host.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
 import type { TurnAnswer } from "./turn-result.ts";
@@ -60,6 +61,7 @@ export interface CommitterParts extends WorkerParts {
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
   readonly events: EventHost;
+  readonly lists: ListHost;
   /** Called in the cycle of each commit that changes an agent. */
   readonly onChange: (agent: string) => void;
 }
@@ -171,6 +173,7 @@ export class Committer implements SnapshotListener {
   /** Throws if `index` fails for a state that the action has made. A stored one must remain readable. */
   #index(transaction: Transaction): void {
     const { activation, kind, hasState, isDestroying } = transaction;
+    this.#parts.lists.beforeCommit(activation, kind);
     transaction.fields = isDestroying ? undefined : activation.fields;
     if (isDestroying || (!hasState && activation.fields !== undefined)) return;
     try {
@@ -291,6 +294,7 @@ export class Committer implements SnapshotListener {
     change(rows);
     if (rows.rowWrites === undefined) return;
     rows.fields = activation.fields;
+    this.#parts.lists.beforeCommit(activation, kind);
     const record = this.#recordWith(rows);
     let pending = new PendingCommit(rows, record, record);
     for (
@@ -383,6 +387,8 @@ export class Committer implements SnapshotListener {
     }
     transaction.progress?.end(transaction);
     transaction.onCommit?.();
+    if (transaction.kind.fields !== undefined)
+      this.#parts.lists.afterCommit(transaction, record !== undefined);
     if (record === undefined && sends === undefined) return this.read(activation, answer);
     return new Commit(answer, snapshot, sends, this.#isDurable, this);
   }

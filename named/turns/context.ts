@@ -14,6 +14,7 @@ import type { EmitOptions, KindContext, Schedule } from "../../api/named/kind-co
 import type { Llm } from "../../api/named/llm.ts";
 import type { StepContext, StepOptions } from "../../api/named/steps.ts";
 import { indexOfAddress } from "../../coordination/topology/address.ts";
+import { largeArgumentsOf, withStoredArguments } from "../arguments/argument-size.ts";
 import { fieldsOf, withoutHeader } from "../calls/call-header.ts";
 import { fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
 import { type Caller, type GetOptions, type Stubs, unknownKind } from "../calls/stubs.ts";
@@ -307,7 +308,8 @@ class ActionCaller implements Caller {
     const run = runOf(parts, transaction);
     if (typeof actionOf(withoutHeader(call)) === "number") return this.#pull(target, call, options);
     // It leaves later, when the action may have changed its arguments.
-    const copy = call.every(isPrimitive) ? call : parts.thread.replyRouter.copyOf(call, "message");
+    const { codec } = parts.thread;
+    const copy = call.every(isPrimitive) ? call : codec.decodeOwn(codec.encode(call, "message"));
     return {
       state: 1,
       value: await perform(run, calling(parts, run, target, copy as Call, options)),
@@ -319,7 +321,7 @@ class ActionCaller implements Caller {
     const transaction = this.#transaction;
     transaction.openWaits++;
     try {
-      const answer = await transaction.cell.ask(target, call, options);
+      const answer = await this.#parts.largeArguments.ask(transaction.cell, target, call, options);
       const large = largeReplyOf(answer);
       return large === undefined ? answer : await fetchedAnswer(this.#parts, target, large);
     } finally {
@@ -338,7 +340,11 @@ class ActionCaller implements Caller {
       priority === DEFAULT_PRIORITY && thread.plan.bounds.overflow[priority] === "block";
     const options = !isPlain ? { durable, priority } : durable ? DURABLE_CALL : undefined;
     checkTellOptions(options);
-    this.#transaction.addSend(pendingSend(thread, target, call, options, true));
+    const large = largeArgumentsOf(thread, call);
+    const message = large
+      ? withStoredArguments(call, this.#transaction.addLargeArguments(large))
+      : call;
+    this.#transaction.addSend(pendingSend(thread, target, message, options, true));
   }
 }
 

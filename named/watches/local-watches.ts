@@ -1,33 +1,52 @@
 import { MeshStoppedError } from "../../api/actor/errors.ts";
-import type { ClientPort, WatchedResult } from "../../api/named/client-port.ts";
-import type { Watch, WatchOptions } from "../../api/named/watches.ts";
+import type {
+  CallOrigin,
+  ClientPort,
+  WatchedResult,
+  WatchListener,
+} from "../../api/named/client-port.ts";
+import type { Watch, WatchFindOptions, WatchOptions } from "../../api/named/watches.ts";
 import type { Edit } from "../../api/protocol/edits.ts";
 import { LiveValue } from "../../client/mesh/live-value.ts";
-import { WATCH_RULES } from "../../client/mesh/options.ts";
+import { splitFindOptions, WATCH_RULES } from "../../client/mesh/options.ts";
 import { proxyHandle } from "../../client/mesh/proxy-handle.ts";
 import { checkOptions } from "../../client/options.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { StateCodec } from "../state/state-codec.ts";
 
-/** `mesh.watch`: watches whose listeners run in this process. */
+const RULES: typeof WATCH_RULES = { ...WATCH_RULES, user: ["any user", () => true] };
+
+type WatchPort = Pick<ClientPort, "watch" | "watchFind">;
+
+/** `mesh.watch` and `mesh.watchFind`: watches whose listeners run in this process. */
 export class LocalWatches {
-  readonly #port: () => Pick<ClientPort, "watch">;
+  readonly #port: () => WatchPort;
   readonly #later: Scheduler;
   readonly #codec = new StateCodec();
   /** For each watch, what opens it at the hub. */
   readonly #open = new Map<LiveValue, () => void>();
 
-  constructor(port: () => Pick<ClientPort, "watch">, later: Scheduler) {
+  constructor(port: () => WatchPort, later: Scheduler) {
     this.#port = port;
     this.#later = later;
   }
 
   /** See `WatchAccess.watch`. */
   handle(kind: string, key: string, options: WatchOptions = {}): never {
-    checkOptions(options, { ...WATCH_RULES, user: ["any user", () => true] });
+    checkOptions(options, RULES);
     return proxyHandle(`${kind}:${key}`, (action, args) =>
-      this.#watch(kind, key, action, args, options),
+      this.#watch(`${action} of ${kind}:${key}`, options, (origin, listener) =>
+        this.#port().watch(kind, key, action, args, origin, listener),
+      ),
+    );
+  }
+
+  /** See `WatchAccess.watchFind`. */
+  async find(kind: string, where: unknown, options: WatchFindOptions = {}): Promise<Watch> {
+    const [list, own] = splitFindOptions(options, RULES);
+    return this.#watch(`the query of ${kind}`, own, (origin, listener) =>
+      this.#port().watchFind(kind, where, list, origin, listener),
     );
   }
 
@@ -47,11 +66,9 @@ export class LocalWatches {
   }
 
   async #watch(
-    kind: string,
-    key: string,
-    action: string,
-    args: unknown[],
+    what: string,
     options: WatchOptions,
+    openAtHub: (origin: CallOrigin, listener: WatchListener) => () => void,
   ): Promise<Watch> {
     const { signal, timeoutMs = CALL_TIMEOUT_MS } = options;
     const origin = "user" in options ? { user: options.user } : {};
@@ -70,7 +87,7 @@ export class LocalWatches {
     const open = (): void => {
       const onEnd = (error: Error): void => live.end(error, true);
       close?.();
-      close = this.#port().watch(kind, key, action, args, origin, { onResult, onEnd });
+      close = openAtHub(origin, { onResult, onEnd });
     };
     signal?.throwIfAborted();
     open();
@@ -78,7 +95,6 @@ export class LocalWatches {
       this.#open.delete(live);
       close?.();
     };
-    const what = `${action} of ${kind}:${key}`;
     const live = new LiveValue(what, { ...options, timeoutMs }, this.#later, release);
     this.#open.set(live, open);
     return live.opened;

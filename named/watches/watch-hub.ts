@@ -7,7 +7,6 @@ import type { WatchListener, WatchOrigin } from "../../api/named/client-port.ts"
 import { kindOfName } from "../../api/named/name.ts";
 import type { KindOutline } from "../../api/named/named-agents.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
-import type { FetchResult } from "../calls/large-results.ts";
 import { Verb } from "../calls/protocol.ts";
 import { unknownAction } from "../calls/stubs.ts";
 import type { WatchNotice } from "../events/notices.ts";
@@ -24,9 +23,15 @@ const REQUEST_MS = READ_MS + 2000;
 
 /** The dependencies of {@link WatchHub}. */
 export interface WatchHubParts extends MainParts {
-  readonly fetchResult: FetchResult;
   /** The id by which workers know this hub. */
   hubId(): string;
+  /** The `ListHub`, which shares this hub's notices and its end. */
+  readonly lists: {
+    kinds(): string[];
+    refresh(link?: number): void;
+    onRestart(sectors: readonly number[]): void;
+    close(): void;
+  };
 }
 
 /** The watches that are open on this node, on its main thread. */
@@ -84,6 +89,7 @@ export class WatchHub {
     const counts = new Map<string, number>();
     for (const [agent, { members }] of this.#agents)
       counts.set(kindOfName(agent), (counts.get(kindOfName(agent)) ?? 0) + members.size);
+    for (const kind of this.parts.lists.kinds()) counts.set(kind, (counts.get(kind) ?? 0) + 1);
     return counts;
   }
 
@@ -141,14 +147,18 @@ export class WatchHub {
   take(agent: string, notice: WatchNotice): void {
     const { sectors } = this.parts.main.thread.view.topology;
     if (notice.type === "changed") this.#agents.get(agent)?.refresh();
-    else
+    else if (notice.type === "lists changed") this.parts.lists.refresh(notice.link);
+    else {
+      this.parts.lists.onRestart(notice.sectors);
       for (const [name, watched] of this.#agents)
         if (notice.sectors.includes(sectorOfName(name, sectors))) watched.onRestart();
+    }
   }
 
   /** Asks about every watched agent now, because notices may have been lost. */
   refresh(): void {
     for (const watched of this.#agents.values()) watched.refresh();
+    this.parts.lists.refresh();
   }
 
   /** Ends all requests and waits, because the mesh stops. */
@@ -156,5 +166,6 @@ export class WatchHub {
     this.#isClosed = true;
     for (const watched of this.#agents.values()) watched.close();
     this.#agents.clear();
+    this.parts.lists.close();
   }
 }

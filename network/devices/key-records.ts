@@ -87,7 +87,8 @@ export class KeyRecords {
     return new Map(
       counts
         .filter(([kind]) => kind.startsWith(RESERVED_PREFIX) && kind !== RESERVED_PREFIX)
-        .filter(([kind]) => !kind.startsWith(TAGS_PREFIX))
+        // The mesh's other records, such as tags, have a dot, which no kind has.
+        .filter(([kind]) => !kind.includes("."))
         .map(([kind, count]) => [kind.slice(RESERVED_PREFIX.length), count]),
     );
   }

@@ -46,7 +46,7 @@ export interface ClientLimits {
    * what the process's limit of open files allows.
    */
   readonly maxConnections: number;
-  /** One message or POST body (MESH_PAYLOAD_TOO_LARGE). Default 1 MiB. */
+  /** One message or POST body (MESH_PAYLOAD_TOO_LARGE). Default 1 MiB. Binary arguments take 4/3 of their size, so 24 MiB admit the largest. */
   readonly maxMessageBytes: number;
   /** Running calls; `connectMesh` queues the rest. Also one user's POST requests (MESH_CALL_LIMIT). Default 256. */
   readonly maxCalls: number;
@@ -66,7 +66,7 @@ export interface ClientLimits {
   readonly maxBufferedBytes: number;
   /** Requests of any type, and one user's POST requests (MESH_RATE_LIMIT). Default 100,000. */
   readonly requestsPerSecond: number;
-  /** Above it the connection is dropped (MESH_RATE_LIMIT). A ping or refused frame counts 4 KiB. Default 16 MiB. */
+  /** Above it the connection is dropped (MESH_RATE_LIMIT). A ping or refused frame counts 4 KiB. Default 16 MiB, or 16 times a raised `maxMessageBytes`. */
   readonly bytesPerSecond: number;
   /**
    * A longer `timeoutMs`, `streamIdleMs` or `windowMs` is shortened to this, and a later `at` is refused. Default 600,000,

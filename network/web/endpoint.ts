@@ -54,6 +54,7 @@ export class ClientEndpoint {
       maxMessageBytes,
       maxCalls,
       maxWatches,
+      watchesQueries: true,
       timeoutMs,
       streams,
       remoteKinds,

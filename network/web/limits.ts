@@ -9,6 +9,9 @@ const MAX_LIMIT = 2 ** 31 - 1;
 /** A rate may be exceeded by what it allows in this time, s. */
 const BURST_SECONDS = 2;
 
+/** The default of `bytesPerSecond` allows this many of the largest messages. */
+const MESSAGES_PER_SECOND = 16;
+
 const DEFAULTS: ClientLimits = {
   maxConnections: 100_000,
   maxMessageBytes: MIB,
@@ -45,6 +48,9 @@ export function readLimits(
     limits[name as keyof ClientLimits] = value;
   }
   limits.maxConnections = Math.min(limits.maxConnections, maxSockets);
+  limits.bytesPerSecond =
+    given.bytesPerSecond ??
+    Math.max(limits.bytesPerSecond, MESSAGES_PER_SECOND * limits.maxMessageBytes);
   return { ...limits, maxQueuedCalls: given.maxQueuedCalls ?? 2 * limits.maxCalls };
 }
 

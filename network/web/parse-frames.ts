@@ -38,6 +38,7 @@ const FRAMES = new Map<unknown, readonly Field[]>(
       ["after", "a position or null", (after) => after === null || Number.isFinite(after)],
     ],
     watch: [...AGENT, text("action"), value("args")],
+    "watch-find": [ID, text("kind"), value("where"), value("options")],
     read: [ID, count("consumed")],
     resume: [ID, count("consumed"), count("received")],
     cancel: [ID],

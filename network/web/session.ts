@@ -7,6 +7,7 @@ import {
   type RequestFrame,
   type StreamFrame,
   type SubscribeFrame,
+  type WatchFindFrame,
   type WatchFrame,
 } from "../../api/protocol/client-frames.ts";
 import { ValueDecoder } from "../../api/protocol/json-values.ts";
@@ -163,7 +164,10 @@ export class WebSession implements Principal {
     this.#streams = undefined;
   }
 
-  #open(frame: ClientCallFrame | StreamFrame | SubscribeFrame | WatchFrame, nowMs: number): void {
+  #open(
+    frame: ClientCallFrame | StreamFrame | SubscribeFrame | WatchFrame | WatchFindFrame,
+    nowMs: number,
+  ): void {
     const { limits } = this.#access;
     // A resent call that is still running will be answered on this connection.
     if (this.#calls?.has(frame[1])) {
@@ -182,6 +186,7 @@ export class WebSession implements Principal {
       throw badFrame(`id: ${frame[1]} is in use`);
     else if (frame[0] === "subscribe") this.#subscribe(frame);
     else if (frame[0] === "watch") this.#watch(frame);
+    else if (frame[0] === "watch-find") this.#watchFind(frame);
     else this.#stream(frame);
   }
 
@@ -312,24 +317,44 @@ export class WebSession implements Principal {
 
   #watch([, id, kind, key, action, encoded, readsAppends]: WatchFrame): void {
     const { user } = this;
-    const { limits, named, errors } = this.#access;
+    const args = this.#decode(encoded, "args") as unknown[];
+    this.#serveWatch(id, { user, type: "call", kind, key, action }, (watch) => {
+      const origin = { user, session: this.#secret };
+      watch.readsAppends = readsAppends === true;
+      this.#access.checkCall(kind, action, args, false);
+      return this.#access.named.port.watch(kind, key, action, args, origin, watch);
+    });
+  }
+
+  #watchFind([, id, kind, encoded, given]: WatchFindFrame): void {
+    const access = this.#access;
+    const where = (this.#decode(encoded, "where") ?? undefined) as ClientRequest["where"];
+    const options = access.restrict(this, this.#decode(given, "options"));
+    const request = { user: this.user, type: "find", kind, ...defined({ where }) } as const;
+    this.#serveWatch(id, request, (watch) => {
+      const { name } = access.kindOf(kind);
+      watch.readsAppends = true;
+      return access.named.port.watchFind(name, where, options, access.groupOrigin(request), watch);
+    });
+  }
+
+  /** `open` is called once the request is allowed, and returns what closes the watch. */
+  #serveWatch(
+    id: number,
+    request: ClientRequest<unknown>,
+    open: (watch: ServedWatch) => () => void,
+  ): void {
+    const { limits, errors } = this.#access;
     this.#watches ??= new Map();
     if (this.#watches.size >= limits.maxWatches) throw limitError(limits, "maxWatches");
-    const args = this.#decode(encoded, "args") as unknown[];
-    const request = { user, type: "call", kind, key, action } as const;
-    const watch = new ServedWatch(this, id, `${kind}:${key}`, (error) =>
+    const watch = new ServedWatch(this, id, `${request.kind}:${request.key ?? ""}`, (error) =>
       errors.explain(error, request),
     );
-    watch.readsAppends = readsAppends === true;
     this.#watches.set(id, watch);
-    const open = (): (() => void) => {
-      this.#access.checkCall(kind, action, args, false);
-      return named.port.watch(kind, key, action, args, { user, session: this.#secret }, watch);
-    };
     this.#admit(
       request,
       (error) => watch.onEnd(error),
-      () => watch.start(open),
+      () => watch.start(() => open(watch)),
     );
   }
 

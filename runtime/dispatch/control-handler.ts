@@ -77,6 +77,8 @@ export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word
         return hooks.named?.checkAccess(request);
       case "watch-reads":
         return hooks.named?.watchReads(request);
+      case "watch-lists":
+        return hooks.named?.watchLists(request);
       case "result-part":
         return hooks.named?.resultPart(request);
       case "check-import":

@@ -9,8 +9,8 @@
  */
 import type { SharedConfig } from "../../../api/mesh/node-api.ts";
 
-/** What a node can read: from 2 the headers of calls, from 3 patched records. */
-export const NODE_PROTOCOL = 3;
+/** What a node can read: from 2 the headers of calls, from 3 patched records, from 4 stored arguments and watched queries. */
+export const NODE_PROTOCOL = 4;
 
 /** A node's heartbeat record. `dead` is written by another node, or by the node itself when it leaves. */
 export interface NodeRecord {

@@ -1,0 +1,156 @@
+import type { ThreadContext } from "../../actors/thread/context.ts";
+import type { AskOptions } from "../../api/actor/context.ts";
+import { MeshError, UndeliverableError } from "../../api/actor/errors.ts";
+import { agentOf, type Call } from "../../api/named/call.ts";
+import { Deferred, withDeadline } from "../../platform/promises.ts";
+import type { Scheduler } from "../../platform/scheduler.ts";
+import { untilAborted } from "../../platform/until-aborted.ts";
+import { digestOf } from "../users.ts";
+import { type EncodingThread, largeArgumentsOf, withStoredArguments } from "./argument-size.ts";
+import type { ArgumentWriter } from "./argument-store.ts";
+
+/** Limit on the arguments that one thread is writing to the store, bytes. */
+const MAX_UNSTORED_BYTES = 512 * 1024 * 1024;
+
+type WaitOptions = Pick<AskOptions, "timeoutMs" | "signal">;
+
+/** Sends a message to the coordinator `target`. */
+export type SendCall<Options, Result> = (
+  target: number,
+  call: Call,
+  options: Options,
+) => Promise<Result>;
+
+/** The dependencies of {@link ArgumentSender}. */
+export interface ArgumentSenderParts {
+  readonly thread: EncodingThread & Pick<ThreadContext, "ports">;
+  readonly writer: ArgumentWriter;
+  readonly later: Scheduler;
+  newId(): string;
+}
+
+/** Sends one thread's calls. One with large arguments leaves when the store has them, and only the calls of its own agent wait for that. */
+export class ArgumentSender {
+  readonly #parts: ArgumentSenderParts;
+  /** By agent: resolves when its latest call that had to wait has left. */
+  readonly #lines = new Map<string, Promise<unknown>>();
+  #unstoredBytes = 0;
+
+  constructor(parts: ArgumentSenderParts) {
+    this.#parts = parts;
+  }
+
+  /** Settles like `send`. Also rejects with MESH_PAYLOAD_TOO_LARGE, MESH_BUSY, MESH_STORE or MESH_TIMEOUT, and then has sent nothing. */
+  send<Options extends WaitOptions, Result>(
+    send: SendCall<Options, Result>,
+    target: number,
+    call: Call,
+    options: Options,
+    isOneWay = false,
+  ): Promise<Result> {
+    let bytes: Uint8Array | undefined;
+    try {
+      bytes = largeArgumentsOf(this.#parts.thread, call);
+    } catch (error) {
+      return Promise.reject(error);
+    }
+    if (bytes === undefined && !this.isHolding(call)) return send(target, call, options);
+    return this.#sendInOrder(send, target, call, options, bytes, isOneWay);
+  }
+
+  /** Whether calls of this call's agent wait here. */
+  isHolding(call: Call): boolean {
+    return this.#lines.size > 0 && this.#lines.has(agentOf(call));
+  }
+
+  /** Calls `then` once the calls so far of this call's agent have left. */
+  afterHeld(call: Call, then: () => void): void {
+    if (this.isHolding(call)) void this.#lines.get(agentOf(call))?.then(then);
+    else then();
+  }
+
+  /** Keeps arguments in the store while `use` runs. Rejects as {@link send} does. */
+  async whileStored<Result>(
+    bytes: Uint8Array,
+    use: (id: string) => Promise<Result>,
+  ): Promise<Result> {
+    const id = digestOf(this.#parts.newId());
+    try {
+      await this.#store(id, bytes, false);
+      return await use(id);
+    } finally {
+      void this.#parts.writer.remove(id);
+    }
+  }
+
+  async #sendInOrder<Options extends WaitOptions, Result>(
+    send: SendCall<Options, Result>,
+    target: number,
+    call: Call,
+    options: Options,
+    bytes: Uint8Array | undefined,
+    isOneWay: boolean,
+  ): Promise<Result> {
+    const { thread, writer, newId } = this.#parts;
+    const { codec } = thread;
+    options.signal?.throwIfAborted();
+    const id = bytes && digestOf(newId());
+    // A copy, because the caller may change its arguments meanwhile.
+    const message = id
+      ? withStoredArguments(call, id)
+      : codec.decodeOwn(codec.encode(call, "message"));
+    const stored = id ? this.#store(id, bytes as Uint8Array, isOneWay) : undefined;
+    const agent = agentOf(call);
+    const earlier = this.#lines.get(agent);
+    const left = new Deferred<void>();
+    const line = Promise.all([earlier, left.promise]).then(() => {
+      if (this.#lines.get(agent) === line) this.#lines.delete(agent);
+    });
+    this.#lines.set(agent, line);
+    let isTaken = false;
+    try {
+      const rest = await this.#wait(agent, Promise.all([earlier, stored]), options);
+      const sent = send(target, message as Call, rest);
+      left.resolve();
+      isTaken = isOneWay;
+      return await sent;
+    } catch (error) {
+      // After any other error, a one-way call may still run.
+      if (error instanceof UndeliverableError || error === options.signal?.reason) isTaken = false;
+      throw error;
+    } finally {
+      left.resolve();
+      if (id && !isTaken) void Promise.allSettled([stored]).then(() => writer.remove(id));
+    }
+  }
+
+  /** Resolves with the options that have what is left of the timeout. */
+  async #wait<Options extends WaitOptions>(
+    agent: string,
+    ready: Promise<unknown>,
+    options: Options,
+  ): Promise<Options> {
+    const { thread, later } = this.#parts;
+    const { timeoutMs, signal } = options;
+    const wanted = untilAborted(ready, signal ? [signal] : []);
+    if (timeoutMs === undefined || !(timeoutMs > 0 && Number.isFinite(timeoutMs)))
+      return wanted.then(() => options);
+    const untilMs = thread.ports.clock.nowMs() + timeoutMs;
+    const text = `a call of ${agent} did not run, because the store did not take large arguments within ${timeoutMs} ms (timeoutMs)`;
+    await withDeadline(wanted, timeoutMs, () => new MeshError("MESH_TIMEOUT", text), later);
+    return { ...options, timeoutMs: Math.max(1, untilMs - thread.ports.clock.nowMs()) };
+  }
+
+  async #store(id: string, bytes: Uint8Array, isOneWay: boolean): Promise<void> {
+    if (this.#unstoredBytes + bytes.length > MAX_UNSTORED_BYTES) {
+      const text = `large arguments of ${this.#unstoredBytes} bytes wait for the store; await some calls, and retry`;
+      throw new MeshError("MESH_BUSY", text);
+    }
+    this.#unstoredBytes += bytes.length;
+    try {
+      await this.#parts.writer.put(id, bytes, isOneWay);
+    } finally {
+      this.#unstoredBytes -= bytes.length;
+    }
+  }
+}

@@ -1,0 +1,171 @@
+/**
+ * Arguments that do not fit a message wait in the store, and their call has only their id. They are records with
+ * reserved names: `#calls.arguments:ID` describes them, and `#calls.arguments:ID.N` are their parts. The store serves
+ * other requests between two parts.
+ */
+import { thrownMessage } from "../../api/actor/error-details.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { wallNowMs } from "../../platform/clock.ts";
+import { SerialTasks } from "../../platform/promises.ts";
+import type { MainParts } from "../main.ts";
+import { RESERVED_PREFIX, type StoreAccess } from "../stores/store.ts";
+
+const KIND = `${RESERVED_PREFIX}calls.arguments`;
+const PART_BYTES = 512 * 1024;
+const HOUR_MS = 3_600_000;
+/** When the arguments of an awaited call on several nodes count as left behind by a crash, ms. */
+const AWAITED_MS = 24 * HOUR_MS;
+/** The same for a one-way call, which may be a dead letter that waits for its replay, ms. */
+const ONE_WAY_MS = 30 * 24 * HOUR_MS;
+const NAMES_PER_PAGE = 512;
+
+interface Description {
+  readonly length: number;
+  /** ms since the epoch. */
+  readonly storedMs: number;
+  readonly isOneWay: boolean;
+}
+
+/** Writes and deletes stored arguments. */
+export interface ArgumentWriter {
+  /** Resolves when they are on disk. Rejects with MESH_STORE. */
+  put(id: string, bytes: Uint8Array, isOneWay: boolean): Promise<void>;
+  /** Never rejects: what it cannot delete is deleted when it has expired. */
+  remove(id: string): Promise<void>;
+}
+
+/** A worker's call of main's {@link ArgumentWriter}. Without `bytes` it deletes. */
+export interface ArgumentRequest {
+  readonly type: "arguments";
+  readonly id: string;
+  readonly bytes?: Uint8Array;
+  readonly isOneWay?: boolean;
+}
+
+/** The encoded arguments with this id. Rejects with MESH_STORE or MESH_ARGUMENTS_LOST. */
+export async function readArguments(store: StoreAccess, id: string): Promise<Uint8Array> {
+  const lost = (): never => {
+    const text = "the store no longer has this call's large arguments; make the call again";
+    throw new MeshError("MESH_ARGUMENTS_LOST", text);
+  };
+  const description = (await recordOf(store, `${KIND}:${id}`)) ?? lost();
+  const bytes = new Uint8Array(describedBy(description).length);
+  for (let at = 0; at < bytes.length; at += PART_BYTES)
+    bytes.set((await recordOf(store, partName(id, at))) ?? lost(), at);
+  return bytes;
+}
+
+/** The writer on main, which alone may write records with reserved names. */
+export class ArgumentStore implements ArgumentWriter {
+  readonly #parts: MainParts;
+  readonly #startedMs: number;
+  readonly #writes = new SerialTasks();
+  readonly #removals = new Set<Promise<void>>();
+  #sweptMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: MainParts) {
+    this.#parts = parts;
+    this.#startedMs = this.#wallMs();
+  }
+
+  async put(id: string, bytes: Uint8Array, isOneWay: boolean): Promise<void> {
+    const description: Description = { length: bytes.length, storedMs: this.#wallMs(), isOneWay };
+    // First, so that a sweep finds the parts that a crash leaves.
+    await this.#swap(`${KIND}:${id}`, undefined, Buffer.from(JSON.stringify(description)));
+    for (let at = 0; at < bytes.length; at += PART_BYTES)
+      await this.#swap(
+        partName(id, at),
+        undefined,
+        new Uint8Array(bytes.subarray(at, at + PART_BYTES)),
+      );
+    if (description.storedMs - this.#sweptMs > HOUR_MS) void this.sweep();
+  }
+
+  remove(id: string): Promise<void> {
+    const removal = this.#remove(id)
+      .catch((error) => this.#warn(error))
+      .finally(() => this.#removals.delete(removal));
+    this.#removals.add(removal);
+    return removal;
+  }
+
+  /** Resolves when the deletions so far have ended. */
+  async settled(): Promise<void> {
+    await Promise.all(this.#removals);
+  }
+
+  /** Answers a worker. */
+  serve({ id, bytes, isOneWay = false }: ArgumentRequest): Promise<void> {
+    return bytes === undefined ? this.remove(id) : this.put(id, bytes, isOneWay);
+  }
+
+  /** Deletes the arguments that have expired. Never rejects. */
+  async sweep(): Promise<void> {
+    const { store } = this.#parts;
+    this.#sweptMs = this.#wallMs();
+    try {
+      let names = await store.names(KIND, undefined, NAMES_PER_PAGE);
+      for (; names.length > 0; names = await store.names(KIND, names.at(-1), NAMES_PER_PAGE))
+        for (const name of names) {
+          const id = name.slice(KIND.length + 1);
+          const record = id.includes(".") ? undefined : await recordOf(store, name);
+          if (record !== undefined && this.#hasExpired(describedBy(record))) await this.remove(id);
+        }
+    } catch (error) {
+      this.#warn(error);
+    }
+  }
+
+  #hasExpired({ storedMs, isOneWay }: Description): boolean {
+    const nowMs = this.#wallMs();
+    // After a long downtime, the journal's calls have to run first.
+    if (isOneWay) return nowMs - storedMs > ONE_WAY_MS && nowMs - this.#startedMs > HOUR_MS;
+    const { hasNodes } = this.#parts.main.thread.plan;
+    return storedMs < (hasNodes ? nowMs - AWAITED_MS : this.#startedMs);
+  }
+
+  async #remove(id: string): Promise<void> {
+    const { store } = this.#parts;
+    const description = await recordOf(store, `${KIND}:${id}`);
+    if (description === undefined) return;
+    for (let at = 0; at < describedBy(description).length; at += PART_BYTES) {
+      const part = await recordOf(store, partName(id, at));
+      if (part !== undefined) await this.#swap(partName(id, at), part, undefined);
+    }
+    await this.#swap(`${KIND}:${id}`, description, undefined);
+  }
+
+  /** One at a time, so that a burst of large calls puts at most one part ahead of another request. */
+  async #swap(name: string, expected?: Uint8Array, record?: Uint8Array): Promise<void> {
+    const swap = (): Promise<unknown> => this.#parts.store.swap([{ name, expected, record }]);
+    await this.#writes.run(swap).catch(storeFailed);
+  }
+
+  #wallMs(): number {
+    return wallNowMs(this.#parts.main.thread.ports.clock);
+  }
+
+  #warn(error: unknown): void {
+    const { isRunning, thread } = this.#parts.main;
+    const text = "a call's large arguments stay in the store until they expire";
+    if (isRunning) thread.ports.log.warn({ error: thrownMessage(error, 500) }, text);
+  }
+}
+
+function partName(id: string, at: number): string {
+  return `${KIND}:${id}.${at / PART_BYTES}`;
+}
+
+function describedBy(record: Uint8Array): Description {
+  return JSON.parse(Buffer.from(record).toString());
+}
+
+async function recordOf(store: StoreAccess, name: string): Promise<Uint8Array | undefined> {
+  const [stored] = await store.load([name]).catch(storeFailed);
+  return stored?.record;
+}
+
+function storeFailed(cause: unknown): never {
+  const text = `a call's large arguments could not pass through the store: ${thrownMessage(cause, 500)}`;
+  throw new MeshError("MESH_STORE", text, { cause });
+}

@@ -1,0 +1,85 @@
+/** Decides, on a worker, whether agents belong in lists. It neither activates them nor takes their turns. */
+import { keyOfName, kindOfName } from "../../../api/named/name.ts";
+import { attempt } from "../../../coordination/primitives/values.ts";
+import { NO_ACTION, RuleScope } from "../../access/rule.ts";
+import type { KindEntry } from "../../catalog.ts";
+import { currentState } from "../../loading/loader.ts";
+import { type Condition, meets } from "../../queries/conditions.ts";
+import { decodeFields } from "../../queries/fields.ts";
+import { recordsOf } from "../../queries/key-checks.ts";
+import { CommittedContext } from "../../reads/read-context.ts";
+import type { ScheduleTable } from "../../schedules/schedule-table.ts";
+import { hasSchedule, readHead, scheduleIn } from "../../state/record.ts";
+import { pause } from "../../thread.ts";
+import type { WorkerParts } from "../../worker-parts.ts";
+import type { ListChange } from "./protocol.ts";
+
+/** Agents that are judged before the thread's other work gets its turn. */
+const BATCH = 256;
+/** The fields of an agent whose `index` fails, as the store has them. */
+export const NO_FIELDS = "{}";
+
+/** A list at a worker. */
+export interface HostedList {
+  readonly id: number;
+  readonly conditions: readonly Condition[];
+  /** The kind's `allow` has to admit {@link user}. */
+  readonly isRestricted: boolean;
+  readonly user: unknown;
+}
+
+/** The present entry of each agent in each of its lists. Rejects with the store's error. */
+export async function changesOf(
+  parts: WorkerParts,
+  changed: ReadonlyMap<string, ReadonlySet<HostedList>>,
+): Promise<ListChange[]> {
+  const { thread, directory, catalog } = parts;
+  const changes: ListChange[] = [];
+  const all = [...changed.keys()];
+  for (let from = 0; from < all.length; from += BATCH) {
+    if (from > 0) await pause(thread, 0);
+    const judge = (name: string, record?: () => Buffer): void => {
+      const agent = {
+        kind: catalog.find(kindOfName(name)) as KindEntry,
+        key: keyOfName(name),
+        name,
+      };
+      // A state that cannot be read admits no user, as in `find`.
+      const committed = attempt(() => committedOf(parts, agent, record));
+      const json =
+        committed && attempt(() => agent.kind.fields?.encode(committed.state), NO_FIELDS);
+      const fields = json && decodeFields(json);
+      const scope = new RuleScope(thread, agent, committed?.state);
+      for (const { id, conditions, isRestricted, user } of changed.get(name) ?? []) {
+        const belongs =
+          fields && meets(fields, conditions) && (!isRestricted || scope.allows(user, NO_ACTION));
+        changes.push([id, agent.key, belongs ? (json as string) : null]);
+      }
+    };
+    const unloaded: string[] = [];
+    for (const name of all.slice(from, from + BATCH)) {
+      if (directory.find(name)?.isLoaded) judge(name);
+      else unloaded.push(name);
+    }
+    const records = await recordsOf(parts, unloaded);
+    for (const name of unloaded) judge(name, records.get(name));
+  }
+  return changes;
+}
+
+/** Undefined if the agent does not exist. `stored` is its record, unless it is loaded. */
+function committedOf(
+  parts: WorkerParts,
+  { kind, name }: { readonly kind: KindEntry; readonly name: string },
+  stored: (() => Buffer) | undefined,
+): { readonly state: unknown } | undefined {
+  const { codec, directory } = parts;
+  const activation = directory.find(name);
+  if (activation?.isLoaded)
+    return activation.exists ? { state: new CommittedContext(parts, activation).state } : undefined;
+  const record = stored?.();
+  if (record === undefined) return undefined;
+  const schedule = hasSchedule(record) && (codec.decode(scheduleIn(record)) as ScheduleTable);
+  const isAbsent = schedule && schedule.absentAt === readHead(record).revision;
+  return isAbsent ? undefined : { state: currentState(codec, kind, record) };
+}
