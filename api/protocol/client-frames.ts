@@ -58,6 +58,7 @@ export type WatchFrame = readonly [
   key: string,
   action: string,
   args: Encoded,
+  ignoredOptions?: Encoded,
   readsAppends?: boolean,
 ];
 

@@ -315,7 +315,7 @@ export class WebSession implements Principal {
     this.#admit(asked, fail, open, after !== null);
   }
 
-  #watch([, id, kind, key, action, encoded, readsAppends]: WatchFrame): void {
+  #watch([, id, kind, key, action, encoded, , readsAppends]: WatchFrame): void {
     const { user } = this;
     const args = this.#decode(encoded, "args") as unknown[];
     this.#serveWatch(id, { user, type: "call", kind, key, action }, (watch) => {
