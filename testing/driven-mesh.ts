@@ -5,6 +5,8 @@ import type { OpenCalls } from "./open-calls.ts";
 
 /** Members that are data, not services with methods. */
 const DATA: ReadonlySet<PropertyKey> = new Set(["topology", "modules", "agentOptions"]);
+/** Services that are members of another. Their calls need virtual time too. */
+const INNER_SERVICES: ReadonlySet<PropertyKey> = new Set(["runs"]);
 /** Methods that return a handle. It is made again for each call, so it outlasts the process. */
 const HANDLES: ReadonlySet<PropertyKey> = new Set(["get", "all", "every", "watch"]);
 
@@ -30,7 +32,14 @@ export function drivenMesh(own: object, current: () => object, ports: DrivenPort
 function forward(current: () => object, ports: DrivenPorts): object {
   return new Proxy(
     {},
-    { has: (_, key) => key in current(), get: (_, key) => memberOf(current, key, ports) },
+    {
+      has: (_, key) => key in current(),
+      get(_, key) {
+        const value = memberOf(current, key, ports);
+        const isService = INNER_SERVICES.has(key) && typeof value === "object";
+        return isService ? forward(() => Reflect.get(current(), key), ports) : value;
+      },
+    },
   );
 }
 
