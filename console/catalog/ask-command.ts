@@ -6,6 +6,7 @@ import type { AskGroups, AskSelection } from "../../api/mesh/operation-api.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { systemClock } from "../../platform/clock.ts";
+import { withProgress } from "../command/agent-progress.ts";
 import { type MeshCommand, meshCommand } from "../command/command.ts";
 import {
   MESSAGE_OR_CALL,
@@ -62,7 +63,8 @@ export const askCommand: MeshCommand = meshCommand({
     "CONFLICT counts as an answer. A quoted message without an address goes to 100 random agents, or to those " +
     "chosen by --sample, --capability and --select. Their answers are grouped by value, largest group first. " +
     "Exit code 1 if none answered. For a named agent, the message is an action and its arguments, each JSON or " +
-    "text; `lamp:*` asks a sample of a kind's active agents. Of a stream, up to 1,000 items are read.",
+    "text; `lamp:*` asks a sample of a kind's active agents. Of a stream, up to 1,000 items are read. " +
+    "A terminal shows the action's ctx.progress meanwhile.",
   parameters: {
     address: {
       ...ADDRESS,
@@ -103,7 +105,7 @@ export const askCommand: MeshCommand = meshCommand({
     if (args.address !== undefined && !isKind && Object.keys(selectionOf(args)).length > 0)
       refuse("expected an address, or --sample, --capability or --select, got both", "address");
   },
-  run: async ({ mesh, signal }, args): Promise<AskOutcome> => {
+  run: async ({ mesh, signal, tell }, args): Promise<AskOutcome> => {
     const { address, message, timeout, priority, ttl } = args;
     const options = { ...tellOptions(priority, ttl), ...defined({ timeoutMs: timeout }), signal };
     const select = /^[^:]+:\*$/.test(address ?? "") ? address : args.select;
@@ -114,7 +116,11 @@ export const askCommand: MeshCommand = meshCommand({
     if (address === undefined) return mesh.ask(selectionOf(args), message, options);
     const startedMs = systemClock.nowMs();
     const answer = isNameIn(mesh, address)
-      ? await askNamed(mesh, address, messageFor(mesh, address, "ask", message), options)
+      ? await withProgress(
+          { mesh, tell },
+          address,
+          askNamed(mesh, address, messageFor(mesh, address, "ask", message), options),
+        )
       : await mesh.ask(address, message, options);
     const elapsedMs = systemClock.nowMs() - startedMs;
     // Only a hint, so a store that is down does not replace the result.

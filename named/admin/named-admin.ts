@@ -211,8 +211,9 @@ export function namedAdmin(
       };
       const stored = isLoaded ? undefined : await read(name).catch(unread);
       if (live === undefined && stored === undefined) throw missing(name);
-      const details =
-        isLoaded && "value" in found.state ? await client.details(name) : stored?.details;
+      // A suspended run has a scheduled call, and its worker keeps its progress.
+      const asksWorker = isLoaded ? "value" in found.state : stored?.facts?.dueMs !== undefined;
+      const details = { ...stored?.details, ...(asksWorker && (await client.details(name))) };
       // Clusters and leads say nothing about an agent that takes any free row.
       const { cluster, sector, lead, coordinator, ...own } = found;
       const clock = devices?.clockOf(name);

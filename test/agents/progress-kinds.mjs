@@ -25,6 +25,13 @@ export const report = defineKind({
       ctx.state.text = ctx.progress;
       ctx.tables.texts.set(1, ctx.progress);
     },
+    async writeUntilStopped(ctx, words) {
+      for (const word of words) {
+        ctx.progress = (ctx.progress ?? "") + word;
+        await ctx.sleep(50);
+      }
+      await ctx.step("wait", () => new Promise(() => {}));
+    },
     async changeLater(ctx) {
       const progress = { done: [1] };
       ctx.progress = progress;

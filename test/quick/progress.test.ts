@@ -67,6 +67,7 @@ test("a sleeping run keeps it while its agent is unloaded", async () => {
   expect([mesh.named.rowOf("report:a"), watch.value.draft]).toEqual([-1, "a"]);
   const [{ id }] = await mesh.named.runs.list();
   expect((await mesh.named.runs.show("report:a", id)).progress).toBe("a");
+  expect((await mesh.inspect("report:a")).named.progress).toBe("a");
   expect((await direct.view()).draft).toBe("a");
   await client.close();
   await mesh.advance(YEAR_MS);

@@ -23,7 +23,7 @@ export async function openMesh(options) {
   return mesh;
 }
 
-/** Runs `mesh-30k LINE --data DIR`. `input` is its stdin, and with `isTTY` is typed at a terminal. */
+/** Runs `mesh-30k LINE --data DIR`. `input` is its stdin, and with `isTTY` is typed at a terminal. With `showsProgress`, stderr is one. */
 export async function commandLine(dataDir: string, line: string, options = {}) {
   const { input = "", isTTY = false, signals = new EventEmitter(), onOutput } = options;
   const printed = { stdout: "", stderr: "" };
@@ -38,7 +38,7 @@ export async function commandLine(dataDir: string, line: string, options = {}) {
   const code = await main([...wordsOf(line), "--data", dataDir], {
     stdin: Object.assign(Readable.from([Buffer.from(input)]), { isTTY }),
     stdout: output("stdout"),
-    stderr: output("stderr"),
+    stderr: Object.assign(output("stderr"), { isTTY: options.showsProgress }),
     signals,
   });
   return { code, ...printed };
