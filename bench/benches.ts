@@ -1,5 +1,6 @@
 import { idle } from "./capacity/idle.ts";
 import { spawn } from "./capacity/spawn.ts";
+import { chatToken } from "./chat/index.ts";
 import { CLIENTS } from "./clients/index.ts";
 import { firstPaint } from "./console/first-paint.ts";
 import { watched } from "./console/watched.ts";
@@ -31,6 +32,7 @@ export const BENCHES: readonly Bench[] = [
   ...NODE_BENCHES,
   ...NAMED,
   ...CLIENTS,
+  chatToken,
   ...DEVICES,
   durable,
   linkTell,

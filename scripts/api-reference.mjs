@@ -14,6 +14,8 @@ const SUBPATHS = new Map([
   ["mesh-30k/testing", "testing/index.ts"],
   ["mesh-30k/client", "client/node.ts"],
   ["mesh-30k/react", "client/react.ts"],
+  ["mesh-30k/ai", "ai/index.ts"],
+  ["mesh-30k/ai/react", "ai/react.ts"],
   ["mesh-30k/client/nats", "client/nats.ts"],
 ]);
 const HEAD = `# API reference
@@ -49,6 +51,7 @@ const MAX_USED = new Map([
   ["connectMesh", "connect from a browser or another process"],
   ["WatchAccess", "watch a read"],
   ["meshHooks", "use React"],
+  ["defineChat", "let an agent talk to a person"],
   ["joinMesh", "join as a device"],
   ["testMesh", "test in virtual time"],
 ]);

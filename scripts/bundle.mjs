@@ -16,7 +16,9 @@ const PACKAGES = /^(?!@oxc-project)[@\w]/;
 /** The package's entry points: what users import, and what the package starts or imports by URL. */
 function entryPoints() {
   const { files } = JSON.parse(readFileSync(`${root}package.json`, "utf8"));
-  const names = files.map((path) => /^dist\/(?!chunks\/|client\/)(.+)\.js$/.exec(path)?.[1]);
+  const names = files.map(
+    (path) => /^dist\/(?!chunks\/|client\/|ai\/react)(.+)\.js$/.exec(path)?.[1],
+  );
   // The built-in agents keep the paths that journals name; see `codeUrl`.
   const sourceOf = (name) =>
     name.replace(/^adapters\//, "network/$&").replace(/^demo\//, "testing/$&");
@@ -130,6 +132,7 @@ async function bundleClient() {
     one("node", "node", { platform: "node", external: PACKAGES }),
     one("nats", "nats", { platform: "neutral", external: PACKAGES }),
     one("react", "react", { platform: "neutral", external: PACKAGES }),
+    one("../ai/react", "../ai/react", { platform: "neutral", external: PACKAGES }),
     // For pages without a bundler, so they include their dependencies.
     one("standalone", "standalone", { platform: "browser" }, { minify: true }),
     one("mesh/browser", "connect", { platform: "browser" }, { minify: true }),

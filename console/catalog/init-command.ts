@@ -31,7 +31,33 @@ const REACT = {
   },
 };
 
-/** `init [DIRECTORY] [--react]`. Fails with CONSOLE_INIT. */
+const CHAT = {
+  sources: [
+    ...[
+      "kinds.js",
+      "kinds.test.js",
+      "accounts.js",
+      "scripted-model.js",
+      "server.js",
+      "index.html",
+      "main.jsx",
+    ].map((name) => `starter-chat/${name}`),
+    "starter-react/vite.config.js",
+  ],
+  dockerfile: REACT.dockerfile,
+  manifest: {
+    ...REACT.manifest,
+    dependencies: {
+      "@ai-sdk/anthropic": "^4.0.119",
+      "@ai-sdk/openai": "^4.0.133",
+      ai: "^7.1.5",
+      ...REACT.manifest.dependencies,
+      zod: "^4.6.7",
+    },
+  },
+};
+
+/** `init [DIRECTORY] [--react] [--chat]`. Fails with CONSOLE_INIT. */
 export const initCommand: FrontEndCommand = frontEndCommand({
   name: "init",
   help: "Write a small project: a stored agent, a server, a web page, a test and a Dockerfile.",
@@ -45,15 +71,18 @@ export const initCommand: FrontEndCommand = frontEndCommand({
       value: "dir",
     },
     react: flagOption("write the page in React, built by Vite"),
+    chat: flagOption("write a chat with a language model, in React and on the AI SDK"),
   },
-  examples: ["init", "init lamps", "init lamps --react"],
+  examples: ["init", "init lamps", "init lamps --react", "init assistant --chat"],
   run: ({ cwd }, args) => {
     const directory = resolve(cwd, args.directory ?? ".");
     try {
-      const { manifest, sources, dockerfile } = args.react ? REACT : PLAIN;
+      const { manifest, sources, dockerfile } = args.chat ? CHAT : args.react ? REACT : PLAIN;
       const files = writeProject(directory, sources, dockerfile, manifest);
-      const packages = args.react ? "express react react-dom vite @vitejs/plugin-react " : "";
-      const install = args.react && files.includes("package.json") ? "" : ` ${packages}mesh-30k`;
+      const { dependencies, devDependencies }: Partial<typeof REACT.manifest> = manifest;
+      const packages = Object.keys({ ...dependencies, ...devDependencies });
+      const isListed = packages.length > 0 && files.includes("package.json");
+      const install = isListed ? "" : ` ${[...packages, "mesh-30k"].join(" ")}`;
       return {
         directory,
         files,
@@ -102,7 +131,7 @@ function writeProject(
       readFileSync(packageUrl(`examples/${path}`), "utf8"),
     ]),
     ["package.json", `${JSON.stringify(manifest, null, 2)}\n`],
-    [".gitignore", "node_modules/\n.mesh-30k/\ndist/\n"],
+    [".gitignore", "node_modules/\n.mesh-30k/\ndist/\n.env*\n"],
     [".dockerignore", "node_modules\n.mesh-30k\ndist\n.git\n.env*\n*.jsonl\n"],
   ].filter(([name]) => !exists(name));
   mkdirSync(directory, { recursive: true });

@@ -11,6 +11,7 @@ const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 /** A layer imports only from those after it. A subfolder that is not listed belongs to its parent. "" is index.ts. */
 const LAYERS = [
   "",
+  "ai",
   "console/cli",
   "console",
   "console/dashboard",
@@ -204,6 +205,15 @@ describe("imports", () => {
     );
   });
 
+  test("ai/ uses only the public API", () => {
+    assertNone(
+      ownImports
+        .filter(({ folder }) => folder === "ai")
+        .filter(({ target }) => !/^(ai\/|api\/|client\/react\.ts$)/.test(target))
+        .map(({ target, at }) => `${at()}: imports ${target}; use what a user could import`),
+    );
+  });
+
   test("sibling subfolders do not import each other in a cycle", () => {
     const graph = new Map();
     for (const { path, target } of ownImports) {
@@ -262,6 +272,8 @@ describe("imports", () => {
     const importers = new Map();
     for (const { path, imports } of product) {
       for (const { specifier } of imports) {
+        // Hooks are written with React itself, and this file is an entry point of its own.
+        if (path === "ai/react.ts" && specifier === "react") continue;
         if (/^(\.|node:)/.test(specifier) || builtinModules.includes(specifier)) continue;
         const name = specifier.split("/", specifier.startsWith("@") ? 2 : 1).join("/");
         importers.set(name, (importers.get(name) ?? new Set()).add(path));

@@ -1,0 +1,122 @@
+/** The actions by which users change a chat. */
+import { isDeepStrictEqual } from "node:util";
+import { InvalidOptionError } from "../api/actor/errors.ts";
+import { refuse } from "../api/actor/refusal.ts";
+import { dropAnswer, scheduleAnswer } from "./answer.ts";
+import { awaitsApproval } from "./open-parts.ts";
+import { checkApproval, checkRegenerate, checkSend } from "./requests.ts";
+import { isToolUIPart, type UIMessage } from "./sdk.ts";
+import {
+  deleteFrom,
+  newestFirst,
+  newId,
+  positionOf,
+  putMessage,
+  type ThreadContext,
+  type ThreadWriter,
+} from "./thread.ts";
+
+const TITLE_LENGTH = 60;
+
+/** The action `send`. Returns the id of the message. */
+export async function send(ctx: ThreadContext, request: unknown): Promise<string> {
+  const { id = newId(ctx), parts, metadata, messageId, body } = checkSend(request);
+  const message: UIMessage = {
+    id,
+    role: "user",
+    parts,
+    ...(metadata !== undefined && { metadata }),
+  };
+  if (await isRepeat(ctx, message)) return id;
+  await dropAnswer(ctx);
+  if (messageId !== undefined) {
+    const position = await positionOf(ctx, messageId);
+    if ((await ctx.tables.messages.get(position))?.role !== "user")
+      throw refuse("MESH_INVALID_INPUT", "messageId: expected the id of a user's message");
+    await deleteFrom(ctx, position);
+  }
+  const { chat } = ctx.state;
+  chat.title ||= titleOf(message);
+  putMessage(ctx, ++chat.lastPosition, message);
+  scheduleAnswer(ctx, body);
+  return id;
+}
+
+/** The action `regenerate`. */
+export async function regenerate(ctx: ThreadContext, request?: unknown): Promise<void> {
+  const { messageId, body } = checkRegenerate(request);
+  const to = messageId === undefined ? undefined : (await positionOf(ctx, messageId)) + 1;
+  for await (const [position, { role }] of newestFirst(ctx, to)) {
+    if (role !== "user") continue;
+    await dropAnswer(ctx);
+    await deleteFrom(ctx, position + 1);
+    return scheduleAnswer(ctx, body);
+  }
+  throw refuse("MESH_CHAT_NOT_FOUND", "the chat has no message of a user to answer");
+}
+
+/** The action `approve`. The answer continues when all of its approvals have been decided. */
+export async function approve(ctx: ThreadContext, request: unknown): Promise<void> {
+  const { id, approved, reason, body } = checkApproval(request);
+  const position = ctx.state.chat.approvalPosition;
+  const message = position === undefined ? undefined : await ctx.tables.messages.get(position);
+  const part = message?.parts.filter(isToolUIPart).find(({ approval }) => approval?.id === id);
+  if (position === undefined || message === undefined || part?.state !== "approval-requested") {
+    if ((await decisionOn(ctx, id)) === approved) return;
+    throw refuse("MESH_CHAT_NOT_FOUND", "this approval is not open; it may have been decided");
+  }
+  const approval = { ...part.approval, approved, ...(reason !== undefined && { reason }) };
+  Object.assign(part, { state: "approval-responded", approval });
+  putMessage(ctx, position, message);
+  if (!message.parts.some(awaitsApproval)) scheduleAnswer(ctx, body, { id: message.id, position });
+}
+
+/** The action `stop`. A running answer has ended before its turn, so only one that has not begun is left. */
+export async function stop(ctx: ThreadContext): Promise<void> {
+  if (ctx.state.chat.answer !== undefined) await dropAnswer(ctx);
+}
+
+/**
+ * Adds a message of the assistant to a chat, such as a reminder or a greeting, from one of the chat's further actions. It
+ * starts no answer. Returns its id. Throws InvalidOptionError if it is empty.
+ */
+export function addMessage(ctx: ThreadWriter, content: string | UIMessage["parts"]): string {
+  const isValid = typeof content === "string" ? content.trim() !== "" : content?.length > 0;
+  if (!isValid) throw new InvalidOptionError("addMessage: content", content, "text, or parts");
+  const parts: UIMessage["parts"] =
+    typeof content === "string" ? [{ type: "text", text: content }] : content;
+  const id = newId(ctx);
+  putMessage(ctx, ++ctx.state.chat.lastPosition, { id, role: "assistant", parts });
+  return id;
+}
+
+/** Whether the chat has this message already. Refuses another one with its id. */
+async function isRepeat({ tables }: ThreadContext, message: UIMessage): Promise<boolean> {
+  const position = await tables.messageIds.get(message.id);
+  if (position === undefined) return false;
+  const withoutUrls = ({ parts }: UIMessage): unknown => parts.map((it) => ({ ...it, url: "" }));
+  const stored = (await tables.messages.get(position)) as UIMessage;
+  if (isDeepStrictEqual(withoutUrls(stored), withoutUrls(message))) return true;
+  throw refuse("MESH_INVALID_INPUT", "id: another message has it; to edit that, pass messageId");
+}
+
+/** How an approval since the user's last message was decided. A second click or tab may repeat that. */
+async function decisionOn(ctx: ThreadContext, id: string): Promise<boolean | undefined> {
+  for await (const [, { role, parts }] of newestFirst(ctx)) {
+    const part = parts.filter(isToolUIPart).find(({ approval }) => approval?.id === id);
+    if (part !== undefined || role === "user") return part?.approval?.approved;
+  }
+  return undefined;
+}
+
+function titleOf({ parts }: UIMessage): string {
+  const text = parts.find((part) => part.type === "text")?.text;
+  const name = text ?? parts.find((part) => part.type === "file")?.filename ?? "";
+  const characters = [
+    ...name
+      .trim()
+      .slice(0, 4 * TITLE_LENGTH)
+      .replaceAll(/\s+/g, " "),
+  ];
+  return characters.slice(0, TITLE_LENGTH).join("").toWellFormed();
+}
