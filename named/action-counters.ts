@@ -100,8 +100,15 @@ export class ActionCounters {
     const { calls, errors, failedRuns } = this;
     const excessFailures = this.#excessAt(nowMs);
     return {
-      ...{ action, calls, errors, failedRuns, refusals: this.#refusals },
-      ...{ timed: this.#timed, totalMs: this.#totalMs, maxMs: this.#maxMs, below: this.#below },
+      action,
+      calls,
+      errors,
+      failedRuns,
+      refusals: this.#refusals,
+      timed: this.#timed,
+      totalMs: this.#totalMs,
+      maxMs: this.#maxMs,
+      below: this.#below,
       excessFailures,
       lastFailure: excessFailures > 0 ? this.#lastFailure : undefined,
     };

@@ -159,7 +159,9 @@ export class NamedClient implements NamedAgents {
     this.watches = watches;
     this.#localWatches = new LocalWatches(() => this.port, later);
     this.events = openEvents({
-      ...{ ...parts, ask: askInAnyOrder, soon },
+      ...parts,
+      ask: askInAnyOrder,
+      soon,
       onWatchNotice: (agent, notice) => watches.take(agent, notice),
     });
     const answers = {
@@ -200,7 +202,9 @@ export class NamedClient implements NamedAgents {
     };
     const sync = (): Promise<void> => syncIndex(parts, { name: RUNS_FIELD, index: [] }, {});
     this.runs = runAdmin({
-      ...{ ...parts, caller: this.#caller, sync },
+      ...parts,
+      caller: this.#caller,
+      sync,
       details: (agent) => this.details(agent),
     });
     const transfer = lazyTransfer({ ...parts, ask: askInAnyOrder, disk: options.disk });

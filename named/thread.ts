@@ -62,7 +62,15 @@ export function namedThread(parts: ThreadParts): NamedThread {
   const later = wheelScheduler(context);
   return {
     ...parts,
-    ...{ context, plan, view, ports, codec, wheel, counters, mailboxes, later },
+    context,
+    plan,
+    view,
+    ports,
+    codec,
+    wheel,
+    counters,
+    mailboxes,
+    later,
     cycle: hooks.cycle,
     supervisor: hooks.supervisor,
   };

@@ -96,7 +96,8 @@ export class SocketServer<Socket extends ServedSocket> {
       noServer: true,
       WebSocket: socketClass as unknown as typeof WebSocket,
       perMessageDeflate: false,
-      ...{ closeTimeout: CLOSE_MS },
+      // The types of `ws` do not have this option yet.
+      ...({ closeTimeout: CLOSE_MS } as object),
       ...limits,
     });
   }

@@ -1,4 +1,5 @@
 import type { DeadLetterHost } from "../actors/inspection/dead-letters.ts";
+import type { Incidents } from "../actors/inspection/incidents.ts";
 import { MAX_STORED_BYTES, MAX_STORED_LETTERS } from "../actors/inspection/stored-letters.ts";
 import { coordinatorOfName, isName } from "../actors/thread/addresses.ts";
 import { HEADER_VERB } from "../actors/thread/names.ts";
@@ -6,11 +7,20 @@ import type { Priority } from "../api/actor/context.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { CutDeadLetter } from "../api/mesh/cut.ts";
 import type { DeadLetter } from "../api/mesh/mesh-api.ts";
+import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
+import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import { frameOfLetter, markOfLetter } from "../storage/journal/letter-entries.ts";
-import type { MainServices } from "./main-services.ts";
+import type { Dispatcher } from "./dispatch/dispatcher.ts";
+
+/** The dependencies of {@link deadLetterHost}. */
+export interface DeadLetterHostParts extends Pick<ActorAccess, "tell"> {
+  readonly dispatcher: Pick<Dispatcher, "thread" | "view" | "ports" | "journal" | "payloadReader">;
+  readonly listeners: MeshListeners;
+  readonly incidents: Incidents;
+}
 
 /** Connects the dead letters to main's outbox, journal, log and listeners. */
-export function deadLetterHost(main: MainServices): DeadLetterHost {
+export function deadLetterHost(main: DeadLetterHostParts): DeadLetterHost {
   const { dispatcher } = main;
   const { view } = dispatcher;
 

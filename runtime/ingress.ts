@@ -2,11 +2,13 @@ import type { OperationRequest } from "../actors/operations/orchestrator/operati
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
 import type { Selection } from "../actors/operations/orchestrator/selection.ts";
 import { DELEGATE_MS, SAMPLE, type TaskOptions } from "../actors/operations/tasks/delegations.ts";
+import type { Spans } from "../actors/sending/spans.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";
 import type { DelegationResult, GatherResult, Operation } from "../api/mesh/operation-api.ts";
 import type { Span } from "../platform/logging/telemetry.ts";
-import type { MainServices } from "./main-services.ts";
+import type { Safeguards } from "../supervisors/safeguards/safeguards.ts";
+import type { MainOperations } from "./main-operations.ts";
 
 /** Default timeout, ms. The operating mode may extend it. */
 const USUAL_MS = 5_000;
@@ -27,11 +29,15 @@ export interface Ingress
 }
 
 /** The operating mode decides whether, when and how the work starts. */
-export function openIngress(main: MainServices): Ingress {
-  const { selector, orchestrator, delegations } = main.operations;
-  const { modes } = main.guards;
-  const { spans } = main.dispatcher;
-
+export function openIngress(
+  {
+    selector,
+    orchestrator,
+    delegations,
+  }: Pick<MainOperations, "selector" | "orchestrator" | "delegations">,
+  modes: Safeguards["modes"],
+  spans: Spans,
+): Ingress {
   /** Runs the task when the mode allows it, in a span that includes the wait. */
   function runAdmitted<T>(
     name: string,

@@ -39,7 +39,11 @@ export function localServices(
       client === undefined
         ? rows
         : withNames({
-            ...{ view, client, devices, rows, status: main.statusReader },
+            view,
+            client,
+            devices,
+            rows,
+            status: main.statusReader,
             incidentsOf: (address) => incidents.of(address),
             assertNotFrozen: (what) => main.freezer.assertNotFrozen(what),
           }),

@@ -1,4 +1,5 @@
 import { type MessageTraces, messageTraces } from "../actors/inspection/message-traces.ts";
+import type { ControlSender } from "../actors/messaging/control-sender.ts";
 import { liveMesh } from "../actors/operations/history/live.ts";
 import { operationHistory } from "../actors/operations/history/operation-history.ts";
 import { operationSpans } from "../actors/operations/history/operation-spans.ts";
@@ -10,15 +11,35 @@ import { KpiRecorder } from "../actors/operations/orchestrator/kpi-recorder.ts";
 import { OperationJournal } from "../actors/operations/orchestrator/operation-journal.ts";
 import { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
 import { Resends } from "../actors/operations/orchestrator/resends.ts";
+import type { ScatterGather } from "../actors/operations/orchestrator/scatter-gather.ts";
 import { Selector } from "../actors/operations/orchestrator/selection.ts";
 import { type DelegationPorts, Delegations } from "../actors/operations/tasks/delegations.ts";
 import { type MeshTasks, meshTasks } from "../actors/operations/tasks/mesh-tasks.ts";
+import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import { NO_PEERS } from "../api/mesh/peers.ts";
 import type { Live } from "../api/services/live-api.ts";
 import { bitsOf } from "../coordination/registry/capability.ts";
 import { UnfinishedOperations } from "../storage/unfinished-operations.ts";
+import type { ConflictFacade } from "../supervisors/conflicts/conflict-facade.ts";
+import type { Safeguards } from "../supervisors/safeguards/safeguards.ts";
+import type { ThreadComponents } from "./dispatch/thread-components.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
-import type { MainServices } from "./main-services.ts";
+
+/** The dependencies of {@link MainOperations}. Services that are built after it are given as functions. */
+export interface MainOperationsParts {
+  readonly dispatcher: Pick<ThreadComponents, "thread" | "hooks" | "spans" | "asks" | "askSender">;
+  readonly gathers: ScatterGather;
+  readonly requests: ControlSender;
+  readonly listeners: MeshListeners;
+  conflicts(): ConflictFacade;
+  guards(): Safeguards;
+  /** True until the mesh begins to stop. */
+  isRunning(): boolean;
+  /** Whether an operation may start. Throws while the mesh is frozen. */
+  mayOperate(): boolean;
+  /** Whether a freeze or a backup has paused the running mesh. */
+  isPaused(): boolean;
+}
 
 /** Assembles the parts of main that plan, run and record operations and tasks. */
 export class MainOperations {
@@ -35,8 +56,7 @@ export class MainOperations {
   readonly past: PastOperations;
   readonly traces: MessageTraces;
 
-  /** The services that `main` creates after this one may be used only in callbacks. */
-  constructor(outside: MainServicesPorts, main: MainServices) {
+  constructor(outside: MainServicesPorts, main: MainOperationsParts) {
     const { plan, capabilities, clock, later, behaviors = [], peers = NO_PEERS } = outside;
     const { gathers, requests, listeners } = main;
     const { thread, hooks, spans, asks, askSender } = main.dispatcher;
@@ -52,7 +72,7 @@ export class MainOperations {
     this.live = liveMesh(view, gathers, this.scores, clock);
     const operation = operationHistory(view, gathers, clock);
     // Watches after `live`, because it reads each operation's result from there.
-    this.past = new PastOperations(this.live, () => main.conflicts, outside.store !== undefined);
+    this.past = new PastOperations(this.live, main.conflicts, outside.store !== undefined);
     gathers.watch(this.past);
     gathers.watch(operationSpans(spans, view.topology));
     this.followWallClock = followWallClock(thread, gathers);
@@ -62,9 +82,16 @@ export class MainOperations {
     });
 
     const ports = {
-      ...{ thread, spans, asks, askSender, forecasts, selector, random, later },
-      isRunning: () => main.isRunning,
-      contradicted: (liars) => main.guards.failures.contradicted(liars),
+      thread,
+      spans,
+      asks,
+      askSender,
+      forecasts,
+      selector,
+      random,
+      later,
+      isRunning: main.isRunning,
+      contradicted: (liars) => main.guards().failures.contradicted(liars),
       scoreAnswers: (kind, answers, elapsedMs) =>
         this.scores.answers(kind, answers, clock.nowMs(), elapsedMs),
     } satisfies DelegationPorts;
@@ -74,11 +101,11 @@ export class MainOperations {
       ...ports,
       journal,
       gathers,
-      isRunning: () => main.mayOperate(),
-      isPaused: () => main.isRunning && main.freezer.isPaused,
-      admit: (request, work) => main.guards.modes.run(request, work),
+      isRunning: main.mayOperate,
+      isPaused: main.isPaused,
+      admit: (request, work) => main.guards().modes.run(request, work),
       ended: (gather) => {
-        main.guards.failures.gathered(gather);
+        main.guards().failures.gathered(gather);
         this.resends.ended(gather);
       },
       capabilityBits: (names) => bitsOf(capabilities, names),

@@ -17,7 +17,7 @@ import type { Target } from "../api/actor/ref.ts";
 import type { Cut } from "../api/mesh/cut.ts";
 import type { MeshStatus } from "../api/mesh/mesh-api.ts";
 import { MeshListeners } from "../api/mesh/mesh-listeners.ts";
-import type { MeshFreezer } from "../api/mesh/mesh-services.ts";
+import type { ActorAccess, MeshFreezer } from "../api/mesh/mesh-services.ts";
 import { NO_PEERS, type Peers } from "../api/mesh/peers.ts";
 import type { Kpis } from "../coordination/kpis/kpis.ts";
 import { tagOf } from "../coordination/registry/child-ref.ts";
@@ -48,6 +48,19 @@ import { MainOperations } from "./main-operations.ts";
 import type { MainServicesPorts } from "./main-ports.ts";
 import { type MeshReader, meshReader } from "./mesh-reader.ts";
 import { type StatusMonitor, statusMonitor } from "./status-monitor.ts";
+
+/** What many of the services take, under the same names. */
+interface CommonParts
+  extends Pick<Dispatcher, "thread" | "view" | "hooks" | "outbox">,
+    Pick<MainServicesPorts, "capabilities" | "later" | "log"> {
+  readonly dataDir: string | undefined;
+  readonly requests: ControlSender;
+  readonly listeners: MeshListeners;
+  readonly incidents: Incidents;
+  isRunning(): boolean;
+  /** Throws while the mesh is frozen. */
+  assertNotFrozen(what: string): void;
+}
 
 /**
  * Assembles the main thread's services: dispatcher, operations, supervision, conflicts and status. It uses no
@@ -87,7 +100,7 @@ export class MainServices {
   readonly sharedCut: Cut | undefined;
 
   constructor(outside: MainServicesPorts) {
-    const { plan, capabilities, clock, log, workers, from, journal } = outside;
+    const { plan, capabilities, clock, log, workers, from, journal, dataDir, later } = outside;
     this.#clock = clock;
     this.#peers = outside.peers ?? NO_PEERS;
     this.#from = from;
@@ -102,64 +115,104 @@ export class MainServices {
     const warn = (text: string): void => warnOfConversion(plan, text);
     const main = { clock, random, log, warn, sink: this.#sink(), ...(session && { session }) };
     const dispatcher = new Dispatcher(plan, view, main);
+    const { thread, hooks, cells, outbox, asks } = dispatcher;
+    const { listeners } = this;
+    const requests = new ControlSender(thread, outbox, asks, () => this.halted);
+    const gathers = new ScatterGather(thread, cells, outbox, () => this.nodes?.operations);
     this.dispatcher = dispatcher;
-    const { thread, cells, outbox, asks } = dispatcher;
-    this.requests = new ControlSender(thread, outbox, asks, () => this.halted);
-    this.gathers = new ScatterGather(thread, cells, outbox, () => this.nodes?.operations);
-    this.nodes = this.#openEndpoint(outside);
+    this.requests = requests;
+    this.gathers = gathers;
+    this.nodes = outside.openEndpoint?.({
+      ...dispatcher,
+      later,
+      journal,
+      from,
+      gathers,
+      requests,
+      agentStore: outside.named?.sharedStore,
+      onPopulation: () => this.scale.population.learned(),
+    });
     const routes = new RouteTable(view.routes, view.topology);
     this.route = new MeshRoutes(routes, capabilities, () => clock.nowMs());
     // With several nodes, the routes come from the shared configuration instead.
     if (from !== undefined && !isShared) this.route.adopt(from.routes);
-    this.operations = new MainOperations(outside, this);
+    const isRunning = (): boolean => this.isRunning;
+    this.operations = new MainOperations(outside, {
+      dispatcher,
+      gathers,
+      requests,
+      listeners,
+      conflicts: () => this.conflicts,
+      guards: () => this.guards,
+      isRunning,
+      mayOperate: () => this.mayOperate(),
+      isPaused: () => this.isRunning && this.freezer.isPaused,
+    });
     this.orchestrator = this.operations.orchestrator;
-    this.incidents = new Incidents(log, (incident) => this.listeners.emit("incident", incident));
-    this.deadLetterStore = new DeadLetterStore(deadLetterHost(this));
+    const incidents = new Incidents(log, (incident) => listeners.emit("incident", incident));
+    this.incidents = incidents;
+    const tell: ActorAccess["tell"] = (target, message, options) =>
+      this.tell(target, message, options);
+    this.deadLetterStore = new DeadLetterStore(
+      deadLetterHost({ dispatcher, listeners, incidents, tell }),
+    );
     if (!isShared) this.deadLetterStore.restore(from?.deadLetters ?? [], false);
     this.statusReader = new StatusReader(thread, workers, this.#peers);
+    const common: CommonParts = {
+      thread,
+      view,
+      hooks,
+      outbox,
+      capabilities,
+      dataDir,
+      later,
+      log,
+      requests,
+      listeners,
+      incidents,
+      isRunning,
+      assertNotFrozen: (what) => this.freezer.assertNotFrozen(what),
+    };
     this.workerSupervisor = new WorkerSupervisor({
-      ...this.#common(outside),
+      ...common,
       redelivered: (thread) => this.statusReader.redelivered(thread),
       replace: (thread, reason) => workers.replace(thread, reason),
     });
-    this.reader = meshReader(this, capabilities);
-    this.adminActions = this.#createAdminActions(outside);
-    this.freezer = this.#createFreezer(outside);
-    this.scale = this.#createScaling(outside, routes);
-    this.conflicts = this.#createConflicts(outside);
-    this.guards = this.#createSafeguards(outside, routes);
+    this.reader = meshReader(view, this.operations.selector, this.statusReader, capabilities);
+    this.adminActions = this.#createAdminActions(
+      outside,
+      common,
+      this.statusReader,
+      this.deadLetterStore,
+    );
+    this.freezer = this.#createFreezer(outside, common);
+    this.scale = this.#createScaling(outside, common, routes);
+    this.conflicts = this.#createConflicts(outside, common, this.route);
+    this.guards = this.#createSafeguards(outside, common, routes, this.#peers);
     if (from?.guards !== undefined && !isShared) this.guards.adopt(from.guards);
-    this.ingress = openIngress(this);
-    this.#monitor = statusMonitor(this);
-  }
-
-  /** What many of the services take, under the same names. */
-  #common({ capabilities, dataDir, later, log }: MainServicesPorts) {
-    const { thread, view, hooks, outbox } = this.dispatcher;
-    const { requests, listeners, incidents } = this;
-    const isRunning = (): boolean => this.isRunning;
-    const assertNotFrozen = (what: string): void => this.freezer.assertNotFrozen(what);
-    const own = { requests, listeners, incidents, isRunning, assertNotFrozen };
-    return { thread, view, hooks, outbox, capabilities, dataDir, later, log, ...own };
-  }
-
-  #openEndpoint(outside: MainServicesPorts): NodeEndpoint | undefined {
-    const { openEndpoint, later, journal, from, named } = outside;
-    return openEndpoint?.({
-      ...this.dispatcher,
-      later,
-      journal,
-      from,
-      gathers: this.gathers,
-      requests: this.requests,
-      agentStore: named?.sharedStore,
-      onPopulation: () => this.scale.population.learned(),
+    this.ingress = openIngress(this.operations, this.guards.modes, dispatcher.spans);
+    this.#monitor = statusMonitor({
+      thread,
+      statusReader: this.statusReader,
+      deadLetterStore: this.deadLetterStore,
+      incidents,
+      conflicts: this.conflicts,
+      freezer: this.freezer,
+      adminActions: this.adminActions,
+      guards: this.guards,
+      nodes: this.nodes,
+      scores: this.operations.scores,
+      state: () => this.#state,
+      stats: () => this.stats(),
     });
   }
 
-  #createFreezer(outside: MainServicesPorts): Freezer {
+  // The methods that create a service get what it needs as arguments, where the compiler checks that it has been built.
+  // They use `this` only in callbacks.
+
+  #createFreezer(outside: MainServicesPorts, common: CommonParts): Freezer {
     return new Freezer({
-      ...this.#common(outside),
+      ...common,
       named: outside.named,
       assertCanThaw: () => this.guards.threats.operators.assertCanThaw(),
       mainState: () => ({
@@ -173,17 +226,17 @@ export class MainServices {
     });
   }
 
-  #createScaling(outside: MainServicesPorts, routes: RouteTable): Scaling {
+  #createScaling(outside: MainServicesPorts, common: CommonParts, routes: RouteTable): Scaling {
     const { from, journal } = outside;
     const population = new Population({
-      ...this.#common(outside),
+      ...common,
       routes,
       file: journal?.population,
       isOfCut: from !== undefined && journal?.cut === undefined,
       changed: () => this.operations.selector.invalidateAllAgents(),
     });
     return new Scaling({
-      ...this.#common(outside),
+      ...common,
       population,
       isFrozen: () => this.freezer.isPaused,
       inFlight: () => this.statusReader.inFlight(),
@@ -192,24 +245,34 @@ export class MainServices {
   }
 
   /** Administrative actions on agents, roles and workers. */
-  #createAdminActions(outside: MainServicesPorts): AdminActions {
+  #createAdminActions(
+    outside: MainServicesPorts,
+    common: CommonParts,
+    status: StatusReader,
+    deadLetters: DeadLetterStore,
+  ): AdminActions {
     return new AdminActions({
-      ...this.#common(outside),
-      status: this.statusReader,
+      ...common,
+      status,
       isHalted: () => this.halted,
       pool: outside.workers,
       workers: () => this.status().workers,
-      deadLetters: this.deadLetterStore,
+      deadLetters,
       circuits: () => this.guards.circuits,
       recovered: (endedMs, ms, scope) => this.operations.scores.recovered(endedMs, ms, scope),
     });
   }
 
-  #createSafeguards(outside: MainServicesPorts, routes: RouteTable): Safeguards {
-    const meshFreezer = (): MeshFreezer => this.#peers.freezer() ?? this.freezer;
+  #createSafeguards(
+    outside: MainServicesPorts,
+    common: CommonParts,
+    routes: RouteTable,
+    peers: Peers,
+  ): Safeguards {
+    const meshFreezer = (): MeshFreezer => peers.freezer() ?? this.freezer;
     return new Safeguards({
-      ...this.#common(outside),
-      peers: this.#peers,
+      ...common,
+      peers,
       routes,
       onIncident: (incident) => this.incidents.add(incident),
       breakers: outside.breakers ?? {},
@@ -229,11 +292,15 @@ export class MainServices {
     });
   }
 
-  #createConflicts(outside: MainServicesPorts): ConflictFacade {
+  #createConflicts(
+    outside: MainServicesPorts,
+    common: CommonParts,
+    holds: MeshRoutes,
+  ): ConflictFacade {
     const { dataDir, store, clock, log, openConflictLog: openLog } = outside;
-    const { dispatcher, requests } = this;
+    const { thread, view, outbox, requests } = common;
     return new ConflictFacade({
-      ...this.#common(outside),
+      ...common,
       traceOverNodes: (messageId) => this.#peers.trace(messageId),
       store,
       openLog,
@@ -241,16 +308,16 @@ export class MainServices {
       lines: log,
       mayBegin: (priority) =>
         this.#state === "running" && this.guards.modes.allowsInternalWork(priority),
-      holds: this.route,
+      holds,
       request: (target, request, timeoutMs) => requests.ask(target, request, timeoutMs),
       signal: (target, signal) => {
-        dispatcher.thread.refreshClock();
-        dispatcher.outbox.signal(dispatcher.view.topology.orchestrator, target, signal);
-        dispatcher.thread.nudge();
+        thread.refreshClock();
+        outbox.signal(view.topology.orchestrator, target, signal);
+        thread.nudge();
       },
       tell: (to, message, priority) => this.tell(to, message, { priority, durable: !!dataDir }),
       resend: (operation, agent, promised) => {
-        dispatcher.thread.refreshClock();
+        thread.refreshClock();
         return this.operations.resends.resend(operation, agent, promised);
       },
       delegate: (task, options) => this.operations.delegations.delegate(task, options),

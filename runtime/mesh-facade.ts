@@ -5,93 +5,106 @@ import { InvalidOptionError, UnknownActorError } from "../api/actor/errors.ts";
 import type { Receipt } from "../api/actor/receipt.ts";
 import type { ActorRef, Target } from "../api/actor/ref.ts";
 import type { Answer } from "../api/actor/result.ts";
-import type { Mesh } from "../api/mesh/mesh-api.ts";
+import type { Cut, LiveCut } from "../api/mesh/cut.ts";
+import type {
+  AgentFilter,
+  BroadcastOptions,
+  BroadcastResult,
+  Inspection,
+  Mesh,
+  MeshEvents,
+} from "../api/mesh/mesh-api.ts";
 import type { MeshServices } from "../api/mesh/mesh-services.ts";
 import type {
   AskGroups,
   AskSelection,
+  CascadeOptions,
+  CascadeResult,
   DelegateOptions,
   DelegationResult,
   Forecast,
   ForecastOptions,
+  GatherOptions,
+  GatherResult,
   Operation,
+  PipelineOptions,
+  PipelineResult,
 } from "../api/mesh/operation-api.ts";
 import type { CallOptions, OneWayOptions } from "../api/named/handle.ts";
+import type { FreezeOptions, FreezeResult, ThawResult } from "../api/services/freeze-api.ts";
+import type { HealOptions, HealResult } from "../api/services/heal-api.ts";
+import type { Incident } from "../api/services/incident-api.ts";
 import type { ReloadOptions, ReloadResult } from "../api/services/reload-api.ts";
 import type { RestartOptions, RestartResult } from "../api/services/restart-api.ts";
+import type { Why } from "../api/services/why-api.ts";
+import type { Kpis } from "../coordination/kpis/kpis.ts";
+import type { AgentImpedance } from "../coordination/registry/agent-impedance.ts";
 import { refOf, rowOfRef } from "../coordination/registry/child-ref.ts";
-import type { GlobalStats } from "../coordination/registry/summary.ts";
+import type {
+  ClusterSummary,
+  GlobalStats,
+  SectorSummary,
+} from "../coordination/registry/summary.ts";
 import { indexOfAddress } from "../coordination/topology/address.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
 import type { NamedClient } from "../named/client.ts";
 import type { MainServices } from "./main-services.ts";
-
-/** The services that are members of `Mesh` themselves. */
-const SERVICES = [
-  "conflicts",
-  "quarantine",
-  "inbox",
-  "circuits",
-  "threats",
-  "roles",
-  "scale",
-  "tasks",
-  "deadLetters",
-  "traces",
-  "route",
-] as const;
-
-/** The methods of `Mesh` that a service has under the same name, by service. */
-const METHODS = {
-  actors: ["inspect", "why"],
-  reports: ["kpis", "incidents"],
-  healer: ["heal"],
-  freezer: ["freeze", "thaw", "cut", "liveCut"],
-  events: ["on"],
-  ingress: ["scatterGather", "cascade", "pipeline", "broadcast"],
-  reader: ["agents", "clusters", "sectors", "findBestAgents"],
-} as const;
-
-type Owner = keyof typeof METHODS;
-type Owners = { readonly [Name in Owner]: Pick<Mesh, (typeof METHODS)[Name][number]> };
-
-/** The members that the class defines from the two tables. */
-export interface MeshFacade
-  extends Pick<Mesh, (typeof SERVICES)[number] | (typeof METHODS)[Owner][number]> {}
 
 /** The members of `Mesh` that only pass a call on to main's services. Real and virtual meshes share them. */
 export abstract class MeshFacade {
   abstract readonly topology: Topology;
   abstract readonly named: NamedClient | undefined;
   #mainServices!: MainServices;
-  #services!: MeshServices & Owners;
-
-  static {
-    const define = (name: string, member: PropertyDescriptor): unknown =>
-      Object.defineProperty(MeshFacade.prototype, name, { ...member, configurable: true });
-    for (const name of SERVICES)
-      define(name, {
-        get(this: MeshFacade): unknown {
-          return this.#services[name];
-        },
-      });
-    for (const owner of Object.keys(METHODS) as Owner[])
-      for (const name of METHODS[owner]) {
-        // A computed key gives the method its name in stack traces.
-        const { [name]: value } = {
-          [name](this: MeshFacade, ...args: unknown[]): unknown {
-            const service = this.#services[owner];
-            return Reflect.apply(Reflect.get(service, name), service, args);
-          },
-        };
-        define(name, { value, writable: true });
-      }
-  }
+  #services!: MeshServices;
 
   /** The subclass calls this from its constructor, once it has built the services. */
   protected connect(mainServices: MainServices, services: MeshServices): void {
     this.#mainServices = mainServices;
-    this.#services = { ...services, ingress: mainServices.ingress, reader: mainServices.reader };
+    this.#services = services;
+  }
+
+  get conflicts(): Mesh["conflicts"] {
+    return this.#services.conflicts;
+  }
+
+  get quarantine(): Mesh["quarantine"] {
+    return this.#services.quarantine;
+  }
+
+  get inbox(): Mesh["inbox"] {
+    return this.#services.inbox;
+  }
+
+  get circuits(): Mesh["circuits"] {
+    return this.#services.circuits;
+  }
+
+  get threats(): Mesh["threats"] {
+    return this.#services.threats;
+  }
+
+  get roles(): Mesh["roles"] {
+    return this.#services.roles;
+  }
+
+  get scale(): Mesh["scale"] {
+    return this.#services.scale;
+  }
+
+  get tasks(): Mesh["tasks"] {
+    return this.#services.tasks;
+  }
+
+  get deadLetters(): Mesh["deadLetters"] {
+    return this.#services.deadLetters;
+  }
+
+  get traces(): Mesh["traces"] {
+    return this.#services.traces;
+  }
+
+  get route(): Mesh["route"] {
+    return this.#services.route;
   }
 
   get mode(): Mesh["mode"] {
@@ -104,6 +117,82 @@ export abstract class MeshFacade {
 
   stats(): GlobalStats {
     return this.#mainServices.stats();
+  }
+
+  inspect(address: string): Promise<Inspection> {
+    return this.#services.actors.inspect(address);
+  }
+
+  why(address: string): Promise<Why> {
+    return this.#services.actors.why(address);
+  }
+
+  kpis(): Kpis {
+    return this.#services.reports.kpis();
+  }
+
+  incidents(): readonly Incident[] {
+    return this.#services.reports.incidents();
+  }
+
+  heal(target?: string, options?: HealOptions): Promise<HealResult> {
+    return this.#services.healer.heal(target, options);
+  }
+
+  freeze(scope?: string, options?: FreezeOptions): Promise<FreezeResult> {
+    return this.#services.freezer.freeze(scope, options);
+  }
+
+  thaw(scope?: string): Promise<ThawResult> {
+    return this.#services.freezer.thaw(scope);
+  }
+
+  cut(): Cut {
+    return this.#services.freezer.cut();
+  }
+
+  liveCut(): Promise<LiveCut> {
+    return this.#services.freezer.liveCut();
+  }
+
+  on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void {
+    return this.#services.events.on(event, listener);
+  }
+
+  scatterGather(operation: Operation, options?: GatherOptions): Promise<GatherResult> {
+    return this.#mainServices.ingress.scatterGather(operation, options);
+  }
+
+  cascade(operation: Operation, options?: CascadeOptions): Promise<CascadeResult> {
+    return this.#mainServices.ingress.cascade(operation, options);
+  }
+
+  pipeline<Value = unknown>(
+    message: unknown,
+    stages: readonly string[],
+    options?: PipelineOptions,
+  ): Promise<PipelineResult<Value>> {
+    return this.#mainServices.ingress.pipeline(message, stages, options);
+  }
+
+  broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult> {
+    return this.#mainServices.ingress.broadcast(message, options);
+  }
+
+  agents(filter?: AgentFilter): readonly AgentImpedance[] {
+    return this.#mainServices.reader.agents(filter);
+  }
+
+  clusters(sector: string): readonly ClusterSummary[] {
+    return this.#mainServices.reader.clusters(sector);
+  }
+
+  sectors(): readonly SectorSummary[] {
+    return this.#mainServices.reader.sectors();
+  }
+
+  findBestAgents(capability: string, count: number, maxImpedance?: number): readonly string[] {
+    return this.#mainServices.reader.findBestAgents(capability, count, maxImpedance);
   }
 
   get(kind: string, key: string, options?: CallOptions | OneWayOptions): unknown {

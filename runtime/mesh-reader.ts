@@ -1,5 +1,7 @@
+import type { StatusReader } from "../actors/inspection/status.ts";
 import { knownBitOf } from "../actors/operations/orchestrator/mesh-routes.ts";
-import { selectAgents } from "../actors/operations/orchestrator/selection.ts";
+import { type Selector, selectAgents } from "../actors/operations/orchestrator/selection.ts";
+import type { ThreadView } from "../actors/thread/memory.ts";
 import { UnknownActorError } from "../api/actor/errors.ts";
 import type { AgentFilter, Mesh } from "../api/mesh/mesh-api.ts";
 import type { AgentImpedance } from "../coordination/registry/agent-impedance.ts";
@@ -14,19 +16,22 @@ import {
 import { findBestAgents } from "../coordination/routing/routing.ts";
 import { addressOf, indexOfAddress } from "../coordination/topology/address.ts";
 import { sectorOf } from "../coordination/topology/topology.ts";
-import type { MainServices } from "./main-services.ts";
 
 /** Read-only registry queries. */
 export type MeshReader = Pick<Mesh, "agents" | "clusters" | "sectors" | "findBestAgents">;
 
 /** The queries on main. They use shared memory only, so they do not slow the agents. */
-export function meshReader(main: MainServices, capabilities: CapabilityTable): MeshReader {
-  const { topology, registry, names, clusters, sectors, routes } = main.thread.view;
+export function meshReader(
+  view: ThreadView,
+  selector: Selector,
+  statusReader: StatusReader,
+  capabilities: CapabilityTable,
+): MeshReader {
+  const { topology, registry, names, clusters, sectors, routes } = view;
 
   /** Unlike an operation's selection, a list of a sector or of all agents includes the active named ones. */
   function rowsOf(selection: string | undefined): Iterable<number> {
-    if (names === undefined || selection?.includes(":"))
-      return main.operations.selector.named(selection);
+    if (names === undefined || selection?.includes(":")) return selector.named(selection);
     const rows = [...selectAgents({ topology, registry }, capabilities, selection)];
     return rows.filter((row) => registry.state[row] !== VACANT_SLOT);
   }
@@ -34,7 +39,7 @@ export function meshReader(main: MainServices, capabilities: CapabilityTable): M
   return {
     agents(filter: AgentFilter = {}): readonly AgentImpedance[] {
       const rows = rowsOf(filter.within ?? filter.capability ?? filter.class);
-      return main.statusReader.agents(filter, capabilities, rows);
+      return statusReader.agents(filter, capabilities, rows);
     },
 
     /** Summaries of a sector's non-empty clusters. Throws UnknownActorError when `sector` is not in the mesh. */

@@ -60,9 +60,13 @@ export async function prepareDevices(
       log = main.thread.ports.log;
       main.listeners.on("outage", (outage) => opened.endpoint.setCutOff(outage?.isLocal === true));
       local = new LocalDevices({
-        ...{ thread: main.thread, kinds, shared, named },
+        thread: main.thread,
+        kinds,
+        shared,
+        named,
         capabilities: [capabilities, main.dispatcher.capabilities],
-        ...{ later: systemLater, soon: setImmediate },
+        later: systemLater,
+        soon: setImmediate,
       });
       return { devices: local, aborts: watchAborts(main, named, systemLater) };
     },

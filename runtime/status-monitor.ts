@@ -1,7 +1,33 @@
 import { countFreeNamedRows, countIsolated } from "../actors/inspection/agent-counts.ts";
+import type { DeadLetterStore } from "../actors/inspection/dead-letters.ts";
+import type { Incidents } from "../actors/inspection/incidents.ts";
+import type { StatusReader } from "../actors/inspection/status.ts";
+import type { KpiRecorder } from "../actors/operations/orchestrator/kpi-recorder.ts";
+import type { ThreadContext } from "../actors/thread/context.ts";
 import type { MeshStatus } from "../api/mesh/mesh-api.ts";
+import type { GlobalStats } from "../coordination/registry/summary.ts";
+import type { NodeEndpoint } from "../network/nodes/node-layer.ts";
+import type { Freezer } from "../storage/freeze/freezer.ts";
+import type { ConflictFacade } from "../supervisors/conflicts/conflict-facade.ts";
+import type { AdminActions } from "../supervisors/healing/admin-actions.ts";
+import type { Safeguards } from "../supervisors/safeguards/safeguards.ts";
 import { StallMonitor } from "../supervisors/stall-monitor.ts";
-import type { MainServices } from "./main-services.ts";
+
+/** The dependencies of {@link statusMonitor}. */
+export interface StatusMonitorParts {
+  readonly thread: ThreadContext;
+  readonly statusReader: StatusReader;
+  readonly deadLetterStore: DeadLetterStore;
+  readonly incidents: Incidents;
+  readonly conflicts: Pick<ConflictFacade, "storeStatus">;
+  readonly freezer: Pick<Freezer, "frozen">;
+  readonly adminActions: Pick<AdminActions, "requestReport">;
+  readonly guards: Safeguards;
+  readonly nodes: NodeEndpoint | undefined;
+  readonly scores: KpiRecorder;
+  state(): MeshStatus["state"];
+  stats(): GlobalStats;
+}
 
 /** Reports this node's status, and samples it for the KPIs, the stall monitor and the safeguards. */
 export interface StatusMonitor {
@@ -10,10 +36,9 @@ export interface StatusMonitor {
   status(): MeshStatus;
 }
 
-/** Creates the monitor, once `main` has all its other services. */
-export function statusMonitor(main: MainServices): StatusMonitor {
-  const { thread, statusReader, deadLetterStore, conflicts, freezer, guards, nodes } = main;
-  const { scores } = main.operations;
+/** Creates the monitor. */
+export function statusMonitor(main: StatusMonitorParts): StatusMonitor {
+  const { thread, statusReader, deadLetterStore, conflicts, freezer, guards, nodes, scores } = main;
   const { clock } = thread.ports;
   const stalls = new StallMonitor({
     view: thread.view,
@@ -28,7 +53,7 @@ export function statusMonitor(main: MainServices): StatusMonitor {
 
   return {
     tick(): void {
-      const { state } = main;
+      const state = main.state();
       const { agents, messages } = statusReader.read(state, main.stats());
       // A free row is capacity. Otherwise one quarantined agent would be an outage while few others are loaded.
       const free = countFreeNamedRows(thread.view);
@@ -39,14 +64,14 @@ export function statusMonitor(main: MainServices): StatusMonitor {
       const dropped = total["mailbox-full"] + total["dropped-oldest"];
       const traffic = { sent: messages.sent, shed: background + normal + high, dropped };
       stalls.tick(clock.nowMs(), state !== "running" || freezer.frozen.length > 0);
-      if (main.state !== "running") return;
+      if (main.state() !== "running") return;
       statusReader.sampleScores();
       const active = Math.min(agents.total, agents.active + (nodes?.inTransit() ?? 0));
       guards.tick(active + free, agents.total + free, traffic);
     },
 
     status(): MeshStatus {
-      const status = statusReader.read(main.state, main.stats());
+      const status = statusReader.read(main.state(), main.stats());
       const lastCascadeMs = scores.sinceCascadeMs(clock.nowMs());
       const isolatedAgents = countIsolated(thread.view);
       return {

@@ -10,7 +10,7 @@ import { ACTIVE } from "../coordination/registry/agent-state.ts";
 import { foldCluster, foldSector } from "../coordination/registry/aggregate.ts";
 import { MODES } from "../coordination/safeguards/operating-mode.ts";
 import { Count } from "../mailbox/layout.ts";
-import { initialProbes } from "./initial-probes.ts";
+import { initialProbes, type StartProbes } from "./initial-probes.ts";
 import { ProbeRetries } from "./probe-retries.ts";
 import type { SupervisionTree } from "./supervision-tree.ts";
 
@@ -51,7 +51,7 @@ export class Heartbeats implements Probes, TimerTarget {
   #heartbeatCount = 0;
   #hasProbes = false;
   readonly #unanswered: ProbeRetries;
-  readonly #initialProbes: ReturnType<typeof initialProbes>;
+  readonly #initialProbes: StartProbes;
 
   constructor(parts: HeartbeatsParts) {
     const { thread, arrivalPlanner } = parts;

@@ -14,6 +14,9 @@ const MAX_UNANSWERED = 256;
 /** Agents per timer callback, so that a round does not hold up the thread's turns. */
 const AGENTS_PER_STEP = 1_000;
 
+/** See {@link initialProbes}. */
+export type StartProbes = (from: number, to: number) => void;
+
 /**
  * Probes new remote agents more often than heartbeats do, as NTP's `iburst` does for a new server. At one sample per
  * heartbeat, lead times would be guesses for more than a minute after a start.
@@ -22,7 +25,7 @@ export function initialProbes(
   parts: HeartbeatsParts,
   unanswered: ProbeRetries,
   probes: Probes,
-): (from: number, to: number) => void {
+): StartProbes {
   const { thread, arrivalPlanner } = parts;
   const roundMs = thread.plan.heartbeatMs / ROUNDS_PER_HEARTBEAT;
   const timer: TimerTarget = { onTimer };

@@ -109,14 +109,13 @@ export class TestNetwork {
         throw new InvalidOptionError("kind", options.kind, "one of the remoteKinds of testMesh");
       const wait = `signature ${this.#count}`;
       const all = {
-        ...{
-          joinToken: kind.joinToken,
-          keyStore: this.#keyStore,
-          connectTimeoutMs: CONNECT_TIMEOUT_MS,
-        },
+        joinToken: kind.joinToken,
+        keyStore: this.#keyStore,
+        connectTimeoutMs: CONNECT_TIMEOUT_MS,
         ...options,
         ...(this.#watched({ actions, receive, act }) as object),
-        ...{ transport: this.#signing(link, wait), clock },
+        transport: this.#signing(link, wait),
+        clock,
       };
       this.outsideWaits.add(wait);
       return joinOne(all, { timing, handlerScope } as Runtime).finally(() =>

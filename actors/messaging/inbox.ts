@@ -167,9 +167,18 @@ export class Inbox implements LocalDelivery {
     const slot = this.overflow.allocate(bytes, true);
     if (slot === FULL) return;
     writeHeader(custody.words, custody.doubles, slot + SLOT_FRAME, bytes, {
-      ...{ kind: FrameKind.TELL, priority: 3, flags: 0, target: agent, source: agent, payload },
-      ...{ operation: 0, sequence: ++this.#thread.sequence, createdMs: nowMs },
-      ...{ deadlineMs: 0, release: 0, hash: 0 },
+      kind: FrameKind.TELL,
+      priority: 3,
+      flags: 0,
+      target: agent,
+      source: agent,
+      payload,
+      operation: 0,
+      sequence: ++this.#thread.sequence,
+      createdMs: nowMs,
+      deadlineMs: 0,
+      release: 0,
+      hash: 0,
     });
     codec.copyTo(custody, Frame.data(slot + SLOT_FRAME), payload);
     custody.describe(slot, agent, -1, 0);

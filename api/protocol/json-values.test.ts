@@ -8,8 +8,14 @@ const copy = (value) => decode(encodeValue(value, 20));
 
 test("any value arrives as structuredClone copies it", () => {
   const values = fc.anything({
-    ...{ withBigInt: true, withBoxedValues: true, withDate: true, withMap: true, withSet: true },
-    ...{ withSparseArray: true, withTypedArray: true, maxDepth: 4 },
+    withBigInt: true,
+    withBoxedValues: true,
+    withDate: true,
+    withMap: true,
+    withSet: true,
+    withSparseArray: true,
+    withTypedArray: true,
+    maxDepth: 4,
     key: fc.constantFrom("$", "__proto__", "toJSON", "1", "a", ""),
   });
   fc.assert(

@@ -78,7 +78,10 @@ async function lookWithTop(
   const data = mkdtempSync(join(tmpdir(), "bench-watched-"));
   const size = { ...mesh.topology, workers: mesh.status().workers.length };
   const control = await openControl({
-    ...{ data, size, env: process.env, commands: COMMANDS },
+    data,
+    size,
+    env: process.env,
+    commands: COMMANDS,
     mesh: Promise.resolve(mesh),
   });
   try {

@@ -129,8 +129,13 @@ class Gateway {
       const signature = signer.sign(Buffer.from(proofText(challenge, "lamp", key)));
       const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
       return {
-        ...{ type: "join", agent, kind: "lamp", key, joinToken: options.joinToken },
-        ...{ publicKey: hex(signer.publicKey), signature: hex(signature) },
+        type: "join",
+        agent,
+        kind: "lamp",
+        key,
+        joinToken: options.joinToken,
+        publicKey: hex(signer.publicKey),
+        signature: hex(signature),
       };
     });
     while (joins.length > 0) this.#socket.send(JSON.stringify(joins.splice(0, JOINS_PER_FRAME)));

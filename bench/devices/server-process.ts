@@ -74,7 +74,10 @@ async function bareServer(): Promise<Server> {
 async function measure(server: Server): Promise<Pick<ServerAnswer, "cpu" | "perSecond">> {
   const rates: number[] = [];
   const bench = new Bench({
-    ...{ warmupIterations: 2, warmupTime: 0, iterations: WINDOWS, time: 0 },
+    warmupIterations: 2,
+    warmupTime: 0,
+    iterations: WINDOWS,
+    time: 0,
     throws: true,
   });
   bench.add(
@@ -98,7 +101,9 @@ async function measure(server: Server): Promise<Pick<ServerAnswer, "cpu" | "perS
 const server = await (asked.server === "mesh" ? meshServer() : bareServer());
 const agents = asked.connections * asked.agentsEach;
 const options: FleetOptions = {
-  ...{ ...asked, url: server.url, heartbeatMs },
+  ...asked,
+  url: server.url,
+  heartbeatMs,
   ...(asked.server === "mesh" && { joinToken: JOIN_TOKEN }),
 };
 try {

@@ -8,7 +8,11 @@ export interface SampleState<State = never> {
 
 function board(size: number): SampleState<{ count: number; cards: { votes: number }[] }> {
   const card = (id: number): object => ({
-    ...{ id, title: `card ${id}`, done: false, tags: ["a", "b"], votes: 0 },
+    id,
+    title: `card ${id}`,
+    done: false,
+    tags: ["a", "b"],
+    votes: 0,
     text: "some words of a card, é",
   });
   return {

@@ -42,7 +42,12 @@ describe("the status box", () => {
 
   test("reports signatures only when some were refused", () => {
     const trust = {
-      ...{ level: "all", meshId: "", root: "", kept: false, signed: 9, verified: 7 },
+      level: "all",
+      meshId: "",
+      root: "",
+      kept: false,
+      signed: 9,
+      verified: 7,
       refused: Object.fromEntries(REFUSALS.map((reason) => [reason, 0])),
     } as TrustStatus;
     assert.notInclude(renderStatus(statusOf({ trust }), PLAIN), "Trust");
@@ -61,7 +66,10 @@ describe("the status box", () => {
     const box = renderStatus(
       statusOf({
         nodes: {
-          ...{ name: "one", connected: true, unhosted: 0, held: 0 },
+          name: "one",
+          connected: true,
+          unhosted: 0,
+          held: 0,
           nodes: [
             { ...node, name: "one", here: true, orchestrator: true },
             { ...node, name: "two", latencyMs: 0.5, silentMs: 4_000 },

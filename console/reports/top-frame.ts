@@ -104,8 +104,13 @@ export function namedFrame(
   if (by === undefined || per !== "agent") return undefined;
   const ranking = mesh.named?.ranking({ by, kind: within?.replace(/:\*$/, ""), limit });
   return Promise.resolve(ranking ?? []).then((named) => ({
-    ...{ status: statusDocument(mesh.status()), per, sort: by, within },
-    ...{ agents: [], groups: [], named },
+    status: statusDocument(mesh.status()),
+    per,
+    sort: by,
+    within,
+    agents: [],
+    groups: [],
+    named,
   }));
 }
 

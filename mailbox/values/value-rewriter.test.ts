@@ -82,8 +82,13 @@ describe.each(MODES)("in mode %s", (mode) => {
 describe("mode exact", () => {
   test("carries what structuredClone does, and forwarding changes nothing more", () => {
     const anything = fc.anything({
-      ...{ withBigInt: true, withBoxedValues: true, withMap: true, withSet: true },
-      ...{ withSparseArray: true, withTypedArray: true, withNullPrototype: true },
+      withBigInt: true,
+      withBoxedValues: true,
+      withMap: true,
+      withSet: true,
+      withSparseArray: true,
+      withTypedArray: true,
+      withNullPrototype: true,
       key: fc.oneof(fc.string({ unit: "binary" }), fc.constantFrom("__proto__", "__keys__")),
       stringUnit: fc.integer({ min: 0, max: 0xffff }).map((code) => String.fromCharCode(code)),
       maxDepth: 3,

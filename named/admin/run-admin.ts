@@ -90,7 +90,11 @@ export function runAdmin(parts: RunAdminParts): Runs {
     const text =
       thrown instanceof Error ? `${thrown.name}: ${thrown.message}` : printed(thrown, TEXT);
     return {
-      ...{ type, name, depth, startedMs, attempts: Math.max(1, attempts) },
+      type,
+      name,
+      depth,
+      startedMs,
+      attempts: Math.max(1, attempts),
       ...(type === "step" && id !== undefined && { id }),
       ...(endedMs !== undefined && { endedMs }),
       ...(error !== undefined && { error: text.slice(0, TEXT) }),
@@ -170,7 +174,12 @@ function notFound(agent: string, id: unknown): MeshError {
 function summaryOf(agent: string, record: RunRecord): RunSummary {
   const { id, action, startedMs, failures, error, isCancelled, expiresMs, wakeMs } = record;
   return {
-    ...{ agent, id, action, status: record.status as RunSummary["status"], startedMs, failures },
+    agent,
+    id,
+    action,
+    status: record.status as RunSummary["status"],
+    startedMs,
+    failures,
     ...(error !== undefined && { error }),
     ...(isCancelled && { isCancelled }),
     ...(wakeMs !== undefined && { wakeMs }),

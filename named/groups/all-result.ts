@@ -25,8 +25,12 @@ import type { Roster } from "./roster.ts";
 export type Outcomes = Map<string, AllOutcome<unknown>>;
 
 const NO_AGENTS: QuorumDecision = Object.freeze({
-  ...{ achieved: true, decision: "PROCEED", confidence: 1 },
-  ...{ readyCount: 0, conflictCount: 0, transitCount: 0 },
+  achieved: true,
+  decision: "PROCEED",
+  confidence: 1,
+  readyCount: 0,
+  conflictCount: 0,
+  transitCount: 0,
 } as const);
 
 /** No result came in time, whether or not the action has begun. */
@@ -187,7 +191,10 @@ export function allResult(
       rows?.addOutcomes(outcomes);
       return outcomes;
     },
-    ...{ selected, ...counts, skippedBy, elapsedMs },
+    selected,
+    ...counts,
+    skippedBy,
+    elapsedMs,
     operationId: operation?.operationId,
     arrivalMs: operation?.arrivalMs,
     get acting() {

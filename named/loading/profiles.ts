@@ -1,5 +1,6 @@
 import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
 import {
+  type ArrivalColumns,
   arrivalColumns,
   BINS,
   COUNT,
@@ -47,7 +48,7 @@ export class Profiles {
   readonly #view: ThreadView;
   readonly #firstRow: number;
   /** Only the default predictor's layout is known. */
-  readonly #predictor: ReturnType<typeof arrivalColumns> | undefined;
+  readonly #predictor: ArrivalColumns | undefined;
   readonly #evidence: Evidence;
   readonly #actions: ActionEstimates;
   /** By row: the processing time, ms, and the samples of the profile that the store has. The time is NaN without one. */

@@ -129,7 +129,9 @@ export function calling(
 
   const childOptions = (): ChildOptions => ({
     ...options,
-    ...{ header: fieldsOf(header), args: argumentsOf(plain), timeoutMs },
+    header: fieldsOf(header),
+    args: argumentsOf(plain),
+    timeoutMs,
     beginMs: options.timeoutMs ?? CALL_TIMEOUT_MS,
   });
 

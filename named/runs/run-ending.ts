@@ -124,8 +124,16 @@ function writeResult(
   const isOneWay = run?.log?.record.isOneWay === true;
   const record: RunRecord = {
     id: run?.id ?? keyedRunId(activation.name, action, keyOf(header) as string),
-    ...{ format: RUN_FORMAT, action, origin, status: "finished", isOneWay },
-    ...{ startedMs: nowMs, updatedMs: nowMs, failures: 0, entries: 0, keySuffix: 0 },
+    format: RUN_FORMAT,
+    action,
+    origin,
+    status: "finished",
+    isOneWay,
+    startedMs: nowMs,
+    updatedMs: nowMs,
+    failures: 0,
+    entries: 0,
+    keySuffix: 0,
     isCancelled: run?.isCancellationDelivered,
     expiresMs: nowMs + keepMs,
   };
@@ -168,7 +176,10 @@ export function suspendRun(parts: LogParts, last: Transaction, run: Run, wakeMs:
   const log = run.log as RunLog;
   const next: RunRecord = {
     ...log.record,
-    ...{ wakeMs, wasSuspended: true, isMessageTaken: !run.awaitsMessage, entries: run.size },
+    wakeMs,
+    wasSuspended: true,
+    isMessageTaken: !run.awaitsMessage,
+    entries: run.size,
   };
   log.keep(last, next);
   updateRuns(parts, last, { id: next.id, next });
@@ -235,7 +246,10 @@ export function failRun(
   const status = isCancelled ? "cancelled" : fate === "retry" ? "retrying" : "failed";
   const record: RunRecord = {
     ...log.record,
-    ...{ status, updatedMs: nowMs, failures: log.record.failures + 1, entries: run.size },
+    status,
+    updatedMs: nowMs,
+    failures: log.record.failures + 1,
+    entries: run.size,
     error: summaryOf(describeError(error, MAX_ERROR_BYTES)),
     expiresMs: Number.isFinite(keepMs) ? nowMs + keepMs : undefined,
     // After a departure, the history still belongs to the earlier state.

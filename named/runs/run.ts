@@ -537,8 +537,12 @@ export class Run {
       const awake = record.wakeMs === undefined ? record : { ...record, wakeMs: undefined };
       const retry: RunRecord = {
         ...record,
-        ...{ status: "open", expiresMs: undefined, isFirst: !transaction.activation.exists },
-        ...{ deadlineAtMs: undefined, isPastDeadline: undefined, isCompensationCut: undefined },
+        status: "open",
+        expiresMs: undefined,
+        isFirst: !transaction.activation.exists,
+        deadlineAtMs: undefined,
+        isPastDeadline: undefined,
+        isCompensationCut: undefined,
       };
       this.#log = new RunLog(this.#parts, transaction, record.status === "open" ? awake : retry);
       return this.#log;
@@ -548,9 +552,16 @@ export class Run {
     const { idempotencyKey, isRunCall } = fieldsOf(header);
     const startedMs = this.wallMs();
     const record: RunRecord = {
-      ...{ format: RUN_FORMAT, id: this.id, action, status: "open", failures: 0, entries: 0 },
+      format: RUN_FORMAT,
+      id: this.id,
+      action,
+      status: "open",
+      failures: 0,
+      entries: 0,
       origin: originOf(action, keyOf(header), () => originId),
-      ...{ startedMs, updatedMs: startedMs, isOneWay: isOneWay(this.#parts.thread, cell) },
+      startedMs,
+      updatedMs: startedMs,
+      isOneWay: isOneWay(this.#parts.thread, cell),
       keySuffix: scheduled?.call.failures ?? 0,
       scheduleId: scheduled?.call.id,
       deadlineAtMs: transaction.deadlineAtMs,

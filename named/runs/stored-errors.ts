@@ -15,8 +15,18 @@ const CLASS = "\0class";
 type ErrorClass = abstract new (...args: never[]) => Error;
 
 const BUILT_IN = {
-  ...{ Error, TypeError, RangeError, SyntaxError, ReferenceError, URIError, EvalError },
-  ...{ AggregateError, DOMException, LlmError, RefusalError, ...meshErrors },
+  Error,
+  TypeError,
+  RangeError,
+  SyntaxError,
+  ReferenceError,
+  URIError,
+  EvalError,
+  AggregateError,
+  DOMException,
+  LlmError,
+  RefusalError,
+  ...meshErrors,
 };
 
 /** Encodes what was thrown, and restores it with its class if that is built in or the kinds' module exports it. */

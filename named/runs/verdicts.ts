@@ -16,9 +16,19 @@ export function verdictOf(
   nowMs: number,
 ): RunRecord {
   return {
-    ...{ format: RUN_FORMAT, id: digestOf(CANCEL + origin), origin: CANCEL + origin },
-    ...{ action, request, status: "finished", startedMs: nowMs, updatedMs: nowMs },
-    ...{ failures: 0, entries: 0, isOneWay: true, keySuffix: 0, expiresMs: nowMs + KEEP_MS },
+    format: RUN_FORMAT,
+    id: digestOf(CANCEL + origin),
+    origin: CANCEL + origin,
+    action,
+    request,
+    status: "finished",
+    startedMs: nowMs,
+    updatedMs: nowMs,
+    failures: 0,
+    entries: 0,
+    isOneWay: true,
+    keySuffix: 0,
+    expiresMs: nowMs + KEEP_MS,
   };
 }
 

@@ -3,7 +3,11 @@ import type { StoreAccess, StoredAgent } from "./store.ts";
 import { remoteStore, serveStore } from "./store-rpc.ts";
 
 const agent = (name: string, bytes: number): StoredAgent => ({
-  ...{ name, hash: 0, revision: 1, dueMs: undefined, profile: undefined },
+  name,
+  hash: 0,
+  revision: 1,
+  dueMs: undefined,
+  profile: undefined,
   record: Buffer.alloc(bytes, name),
 });
 

@@ -161,7 +161,11 @@ export class LineParser {
     // From the epoch, because only the expression and the time zone are checked.
     if (cron !== undefined) firstCronMs(cron, 0);
     return {
-      ...{ id, action, dueMs, everyMs: everyMs ?? 0, failures: 0 },
+      id,
+      action,
+      dueMs,
+      everyMs: everyMs ?? 0,
+      failures: 0,
       args: this.#codec.copyOf(args, `${label}.args`),
       ...(cron && { cron }),
       ...(createdMs !== undefined && { createdMs }),

@@ -52,7 +52,10 @@ function delegation(parts: Parts, run: Run, call: GroupCall, plain: Operation): 
   const defaultMs = parts.catalog.find(call.kind)?.outline.timeoutMs;
   const timeoutMs = given.timeoutMs === defaultMs ? undefined : given.timeoutMs;
   const options: ChildOptions = {
-    ...{ ...given, header: { address: caller }, args, timeoutMs },
+    ...given,
+    header: { address: caller },
+    args,
+    timeoutMs,
     beginMs: defaultMs ?? CALL_TIMEOUT_MS,
   };
 

@@ -27,8 +27,13 @@ function createNode({ store = new MemoryStore(), maxConnections = 100 } = {}) {
     onStop: ignore,
     attach: async (_kind, _key, _capabilities, session) => ({
       index: sessions.push(session),
-      ...{ capabilities: [], heartbeat: ignore, ready: ignore, acted: ignore, failed: ignore },
-      ...{ detach: ignore, call: async () => 1 },
+      capabilities: [],
+      heartbeat: ignore,
+      ready: ignore,
+      acted: ignore,
+      failed: ignore,
+      detach: ignore,
+      call: async () => 1,
     }),
   };
   const keys = new KeyRegistry(store, clock);
@@ -72,7 +77,9 @@ function createNode({ store = new MemoryStore(), maxConnections = 100 } = {}) {
         return device.receivedBytes;
       },
       close: (_code, reason) => Object.assign(device, { reason }),
-      ...{ bufferedBytes: 0, pause: ignore, resume: ignore },
+      bufferedBytes: 0,
+      pause: ignore,
+      resume: ignore,
     });
     device.send = (frame) => device.connection.receive(Buffer.from(JSON.stringify(frame)));
     device.heartbeat = () => {
@@ -217,7 +224,8 @@ test("a revocation on one node reaches a device on another, also after an outage
   const store = new MemoryStore();
   let isDown = false;
   const flaky = {
-    ...{ swap: store.swap.bind(store), counts: store.counts.bind(store) },
+    swap: store.swap.bind(store),
+    counts: store.counts.bind(store),
     load: (names) => (isDown ? Promise.reject(new Error("down")) : store.load(names)),
   };
   const [here, there] = [createNode({ store: flaky }), createNode({ store })];
@@ -237,15 +245,17 @@ test("fuzz: no sequence of frames makes the endpoint fail or keep anything", asy
   const bystander = await connect().join("bystander");
   const frame = () => ({
     type: pick("join", "join", "leave", "ready", "acted", "failed", "call", "rekey"),
-    ...{ agent: pick(0, 0, 1, 2, 3, 65_535), id: pick("1", "2"), at: pick(0, -1e15, 1e300) },
-    ...{ kind: pick("bulb", "bulb", "#", ""), key: pick("bystander", "x", "\0", "é".repeat(400)) },
-    ...{
-      action: "a",
-      error: { message: "m" },
-      joinToken: pick("token", ""),
-      ticket: pick("", "t"),
-    },
-    ...{ publicKey: pick("00", "ab").repeat(32), signature: pick("00", "ff").repeat(64) },
+    agent: pick(0, 0, 1, 2, 3, 65_535),
+    id: pick("1", "2"),
+    at: pick(0, -1e15, 1e300),
+    kind: pick("bulb", "bulb", "#", ""),
+    key: pick("bystander", "x", "\0", "é".repeat(400)),
+    action: "a",
+    error: { message: "m" },
+    joinToken: pick("token", ""),
+    ticket: pick("", "t"),
+    publicKey: pick("00", "ab").repeat(32),
+    signature: pick("00", "ff").repeat(64),
   });
   for (let round = 0; round < 150; round++) {
     const device = await connect().join(`d${round}`);

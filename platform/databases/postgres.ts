@@ -389,7 +389,9 @@ function sizeOf(values: readonly PgValue[], bytesPerByte = 1): number {
 /** Settings by which the server notices a client that is gone. */
 function sessionLimits(version: number): Record<string, number> {
   return {
-    ...{ tcp_keepalives_idle: 10, tcp_keepalives_interval: 5, tcp_keepalives_count: 2 },
+    tcp_keepalives_idle: 10,
+    tcp_keepalives_interval: 5,
+    tcp_keepalives_count: 2,
     tcp_user_timeout: SESSION_MS,
     ...(version >= 140_000 && { idle_session_timeout: SESSION_MS }),
   };

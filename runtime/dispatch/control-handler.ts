@@ -29,7 +29,7 @@ import type { FrameMemory } from "../../mailbox/ring.ts";
 import { backupCoordinator } from "../../supervisors/backup-coordinator.ts";
 import { RepairHandler } from "../../supervisors/healing/repair-handler.ts";
 import { operatorRestarts } from "../../supervisors/operator-restarts.ts";
-import type { Dispatcher } from "./dispatcher.ts";
+import type { ThreadComponents } from "./thread-components.ts";
 
 /** Longest text of a message that is shown. */
 const MAX_MESSAGE_TEXT = 1024;
@@ -48,14 +48,18 @@ function isOwnBusiness(request: Request, asker: number, topology: Topology): boo
   return rowOfRef(topology, request.watcher) === asker;
 }
 
+/** Carries out the CONTROL frame at `word`. */
+export type ControlHandler = (ring: FrameMemory, word: number) => void;
+
 /** Carries out CONTROL requests; they travel on the urgent lane and are answered at once, between turns. */
-export function controlHandler(dispatcher: Dispatcher): (ring: FrameMemory, word: number) => void {
-  const { thread, view, ports, hooks, cells, payloadReader, inbox, outbox, aborts } = dispatcher;
-  const { lifecycle, turnRunner, deathWatch, checkpoints, resourceSnapshots } = dispatcher;
-  const { supervisionTree, roles, heartbeats, sectorCoordinator } = dispatcher;
-  const repairHandler = new RepairHandler(dispatcher);
-  const restart = operatorRestarts(dispatcher);
-  const assumeBackup = backupCoordinator(dispatcher);
+export function controlHandler(components: ThreadComponents): ControlHandler {
+  const { thread, hooks, cells, payloadReader, inbox, outbox, aborts } = components;
+  const { lifecycle, turnRunner, deathWatch, checkpoints, resourceSnapshots } = components;
+  const { supervisionTree, roles, heartbeats, sectorCoordinator } = components;
+  const { view, ports } = thread;
+  const repairHandler = new RepairHandler(components);
+  const restart = operatorRestarts(components);
+  const assumeBackup = backupCoordinator(components);
 
   function execute(target: number, request: Request, asker: number): unknown {
     switch (request.verb) {

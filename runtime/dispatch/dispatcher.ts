@@ -1,35 +1,8 @@
-import { ActorHost } from "../../actors/actor-host.ts";
-import { ActorLifecycle } from "../../actors/actor-lifecycle.ts";
-import { BehaviorSwap } from "../../actors/behavior-swap.ts";
-import { CellTable } from "../../actors/cell-table.ts";
-import { Checkpoints } from "../../actors/checkpoints.ts";
-import { ContextIntegrity } from "../../actors/context-integrity.ts";
-import { DeathWatch } from "../../actors/death-watch.ts";
-import { type Cycle, Hooks } from "../../actors/hooks.ts";
-import { Aborts } from "../../actors/messaging/aborts.ts";
-import { AckBatcher, acknowledge } from "../../actors/messaging/ack-batcher.ts";
-import { AskSender } from "../../actors/messaging/ask-sender.ts";
-import { CapabilityGuard } from "../../actors/messaging/capability-guard.ts";
-import { DeadLetterRouter } from "../../actors/messaging/dead-letter-router.ts";
-import { Inbox } from "../../actors/messaging/inbox.ts";
-import { PayloadReader } from "../../actors/messaging/payload-reader.ts";
-import type { PendingAsks } from "../../actors/messaging/pending-asks.ts";
-import { ReplyRouter } from "../../actors/messaging/reply-router.ts";
-import { ArrivalPlanner } from "../../actors/operations/sector/arrival-planner.ts";
-import { SectorCoordinator } from "../../actors/operations/sector/sector-coordinator.ts";
-import { ResourceSnapshots } from "../../actors/resource-snapshots.ts";
-import { MailboxOverflow } from "../../actors/sending/mailbox-overflow.ts";
-import { Outbox } from "../../actors/sending/outbox.ts";
-import { SendDeduplicator } from "../../actors/sending/send-deduplicator.ts";
-import { SharedPayloads } from "../../actors/sending/shared-payloads.ts";
-import { Spans } from "../../actors/sending/spans.ts";
-import { StopHooks } from "../../actors/stop-hooks.ts";
+import type { Cycle } from "../../actors/hooks.ts";
+import { acknowledge } from "../../actors/messaging/ack-batcher.ts";
 import { framesPerCommit } from "../../actors/thread/commit-size.ts";
-import { ThreadContext, type ThreadPorts } from "../../actors/thread/context.ts";
+import type { ThreadPorts } from "../../actors/thread/context.ts";
 import type { MeshPlan, ThreadView } from "../../actors/thread/memory.ts";
-import { TurnRunner } from "../../actors/turns/turn-runner.ts";
-import type { GrowingCapabilityTable } from "../../coordination/registry/capability.ts";
-import { createCapabilityTable } from "../../coordination/registry/capability.ts";
 import { FrameKind, frameFault } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { InLane } from "../../mailbox/lanes.ts";
@@ -43,14 +16,9 @@ import {
 import type { FrameMemory, FrameReader, Ring } from "../../mailbox/ring.ts";
 import type { GuardedReader } from "../../platform/trust/lanes/lane-guard.ts";
 import type { Refusal } from "../../platform/trust/lanes/trust-plan.ts";
-import { FreezeBarrier } from "../../storage/freeze/freeze-barrier.ts";
-import { ThreadJournal } from "../../storage/journal/thread-journal.ts";
-import { ConflictReporter } from "../../supervisors/conflicts/conflict-reporter.ts";
-import { Heartbeats } from "../../supervisors/heartbeats.ts";
-import { Roles } from "../../supervisors/roles.ts";
-import { SupervisionTree } from "../../supervisors/supervision-tree.ts";
-import { controlHandler } from "./control-handler.ts";
+import { type ControlHandler, controlHandler } from "./control-handler.ts";
 import { tellMain } from "./main-frames.ts";
+import { ThreadComponents } from "./thread-components.ts";
 
 /**
  * Timers fired per cycle. Thousands of agents that aim for the same T wake at once; without a limit they would delay
@@ -63,42 +31,8 @@ const TIMERS_PER_CYCLE = 32;
  * knows nothing of threads or the event loop (see `shard.ts`), so the same cycle runs in a worker, on main and in the
  * simulator.
  */
-export class Dispatcher implements Cycle, FrameReader, GuardedReader {
-  readonly thread: ThreadContext;
-  readonly hooks: Hooks;
-  readonly cells: CellTable;
-  readonly capabilities: GrowingCapabilityTable;
-  readonly payloads: SharedPayloads;
-  readonly payloadReader: PayloadReader;
-  readonly spans: Spans;
-  readonly deduplicator: SendDeduplicator;
-  readonly checkpoints: Checkpoints;
-  readonly outbox: Outbox;
-  readonly replyRouter: ReplyRouter;
-  readonly asks: PendingAsks;
-  readonly deadLetterRouter: DeadLetterRouter;
-  readonly aborts: Aborts;
-  readonly inbox: Inbox;
-  readonly ackBatcher: AckBatcher;
-  readonly capabilityGuard: CapabilityGuard;
-  readonly askSender: AskSender;
-  readonly stopHooks: StopHooks;
-  readonly deathWatch: DeathWatch;
-  readonly contextIntegrity: ContextIntegrity;
-  readonly behaviorSwap: BehaviorSwap;
-  readonly resourceSnapshots: ResourceSnapshots;
-  readonly lifecycle: ActorLifecycle;
-  readonly turnRunner: TurnRunner;
-  readonly arrivalPlanner: ArrivalPlanner;
-  readonly sectorCoordinator: SectorCoordinator;
-  readonly conflictReporter: ConflictReporter;
-  readonly supervisionTree: SupervisionTree;
-  readonly roles: Roles;
-  readonly heartbeats: Heartbeats;
-  readonly freezeBarrier: FreezeBarrier;
-  /** Undefined on a mesh without a data directory. */
-  readonly journal: ThreadJournal | undefined;
-  readonly #onControl: ReturnType<typeof controlHandler>;
+export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, GuardedReader {
+  readonly #onControl: ControlHandler;
   #inCycle = false;
   #lane!: InLane;
   #laneIndex = 0;
@@ -106,66 +40,9 @@ export class Dispatcher implements Cycle, FrameReader, GuardedReader {
   /** The last cycle left frames, timers or turns for the next. */
   #isBehind = false;
 
-  /**
-   * Builds the thread's parts from the bottom up, and then connects the hooks through which they call upwards. A part
-   * picks what it needs from `this`, so it must come after those.
-   */
   constructor(plan: MeshPlan, view: ThreadView, ports: ThreadPorts) {
-    const thread = new ThreadContext(plan, view, ports);
-    const hooks = new Hooks();
-    this.thread = thread;
-    this.hooks = hooks;
-    this.cells = new CellTable();
-    this.capabilities = createCapabilityTable(plan.capabilities);
-    this.payloads = new SharedPayloads(thread);
-    this.payloadReader = new PayloadReader(thread, this.payloads);
-    this.spans = new Spans(thread, this.payloads);
-    this.deduplicator = new SendDeduplicator(thread, hooks);
-    this.checkpoints = new Checkpoints(thread, hooks);
-    const { cells, deduplicator, checkpoints } = this;
-    const overflow = new MailboxOverflow(thread, checkpoints, deduplicator);
-    this.outbox = new Outbox({ ...this, overflow });
-    this.replyRouter = new ReplyRouter(this);
-    this.asks = this.replyRouter.asks;
-    this.deadLetterRouter = new DeadLetterRouter(this);
-    this.aborts = new Aborts(this);
-    this.inbox = new Inbox({ ...this, overflow });
-    this.ackBatcher = new AckBatcher(thread, this.outbox);
-    this.capabilityGuard = new CapabilityGuard(this);
-    this.askSender = new AskSender(this);
-    this.stopHooks = new StopHooks(thread);
-    this.deathWatch = new DeathWatch(thread, this.outbox);
-    this.contextIntegrity = new ContextIntegrity(thread, hooks);
-    this.behaviorSwap = new BehaviorSwap(this);
-    this.resourceSnapshots = new ResourceSnapshots(thread, cells, deduplicator, this.deathWatch);
-    this.lifecycle = new ActorLifecycle(this);
-    this.turnRunner = new TurnRunner(this);
-    this.arrivalPlanner = new ArrivalPlanner(this);
-    this.supervisionTree = new SupervisionTree(this);
-    this.roles = new Roles(thread, this.lifecycle, this.supervisionTree);
-    this.heartbeats = new Heartbeats(this);
-    this.sectorCoordinator = new SectorCoordinator({ ...this, probes: this.heartbeats });
-    this.conflictReporter = new ConflictReporter(this);
-    this.freezeBarrier = new FreezeBarrier(thread, hooks, this.outbox, this.resourceSnapshots);
-    this.journal =
-      plan.journal && new ThreadJournal(thread, hooks, deduplicator, checkpoints, plan.journal);
-
-    hooks.bind({
-      cycle: this,
-      asks: this.asks,
-      deadLetters: this.deadLetterRouter,
-      inbox: this.inbox,
-      cellHost: new ActorHost(this),
-      lifecycle: this.lifecycle,
-      turns: this.turnRunner,
-      timings: this.arrivalPlanner,
-      operations: this.sectorCoordinator,
-      conflicts: this.conflictReporter,
-      supervisor: this.supervisionTree,
-      roles: this.roles,
-      freezeGate: this.freezeBarrier,
-      journal: this.journal,
-    });
+    super(plan, view, ports);
+    this.hooks.bind({ cycle: this });
     this.#onControl = controlHandler(this);
   }
 

@@ -5,18 +5,17 @@ import { FrameKind, frameTrinary } from "../../mailbox/frame.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 import type { FrameMemory } from "../../mailbox/ring.ts";
 import { agentInConflict } from "../../supervisors/conflicts/conflict-reporter.ts";
-import type { Dispatcher } from "./dispatcher.ts";
+import type { ThreadComponents } from "./thread-components.ts";
 
-/** Hands such a frame on to main; false for one of another kind. */
+/** Passes on a frame that only main reads, such as a report or a dead letter. Returns false for any other kind. */
 export function tellMain(
-  dispatcher: Dispatcher,
+  { thread, hooks, payloadReader }: Pick<ThreadComponents, "thread" | "hooks" | "payloadReader">,
   kind: number,
   ring: FrameMemory,
   word: number,
 ): boolean {
-  const { payloadReader, ports } = dispatcher;
-  const { gateway } = dispatcher.hooks;
-  const { sink } = ports;
+  const { gateway } = hooks;
+  const { sink } = thread.ports;
   const { words, doubles, bytes } = ring;
   switch (kind) {
     case FrameKind.ACK:
@@ -27,8 +26,8 @@ export function tellMain(
       return true;
     case FrameKind.RESPONSE: {
       const operation = Frame.operation(doubles, word);
-      if (Frame.source(words, word) === dispatcher.view.topology.orchestrator) {
-        readResponses(ring, word, dispatcher.thread.codec, (agent, answer) =>
+      if (Frame.source(words, word) === thread.view.topology.orchestrator) {
+        readResponses(ring, word, thread.codec, (agent, answer) =>
           sink?.onResponse(agent, operation, 1, answer),
         );
         return true;

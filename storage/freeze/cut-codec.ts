@@ -9,7 +9,12 @@ import {
   checkCut,
 } from "../../api/mesh/cut.ts";
 import type { ArrivalShare } from "../../coordination/prediction/arrival-move.ts";
-import { type ActorResource, resourceOf, rowOf } from "../../mailbox/actor-resource.ts";
+import {
+  type ActorResource,
+  type ResourceRow,
+  resourceOf,
+  rowOf,
+} from "../../mailbox/actor-resource.ts";
 import { bytesOfFirstName, FIRST_NAME_BYTES, firstNameOf } from "../../mailbox/origin-id.ts";
 
 /*
@@ -287,7 +292,7 @@ function encodeMessage(message: CutMessage, section: Buffer, at: number): void {
  * A belonging: kind, owner, counterpart and module (u32 each); time left and period (f64); data length (u32); and the
  * data, which is a timer's message or the name of a child's behavior.
  */
-function encodeRow(row: ReturnType<typeof rowOf>, section: Buffer, at: number): void {
+function encodeRow(row: ResourceRow, section: Buffer, at: number): void {
   section.writeUInt32LE(row.kind, at);
   section.writeUInt32LE(row.owner, at + 4);
   section.writeUInt32LE(row.peer, at + 8);

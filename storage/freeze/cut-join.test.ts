@@ -102,8 +102,13 @@ test("isolations and suspensions from any node apply to the joined cut, each thr
     circuits: [{ target, reason: "", probeInMs: 0 }],
     threats: [
       {
-        ...{ id: "threat-1", kind: "orchestrator_compromise", subject: name, state: "open" },
-        ...{ detectedMs: 0, evidence: [], responses: [] },
+        id: "threat-1",
+        kind: "orchestrator_compromise",
+        subject: name,
+        state: "open",
+        detectedMs: 0,
+        evidence: [],
+        responses: [],
       },
     ],
     suspended: [[name, "threat-1"]],

@@ -16,7 +16,7 @@ import { JOURNAL_CONTROL_WORDS } from "../../mailbox/layout.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { SEGMENT_BYTES } from "./journal.ts";
 import { ExtentFile } from "./journal-extent.ts";
-import { JOURNAL_DIRECTORY, openJournalFiles } from "./journal-files.ts";
+import { JOURNAL_DIRECTORY, type JournalFolder, openJournalFiles } from "./journal-files.ts";
 import { messagesOf, type RecoveredJournal, recoverJournal } from "./journal-recovery.ts";
 import { JournalWriter } from "./journal-writer.ts";
 
@@ -29,7 +29,7 @@ export type WaitingCall = Pick<DeadMark, "origin" | "sequence">;
  */
 export class StoppedJournal {
   readonly #dataDir: string;
-  readonly #files: ReturnType<typeof openJournalFiles>;
+  readonly #files: JournalFolder;
 
   constructor(dataDir: string) {
     this.#dataDir = dataDir;

@@ -354,7 +354,10 @@ describe("an operator", () => {
     await mesh.advance(500);
     const [{ agent, id }] = await runs();
     expect(await mesh.named.runs.show(agent, id)).toMatchObject({
-      ...{ agent: "job:a", action: "work", status: "open", args: "[ 'Oslo' ]" },
+      agent: "job:a",
+      action: "work",
+      status: "open",
+      args: "[ 'Oslo' ]",
       history: [
         { type: "step", name: "charge", attempts: 1, isKept: true },
         { type: "step", name: "hotel", error: "Error: down", isKept: false },

@@ -102,8 +102,13 @@ export const missing: DeviceActions<Lamp> = {};
 
 test("its calls are typed, in a project without Node's types", () => {
   const compilerOptions = {
-    ...{ strict: true, noEmit: true, types: [], lib: ["es2022", "dom"] },
-    ...{ target: "es2022", module: "esnext", moduleResolution: "bundler" },
+    strict: true,
+    noEmit: true,
+    types: [],
+    lib: ["es2022", "dom"],
+    target: "es2022",
+    module: "esnext",
+    moduleResolution: "bundler",
   };
   const directory = project({
     "page.ts": TYPED_PAGE,

@@ -89,7 +89,10 @@ test("start gives kinds the model of --llm-url, and its key only to that endpoin
   const own = { url: "http://127.0.0.1:2/v1", model: "n" };
   expect(llmOf({})).toBeUndefined();
   expect(llmOf({ llmUrl: url, llmModel: "m", llm: '{"maxTokens":9}' })).toEqual({
-    ...{ url, model: "m", apiKey: { env: "MESH_LLM_KEY" }, maxTokens: 9 },
+    url,
+    model: "m",
+    apiKey: { env: "MESH_LLM_KEY" },
+    maxTokens: 9,
   });
   expect(llmOf({ llmUrl: url, llm: own })).toEqual(own);
   expect(() => llmOf({ llm: '{"apiKey": "hunter2"' })).toThrow(/llm: expected (?!.*hunter2)/);

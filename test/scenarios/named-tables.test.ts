@@ -34,7 +34,11 @@ describe.each(["memory", "SQLite"])("tables in %s", (store) => {
     const place = fc.nat(KEYS.length - 1);
     const command = fc.record({
       writes: fc.array(fc.tuple(place, fc.constantFrom(0, 1, 900)), { maxLength: 4 }),
-      ...{ from: place, to: place, reverse: fc.boolean(), limit: fc.nat(8), fate: fc.nat(40) },
+      from: place,
+      to: place,
+      reverse: fc.boolean(),
+      limit: fc.nat(8),
+      fate: fc.nat(40),
     });
     let model = new Map();
     for (const [i, { writes, from, to, reverse, limit, fate }] of fc

@@ -163,13 +163,11 @@ async function cluster(kinds = CLIENT_KINDS) {
   ]);
   onTestFinished(() => Promise.all([nats.stop(), postgres.stop()]));
   const optionsOf = (name) => ({
-    ...{
-      kinds: kinds.href,
-      maxActive: 600,
-      workers: 1,
-      log: "silent",
-      dataDir: temporaryDirectory(),
-    },
+    kinds: kinds.href,
+    maxActive: 600,
+    workers: 1,
+    log: "silent",
+    dataDir: temporaryDirectory(),
     store: { url: postgres.url("postgres"), password: OWNER_PASSWORD, node: name },
     nodes: { join: nats.url, secret: SECRET, name },
   });

@@ -187,7 +187,10 @@ describe("the newest operation", () => {
   const counts = { planned: 0, sent: 0, ready: 0, acted: 0, conflict: 0, failed: 0, skipped: 0 };
   const wave = {
     ...({ id: "op-1", verb: "sync", strategy: "wave", hold: false } as const),
-    ...{ createdMs: 1, arrivalMs: undefined, endedMs: 201, moments: undefined },
+    createdMs: 1,
+    arrivalMs: undefined,
+    endedMs: 201,
+    moments: undefined,
     sectors: { expected: 3, confirmed: 1 },
     clusters: { expected: 6, reached: 0 },
     agents: { selected: 24, ...counts },

@@ -191,7 +191,11 @@ test("every node selects offline lamps, also after a takeover, and an abort name
   const links = await Promise.all(
     keys.map((key) =>
       joinMesh({
-        ...{ kind: "lamp", key, joinToken: JOIN_TOKEN, keyStore: new Map(), onStatus() {} },
+        kind: "lamp",
+        key,
+        joinToken: JOIN_TOKEN,
+        keyStore: new Map(),
+        onStatus() {},
         connectTimeoutMs: PATIENCE_MS,
         actions: { flash() {} },
         transport: {

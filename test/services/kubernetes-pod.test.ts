@@ -80,9 +80,13 @@ test("the pod starts on an empty volume of root with secrets of root, and again 
     const port = await freePort();
     const env = {
       ...variables,
-      ...{ MESH_DATA: data, MESH_HTTP_TOKEN_FILE: join(data, "http.token") },
-      ...{ MESH_HTTP: `127.0.0.1:${port}`, MESH_HTTP_NAME: "mesh.example.com" },
-      ...{ MESH_SECTORS: "1", MESH_WORKERS: "1", ...more },
+      MESH_DATA: data,
+      MESH_HTTP_TOKEN_FILE: join(data, "http.token"),
+      MESH_HTTP: `127.0.0.1:${port}`,
+      MESH_HTTP_NAME: "mesh.example.com",
+      MESH_SECTORS: "1",
+      MESH_WORKERS: "1",
+      ...more,
     };
     const args = container.args.map((word) => (word.endsWith("mesh.yaml") ? config : word));
     const child = spawn(node, [cli, ...args], { uid, gid, env, cwd: root });

@@ -46,7 +46,8 @@ test("both MCP configurations reach the mesh, over stdio and HTTP", async () => 
     const answer = await fetch(overHttp.url.replace("http://127.0.0.1:7300", url), {
       method: "POST",
       headers: {
-        ...{ "content-type": "application/json", accept: "application/json, text/event-stream" },
+        "content-type": "application/json",
+        accept: "application/json, text/event-stream",
         Authorization: overHttp.headers.Authorization.replace("TOKEN", token),
       },
       body: JSON.stringify(INITIALIZE),

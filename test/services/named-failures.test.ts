@@ -30,7 +30,12 @@ async function twoNodes(leaseMs, sharedStore = "postgres") {
   const b = new Program(root, ["start", "--kinds", KINDS, ...flags.split(" ")]);
   onTestFinished(() => b.child.kill("SIGKILL") && b.ended);
   const a = await createMesh({
-    ...{ kinds: KINDS, maxActive: 64, workers: 1, log: "silent", dataDir: join(root, "a"), store },
+    kinds: KINDS,
+    maxActive: 64,
+    workers: 1,
+    log: "silent",
+    dataDir: join(root, "a"),
+    store,
     nodes: { join: nats.url, name: "a", secret, expected: 2, leaseMs: 15_000, sharedStore },
   });
   onTestFinished(() => a.stop());

@@ -154,7 +154,10 @@ test("one node exports, imports and destroys the agents of both, and both compac
   const start = (name) =>
     createMesh({
       kinds: new URL("../agents/transfer-kinds.mjs", import.meta.url),
-      ...{ maxActive: 200, workers: 1, log: "silent", dataDir: join(root, name) },
+      maxActive: 200,
+      workers: 1,
+      log: "silent",
+      dataDir: join(root, name),
       store: { ...storeOption(), node: `${mesh}-${name}` },
       nodes: { join: nats.url, mesh, secret: "the same for all nodes, ".repeat(2), name },
     });
@@ -208,7 +211,9 @@ test("rows, index fields and finished steps move between nodes, and are in their
   };
   const start = (name) =>
     createMesh({
-      ...{ ...common, maxActive: 200, dataDir: join(root, name) },
+      ...common,
+      maxActive: 200,
+      dataDir: join(root, name),
       store: { ...storeOption(), node: `${mesh}-${name}` },
       nodes: { join: nats.url, mesh, secret: "the same for all nodes, ".repeat(2), name },
     });

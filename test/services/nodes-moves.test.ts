@@ -49,7 +49,10 @@ function newMesh() {
   const common = { kinds, maxActive: 400, workers: 1, watchdogMs: 60_000, log: "silent" };
   async function start(name, { port = postgres.port, remoteKinds, ...nodes } = {}) {
     const node = await createMesh({
-      ...{ ...common, dataDir: join(root, name), store: storeAt(port), remoteKinds },
+      ...common,
+      dataDir: join(root, name),
+      store: storeAt(port),
+      remoteKinds,
       nodes: {
         join: nats.url,
         mesh,

@@ -68,8 +68,12 @@ for (const signal of ["SIGTERM", "SIGKILL"] as const)
     writeFileSync(join(root, "kinds.mjs"), KINDS);
     writeFileSync(join(root, "node.mjs"), NODE);
     const optionsOf = (name) => ({
-      ...{ kinds: join(root, "kinds.mjs"), dataDir: join(root, name), log: "silent" },
-      ...{ maxActive: 600, workers: 1, watchdogMs: 60_000 },
+      kinds: join(root, "kinds.mjs"),
+      dataDir: join(root, name),
+      log: "silent",
+      maxActive: 600,
+      workers: 1,
+      watchdogMs: 60_000,
       store: { url: postgres.url(database), password: OWNER_PASSWORD, node: name },
       nodes: { join: nats.url, secret: "s".repeat(32), name, leaseMs: 4000, drainMs: 100 },
     });

@@ -197,12 +197,11 @@ describe("a log in PostgreSQL", () => {
       "deploy/postgres-tables.sql is not what the code says: npm run tables",
     );
     const places = {
-      ...{
-        "psql ": `${server.client} `,
-        "-d mesh": `-d ${name}`,
-        "LOGIN PASSWORD '…'": "LOGIN PASSWORD 'w'",
-      },
-      ...{ "node_modules/mesh-30k/": ROOT, "db.example/mesh": `127.0.0.1:${server.port}/${name}` },
+      "psql ": `${server.client} `,
+      "-d mesh": `-d ${name}`,
+      "LOGIN PASSWORD '…'": "LOGIN PASSWORD 'w'",
+      "node_modules/mesh-30k/": ROOT,
+      "db.example/mesh": `127.0.0.1:${server.port}/${name}`,
     };
     const owner = {
       PGHOST: "127.0.0.1",

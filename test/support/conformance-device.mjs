@@ -31,7 +31,12 @@ const actions = {
   reboot: () => process.exit(10),
 };
 const link = await joinMesh({
-  ...{ url, kind: "lamp", key, joinToken, actions, keyStore: fileKeyStore(directory) },
+  url,
+  kind: "lamp",
+  key,
+  joinToken,
+  actions,
+  keyStore: fileKeyStore(directory),
   tags: { floor: 2 },
   onStatus: (status, error) => say(status === "closed" ? `closed ${error?.reason}` : status),
 }).catch(() => process.exit(1));

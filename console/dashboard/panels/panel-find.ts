@@ -20,6 +20,9 @@ interface Found {
 
 type Match = Found["matches"][number];
 
+/** Reads the page of matches that follows `after`. */
+type ReadPage = (after: Match | undefined) => Promise<Found>;
+
 /** Sets the form up. `open` shows the panel of an agent. */
 export function openFind(
   kinds: NonNullable<FeedHello["kinds"]>,
@@ -49,7 +52,7 @@ export function openFind(
     fill(target, note("empty", hint(fields)));
   };
   /** Returns a function that reads the page after a match, as the form is now. */
-  const pages = (): ((after: Match | undefined) => Promise<Found>) => {
+  const pages = (): ReadPage => {
     const kind = select.value;
     if (input.disabled) return (after) => unindexed(session, kind, after);
     const sorted = order.value !== "" && {
@@ -63,10 +66,7 @@ export function openFind(
     };
   };
   /** `starts` has the match before each page, up to the one to show. */
-  const show = async (
-    read: ReturnType<typeof pages>,
-    starts: readonly (Match | undefined)[],
-  ): Promise<void> => {
+  const show = async (read: ReadPage, starts: readonly (Match | undefined)[]): Promise<void> => {
     const mine = ++latest;
     const turn = (label: string, to: typeof starts, isPossible: boolean): HTMLElement =>
       button(label, () => show(read, to), isPossible ? {} : { disabled: "" });

@@ -1,7 +1,9 @@
 /** The connection to a broker, through the optional package `mqtt`. */
+
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { Socket } from "node:net";
+import type { MqttClient } from "mqtt";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { MqttOptions } from "../../../api/named/mqtt.ts";
 
@@ -45,7 +47,7 @@ export async function connectBroker(
   const { connect } = await import("mqtt").catch((cause) => {
     throw failure("the package mqtt is missing; run `npm install mqtt`", cause);
   });
-  let client: ReturnType<typeof connect>;
+  let client: MqttClient;
   try {
     client = connect(url, {
       ...Object.fromEntries(Object.entries(tls).map(([name, pem]) => [name, pem && readPem(pem)])),

@@ -7,6 +7,9 @@ import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { readHead } from "../../../named/state/record.ts";
 import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
 
+/** See {@link divergences}. */
+export type CompareDiverged = (agent: number, state: Uint8Array) => Promise<void>;
+
 /**
  * Compares the states of agents that ran on two nodes during a split brain. The node that lost the sector sends its
  * encoded state here, and a difference is recorded as a conflict. Neither state is overwritten.
@@ -15,7 +18,7 @@ export function divergences(
   thread: ThreadContext,
   conflictReporter: ConflictReporter,
   requests: ControlSender,
-): (agent: number, state: Uint8Array) => Promise<void> {
+): CompareDiverged {
   const codec = PayloadCodec.forwarding();
   return async function compare(agent, state) {
     const received = codec.decodeBytes(state);

@@ -19,11 +19,16 @@ import { CARRIED, MAX_MESSAGE_BYTES } from "../transport/node-message.ts";
 /** Flags of a message without payload bytes. */
 const EMPTY = FrameFlag.NOTHING | FrameFlag.NUMBER;
 
+/** See {@link messageWriter}. */
+export type WriteMessage = (
+  block: MessageBlock,
+  id: number,
+  slot: number,
+  epoch: number,
+) => number | undefined;
+
 /** Encodes messages in main's custody so that any node can read them. */
-export function messageWriter(
-  thread: ThreadContext,
-  payloadReader: PayloadReader,
-): (block: MessageBlock, id: number, slot: number, epoch: number) => number | undefined {
+export function messageWriter(thread: ThreadContext, payloadReader: PayloadReader): WriteMessage {
   const wire = PayloadCodec.forwarding();
 
   /** The bytes after the payload: the digests of the turn's sends, and the message's first name. */

@@ -19,7 +19,7 @@ import type {
 import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
 import { NodeKind, type NodeMessage } from "../transport/node-message.ts";
 import { NodeRpc } from "../transport/node-rpc.ts";
-import { divergences } from "./divergences.ts";
+import { type CompareDiverged, divergences } from "./divergences.ts";
 import type { Gossip } from "./gossip.ts";
 import { NodeGateway, type NodeGatewayParts } from "./node-gateway.ts";
 import { RelayedOperations } from "./relayed-operations.ts";
@@ -78,7 +78,7 @@ export class NodeEndpoint {
   readonly rows: RemoteRows;
   readonly gateway: NodeGateway;
   readonly migration: SectorMigration;
-  readonly #compareDiverged: ReturnType<typeof divergences>;
+  readonly #compareDiverged: CompareDiverged;
   readonly #journal: RunningJournal | undefined;
   /** Sectors that were between nodes at the last check. */
   #leaving: ReadonlySet<number> = new Set();

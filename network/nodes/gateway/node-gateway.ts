@@ -24,7 +24,7 @@ import { type DurableName, durableNameAt, InboundDurable } from "./inbound-durab
 import { InboundMessages } from "./inbound-messages.ts";
 import { LaneQueue } from "./lane-queue.ts";
 import { messageReturns, PROMISED, type Returned } from "./message-returns.ts";
-import { messageWriter } from "./message-writer.ts";
+import { messageWriter, type WriteMessage } from "./message-writer.ts";
 import { NumberedEntries } from "./numbered-entries.ts";
 import { OutboundOverflow } from "./outbound-overflow.ts";
 import { PendingAcks } from "./pending-acks.ts";
@@ -108,7 +108,7 @@ export class NodeGateway implements Gateway {
   readonly #rows: RemoteRows;
   readonly #ports: GatewayPorts;
   readonly #returnHome: (slot: number) => Returned;
-  readonly #writeMessage: ReturnType<typeof messageWriter>;
+  readonly #writeMessage: WriteMessage;
   readonly #block = new MessageBlock();
   readonly #answers: RemoteReplies;
   readonly #unwritten: AwaitingJournal | undefined;

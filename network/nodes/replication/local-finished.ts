@@ -8,13 +8,14 @@ const TOGETHER_MS = 10;
 /** Read attempts, because compaction may delete a segment during a read. */
 const TRIES = 3;
 
+/** See {@link localFinished}. */
+export type FinishedOfSector = (sector: number) => Promise<MessageNames>;
+
 /**
  * Finds in this node's journal the durable messages that a sector whose agents are idle has finished. Rejects if the
  * journal cannot be written or read, because with an incomplete list those messages would take effect twice.
  */
-export function localFinished(
-  parts: NodeParts<"tail" | "endpoint" | "later">,
-): (sector: number) => Promise<MessageNames> {
+export function localFinished(parts: NodeParts<"tail" | "endpoint" | "later">): FinishedOfSector {
   let reading: Promise<FinishedMessages> | undefined;
   const { tail, endpoint, later } = parts;
 

@@ -11,7 +11,7 @@ import { DiskSectors } from "./disk-sectors.ts";
 import { type Fence, FencedTurns, handledAgain, isSentAgain, lostAgents } from "./fenced-turns.ts";
 import { JournalRegister } from "./journal-register.ts";
 import { isBefore, JournalReplicator, type JournalReplicatorPorts } from "./journal-replicator.ts";
-import { localFinished } from "./local-finished.ts";
+import { type FinishedOfSector, localFinished } from "./local-finished.ts";
 import type { OrphanedJournals } from "./orphaned-journals.ts";
 import { SplitBrainRepair, type SplitBrainRepairPorts } from "./split-brain-repair.ts";
 
@@ -34,7 +34,7 @@ export class LocalJournal {
   readonly copy: JournalReplicator;
   readonly disk: DiskSectors;
   readonly splitBrain: SplitBrainRepair;
-  readonly finishedOf: ReturnType<typeof localFinished>;
+  readonly finishedOf: FinishedOfSector;
   readonly #ports: LocalJournalPorts;
   readonly #register: JournalRegister;
   readonly #fenced: FencedTurns;

@@ -130,7 +130,9 @@ export function distributedActors(
       const { worker, coordinator } = remote;
       return {
         ...remote,
-        ...{ impedance, incidents: local.incidents, worker: `${host}/${worker}` },
+        impedance,
+        incidents: local.incidents,
+        worker: `${host}/${worker}`,
         ...(cluster && { cluster }),
         ...(sector && { sector }),
         ...(coordinator && {

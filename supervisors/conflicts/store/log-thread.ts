@@ -15,13 +15,15 @@ const port = parentPort;
 if (port === null) throw new Error("log-thread.ts runs as a worker");
 const { dataDir, store, passwordPort } = workerData as LogThreadData;
 
-let opening: ReturnType<typeof open> | undefined;
+type OpenLog = OpenedLog & { readonly log: ConflictLog };
+
+let opening: Promise<OpenLog> | undefined;
 
 function send(reply: DatabaseReply): void {
   port?.postMessage(reply);
 }
 
-async function open(): Promise<OpenedLog & { readonly log: ConflictLog }> {
+async function open(): Promise<OpenLog> {
   const env = process.env;
   if (store === undefined) {
     const file = new SqliteLog(String(dataDir), { env });
