@@ -95,6 +95,7 @@ export type {
   AllForecastOptions,
   AllOptions,
   AllOutcome,
+  AllProgress,
   AllResult,
   AllSkipReason,
   KindDelegateOptions,

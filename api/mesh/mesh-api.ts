@@ -14,6 +14,7 @@ import type { AskOptions, SendOptions, TellOptions } from "../actor/context.ts";
 import type { Receipt } from "../actor/receipt.ts";
 import type { ActorRef, Target } from "../actor/ref.ts";
 import type { Answer } from "../actor/result.ts";
+import type { AllProgress } from "../named/all.ts";
 import type { Devices } from "../named/device-access.ts";
 import type { RemoteKindOptions } from "../named/devices.ts";
 import type { EventAccess } from "../named/events.ts";
@@ -506,6 +507,8 @@ export interface BroadcastOptions extends SendOptions {
   /** An agent that has not answered by then counts as TRANSIT, ms. Default 5,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
+  /** As in `all`. `failed` counts conflicts and refusals. The agents of other nodes are counted a sector at a time. */
+  readonly onProgress?: (progress: AllProgress) => void;
 }
 
 export interface BroadcastResult {

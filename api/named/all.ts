@@ -36,7 +36,20 @@ export interface AllOptions<Fields = IndexFields> {
   readonly signal?: AbortSignal;
   /** Not in a client: calls as this user. Agents whose `allow` refuses are in no count. */
   readonly user?: unknown;
+  /**
+   * Only for `mesh.all`: called four times a second once the agents are selected, and with the result's counts at the
+   * end. If it throws, the agents still finish, and the call then rejects with that error.
+   */
+  readonly onProgress?: (progress: AllProgress) => void;
   readonly forecast?: false;
+}
+
+/** How far a call of many agents has come. The others are still working, or were skipped. */
+export interface AllProgress {
+  readonly selected: number;
+  /** Agents that have finished. With a T, an agent of `all` finishes at T. */
+  readonly ready: number;
+  readonly failed: number;
 }
 
 /** Options of `all` for a prediction. No action runs, but `stored` loads the agents. */

@@ -2,6 +2,7 @@
 
 import type { Receipt, ReceiptStatus } from "../../api/actor/receipt.ts";
 import type { BroadcastResult } from "../../api/mesh/mesh-api.ts";
+import type { AllProgress } from "../../api/named/all.ts";
 import { defined } from "../../coordination/primitives/values.ts";
 import { withinMs } from "../../platform/promises.ts";
 import { unlessAborted } from "../../platform/until-aborted.ts";
@@ -88,11 +89,12 @@ export const broadcastCommand: MeshCommand = meshCommand({
   ],
   changes: true,
   changed: () => true,
-  run: async ({ mesh, signal }, args): Promise<BroadcastOutcome> => {
+  run: async ({ mesh, signal, tell }, args): Promise<BroadcastOutcome> => {
     const { message, select, timeout, priority = BROADCAST_PRIORITY, ttl, quorum = 0 } = args;
+    const onProgress = tell && ((progress: AllProgress): void => tell(progressLine(progress)));
     const result = await mesh.broadcast(message, {
       ...tellOptions(priority, ttl),
-      ...defined({ select, timeoutMs: timeout }),
+      ...defined({ select, timeoutMs: timeout, onProgress }),
       signal,
     });
     const acknowledged = result.ready + result.conflict;
@@ -102,6 +104,11 @@ export const broadcastCommand: MeshCommand = meshCommand({
   render: renderBroadcast,
   failed: ({ achieved }) => !achieved,
 });
+
+function progressLine({ selected, ready, failed }: AllProgress): string {
+  const failures = failed === 0 ? "" : `, ${formatNumber(failed)} in conflict or refused`;
+  return `broadcast: ${formatNumber(ready)} of ${formatNumber(selected)} agents READY${failures}`;
+}
 
 function renderBroadcast(outcome: BroadcastOutcome, style: Style): string {
   const { received, acknowledged, conflict, quorum, achieved } = outcome;

@@ -1,5 +1,6 @@
 /** The handles of `all`, `every` and `delegate`, and the requests that their calls become. Only main can carry those out. */
 
+import type { OnCounting } from "../../actors/operations/orchestrator/progress-reports.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { GroupOrigin } from "../../api/named/client-port.ts";
 import { AnonymousHandle, displayAs } from "../../api/named/handle-display.ts";
@@ -12,14 +13,14 @@ import { userOf } from "../users.ts";
 type Verb = "all" | "every" | "delegate";
 
 const OPTIONS: Readonly<Record<Verb, readonly string[]>> = {
-  all: "at where stored quorum quorumOf windowMs timeoutMs readyBy priority signal forecast user".split(
+  all: "at where stored quorum quorumOf windowMs timeoutMs readyBy priority signal forecast user onProgress".split(
     " ",
   ),
   every: "quorum quorumOf windowMs readyBy priority signal onTick onOverrun onError".split(" "),
   delegate: "timeoutMs signal priority idempotent".split(" "),
 };
 const BOOLEANS: readonly string[] = ["stored", "forecast", "idempotent"];
-const CALLBACKS: readonly string[] = ["onTick", "onOverrun", "onError"];
+const CALLBACKS: readonly string[] = ["onTick", "onOverrun", "onError", "onProgress"];
 
 /** What makes a call of `all` one tick of `every`. */
 export interface TickCall {
@@ -45,6 +46,8 @@ export interface GroupCall {
   /** The user that calls. */
   readonly origin?: GroupOrigin;
   readonly tick?: TickCall;
+  /** Set if the call has an `onProgress`. */
+  readonly onCounting?: OnCounting;
   /** From a run: the idempotency key that each agent gets. */
   readonly key?: string;
   /** From a run that repeats an `all`: the keys that were selected the first time, whose agents are loaded if need be. */

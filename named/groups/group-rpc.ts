@@ -1,5 +1,6 @@
 /** Carries `ctx.all` and `ctx.delegate` from a worker to main, with their errors and aborts. */
 import { describeError, type ErrorDetails, reviveError } from "../../api/actor/error-details.ts";
+import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { GroupCall, TaskCall } from "./group-calls.ts";
 
 type Call = GroupCall | TaskCall;
@@ -19,6 +20,12 @@ export async function callMain(
   call: Call,
 ): Promise<unknown> {
   const { signal, ...options } = call.options;
+  if ("onProgress" in options)
+    throw new InvalidOptionError(
+      "onProgress",
+      options.onProgress,
+      "none in ctx.all; only mesh.all reports progress",
+    );
   const abort = (): unknown => send({ type: "group", id }).catch(() => {});
   signal?.throwIfAborted();
   signal?.addEventListener("abort", abort, { once: true });

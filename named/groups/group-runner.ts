@@ -28,6 +28,7 @@ import { outlineIn } from "../calls/stubs.ts";
 import type { MainParts } from "../main.ts";
 import { findAgents } from "../queries/finder.ts";
 import { hasUser } from "../users.ts";
+import { countGathered, countOutcomes, runWithProgress } from "./all-progress.ts";
 import { allResult, failedOutcome, type Outcomes, RowOutcomes } from "./all-result.ts";
 import { type GroupCall, groupHeader, type TaskCall, type TickCall } from "./group-calls.ts";
 import type { KindSelections } from "./kind-selections.ts";
@@ -117,6 +118,8 @@ export function groupRunner(
       if (keys !== undefined) roster = roster.without((_, key) => !keys.has(key));
       if (tick !== undefined) roster = withoutBehind(roster, tick, outcomes);
       if (options.forecast === true) return await forecastOf(call, roster);
+      const unsent = countOutcomes(outcomes.size, outcomes);
+      call.onCounting?.(() => unsent);
       scattered = await scatter(call, roster);
     } finally {
       if (lease !== undefined) selections.roster(kind, { ...lease, ms: 0 }).catch(() => {});
@@ -227,7 +230,10 @@ export function groupRunner(
     let rows: RowOutcomes | undefined;
     const gather: ScatterOptions = {
       ...settings,
-      ...(tick && { onScatter: tick.onScatter }),
+      onScatter: (isPending, sent) => {
+        tick?.onScatter(isPending);
+        call.onCounting?.(() => countGathered(sent));
+      },
       select: selectionOf(roster),
       call: { kind, action },
       onGathered: (ended, skips) => {
@@ -303,7 +309,7 @@ export function groupRunner(
 
   return function run(call: GroupCall | TaskCall): Promise<unknown> {
     if (call.verb === "task") return main.ingress.delegate(call.task, call.options);
-    return call.verb === "all" ? all(call) : delegate(call);
+    return call.verb === "all" ? runWithProgress(parts.later, call, all) : delegate(call);
   };
 }
 

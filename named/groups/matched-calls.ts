@@ -8,6 +8,7 @@ import { callOf, fieldsOf, NOT_FOUND } from "../calls/call-header.ts";
 import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import type { MainParts } from "../main.ts";
 import { FORBIDDEN, forbidden } from "../users.ts";
+import { countOutcomes } from "./all-progress.ts";
 import { failedOutcome, type Outcomes, TRANSIT } from "./all-result.ts";
 import { type GroupCall, groupHeader } from "./group-calls.ts";
 import { wholeResultOf } from "./large-group-values.ts";
@@ -55,6 +56,7 @@ export async function callMatches(
     }
   };
   const outcomes: Outcomes = new Map();
+  call.onCounting?.(() => countOutcomes(keys.size, outcomes));
   const rest = keys.values();
   const work = async (): Promise<void> => {
     for (const key of rest) {

@@ -34,8 +34,6 @@ export interface ModelSettings {
 export const NANO_USD = 1e9;
 /** The longest timeout or back-off, ms. */
 export const HOUR_MS = 3_600_000;
-/** Also the default, which is above what the mesh's own limit ever allows. */
-const MAX_CONNECTIONS = 10_000;
 /** Billionths of a dollar per token at a price of one dollar per million tokens. */
 const NANO_USD_PER_TOKEN = 1000;
 
@@ -105,7 +103,7 @@ function readEndpoint(read: KindOptions): Endpoint {
       ...(key !== undefined && isAzureKey && { "api-key": key }),
       ...own,
     },
-    connections: read.number("connections", MAX_CONNECTIONS, 1, MAX_CONNECTIONS),
+    connections: optionalNumber(read, "connections", 1, 10_000),
   };
 }
 

@@ -7,6 +7,7 @@ import { parseJson } from "../../coordination/primitives/values.ts";
 import { HttpPool } from "../http/http-pool.ts";
 import { EndpointError } from "./endpoint-error.ts";
 import { type Fields, fieldsOf } from "./json-fields.ts";
+import { CALLS } from "./llm-budget.ts";
 import { responsesBody, responsesReader } from "./responses-api.ts";
 
 /** The limits and callbacks of one request. */
@@ -45,7 +46,8 @@ export interface Endpoint {
   /** Base URL of the API, without a login. */
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
-  readonly connections: number;
+  /** The user's ceiling on one thread's requests in flight. */
+  readonly connections: number | undefined;
   /** Default "chat". */
   readonly api?: "chat" | "responses";
 }
@@ -74,7 +76,7 @@ interface ExchangeInit extends RequestInit {
 /** A {@link ChatTransport} for OpenAI-compatible endpoints. It never retries. */
 export function openAiTransport(endpoint: Endpoint): ChatTransport & Pick<HttpPool, "close"> {
   // Each request has its own size limit.
-  const pool = new HttpPool({ connections: endpoint.connections, maxResponseBytes: 0 });
+  const pool = new HttpPool({ connections: endpoint.connections ?? CALLS, maxResponseBytes: 0 });
   let loading: Promise<Sdk> | undefined;
 
   async function loadSdk(): Promise<Sdk> {
@@ -116,7 +118,8 @@ export function openAiTransport(endpoint: Endpoint): ChatTransport & Pick<HttpPo
       loading ??= loadSdk();
       await loading;
       signal.throwIfAborted();
-      return pool.enter(endpoint.url, signal);
+      // Without a ceiling calls wait only for their slots, where priorities apply.
+      return endpoint.connections === undefined ? () => {} : pool.enter(endpoint.url, signal);
     },
     close: () => pool.close(),
     async send(body: Fields, exchange: ChatExchange): Promise<boolean> {

@@ -7,9 +7,10 @@ import { consoleOf } from "../support/snippets.ts";
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
 /** Returns an example's output; it must exit successfully with nothing on stderr. */
-function run(name: string): string {
+function run(name: string, env: NodeJS.ProcessEnv = {}): string {
   const { status, stdout, stderr } = spawnSync(process.execPath, [`examples/${name}/main.js`], {
     cwd: ROOT,
+    env: { ...process.env, OPENAI_BASE_URL: "", ...env },
     encoding: "utf8",
     timeout: 60_000,
   });
@@ -50,6 +51,12 @@ test("planner: a planner delegates to workers with tools, and streams its answer
   assert.include(story, '> research {"city":"Oslo","nights":3}');
   assert.include(story, '< {"city":"Oslo","weather":"rain, 11 °C","euros":450}');
   assert.include(story, "Go to Lisbon: sunny, 24 °C, and the hotel costs 270 euros.");
+});
+
+test("swarm: agents ask a model with a rate limit, and publish their votes at one T", () => {
+  const story = run("swarm", { AGENTS: "1220" });
+  assert.include(story, "1220 of 1220 have answered, 0 failed");
+  assert.match(story, /1220 votes were published at .*\nyes: 740\nno: 480\n$/);
 });
 
 test("human-agents: a person decides after a restart on what an agent asked before it", () => {

@@ -48,6 +48,11 @@ async function botAt(answer, request, options = {}) {
   const { requests, llm } = await endpoint(answer);
   const actions = {
     complete: (ctx) => ctx.llm.complete({ prompt: "Oslo?", ...request }),
+    async events(ctx) {
+      const events = [];
+      for await (const event of ctx.llm.stream({ prompt: "Oslo?", ...request })) events.push(event);
+      return events;
+    },
     async stream(ctx) {
       const stream = ctx.llm.stream({ prompt: "Oslo?", ...request });
       for await (const _ of stream);
@@ -112,6 +117,19 @@ describe.each(["length", "tool_calls"])("a tool call that is cut off with %s", (
     await expect(bot.complete()).rejects.toThrow(/weather.*cut off; raise maxTokens/);
     expect(requests).toHaveLength(1);
   });
+});
+
+test.each([
+  ["no limit", {}, undefined],
+  ["the user's limit", { maxTokens: 100 }, 100],
+  ["a budget", BUDGET, 512],
+])("a long answer under %s is whole, or its cut is an event", async (_, options, limit) => {
+  const answer = ({ max_tokens: tokens }) =>
+    says({ content: "long" }, tokens ? "length" : "stop", { completion_tokens: tokens ?? 900 });
+  const { bot, requests } = await botAt(answer, {}, options);
+  const cut = limit === undefined ? [] : [{ type: "cut-off", completionTokens: limit }];
+  expect(await bot.events()).toEqual([{ type: "text", text: "long" }, ...cut]);
+  expect(requests.map(({ max_tokens }) => max_tokens)).toEqual([limit]);
 });
 
 test("the history has empty reasoning, and no broken JSON or refused field", async () => {

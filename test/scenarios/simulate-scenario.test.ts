@@ -65,7 +65,7 @@ test.each([
   expect(ended.code).toBe(code);
 });
 
-test.each(["rooms", "planner", "orders"])(
+test.each(["rooms", "planner", "orders", "swarm"])(
   "the test of examples/%s passes in node:test",
   async (name) => {
     const file = join(ROOT, `examples/${name}/kinds.test.js`);

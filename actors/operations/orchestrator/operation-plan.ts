@@ -37,7 +37,7 @@ export interface OperationPlan
 export interface ScatterOptions extends Omit<GatherOptions, "select"> {
   readonly select?: Selection;
   /** Called when it is sent, with `Gather.isPending`. Requires `answers`. */
-  readonly onScatter?: (isPending: (agent: number) => boolean) => void;
+  readonly onScatter?: (isPending: (agent: number) => boolean, gather: Gather) => void;
   readonly call?: Gather["plan"]["call"];
   /** Called before the result is returned, with what it is built from. */
   readonly onGathered?: (gather: Gather, skips: readonly Skip[]) => void;

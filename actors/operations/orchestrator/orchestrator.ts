@@ -1,4 +1,4 @@
-import { MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
+import { InvalidOptionError, MeshError, MeshStoppedError } from "../../../api/actor/errors.ts";
 import type { CutClasses, CutGather } from "../../../api/mesh/cut.ts";
 import type { BroadcastOptions, BroadcastResult } from "../../../api/mesh/mesh-api.ts";
 import type {
@@ -49,6 +49,7 @@ import { nowOf } from "./operation-ports.ts";
 import { laterClasses, type TimeLimits, timesAt } from "./operation-times.ts";
 import { afterOthers, askPeople, peopleOf, wholeAfter } from "./priority-cascade.ts";
 import { runPhases, type TurnPorts } from "./priority-phases.ts";
+import { type OnCounting, withProgressReports } from "./progress-reports.ts";
 import { readCarried } from "./resumed-operation.ts";
 import type { GatherAbout } from "./scatter-gather.ts";
 import { limitSectorTier } from "./sector-tier.ts";
@@ -112,6 +113,23 @@ export class Orchestrator {
 
   /** Sends to every selected agent as soon as possible, and counts the outcomes. */
   broadcast(message: unknown, options: BroadcastOptions = {}): Promise<BroadcastResult> {
+    const { onProgress } = options;
+    if (onProgress === undefined) return this.#broadcast(message, options);
+    if (typeof onProgress !== "function")
+      return Promise.reject(new InvalidOptionError("onProgress", onProgress, "a function"));
+    return withProgressReports(
+      this.#ports.later,
+      onProgress,
+      (onCounting) => this.#broadcast(message, options, onCounting),
+      ({ selected, ready, conflict, refused }) => ({ selected, ready, failed: conflict + refused }),
+    );
+  }
+
+  #broadcast(
+    message: unknown,
+    options: BroadcastOptions,
+    onCounting?: OnCounting,
+  ): Promise<BroadcastResult> {
     const { gathers, thread, selector } = this.#ports;
     return new Promise((resolve, reject) => {
       const nowMs = nowOf(this.#ports);
@@ -153,6 +171,11 @@ export class Orchestrator {
       const plan = this.#planGather(attempt, operation, nowMs, shares.size, leftOut);
       const about = aboutOf(attempt, plan);
       const gather = gathers.scatter(operation, { ...plan, flags: 0 }, shares, { about, onEnd });
+      onCounting?.(() => {
+        const { ready, conflict } = gathers.countsSoFar(gather);
+        const failed = conflict + gather.refusals.size;
+        return { selected: gather.selected + gather.leftOut, ready, failed };
+      });
       options.signal?.addEventListener("abort", abort, { once: true });
     });
   }
@@ -377,7 +400,10 @@ export class Orchestrator {
         onReport: look,
         onEnd,
       });
-      settings.onScatter?.((agent) => gather.isPending(agent, view.topology.agentsPerSector));
+      settings.onScatter?.(
+        (agent) => gather.isPending(agent, view.topology.agentsPerSector),
+        gather,
+      );
       settings.signal?.addEventListener("abort", abort, { once: true });
       // An event loop timer is enough here, rather than the wheel: the timeout concerns only this thread.
       const fail = (): unknown => gathers.failGate(gather);

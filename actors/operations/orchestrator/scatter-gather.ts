@@ -26,10 +26,16 @@ import type { ThreadContext } from "../../thread/context.ts";
 import { GateState, type OperationTimes } from "../../thread/wave-gate.ts";
 import { CustodyReader } from "../sector/custody-reader.ts";
 import { PendingActs } from "../sector/pending-acts.ts";
-import { operationBytes } from "../sector/sector-operation.ts";
+import { operationBytes, type SectorOperation } from "../sector/sector-operation.ts";
 import { ProgressMap } from "../sector/sector-progress.ts";
 import { AgentValues } from "./agent-values.ts";
-import { Gather, type GatherEnd, type GatherPlan, SectorShare } from "./gather.ts";
+import {
+  Gather,
+  type GatherCounts,
+  type GatherEnd,
+  type GatherPlan,
+  SectorShare,
+} from "./gather.ts";
 import { carriedGather } from "./resumed-operation.ts";
 
 /** Time after the deadline for the sectors' reports to arrive, ms. */
@@ -433,15 +439,36 @@ export class ScatterGather {
 
   /** Reads progress from custody for sectors that have not reported because their threads hang or are down. */
   #hedge(gather: Gather): void {
+    for (const part of this.#unreportedParts(gather)) gather.hedge(part);
+    gather.giveUpHeld((agent) => this.#heldActs.has(agent));
+  }
+
+  /** An operation's counts for display, with what this node's sectors have done since their last reports. */
+  countsSoFar(gather: Gather): Pick<GatherCounts, "ready" | "conflict"> {
+    let { ready, conflict } = gather.counts;
+    for (const part of this.#unreportedParts(gather)) {
+      const reported = gather.shares.get(part.sector);
+      if (reported === undefined || reported.final) continue;
+      // A copy, because the sector's thread is still writing.
+      const current = new SectorShare(reported.sector, reported.agents);
+      current.hedge(part);
+      const added = (map: number): number => current.count(map) - reported.count(map);
+      conflict += added(ProgressMap.CONFLICT);
+      ready += added(ProgressMap.DONE) - added(ProgressMap.CONFLICT) - added(ProgressMap.FAILED);
+    }
+    return { ready, conflict };
+  }
+
+  /** The operation's parts in the custody of the threads that still owe a final report. */
+  *#unreportedParts(gather: Gather): Iterable<SectorOperation> {
     const { view, plan } = this.#thread;
     const silent = new Set<number>();
     for (const share of gather.shares.values())
       if (!share.final) silent.add(view.placement[coordinatorOf(view.topology, share.sector)]);
     for (const thread of silent) {
       for (const part of new CustodyReader(plan, view.topology, thread).parts())
-        if (part.operation === gather.operation) gather.hedge(part);
+        if (part.operation === gather.operation) yield part;
     }
-    gather.giveUpHeld((agent) => this.#heldActs.has(agent));
   }
 
   /** Cancels operations whose T has not come; their callers get `reason`. */
