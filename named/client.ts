@@ -21,7 +21,6 @@ import type { WatchFindOptions, WatchOptions } from "../api/named/watches.ts";
 import { PRESENT } from "../coordination/registry/presence.ts";
 import { sectorsOfShard } from "../coordination/topology/placement.ts";
 import { coordinatorOf, namedRowsOf } from "../coordination/topology/topology.ts";
-import { threadTelemetry } from "../platform/logging/telemetry.ts";
 import { withinMs } from "../platform/promises.ts";
 import { afterMicrotasks } from "../platform/scheduler.ts";
 import { warnOfOrphans } from "./admin/orphans.ts";
@@ -29,11 +28,9 @@ import { agentRanking } from "./admin/ranking.ts";
 import { runAdmin } from "./admin/run-admin.ts";
 import { ArgumentSender } from "./arguments/argument-sender.ts";
 import { ArgumentStore } from "./arguments/argument-store.ts";
-import { inCallSpan } from "./call-spans.ts";
 import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
 import type { FeatureRequest, FeatureStatus } from "./calls/code-features.ts";
 import { resultFetcher } from "./calls/large-results.ts";
-import { oneWaySender } from "./calls/one-way-calls.ts";
 import { Verb } from "./calls/protocol.ts";
 import { callIds, streamNeedsReader } from "./calls/stream-reader.ts";
 import {
@@ -47,13 +44,13 @@ import {
 import { type MainEvents, openEvents } from "./events/main-events.ts";
 import { type GroupCall, groupHandle } from "./groups/group-calls.ts";
 import { groupServer } from "./groups/group-rpc.ts";
-import { groupRunner } from "./groups/group-runner.ts";
+import { groupRunner, type RunGroupCall } from "./groups/group-runner.ts";
 import { type EnrolmentSource, KindSelections } from "./groups/kind-selections.ts";
 import { withLargeArguments } from "./groups/large-group-values.ts";
 import { everyHandle } from "./groups/ticker.ts";
-import { activityReader } from "./kind-activity.ts";
+import { activityReader, type ReadActivity } from "./kind-activity.ts";
 import type { MainParts, NamedMain } from "./main.ts";
-import { completeAnswer } from "./main-answers.ts";
+import { MainCaller, type Replication, unorderedAsk } from "./main-caller.ts";
 import type { ClientRequest } from "./main-requests.ts";
 import { RUNS_FIELD } from "./queries/fields.ts";
 import { findAgents, syncIndex } from "./queries/finder.ts";
@@ -84,12 +81,8 @@ export interface NamedClientOptions {
   readonly disk?: RunningTransferParts["disk"];
   /** Only with remote kinds. */
   readonly enrolments?: EnrolmentSource | undefined;
-  /** On several nodes: withholds a result until it would survive the loss of this node, for up to `timeoutMs`. */
-  readonly confirm?:
-    | (<T>(result: Promise<T>, timeoutMs: number, sinceMs?: number) => Promise<T>)
-    | undefined;
-  /** Whether `confirm` would pass at once for work that began at `sinceMs`. */
-  readonly isConfirmed?: ((sinceMs: number) => boolean) | undefined;
+  /** Only on several nodes. */
+  readonly replication?: Replication | undefined;
   /** Calls a function once all promise callbacks have run. For virtual time. */
   readonly soon?: ((run: () => void) => void) | undefined;
 }
@@ -111,18 +104,18 @@ export class NamedClient implements NamedAgents {
   readonly #lists: ListHub;
   readonly #localWatches: LocalWatches;
   readonly #argumentStore: ArgumentStore;
-  readonly #confirm: NonNullable<NamedClientOptions["confirm"]>;
+  readonly #replication: Replication | undefined;
   readonly #parts: MainParts;
-  readonly #readActivity: ReturnType<typeof activityReader>;
+  readonly #readActivity: ReadActivity;
   readonly #caller: Caller;
-  readonly #runGroup: ReturnType<typeof groupRunner>;
+  readonly #runGroup: RunGroupCall;
   readonly #serveGroup = groupServer((call) => this.#runGroup(call));
   #kinds: readonly KindOutline[] = [];
   #stubs: Stubs | undefined;
   #onFeature: (request: FeatureRequest) => FeatureStatus = () => "unknown";
 
   constructor(options: NamedClientOptions) {
-    const { main, store, confirm = (result) => result, soon = afterMicrotasks } = options;
+    const { main, store, replication, soon = afterMicrotasks } = options;
     const { view, plan, ports } = main.thread;
     const table = new NameTable(options.table, view.topology);
     const codec = new StateCodec();
@@ -143,16 +136,10 @@ export class NamedClient implements NamedAgents {
     this.selections = new KindSelections(parts, options.enrolments);
     this.#parts = parts;
     const run = withLargeArguments(parts, sender, groupRunner(parts, this.selections));
-    // T may be far away: a takeover counts from the start, but the time to confirm only from the result.
-    const confirmed = (result: unknown): Promise<unknown> =>
-      confirm(Promise.resolve(result), CALL_TIMEOUT_MS);
-    this.#runGroup = (call) => confirm(run(call).then(confirmed), CALL_TIMEOUT_MS);
-    const sendOneWay = oneWaySender(main);
+    this.#replication = replication;
+    this.#runGroup = replication === undefined ? run : confirmedGroupCalls(replication, run);
     this.#readActivity = activityReader(parts);
-    const send: Caller["ask"] = (target, call, given) =>
-      main.ingress.ask(target, call, given) as ReturnType<Caller["ask"]>;
-    const askInAnyOrder: Caller["ask"] = (target, call, given) =>
-      confirm(send(target, call, given), given.timeoutMs ?? CALL_TIMEOUT_MS);
+    const askInAnyOrder = unorderedAsk(main, replication);
     const hubId = (): string => this.events.relay.id;
     this.#lists = new ListHub({ ...parts, hubId });
     const watches = new WatchHub({ ...parts, hubId, lists: this.#lists });
@@ -171,35 +158,7 @@ export class NamedClient implements NamedAgents {
       order: this.events.order,
       watches,
     };
-    // An answer takes its place in the order when it arrives, and not when it is confirmed.
-    const askConfirmed: Caller["ask"] = (target, call, given) => {
-      const sentMs = ports.clock.nowMs();
-      const arrived = send(target, call, given);
-      return arrived.then((answer) => {
-        const leftMs = sentMs + (given.timeoutMs ?? CALL_TIMEOUT_MS) - ports.clock.nowMs();
-        const waited = options.isConfirmed?.(sentMs) ? undefined : confirm(arrived, leftMs, sentMs);
-        return completeAnswer(answers, answer, call, waited) ?? answer;
-      });
-    };
-    const askAgent = options.confirm ? askConfirmed : askInAnyOrder;
-    const ask: Caller["ask"] = (target, call, given) => sender.send(askAgent, target, call, given);
-    const tell: typeof sendOneWay = (target, call, given) =>
-      confirm(sendOneWay(target, call, given), CALL_TIMEOUT_MS);
-    this.#caller = {
-      newId,
-      complete: (answer, call) =>
-        options.confirm ? undefined : completeAnswer(answers, answer, call),
-      isStopping: () => !main.isRunning,
-      expedite: (target, call, priority) =>
-        sender.afterHeld(call, () => main.dispatcher.outbox.expedite(target, call, priority)),
-      ask: (target, call, options) => {
-        const telemetry = threadTelemetry();
-        return telemetry === undefined
-          ? ask(target, call, options)
-          : inCallSpan(telemetry, call, ask.bind(undefined, target, call, options));
-      },
-      oneWay: (target, call, options) => sender.send(tell, target, call, options, true),
-    };
+    this.#caller = new MainCaller({ main, largeArguments: sender, answers, replication, newId });
     const sync = (): Promise<void> => syncIndex(parts, { name: RUNS_FIELD, index: [] }, {});
     this.runs = runAdmin({
       ...parts,
@@ -213,7 +172,6 @@ export class NamedClient implements NamedAgents {
     this.destroy = transfer.destroy;
     this.compact = transfer.compact;
     this.ranking = agentRanking(parts, () => this.flush());
-    this.#confirm = confirm;
     this.port = this.#openPort();
   }
 
@@ -317,7 +275,7 @@ export class NamedClient implements NamedAgents {
     const oldest =
       request.type === "deliver" ? request.notices.find(({ madeMs }) => madeMs) : undefined;
     if (request.type !== "restarted")
-      await this.#confirm(Promise.resolve(), CALL_TIMEOUT_MS, oldest?.madeMs);
+      await this.#replication?.confirm(Promise.resolve(), CALL_TIMEOUT_MS, oldest?.madeMs);
     return request.type === "confirm" ? undefined : this.events.relay.serve(request);
   }
 
@@ -466,4 +424,11 @@ export class NamedClient implements NamedAgents {
       withinMs(this.#argumentStore.settled(), timeoutMs, this.#parts.later),
     ]);
   }
+}
+
+/** T may be far away, so a takeover counts from the start of a call, but the time to confirm only from its result. */
+function confirmedGroupCalls({ confirm }: Replication, run: RunGroupCall): RunGroupCall {
+  const confirmResult = (result: unknown): Promise<unknown> =>
+    confirm(Promise.resolve(result), CALL_TIMEOUT_MS);
+  return (call) => confirm(run(call).then(confirmResult), CALL_TIMEOUT_MS);
 }

@@ -13,16 +13,15 @@ export interface WorkerReport {
   readonly kinds: readonly (readonly ActionReport[])[];
 }
 
-/** Adds up the counters of this node's workers. `targets` has an address on each worker. */
-export function activityReader({
-  main,
-  table,
-  kinds: outline,
-}: MainParts): (
+/** `targets` has an address on each worker, by worker. The other maps have the counts by kind. */
+export type ReadActivity = (
   targets: ReadonlyMap<number, number>,
   subscribers: ReadonlyMap<string, number>,
   watches: ReadonlyMap<string, number>,
-) => Promise<KindActivity[]> {
+) => Promise<KindActivity[]>;
+
+/** Adds up the counters of this node's workers. */
+export function activityReader({ main, table, kinds: outline }: MainParts): ReadActivity {
   /** A worker that is blocked counts with its latest report. */
   const latest = new Map<number, WorkerReport>();
 

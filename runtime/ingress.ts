@@ -1,7 +1,8 @@
 import type { OperationRequest } from "../actors/operations/orchestrator/operation-attempt.ts";
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
 import type { Selection } from "../actors/operations/orchestrator/selection.ts";
-import { DELEGATE_MS, SAMPLE, type TaskOptions } from "../actors/operations/tasks/delegations.ts";
+import { DELEGATE_MS, type TaskOptions } from "../actors/operations/tasks/delegations.ts";
+import { SAMPLE } from "../actors/operations/tasks/outside-asks.ts";
 import type { Spans } from "../actors/sending/spans.ts";
 import type { Mesh } from "../api/mesh/mesh-api.ts";
 import type { ActorAccess } from "../api/mesh/mesh-services.ts";
@@ -33,8 +34,9 @@ export function openIngress(
   {
     selector,
     orchestrator,
+    asks,
     delegations,
-  }: Pick<MainOperations, "selector" | "orchestrator" | "delegations">,
+  }: Pick<MainOperations, "selector" | "orchestrator" | "asks" | "delegations">,
   modes: Safeguards["modes"],
   spans: Spans,
 ): Ingress {
@@ -100,7 +102,7 @@ export function openIngress(
       if (typeof target !== "object") {
         const refusal = modes.refusalOf(options?.priority ?? 1);
         if (refusal !== undefined) return Promise.reject(refusal);
-        return delegations.ask(target, message, modes.withScaledTimeout(options, USUAL_MS));
+        return asks.ask(target, message, modes.withScaledTimeout(options, USUAL_MS));
       }
       const { sample = SAMPLE, select, capability } = target;
       const needs = capability === undefined ? [] : [capability];
@@ -109,7 +111,7 @@ export function openIngress(
         agents: () => Math.min(sample, count(select, needs)),
       };
       return runAdmitted("mesh ask sample", request, () =>
-        delegations.askMany(target, message, modes.withScaledTimeout(options, USUAL_MS)),
+        asks.askMany(target, message, modes.withScaledTimeout(options, USUAL_MS)),
       );
     },
 

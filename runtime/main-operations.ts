@@ -15,6 +15,7 @@ import type { ScatterGather } from "../actors/operations/orchestrator/scatter-ga
 import { Selector } from "../actors/operations/orchestrator/selection.ts";
 import { type DelegationPorts, Delegations } from "../actors/operations/tasks/delegations.ts";
 import { type MeshTasks, meshTasks } from "../actors/operations/tasks/mesh-tasks.ts";
+import { OutsideAsks } from "../actors/operations/tasks/outside-asks.ts";
 import type { MeshListeners } from "../api/mesh/mesh-listeners.ts";
 import { NO_PEERS } from "../api/mesh/peers.ts";
 import type { Live } from "../api/services/live-api.ts";
@@ -45,6 +46,7 @@ export interface MainOperationsParts {
 export class MainOperations {
   readonly selector: Selector;
   readonly orchestrator: Orchestrator;
+  readonly asks: OutsideAsks;
   readonly delegations: Delegations;
   readonly tasks: MeshTasks;
   readonly unfinished: UnfinishedOperations;
@@ -95,6 +97,7 @@ export class MainOperations {
       scoreAnswers: (kind, answers, elapsedMs) =>
         this.scores.answers(kind, answers, clock.nowMs(), elapsedMs),
     } satisfies DelegationPorts;
+    this.asks = new OutsideAsks(ports);
     this.delegations = new Delegations(ports);
     const journal = outside.journal && new OperationJournal(thread, hooks, outside.journal);
     this.orchestrator = new Orchestrator({

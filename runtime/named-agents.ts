@@ -73,16 +73,18 @@ export async function openNamed(
     devices,
     connect(main) {
       nodes = main.nodes;
-      const confirm = nodes && callConfirmer(nodes, systemClock, systemLater);
+      const replication = nodes && {
+        confirm: callConfirmer(nodes, systemClock, systemLater),
+        isConfirmed: isConfirmed.bind(undefined, nodes),
+      };
       const enrolments = devices?.directory;
       client = new NamedClient({
         main,
         table: own.shared,
         store,
         disk: journal && { dataDir: dataDir as string, compactJournal: () => journal.compact() },
-        confirm,
+        replication,
         enrolments,
-        isConfirmed: nodes && isConfirmed.bind(undefined, nodes),
       });
       return client;
     },

@@ -11,10 +11,15 @@ interface Abortable {
   readonly onAbort: () => void;
 }
 
+/** Resolves when the call has been accepted, and with a journal when it is on disk. */
+export type SendOneWay = (
+  target: number,
+  call: Call,
+  options: Omit<OneWayOptions, "oneWay">,
+) => Promise<void>;
+
 /** One-way calls from outside the mesh. */
-export function oneWaySender(
-  main: NamedMain,
-): (target: number, call: Call, options: Omit<OneWayOptions, "oneWay">) => Promise<void> {
+export function oneWaySender(main: NamedMain): SendOneWay {
   const bySignal = new Map<AbortSignal, Abortable>();
 
   function whyRejected(): string {

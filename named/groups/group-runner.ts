@@ -58,11 +58,11 @@ interface Scattered {
   readonly thresholds: QuorumThresholds;
 }
 
+/** Resolves with the result of `all` or `delegate`. */
+export type RunGroupCall = (call: GroupCall | TaskCall) => Promise<unknown>;
+
 /** Carries out `all` as a scatter-gather and `delegate` as a delegation, on main. */
-export function groupRunner(
-  parts: MainParts,
-  selections: KindSelections,
-): (call: GroupCall | TaskCall) => Promise<unknown> {
+export function groupRunner(parts: MainParts, selections: KindSelections): RunGroupCall {
   const { main } = parts;
   const { topology } = main.thread.view;
   const { clock } = main.thread.ports;

@@ -201,7 +201,7 @@ export function startWorkload(ports: WorkloadPorts): Workload {
   function ask(): void {
     const agent = chance.below(topology.agents);
     const timeoutMs = chance.pick([50, 500, 2000]);
-    const answer = mainServices.operations.delegations.ask(agent, { how: agent }, { timeoutMs });
+    const answer = mainServices.operations.asks.ask(agent, { how: agent }, { timeoutMs });
     expect("an ask", timeoutMs, answer, () => {});
   }
 

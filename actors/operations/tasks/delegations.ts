@@ -1,30 +1,22 @@
-import { setMaxListeners } from "node:events";
 import type { AskOptions } from "../../../api/actor/context.ts";
 import { InvalidOptionError } from "../../../api/actor/errors.ts";
-import type { ActorRef, Target } from "../../../api/actor/ref.ts";
 import { isRefusal } from "../../../api/actor/refusal.ts";
 import type { Answer } from "../../../api/actor/result.ts";
 import type {
-  AskGroups,
-  AskSelection,
   DelegateOptions,
   DelegationResult,
   PipelineOptions,
   PipelineResult,
 } from "../../../api/mesh/operation-api.ts";
-import { writeMeaning } from "../../../coordination/conflicts/written-value.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
-import { tagOf } from "../../../coordination/registry/child-ref.ts";
 import {
   countCapable,
   earliestToFinish,
   NoCapableAgentError,
 } from "../../../coordination/routing/routing.ts";
-import { contradicting } from "../../../coordination/safeguards/disagreement.ts";
 import { addressOf } from "../../../coordination/topology/address.ts";
 import type { AskSender } from "../../messaging/ask-sender.ts";
 import type { PendingAsks } from "../../messaging/pending-asks.ts";
-import { resolve } from "../../resolve.ts";
 import { checkSendOptions } from "../../sending/send-options.ts";
 import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
 import type { Selection } from "../orchestrator/selection.ts";
@@ -32,10 +24,6 @@ import { Retrials } from "./retrials.ts";
 import { firstOf, heard, Inconclusive, type Won } from "./task-race.ts";
 import { type Attempt, type Entry, TaskTable } from "./task-table.ts";
 
-/** Default sample size. */
-export const SAMPLE = 100;
-/** Addresses listed per group of answers. */
-const NAMED = 10;
 /** Agents tried one after the other before a delegation gives up. */
 const MAX_TRIED = 3;
 /** An idempotent task is hedged when the first attempt exceeds this quantile of its predicted time. */
@@ -56,9 +44,6 @@ export interface DelegationPorts extends OperationPorts {
   readonly askSender: AskSender;
 }
 
-/** The answer of a sampled agent, or why there is none. */
-type Outcome<V> = Answer<V> | { readonly error: string };
-
 /** Agents that may get a task, earliest predicted finish first. Each is taken once. */
 interface Candidates {
   /** Required capabilities, by bit. */
@@ -78,7 +63,7 @@ interface Try {
   readonly race: AbortSignal;
 }
 
-/** Implements asks from outside the mesh, samples, delegation to the fastest agent, and pipelines. */
+/** Delegates tasks to the agent that is predicted to finish first, and runs pipelines. */
 export class Delegations {
   readonly #ports: DelegationPorts;
   /** Open tasks per agent: its registry row does not include those still in transit. */
@@ -96,94 +81,6 @@ export class Delegations {
   /** Number of open tasks at an agent. */
   openTasksOf(agent: number): number {
     return this.#openTaskCounts[agent];
-  }
-
-  /** Asks one agent, from outside. */
-  ask<A>(target: Target<unknown, A>, message: unknown, options?: AskOptions): Promise<Answer<A>> {
-    const { thread, spans, askSender } = this.#ports;
-    try {
-      nowOf(this.#ports);
-      const index = resolve(thread, target as ActorRef | string);
-      const { orchestrator } = thread.view.topology;
-      const tag = tagOf(thread.view.topology, target);
-      const answer =
-        spans.telemetry === undefined
-          ? askSender.open(orchestrator, index, message, options, undefined, tag)
-          : this.#askInSpan(index, message, options, tag);
-      return answer as Promise<Answer<A>>;
-    } catch (error) {
-      return Promise.reject(error);
-    }
-  }
-
-  #askInSpan(agent: number, message: unknown, options?: AskOptions, tag?: number): Promise<Answer> {
-    const { thread, spans, askSender } = this.#ports;
-    const { orchestrator } = thread.view.topology;
-    return spans.asking(agent, () =>
-      askSender.open(orchestrator, agent, message, options, undefined, tag),
-    );
-  }
-
-  /** Asks a sample of a selection, and groups the answers by value, the largest group first. */
-  async askMany<V>(
-    selection: AskSelection,
-    message: unknown,
-    options: AskOptions = {},
-  ): Promise<AskGroups<V>> {
-    const { sample = SAMPLE, capability, select } = selection;
-    if (!Number.isSafeInteger(sample) || sample < 1)
-      throw new InvalidOptionError("sample", sample, "a whole number from 1 up");
-    const needs = capability === undefined ? [] : [capability];
-    const asked = this.#draw(this.#ports.selector.split(select, needs).agents, sample);
-    const { clock } = this.#ports.thread.ports;
-    const startedMs = clock.nowMs();
-    // A derived signal, which may have a listener for each ask without a leak warning.
-    const signal = options.signal && AbortSignal.any([options.signal]);
-    if (signal !== undefined) setMaxListeners(asked.length + 1, signal);
-    const each: AskOptions = { ...options, ...defined({ signal }) };
-    const groups = new Map<string, { outcome: Outcome<V>; agents: string[]; count: number }>();
-    let responses = 0;
-    const answers: (readonly [agent: number, answer: string | undefined])[] = [];
-    await Promise.all(
-      asked.map(async (agent) => {
-        const outcome = await this.ask<V>(agent as ActorRef<unknown, V>, message, each).catch(
-          (error: Error) => {
-            if (options.signal?.aborted === true) throw error;
-            return { error: error.message, ...(isRefusal(error) && { code: error.code }) };
-          },
-        );
-        if ("state" in outcome && outcome.state !== 0) responses++;
-        if ("state" in outcome && outcome.state === 1)
-          answers.push([agent, writeMeaning(outcome.value)]);
-        // An answer that cannot be compared forms its own group.
-        const key = keyOf(outcome) ?? `agent ${agent}`;
-        const group = groups.get(key) ?? { outcome, agents: [], count: 0 };
-        groups.set(key, group);
-        group.count++;
-        if (group.agents.length < NAMED) group.agents.push(this.#address(agent));
-      }),
-    );
-    const ready = answers.length;
-    const counts = { addressed: asked.length, ready, conflict: responses - ready };
-    this.#ports.scoreAnswers("ask", counts, clock.nowMs() - startedMs);
-    if (selection.oneTruth === true) this.#ports.contradicted(contradicting(answers));
-    return {
-      asked: asked.length,
-      responses,
-      groups: [...groups.values()].sort((a, b) => b.count - a.count),
-    };
-  }
-
-  /** A random sample without replacement. */
-  #draw(agents: Int32Array, count: number): readonly number[] {
-    const left = Int32Array.from(agents);
-    const drawn: number[] = [];
-    for (let size = left.length; size > 0 && drawn.length < count; size--) {
-      const place = Math.floor(this.#ports.random.next() * size);
-      drawn.push(left[place]);
-      left[place] = left[size - 1];
-    }
-    return drawn;
   }
 
   /**
@@ -439,9 +336,4 @@ export class Delegations {
   #address(agent: number): string {
     return addressOf(this.#ports.thread.view.topology, agent);
   }
-}
-
-/** A grouping key that is equal for equivalent answers; undefined for an answer that cannot be compared. */
-function keyOf(outcome: Outcome<unknown>): string | undefined {
-  return "waitedMs" in outcome ? "no answer" : writeMeaning(outcome);
 }

@@ -1,0 +1,123 @@
+/** The way into the mesh for the calls of `mesh.get` and of clients. */
+import type { AskOptions } from "../api/actor/context.ts";
+import type { Answer } from "../api/actor/result.ts";
+import type { Call } from "../api/named/call.ts";
+import type { OneWayOptions } from "../api/named/handle.ts";
+import { type Telemetry, threadTelemetry } from "../platform/logging/telemetry.ts";
+import type { ArgumentSender } from "./arguments/argument-sender.ts";
+import { inCallSpan } from "./call-spans.ts";
+import { CALL_TIMEOUT_MS } from "./calls/calls.ts";
+import { oneWaySender, type SendOneWay } from "./calls/one-way-calls.ts";
+import type { Caller } from "./calls/stubs.ts";
+import type { NamedMain } from "./main.ts";
+import { type AnswerParts, completeAnswer } from "./main-answers.ts";
+
+/** On several nodes, a result is withheld until it would survive the loss of this node. */
+export interface Replication {
+  /** Resolves with `result` once that is so for work that began at `sinceMs`. Rejects after `timeoutMs`. */
+  confirm<T>(result: Promise<T>, timeoutMs: number, sinceMs?: number): Promise<T>;
+  /** Whether `confirm` would pass at once for work that began at `sinceMs`. */
+  isConfirmed(sinceMs: number): boolean;
+}
+
+/** The dependencies of {@link MainCaller}. */
+export interface MainCallerParts {
+  readonly main: NamedMain;
+  readonly largeArguments: ArgumentSender;
+  readonly answers: AnswerParts;
+  /** Undefined on a single node. */
+  readonly replication: Replication | undefined;
+  newId(): string;
+}
+
+/** Sends the calls of handles on the main thread. */
+export class MainCaller implements Caller {
+  readonly newId: () => string;
+  readonly #parts: MainCallerParts;
+  readonly #sendOneWay: SendOneWay;
+
+  constructor(parts: MainCallerParts) {
+    this.newId = parts.newId;
+    this.#parts = parts;
+    this.#sendOneWay = oneWaySender(parts.main);
+  }
+
+  /** Opens a span if the program is traced, and stores the arguments first if they are too large for a message. */
+  ask(target: number, call: Call, options: AskOptions): Promise<Answer> {
+    const telemetry = threadTelemetry();
+    if (telemetry !== undefined) return this.#askInSpan(telemetry, target, call, options);
+    return this.#parts.largeArguments.send(this.#askAgent, target, call, options);
+  }
+
+  /** Apart from {@link ask}, where its closure would cost every call an allocation. */
+  #askInSpan(
+    telemetry: Telemetry,
+    target: number,
+    call: Call,
+    options: AskOptions,
+  ): Promise<Answer> {
+    const { largeArguments } = this.#parts;
+    return inCallSpan(telemetry, call, () =>
+      largeArguments.send(this.#askAgent, target, call, options),
+    );
+  }
+
+  /** Sends the message to the coordinator of the agent's sector. */
+  readonly #askAgent = (target: number, call: Call, options: AskOptions): Promise<Answer> => {
+    const { main, replication } = this.#parts;
+    if (replication !== undefined) return this.#askReplicated(replication, target, call, options);
+    return main.ingress.ask(target, call, options) as Promise<Answer>;
+  };
+
+  /** An answer takes its place among its agent's answers and events when it arrives, and not when it is confirmed. */
+  #askReplicated(
+    replication: Replication,
+    target: number,
+    call: Call,
+    options: AskOptions,
+  ): Promise<Answer> {
+    const { main, answers } = this.#parts;
+    const { clock } = main.thread.ports;
+    const sentMs = clock.nowMs();
+    const arrived = main.ingress.ask(target, call, options) as Promise<Answer>;
+    return arrived.then((answer) => {
+      const leftMs = sentMs + (options.timeoutMs ?? CALL_TIMEOUT_MS) - clock.nowMs();
+      const confirmed = replication.isConfirmed(sentMs)
+        ? undefined
+        : replication.confirm(arrived, leftMs, sentMs);
+      return completeAnswer(answers, answer, call, confirmed) ?? answer;
+    });
+  }
+
+  /** On a single node the handle calls this, which saves each call a promise. Otherwise `ask` has done it. */
+  complete(answer: Answer, call: Call): Promise<Answer> | undefined {
+    const { answers, replication } = this.#parts;
+    return replication === undefined ? completeAnswer(answers, answer, call) : undefined;
+  }
+
+  oneWay(target: number, call: Call, options: Omit<OneWayOptions, "oneWay">): Promise<void> {
+    return this.#parts.largeArguments.send(this.#tellAgent, target, call, options, true);
+  }
+
+  readonly #tellAgent: SendOneWay = (target, call, options) => {
+    const accepted = this.#sendOneWay(target, call, options);
+    return this.#parts.replication?.confirm(accepted, CALL_TIMEOUT_MS) ?? accepted;
+  };
+
+  expedite(target: number, call: Call, priority: number | undefined): void {
+    const { main, largeArguments } = this.#parts;
+    largeArguments.afterHeld(call, () => main.dispatcher.outbox.expedite(target, call, priority));
+  }
+
+  isStopping(): boolean {
+    return !this.#parts.main.isRunning;
+  }
+}
+
+/** For the runtime's own calls, whose answers need no place in the order of an agent's answers and events. */
+export function unorderedAsk(main: NamedMain, replication: Replication | undefined): Caller["ask"] {
+  return function ask(target, call, options) {
+    const answer = main.ingress.ask(target, call, options) as Promise<Answer>;
+    return replication?.confirm(answer, options.timeoutMs ?? CALL_TIMEOUT_MS) ?? answer;
+  };
+}
