@@ -61,6 +61,9 @@ export class RecordRequests {
     try {
       const names = batch.map(([{ name }]) => name);
       const agents = await this.#store.load(names, BATCH_BYTES);
+      // Asking again would never end, and never yield to the event loop.
+      if (agents.length === 0)
+        throw new Error(`the store answered for none of ${names.length} agents`);
       for (const [i, agent] of agents.entries()) for (const { resolve } of batch[i]) resolve(agent);
       if (agents.length < batch.length) await this.#memory.backlog;
       return batch.slice(agents.length);

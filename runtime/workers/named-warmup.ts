@@ -39,7 +39,10 @@ export async function warmUpNamed(like: MeshPlan, pause: () => Promise<boolean>)
   const { topology, table, sectors } = mesh;
   const extra = defineKind({ state: () => ({ cues: 0, applause: 0.5 }), actions: ACTIONS });
   // The store has nothing, and is given nothing: no agent stays idle for long.
-  const store = remoteStore(async ({ method }) => (method === "nameFilter" ? undefined : []));
+  const store = remoteStore(async ({ method, args }) => {
+    if (method === "load") return (args[0] as readonly string[]).map(() => undefined);
+    return method === "nameFilter" ? undefined : [];
+  });
   const restart = (): Promise<void> =>
     mesh.restartWorker(new NamedHost({ kinds: { extra }, store, table }).behavior);
   await restart();
