@@ -67,8 +67,8 @@ export class ChatOutbox {
   readonly #listeners = new Set<() => void>();
   readonly #askedFiles = new Set<string>();
   #failed: SendRequest[] = [];
-  /** Messages are sent one after the other, so that reading a file or a retry does not change their order. */
-  #sending: Promise<unknown> = Promise.resolve();
+  /** Resolves when the files of all messages so far have been read. The next message waits for that, to keep the order. */
+  #reading: Promise<void> = Promise.resolve();
 
   constructor(chat: ChatHandle) {
     this.#chat = chat;
@@ -84,17 +84,17 @@ export class ChatOutbox {
     // Now, because a form that is reset empties its FileList.
     const reading = Promise.all(Array.from(files ?? [], filePartOf));
     const texts: TextUIPart[] = text?.trim() ? [{ type: "text", text }] : [];
-    return this.#request(async () => {
-      const all = [...(await reading), ...parts, ...texts];
-      return { id, parts: all, metadata, messageId, body: options?.body };
-    });
+    const request = { id, metadata, messageId, body: options?.body };
+    return this.#send(
+      reading.then((read) => ({ ...request, parts: [...read, ...parts, ...texts] })),
+    );
   };
 
   readonly regenerate = async ({ messageId, body }: RegenerateRequest = {}): Promise<void> => {
     const failed = this.#failed;
     // UI kits retry a failed message in this way.
     if (failed.some(({ id }) => (messageId ?? id) === id))
-      await Promise.all(failed.map((request) => this.#request(async () => request)));
+      await Promise.all(failed.map((request) => this.#send(Promise.resolve(request))));
     else await this.#start(() => this.#chat.regenerate({ messageId, body }));
   };
 
@@ -103,7 +103,7 @@ export class ChatOutbox {
   ): Promise<void> => {
     const { id, approved, reason, options } = response;
     const request = { id, approved, reason, body: options?.body };
-    return this.#start(() => this.#afterAnswer(() => this.#chat.approve(request)));
+    return this.#start(() => this.#chat.approve(request));
   };
 
   readonly stop = async (): Promise<void> => {
@@ -132,23 +132,21 @@ export class ChatOutbox {
     );
   }
 
-  #request(prepare: () => Promise<SendRequest>): Promise<void> {
-    const earlier = this.#sending;
-    const sent = this.#start(async () => {
-      const request = await prepare();
+  #send(reading: Promise<SendRequest>): Promise<void> {
+    const earlier = this.#reading;
+    this.#reading = Promise.allSettled([earlier, reading]).then(() => {});
+    return this.#start(async () => {
+      const [request] = await Promise.all([reading, earlier]);
       const message = { ...request, role: "user" } as UIMessage;
       this.#show(message);
-      await earlier;
       try {
-        await this.#afterAnswer(() => this.#chat.send(request));
+        await this.#chat.send(request);
       } catch (error) {
         this.#failed.push(request);
         throw error;
       }
       this.#set({ unsent: this.state.unsent.filter((each) => each.id !== message.id) });
     });
-    this.#sending = sent;
-    return sent;
   }
 
   #show({ id, role, parts, metadata }: UIMessage): void {
@@ -168,20 +166,6 @@ export class ChatOutbox {
       this.#set({ error: error as Error });
     }
     this.#set({ openRequests: this.state.openRequests - 1 });
-  }
-
-  /** A call waits behind the running answer, which may outlast its timeout. `call` must be safe to repeat. */
-  async #afterAnswer(call: () => Promise<unknown>): Promise<unknown> {
-    for (;;) {
-      const { view } = this;
-      try {
-        return await call();
-      } catch (error) {
-        const isBusy = this.view?.status === "streaming" || this.view?.status === "submitted";
-        const isWorthIt = this.#listeners.size > 0 && (isBusy || this.view !== view);
-        if (Object(error).code !== "MESH_TIMEOUT" || !isWorthIt) throw error;
-      }
-    }
   }
 
   #set(change: Partial<LocalState>): void {

@@ -56,6 +56,8 @@ export interface ChatHooks<Kinds> {
   ): ChatHelpers<Message>;
 }
 
+/** A call waits behind the running answer. This is the most that a server allows by default, ms. */
+const CALL_MS = 600_000;
 const NO_MESSAGES: readonly UIMessage[] = [];
 
 /**
@@ -69,7 +71,7 @@ export function chatHooks<Kinds = UntypedKinds>(hooks: MeshHooks<Kinds>): ChatHo
   const { useAgent, useWatch } = hooks as unknown as MeshHooks<UntypedKinds>;
 
   function useChat(kind: string, key: string): ChatHelpers {
-    const chat = useAgent(kind, key) as unknown as ChatHandle;
+    const chat = useAgent(kind, key, { timeoutMs: CALL_MS }) as unknown as ChatHandle;
     const outbox = useMemo(() => new ChatOutbox(chat), [chat]);
     const latest = (): LocalState => outbox.state;
     const local = useSyncExternalStore(outbox.subscribe, latest, latest);

@@ -30,6 +30,8 @@ const server = createServer(app);
 const clients = await attachMesh(mesh, server, {
   authenticate: ({ token }) => userOf(token),
   errors: "refusals",
+  // For images. The default is 1 MiB.
+  limits: { maxMessageBytes: 16 * 1024 * 1024 },
 });
 app.post("/login", express.json(), async ({ body: { name, password } = {} }, response) => {
   if (typeof name !== "string" || !/^\w{1,20}$/.test(name) || typeof password !== "string")

@@ -1,4 +1,5 @@
 // The project of `init --chat` in a browser: with its scripted model, and with the AI SDK's providers against a local server.
+import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, vi } from "vitest";
@@ -165,13 +166,12 @@ for (const provider of ["anthropic", "openai"])
     expect(models.asked[0].body).toContain(PHOTO.toString("base64"));
     await hasImage(tabs[1]);
     await server.stop();
-    const { stdout } = await node(
-      join(ROOT, "runtime/index.js"),
-      "export",
-      "thread",
-      "--data",
-      ".mesh-30k",
-    );
+    const args = [join(ROOT, "runtime/index.js"), "export", "thread", "--data", ".mesh-30k"];
+    const stdout = execFileSync(process.execPath, args, {
+      cwd: directory,
+      encoding: "utf8",
+      maxBuffer: 2 ** 24,
+    });
     expect(stdout.match(/"role":"\w+"/g)).toEqual(
       answers.flatMap(() => ['"role":"user"', '"role":"assistant"']),
     );
