@@ -74,8 +74,10 @@ export class Activation {
   longSchedule: ScheduleTable | undefined = undefined;
   /** When its earliest scheduled call is due, ms since the epoch. */
   dueMs: number = Number.POSITIVE_INFINITY;
-  /** `record` was migrated, or has a first state that could not be made again: the next action commits it. */
+  /** The next action commits `record` even if it changes nothing, as for a first state that could not be made again. */
   mustCommit = false;
+  /** `record` was migrated and is not committed yet, so nothing may show it. */
+  isMigrated = false;
   /** An action has succeeded, but nothing was committed or stored: the agent is stored when it is unloaded. */
   isUnsaved = false;
   /** The cycle that last gave the journal its snapshot. */

@@ -55,6 +55,7 @@ import { StateCodec } from "./state/state-codec.ts";
 import { TreeCache } from "./state/tree-cache.ts";
 import { storedContents } from "./stored-contents.ts";
 import type { StoreAccess } from "./stores/store.ts";
+import { RowSnapshots } from "./tables/row-snapshots.ts";
 import { type NamedThread, namedThread, pause, type ThreadParts } from "./thread.ts";
 import { checkImport } from "./transfer/worker-actions.ts";
 import type { StateInspector } from "./turns/action-outcomes.ts";
@@ -127,6 +128,8 @@ function assemble(
   const base: WorkerParts = {
     ...{ thread, codec, store, catalog, table, directory },
     ...{ progress, largeArguments, callMain },
+    snapshots: new RowSnapshots(store),
+    onLocal: (agent) => watches.onLocal(agent),
   };
   const loadHooks = new LoadHooks(base);
   const loader = new Loader(base, profiles, memory);
@@ -143,7 +146,10 @@ function assemble(
   const watches: WatchHost = new WatchHost({
     ...{ ...base, events, results },
     isReady: (it) =>
-      it.isLoaded && it.kind !== undefined && (!it.kind.hasLoadHooks || loadHooks.has(it)),
+      it.isLoaded &&
+      !it.isMigrated &&
+      it.kind !== undefined &&
+      (!it.kind.hasLoadHooks || loadHooks.has(it)),
     isOnDisk: (activation) => committer.isOnDisk(activation),
   });
   const onChange = (agent: string): void => watches.onCommit(agent);
@@ -405,6 +411,7 @@ export class NamedHost implements NamedRouter {
   release(sector: number): void {
     if (this.#directory.isOpen(sector)) this.#parts.lists.onSectorsChanged();
     this.#directory.close(sector);
+    this.#parts.snapshots.lose();
     this.#parts.watches.release(sector);
     this.#parts.progress.release(sector, this.#parts.thread.view.topology.sectors);
   }

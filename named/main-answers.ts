@@ -1,6 +1,6 @@
 import { coordinatorOfName } from "../actors/thread/addresses.ts";
 import type { Answer } from "../api/actor/result.ts";
-import { agentOf, type Call } from "../api/named/call.ts";
+import { agentOf, type Call, type EventPlace } from "../api/named/call.ts";
 import type { Topology } from "../coordination/topology/topology.ts";
 import { fieldsOf, headerOf } from "./calls/call-header.ts";
 import { type FetchResult, largeReplyOf } from "./calls/large-results.ts";
@@ -30,14 +30,14 @@ export function completeAnswer(
   if (answer.state !== 1) return confirmed;
   const { order, watches } = parts;
   const agent = agentOf(call);
-  const reply = answer.value as { readonly position?: number } | null;
-  const position = (typeof reply === "object" ? reply?.position : 0) ?? 0;
+  const reply = answer.value as EventPlace | null;
+  const place = typeof reply === "object" && reply?.position ? reply : undefined;
   const shown = watches.isActive
     ? watches.current(agent, fieldsOf(headerOf(call)).ticket?.session ?? "")
     : undefined;
   const isReady = (shown ?? confirmed ?? largeReplyOf(answer)) === undefined;
-  if (isReady && order.mayPass(agent, position)) return undefined;
-  return order.hold(agent, position, wholeAnswer(parts, agent, answer, [shown, confirmed]));
+  if (isReady && order.mayPass(agent, place)) return undefined;
+  return order.hold(agent, place, wholeAnswer(parts, agent, answer, [shown, confirmed]));
 }
 
 async function wholeAnswer(

@@ -58,6 +58,8 @@ export class Transaction {
   header: CallHeader | undefined = undefined;
   /** The action has had access to the state, and so may have changed it. */
   hasState = false;
+  /** The same for `ctx.local`. */
+  hasLocal = false;
   /** Set by the commit of a large state: what its record was made from. */
   tracked: TrackedState | undefined = undefined;
   stateChange: StateChange | undefined = undefined;

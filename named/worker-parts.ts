@@ -3,12 +3,16 @@ import type { Directory, DirectoryParts } from "./directory.ts";
 import type { MainRequest } from "./main-requests.ts";
 import type { AgentProgress } from "./reads/progress.ts";
 import type { StoreAccess } from "./stores/store.ts";
+import type { RowSnapshots } from "./tables/row-snapshots.ts";
 
 /** What all components of named agents on one worker share. */
 export interface WorkerParts
   extends Pick<DirectoryParts, "thread" | "codec" | "catalog" | "table"> {
   readonly store: StoreAccess;
   readonly directory: Directory;
+  readonly snapshots: RowSnapshots;
+  /** Tells an agent's watches that its `ctx.local` may have changed. */
+  readonly onLocal: (agent: string) => void;
   readonly largeArguments: WorkerArguments;
   readonly progress: AgentProgress;
   /** See `NamedHostOptions.callMain`. */

@@ -7,6 +7,7 @@ import { withState } from "./state/patches.ts";
 import { hasRows, isPatched, readHead } from "./state/record.ts";
 import type { ContentsOf } from "./stored-contents.ts";
 import type { StoreAccess, StoredAgent } from "./stores/store.ts";
+import type { RowSnapshots } from "./tables/row-snapshots.ts";
 import { deleteStaleRows } from "./tables/stale-rows.ts";
 import { committed, type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
 
@@ -34,6 +35,7 @@ export interface WriteBehindParts {
   readonly directory: Directory;
   readonly profiles: Profiles;
   readonly contentsOf: ContentsOf;
+  readonly snapshots: RowSnapshots;
   /** Called with each batch that the store has taken. */
   readonly onSaved: (saved: readonly Activation[]) => void;
 }
@@ -187,6 +189,7 @@ export class WriteBehind {
     if (batch.size > 0) {
       await committed(this.#thread);
       for (const activation of destroyed) {
+        this.#parts.snapshots.lose(activation.name);
         if (!(await this.#hasRowsLeft(activation))) continue;
         batch.delete(activation);
         postponed.push(activation);
@@ -204,6 +207,7 @@ export class WriteBehind {
       // After a crash, each may have to read its state from the store.
       for (let at = 0; at < incomplete.length; at += READS)
         await Promise.all(incomplete.slice(at, at + READS).map(complete));
+      await this.#parts.snapshots.preserve(batch.values());
       await thawed(this.#thread);
       const { revisions, saved } = this.#send(batch);
       batch.clear();

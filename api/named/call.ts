@@ -44,6 +44,14 @@ export interface ErrorReply {
   readonly refusal?: SentRefusal;
 }
 
+/** The events that an answer follows. Its reply has these fields. */
+export interface EventPlace {
+  /** That of the agent's last event. */
+  readonly position: number;
+  /** That of its last volatile event, which has no position of its own. Absent if there has been none. */
+  readonly serial?: number;
+}
+
 /** Stands for a reply that does not fit a message, and has to be fetched from its worker. */
 export interface LargeReply {
   /** Its id there. */

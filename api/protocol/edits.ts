@@ -76,10 +76,32 @@ export function withoutAppends(edits: readonly Edit[], next: unknown): readonly 
 /** {@link applyEdits} for a value that is shared, and so is frozen. It freezes the edits too. */
 export function applyFrozen(value: unknown, edits: readonly Edit[]): unknown {
   const copies = new Set<object>();
-  freeze(edits);
+  lockDeeply(edits);
   const next = applyEdits(value, edits, copies);
-  for (const copy of copies) Object.freeze(copy);
+  for (const copy of copies) lock(copy);
   return next;
+}
+
+function refuseChange(): never {
+  throw new TypeError("a watched value is frozen; change a copy");
+}
+
+/** Freezes one object. That alone would not stop the methods of a Map or Set. */
+function lock(value: object): void {
+  if (value instanceof Map || value instanceof Set)
+    for (const method of [value instanceof Map ? "set" : "add", "delete", "clear"])
+      Object.defineProperty(value, method, { value: refuseChange });
+  Object.freeze(value);
+}
+
+/** Locks every object that an edit can lead into. */
+function lockDeeply(value: unknown): void {
+  if (typeof value !== "object" || value === null || Object.isFrozen(value)) return;
+  const isCollection = value instanceof Map || value instanceof Set;
+  const isPlain = Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype;
+  if (!isCollection && !isPlain) return;
+  lock(value);
+  for (const member of isCollection ? value.values() : Object.values(value)) lockDeeply(member);
 }
 
 /** Freezes deeply. False if a part cannot be frozen, such as a Map. */

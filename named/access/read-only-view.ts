@@ -6,6 +6,8 @@ const SHORT_LENGTH = 16;
 
 const isPrimitive = (value: unknown): boolean => typeof value !== "object" || value === null;
 
+const unfrozen = (object: object): object => (Array.isArray(object) ? [...object] : { ...object });
+
 /** Shows a live state without letting it be changed. It costs what is read, where a frozen copy would cost the whole. */
 export class ReadOnlyView implements ProxyHandler<object> {
   readonly #codec: StateCodec;
@@ -19,22 +21,34 @@ export class ReadOnlyView implements ProxyHandler<object> {
   of(value: unknown): unknown {
     if (isPrimitive(value)) return value;
     const object = value as object;
-    if (Object.getPrototypeOf(object) === Object.prototype) return new Proxy(object, this);
+    const isPlain = Object.getPrototypeOf(object) === Object.prototype;
+    if (isPlain && Object.isExtensible(object)) return new Proxy(object, this);
     const isList = Array.isArray(object);
     if (isList && object.length <= SHORT_LENGTH && object.every(isPrimitive))
       return Object.freeze(object.slice());
     this.#views ??= new Map();
     let view = this.#views.get(object);
     if (view !== undefined) return view;
-    if (!isList) view = this.#codec.clone(object);
+    if (isPlain) view = this.#proxyOf(object);
+    else if (!isList) view = this.#codec.clone(object);
     // Searching a list through a proxy takes a hundred times as long as in a copy.
-    else view = object.every(isPrimitive) ? Object.freeze(object.slice()) : new Proxy(object, this);
+    else view = object.every(isPrimitive) ? Object.freeze(object.slice()) : this.#proxyOf(object);
     this.#views.set(object, view);
     return view;
   }
 
+  #proxyOf(object: object): object {
+    // A proxy must return a frozen target's own members, and not views of them.
+    const target = Object.isExtensible(object) ? object : unfrozen(object);
+    return new Proxy(target, this);
+  }
+
   get(target: object, key: string | symbol): unknown {
-    return this.of(target[key as keyof object]);
+    const value: unknown = target[key as keyof object];
+    if (isPrimitive(value)) return value;
+    const own = Object.getOwnPropertyDescriptor(target, key);
+    // The same holds for a single member that was defined as constant.
+    return own?.configurable === false && own.writable === false ? value : this.of(value);
   }
 
   set(): never {

@@ -3,7 +3,7 @@
 import { describeError } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { isRefusal, reasonOf } from "../../api/actor/refusal.ts";
-import type { ErrorReply } from "../../api/named/call.ts";
+import type { ErrorReply, EventPlace } from "../../api/named/call.ts";
 import * as Frame from "../../mailbox/frame-fields.ts";
 
 /** Default timeout of a call, ms. */
@@ -82,11 +82,11 @@ export function isNameAt(name: string, bytes: Uint8Array, word: number): boolean
 }
 
 /**
- * The reply for a result. Objects are wrapped, so that no result can be taken for an error. `position` is that of the
- * agent's last event, if it has subscribers.
+ * The reply for a result. Objects are wrapped, so that no result can be taken for an error. An agent that has
+ * subscribers gives the `place` of its last events.
  */
-export function resultReply(result: unknown, position?: number): unknown {
-  if (position !== undefined) return { result, position };
+export function resultReply(result: unknown, place?: EventPlace): unknown {
+  if (place !== undefined) return { result, ...place };
   return typeof result === "object" && result !== null ? { result } : result;
 }
 

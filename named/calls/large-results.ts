@@ -5,7 +5,7 @@ import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { ResultPartRequest } from "../../actors/thread/control-requests.ts";
 import { MeshError, PayloadTooLargeError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
-import type { LargeReply } from "../../api/named/call.ts";
+import type { EventPlace, LargeReply } from "../../api/named/call.ts";
 import { getOrCreate } from "../../coordination/primitives/bounded-map.ts";
 import { SerialTasks } from "../../platform/promises.ts";
 import { MAX_STATE_BYTES } from "../state/record.ts";
@@ -88,14 +88,14 @@ export class LargeResults {
   }
 
   /** A reply that fits a message: `reply` itself, or a {@link LargeReply}. Throws MESH_PAYLOAD_TOO_LARGE and MESH_BUSY. */
-  fit(reply: unknown, position: number | undefined): unknown {
+  fit(reply: unknown, place: EventPlace | undefined): unknown {
     const { codec, plan, view } = this.#thread;
     const length = codec.encode(reply, "answer");
     if (length <= plan.maxPayloadBytes) return reply;
     // A caller on a node of an earlier release could not fetch it.
     if (view.names?.peersReadPatches === false)
       throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
-    return { ...this.keep(encodeResult(this.#thread, reply)), position };
+    return { ...this.keep(encodeResult(this.#thread, reply)), ...place };
   }
 
   /** The same for an agent's result in `all`: see {@link largeOutcomeOf}. */

@@ -1,10 +1,11 @@
 import type { Answer } from "../../api/actor/result.ts";
+import type { EventPlace } from "../../api/named/call.ts";
 import { Fifo } from "../../mailbox/fifo.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
 import { NOTICE_WAIT_MS } from "./feed.ts";
 import type { EventHub } from "./hub.ts";
 import { MAX_WAITING_BYTES } from "./notice-queue.ts";
-import { type Posted, sizeOf } from "./notices.ts";
+import { isEvent, type Posted, sizeOf } from "./notices.ts";
 
 /** The dependencies of {@link AnswerOrder}. */
 export interface OrderPorts {
@@ -16,7 +17,7 @@ export interface OrderPorts {
 
 interface HeldAnswer {
   /** It follows the agent's events up to here. */
-  position: number;
+  place: EventPlace | undefined;
   /** Hands it to its caller; undefined until it is whole. */
   release: (() => void) | undefined;
 }
@@ -40,27 +41,27 @@ export class AnswerOrder {
   }
 
   /** Whether an answer that is whole may be handed over without {@link hold}. */
-  mayPass(agent: string, position: number): boolean {
+  mayPass(agent: string, place: EventPlace | undefined): boolean {
     if (this.#lines.size > 0 && this.#lines.has(agent)) return false;
-    return position === 0 || !this.#ports.hub.isBehind(agent, position);
+    return !this.#ports.hub.isBehind(agent, place);
   }
 
-  /** Settles like `whole`: after the agent's earlier answers and its events up to `position`, and before later ones. */
-  hold(agent: string, position: number, whole: Promise<Answer>): Promise<Answer> {
+  /** Settles like `whole`: after the agent's earlier answers and its events up to `place`, and before later ones. */
+  hold(agent: string, place: EventPlace | undefined, whole: Promise<Answer>): Promise<Answer> {
     const line = this.#lines.get(agent) ?? {
       answers: new Fifo(),
       notices: new Fifo(),
       isPaused: false,
     };
-    const held: HeldAnswer = { position, release: undefined };
+    const held: HeldAnswer = { place, release: undefined };
     this.#lines.set(agent, line);
     line.answers.push(held);
     // Its events may have been lost.
     const giveUp = (): void => {
-      held.position = 0;
+      held.place = undefined;
       this.#advance(agent, line);
     };
-    const cancel = position > 0 ? this.#ports.later(NOTICE_WAIT_MS, giveUp) : undefined;
+    const cancel = place ? this.#ports.later(NOTICE_WAIT_MS, giveUp) : undefined;
     return new Promise((resolve, reject) => {
       const ready = (settle: () => void): void => {
         held.release = () => {
@@ -102,7 +103,7 @@ export class AnswerOrder {
   #takeEvent({ notices }: Line): Posted[] {
     const taken: Posted[] = [];
     do taken.push(notices.shift() as Posted);
-    while (notices.length > 0 && notices.at(0)?.notice.type !== "event");
+    while (notices.length > 0 && !isEvent((notices.at(0) as Posted).notice));
     for (const { agent, notice } of taken) this.#heldBytes -= sizeOf(agent, notice);
     return taken;
   }
@@ -113,7 +114,7 @@ export class AnswerOrder {
     if (line.isPaused) return;
     for (;;) {
       const next = answers.at(0);
-      const isDue = next !== undefined && !hub.isBehind(agent, next.position);
+      const isDue = next !== undefined && !hub.isBehind(agent, next.place);
       if (isDue && next.release !== undefined) {
         answers.shift()?.release?.();
         line.isPaused = true;

@@ -3,7 +3,7 @@ import type { Clock } from "../../api/actor/ports.ts";
 import type { EmitOptions } from "../../api/named/kind-context.ts";
 import { readArrivalTime } from "../../coordination/planning/arrival-time.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import { NO_ACTION, RuleScope } from "../access/rule.ts";
+import { NO_ACTION, RuleScope, readsClock } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import { unknownEvent } from "../calls/stubs.ts";
 import { AgentTable } from "../tables/agent-table.ts";
@@ -11,13 +11,18 @@ import { committed } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 import { hasUser } from "../users.ts";
 import type { WorkerParts } from "../worker-parts.ts";
+import { settleBareAgent } from "./bare-agents.ts";
 import { NoticeQueue } from "./notice-queue.ts";
 import { type EventNotice, type Notice, type Posted, REVOKED, SWEEP, sizeOf } from "./notices.ts";
 import { RecentEvents } from "./recent-events.ts";
-import { type EventChanges, type Subscriber, Subscribers } from "./subscribers.ts";
+import {
+  type EventChanges,
+  SUBSCRIBER_TABLE,
+  type Subscriber,
+  Subscribers,
+} from "./subscribers.ts";
 
-/** Has the subscribers by id, and under {@link POSITION} the position of the latest event. */
-const TABLE = "#subscribers";
+/** The row of the subscribers' table that has the position of the latest event. */
 const POSITION = 0;
 /** Limits on one event with its recipients, which must fit a message between nodes, and on those of one action, bytes. */
 const MAX_EVENT_BYTES = 256 * 1024;
@@ -52,10 +57,15 @@ export class EventHost {
   /** Reads the subscribers of a loaded agent. Rejects with MESH_STORE. */
   async load(activation: Activation): Promise<void> {
     const subscribers = new Subscribers();
-    for (const [key, value] of await new AgentTable(this.#parts, { activation }, TABLE).list()) {
+    for (const [key, value] of await new AgentTable(
+      this.#parts,
+      { activation },
+      SUBSCRIBER_TABLE,
+    ).list()) {
       if (key === POSITION) subscribers.position = value as number;
       else subscribers.add(value as Subscriber);
     }
+    subscribers.bareAt = activation.schedule.bareAt;
     activation.subscribers = subscribers;
   }
 
@@ -68,14 +78,14 @@ export class EventHost {
   /** Adds or replaces a subscription, whose events follow `position`. */
   join(transaction: Transaction, subscriber: Subscriber, position: number): void {
     Object.assign(this.changesOf(transaction), { joining: subscriber, position });
-    const table = new AgentTable(this.#parts, transaction, TABLE);
+    const table = new AgentTable(this.#parts, transaction, SUBSCRIBER_TABLE);
     table.set(subscriber.id, subscriber);
     table.set(POSITION, position);
   }
 
   leave(transaction: Transaction, subscriber: Subscriber): void {
     this.changesOf(transaction).leaving = subscriber;
-    new AgentTable(this.#parts, transaction, TABLE).delete(subscriber.id);
+    new AgentTable(this.#parts, transaction, SUBSCRIBER_TABLE).delete(subscriber.id);
   }
 
   /** `ctx.emit`. Its arguments are checked even without subscribers, so that a mistake shows at once. */
@@ -125,7 +135,7 @@ export class EventHost {
 
   #add(transaction: Transaction, changes: EventChanges, event: EventNotice): void {
     const position = changes.position + 1;
-    new AgentTable(this.#parts, transaction, TABLE).set(POSITION, position);
+    new AgentTable(this.#parts, transaction, SUBSCRIBER_TABLE).set(POSITION, position);
     changes.position = position;
     changes.events.push({ ...event, position });
   }
@@ -145,15 +155,22 @@ export class EventHost {
     this.#parts.thread.ports.log.warn({ actor: activation.name, event }, text);
   }
 
-  /** Call it before an action commits. Ends, ahead of its events, the subscriptions that `allow` refuses in its state. */
-  revokeForbidden(transaction: Transaction): void {
-    const { activation, kind, events } = transaction;
+  /** Call it before an action of an agent that has had subscribers commits. */
+  beforeCommit(transaction: Transaction): void {
+    settleBareAgent(transaction, this.#parts.codec);
+    this.#revokeForbidden(transaction);
+  }
+
+  /** Ends, ahead of an action's events, the subscriptions that `allow` refuses now, in the state that it has made. */
+  #revokeForbidden(transaction: Transaction): void {
+    const { activation, kind, events, volatile, action } = transaction;
     const { subscribers } = activation;
     const joining = events?.joining;
     if (kind.definition.allow === undefined || !(subscribers?.byId.size || joining)) return;
-    const { isChecked, users } = subscribers as Subscribers;
-    const isFirstEvent = !isChecked && Boolean(events?.events.length || transaction.volatile);
-    if (!isFirstEvent && !transaction.hasChangedState(this.#parts.codec)) return;
+    // Even in the same state, the rule may have another verdict by now.
+    const isDue = events?.events.length || volatile || (action === SWEEP && readsClock(kind));
+    if (!isDue && !transaction.hasChangedState(this.#parts.codec)) return;
+    const { users } = subscribers as Subscribers;
     const scope = RuleScope.live(this.#parts, activation);
     const refused: string[] = [];
     for (const { user, ids } of users)
@@ -166,7 +183,7 @@ export class EventHost {
     const all = [...inGroups(refused).map((to) => ({ ...notice, to })), ...changes.events];
     changes.position -= changes.events.length;
     changes.events = all.map((event) => ({ ...event, position: ++changes.position }));
-    new AgentTable(this.#parts, transaction, TABLE).set(POSITION, changes.position);
+    new AgentTable(this.#parts, transaction, SUBSCRIBER_TABLE).set(POSITION, changes.position);
   }
 
   /** Applies the changes of a transaction that commits. */
@@ -202,7 +219,7 @@ export class EventHost {
       broadcast(event);
     }
     broadcastVolatile();
-    if (changes?.events.length || volatile) subscribers.isChecked = true;
+    subscribers.serial = between.at(-1)?.serial ?? subscribers.serial;
     if (isDestroying) {
       broadcast({ type: "destroyed" });
       for (const id of subscribers.byId.keys()) subscribers.remove(id);
@@ -229,12 +246,20 @@ export function subscribersOf({ activation }: Transaction): Subscribers {
 }
 
 function addVolatile(transaction: Transaction, event: EventNotice): void {
-  const { activation, events } = transaction;
+  const { activation, events, cell } = transaction;
   transaction.volatile ??= { events: [], bytes: 0 };
   const { volatile } = transaction;
   volatile.bytes += sizeOf(activation.name, event);
   if (volatile.bytes > MAX_ACTION_BYTES) throw tooManyEvents(activation.name);
-  volatile.events.push({ ...event, type: "volatile", position: events?.events.length ?? 0 });
+  // From the clock, so that serials also grow when the agent is loaded again.
+  const last = volatile.events.at(-1)?.serial ?? subscribersOf(transaction).serial;
+  const serial = Math.max(last + 1, Math.floor(wallNowMs(cell.clock) * 1000));
+  volatile.events.push({
+    ...event,
+    type: "volatile",
+    position: events?.events.length ?? 0,
+    serial,
+  });
 }
 
 function tooManyEvents(agent: string): MeshError {

@@ -43,6 +43,8 @@ export class Feed {
   readonly members: Map<string, Member> = new Map();
   /** The highest position that any notice had. */
   position = 0;
+  /** The serial of the agent's last volatile event, as far as notices have told. */
+  serial = 0;
   /** Checks since the last notice. */
   silentChecks = 0;
   readonly #ports: FeedPorts;
@@ -63,6 +65,7 @@ export class Feed {
       return;
     }
     this.position = Math.max(this.position, notice.position);
+    this.serial = notice.serial ?? this.serial;
     if (notice.type === "joined") this.#takeJoined(notice.id, notice.position, notice.hasGap);
     else if (notice.type !== "heartbeat") this.#takeEvent(notice);
     else {

@@ -1,4 +1,5 @@
 import { MeshStoppedError } from "../../api/actor/errors.ts";
+import type { EventPlace } from "../../api/named/call.ts";
 import type { EventListener, Listening, ListenRequest } from "../../api/named/client-port.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { setNewest } from "../../coordination/primitives/bounded-map.ts";
@@ -9,6 +10,7 @@ import { DESTROYED } from "../calls/protocol.ts";
 import { FORBIDDEN, userOf } from "../users.ts";
 import { destroyed, Feed, type FeedPorts, type Member } from "./feed.ts";
 import {
+  isBarePosition,
   isForWatches,
   isOutage,
   type JoinRequest,
@@ -131,10 +133,12 @@ export class EventHub {
     for (const feed of touched) feed?.settle(false);
   }
 
-  /** Whether a subscriber here still waits for the agent's events up to `position`. */
-  isBehind(agent: string, position: number): boolean {
+  /** Whether a subscriber here still waits for the agent's events up to `place`. */
+  isBehind(agent: string, place: EventPlace | undefined): boolean {
+    if (place === undefined || this.#isClosed) return false;
     const feed = this.#feeds.get(agent);
-    if (feed === undefined || feed.position >= position || this.#isClosed) return false;
+    if (feed === undefined) return false;
+    if (feed.position >= place.position && feed.serial >= (place.serial ?? 0)) return false;
     for (const { state, listener } of feed.members.values())
       if (state === "live" && listener !== undefined) return true;
     return false;
@@ -161,7 +165,9 @@ export class EventHub {
         ? { id, hub, after, isRepair: false, formerHubs: [before, ...this.#formerIds] }
         : { id, hub, after, isRepair };
     if (!isRepair) member.hub = hub;
-    const mustExist = isRepair || (after !== undefined && after >= this.#ports.keptSince);
+    const hasExisted =
+      after !== undefined && after >= this.#ports.keptSince && !isBarePosition(after);
+    const mustExist = isRepair || hasExisted;
     const header = mustExist ? { ...origin, mustExist } : origin;
     const position = await this.#ports
       .call(feed.agent, header, SUBSCRIBE, [request])

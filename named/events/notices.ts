@@ -18,6 +18,9 @@ export const REVOKED = "\0revoked";
 /** The period of {@link SWEEP}, ms. */
 export const SWEEP_MS = 10_000;
 
+/** The first position of a bare agent is a multiple of this. */
+const BARE_STEP = 1024;
+
 /** Opens or resumes a subscription. */
 export interface JoinRequest {
   readonly id: string;
@@ -40,6 +43,8 @@ export interface EventNotice {
   readonly to: readonly string[] | undefined;
   /** It is sent again, for this subscription. */
   readonly replayFor?: string;
+  /** Only for a volatile one: see `EventPlace`. */
+  readonly serial?: number;
 }
 
 /** A watched agent has committed; a worker has changes for a hub's lists; or these sectors have a new worker, which knows no watches. */
@@ -57,8 +62,14 @@ export type Notice =
       readonly id: string;
       readonly position: number;
       readonly hasGap: boolean;
+      readonly serial?: number;
     }
-  | { readonly type: "heartbeat"; readonly position: number; readonly subscribers: number }
+  | {
+      readonly type: "heartbeat";
+      readonly position: number;
+      readonly subscribers: number;
+      readonly serial?: number;
+    }
   | { readonly type: "destroyed" };
 
 /** A notice with its sender and receiver. */
@@ -89,9 +100,28 @@ export function isForWatches(notice: Notice): notice is WatchNotice {
   );
 }
 
+/** Whether a notice is an event, volatile or not. */
+export function isEvent(notice: Notice): notice is EventNotice {
+  return notice.type === "event" || notice.type === "volatile";
+}
+
+/** The position at which an agent's first subscription begins, from `least` on. */
+export function firstPosition(least: number, isBare: boolean): number {
+  if (isBare) return Math.ceil(least / BARE_STEP) * BARE_STEP;
+  return isBarePosition(least) ? least + 1 : least;
+}
+
+/**
+ * Whether a position may be that of an agent which only its subscribers had stored (`bare-agents.ts`). If the agent is
+ * gone, a subscriber that resumes from there has a gap, and is not told that it was destroyed.
+ */
+export function isBarePosition(position: number): boolean {
+  return position % BARE_STEP === 0;
+}
+
 /** An upper estimate of a notice's encoded size, bytes. */
 export function sizeOf(agent: string, notice: Notice): number {
   const own = 256 + 3 * agent.length;
-  if (notice.type !== "event" && notice.type !== "volatile") return own;
+  if (!isEvent(notice)) return own;
   return own + notice.value.length + (notice.to?.reduce((sum, id) => sum + id.length + 2, 0) ?? 0);
 }

@@ -1,8 +1,12 @@
+import type { EventPlace } from "../../api/named/call.ts";
 import { encodeValue } from "../../api/protocol/json-values.ts";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
 import { hasUser } from "../users.ts";
 import type { EventNotice, Notice, Posted } from "./notices.ts";
+
+/** The table that has the subscribers by id. */
+export const SUBSCRIBER_TABLE = "#subscribers";
 
 /** A subscription as its agent stores it. */
 export interface Subscriber {
@@ -31,13 +35,30 @@ export class Subscribers {
   unsent: Posted[] = [];
   /** The subscriptions that the kind's `allow` has ended, until their hubs unsubscribe them. */
   readonly revoked: Set<string> = new Set();
-  /** False until the first event after the load: the rule may have changed since it last admitted them. */
-  isChecked = false;
+  /** The serial of the latest volatile event; 0 if there has been none since the load. */
+  serial = 0;
+  /** The revision up to which only its subscribers have stored the agent: see `bare-agents.ts`. */
+  bareAt: number | undefined;
   #byUser: Map<string, SubscribedUser> | undefined;
 
-  /** {@link position}, if there are subscribers. */
-  get heardPosition(): number | undefined {
-    return this.byId.size > 0 ? this.position : undefined;
+  /** The latest events, if there are subscribers. */
+  get place(): EventPlace | undefined {
+    return this.placeAfter({});
+  }
+
+  /** The same once a transaction has committed. */
+  placeAfter({
+    events,
+    volatile,
+  }: {
+    readonly events?: EventChanges | undefined;
+    readonly volatile?: VolatileEvents | undefined;
+  }): EventPlace | undefined {
+    const position =
+      events?.events.at(-1)?.position ?? (this.byId.size > 0 ? this.position : undefined);
+    const serial = volatile?.events.at(-1)?.serial ?? this.serial;
+    if (position === undefined) return undefined;
+    return serial === 0 ? { position } : { position, serial };
   }
 
   /** The users of the subscriptions that are not revoked. Only a kind with `allow` pays for this grouping. */

@@ -9,7 +9,14 @@ import type { SideCommitter, Transaction } from "../transaction.ts";
 import { forbidden } from "../users.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import { type EventHost, subscribersOf } from "./event-host.ts";
-import { type JoinRequest, SUBSCRIBE, SWEEP, SWEEP_MS, UNSUBSCRIBE } from "./notices.ts";
+import {
+  firstPosition,
+  type JoinRequest,
+  SUBSCRIBE,
+  SWEEP,
+  SWEEP_MS,
+  UNSUBSCRIBE,
+} from "./notices.ts";
 
 /** Subscriptions of one agent, and the size of a subscriber's user, bytes. */
 const MAX_SUBSCRIBERS = 100_000;
@@ -81,7 +88,7 @@ export class SubscriptionActions {
   #join(transaction: Transaction, request: JoinRequest): number {
     const { activation, cell, header } = transaction;
     const { id, hub, after, isRepair, formerHubs } = request;
-    const { byId, position, revoked } = subscribersOf(transaction);
+    const { byId, position, revoked, serial } = subscribersOf(transaction);
     const known = byId.get(id);
     // Its user may be allowed again, but must not get the events of the time between.
     if (revoked.has(id)) throw forbidden(activation.name);
@@ -106,16 +113,23 @@ export class SubscriptionActions {
       const missed = this.#events.recent.between(activation.name, seen, position);
       const from = missed === undefined ? position : seen;
       this.#events.join(transaction, { ...subscriber, since: known.since }, position);
-      notices.push([hub, { type: "joined", id, position: from, hasGap: from !== (after ?? seen) }]);
+      notices.push([
+        hub,
+        { type: "joined", id, position: from, hasGap: from !== (after ?? seen), serial },
+      ]);
       for (const event of missed ?? []) notices.push([hub, { ...event, replayFor: id }]);
       return from;
     }
     // From the clock, so that positions also grow across a destruction, or a restart without a data directory.
-    const since =
-      byId.size > 0 ? position : Math.max(position, Math.floor(wallNowMs(cell.clock) * 1000));
+    const least = Math.max(position, Math.floor(wallNowMs(cell.clock) * 1000));
+    const isBare = transaction.action === SUBSCRIBE && !activation.exists;
+    const since = byId.size > 0 ? position : firstPosition(least, isBare);
     if (byId.size === 0) this.#scheduleSweep(transaction, SWEEP_MS);
     this.#events.join(transaction, { ...subscriber, since }, since);
-    notices.push([hub, { type: "joined", id, position: since, hasGap: after !== undefined }]);
+    notices.push([
+      hub,
+      { type: "joined", id, position: since, hasGap: after !== undefined, serial },
+    ]);
     return since;
   }
 
@@ -139,7 +153,7 @@ export class SubscriptionActions {
   }
 
   async #sweep(ctx: KindContext, transaction: Transaction): Promise<void> {
-    const { byId, hubs, position } = subscribersOf(transaction);
+    const { byId, hubs, position, serial } = subscribersOf(transaction);
     if (byId.size === 0) return this.#scheduleSweep(transaction, undefined);
     const gone = (await this.#parts.callMain({
       type: "find gone hubs",
@@ -147,7 +161,7 @@ export class SubscriptionActions {
     })) as readonly string[];
     const { notices } = this.#events.changesOf(transaction);
     for (const [hub, subscribers] of hubs)
-      notices.push([hub, { type: "heartbeat", position, subscribers }]);
+      notices.push([hub, { type: "heartbeat", position, subscribers, serial }]);
     if (gone.length === 0) return;
     const { topology } = this.#parts.thread.view;
     const coordinator = coordinatorOf(topology, sectorOf(topology, transaction.activation.row));

@@ -158,6 +158,8 @@ export class Loader {
     );
     activation.rollBack();
     activation.mustCommit = true;
+    activation.isMigrated = true;
+    activation.fields = undefined;
   }
 
   async #getFilter(): Promise<void> {

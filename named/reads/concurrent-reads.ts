@@ -21,11 +21,11 @@ import type { EarlyCalls } from "../runs/early-calls.ts";
 import { thawed } from "../thread.ts";
 import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
-import { CommittedContext, runRead } from "./read-context.ts";
+import { COMMIT_LOST, SnapshotContext } from "./snapshot-context.ts";
 
 /** Reads of one agent that are tracked at once. Further ones wait in its mailbox. */
 const MAX_READS = 1024;
-/** The action ended before a subscription could begin, or a read had its arguments. The call then takes a turn. */
+/** The call could not be answered during the action after all, and takes a turn. */
 const TOO_LATE = Symbol("too late");
 
 interface AgentReads {
@@ -184,7 +184,7 @@ export class ConcurrentReads {
     const { thread, results } = this.#parts;
     const call = withoutHeader(message);
     const header = headerOf(message);
-    const ctx = new CommittedContext(this.#parts, activation, header);
+    const ctx = new SnapshotContext(this.#parts, activation, header);
     if (!admits(this.#parts, activation, header, call, ctx)) throw forbiddenCall(call);
     if (fieldsOf(header).mustExist && !activation.exists) throw notFound(activation.name);
     if (actionOf(call) === SUBSCRIBE) {
@@ -202,14 +202,15 @@ export class ConcurrentReads {
       throw error;
     };
     const replyFor = (result: unknown): unknown => {
+      if (result === COMMIT_LOST) return TOO_LATE;
       if (isRefusal(result)) throw result;
-      const position = activation.subscribers?.heardPosition;
-      const reply = thread.replyRouter.copyOf(results.fit(resultReply(result, position), position));
+      const place = activation.subscribers?.place;
+      const reply = thread.replyRouter.copyOf(results.fit(resultReply(result, place), place));
       endSample?.();
       return reply;
     };
     try {
-      const result = runRead(read, ctx, argumentsOf(call));
+      const result = SnapshotContext.run(ctx, read, argumentsOf(call), CALL_TIMEOUT_MS);
       return isThenable(result)
         ? Promise.resolve(result).then(replyFor).catch(fail)
         : replyFor(result);

@@ -7,10 +7,14 @@ import type { Activation } from "../activation.ts";
 import { type CallHeader, fieldsOf } from "../calls/call-header.ts";
 import type { ActionFunction } from "../catalog.ts";
 import { openTables, type TableScope } from "../tables/agent-table.ts";
+import type { RowSnapshot } from "../tables/row-snapshots.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
 /** V8's errors for a change of a frozen object. */
 const FROZEN = /read only property|not extensible|Cannot delete property/;
+
+/** A state may be any value, undefined included. */
+const UNREAD = Symbol("unread");
 
 /** Frozen states, so that a read costs what it touches. */
 const frozenStates = new WeakMap<Buffer, { readonly revision: number; readonly state: unknown }>();
@@ -20,7 +24,7 @@ export class CommittedContext implements ReadContext {
   readonly #parts: WorkerParts;
   readonly #activation: Activation;
   readonly #header: CallHeader | undefined;
-  #state: unknown;
+  #state: unknown = UNREAD;
   #progress: unknown;
 
   constructor(parts: WorkerParts, activation: Activation, header?: CallHeader) {
@@ -42,7 +46,7 @@ export class CommittedContext implements ReadContext {
   }
 
   get state(): unknown {
-    if (this.#state === undefined) {
+    if (this.#state === UNREAD) {
       this.#state = this.#committedState();
       // With the state, or a read that awaits could miss both a draft and its committed result.
       this.#progress = this.#parts.progress.of(this.#activation);
@@ -55,16 +59,22 @@ export class CommittedContext implements ReadContext {
   }
 
   get progress(): unknown {
-    return this.#state === undefined ? this.#parts.progress.of(this.#activation) : this.#progress;
+    return this.#state === UNREAD ? this.#parts.progress.of(this.#activation) : this.#progress;
   }
 
   set progress(_: unknown) {
     throw readOnly(this.address, "assign ctx.progress");
   }
 
+  /** Undefined while no commit can come in between, because the read has the agent's turn. */
+  protected get rows(): RowSnapshot | undefined {
+    return undefined;
+  }
+
   get tables(): object {
     const scope: TableScope = {
       activation: this.#activation,
+      snapshot: this.rows,
       writeRow: () => {
         throw readOnly(this.address, "change a table");
       },

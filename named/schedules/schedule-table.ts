@@ -46,6 +46,8 @@ export interface ScheduleTable {
   readonly hasRuns?: boolean;
   /** At this revision the agent does not exist, and has a record only for its runs. Any later commit creates it. */
   readonly absentAt?: number;
+  /** At this revision only its subscribers have stored the agent: see `events/bare-agents.ts`. */
+  readonly bareAt?: number;
 }
 
 /** The table of an agent that has never scheduled a call. */

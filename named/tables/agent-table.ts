@@ -5,7 +5,8 @@ import type { StateCodec } from "../state/state-codec.ts";
 import { type ByteString, decodeKey, encodeScalar, HIGHEST } from "../stores/ordered-keys.ts";
 import type { StoreAccess } from "../stores/store.ts";
 import type { RowWrites } from "./pending-rows.ts";
-import { readRows, storedRows } from "./row-reader.ts";
+import { readRows, storedRow } from "./row-reader.ts";
+import type { RowSnapshot } from "./row-snapshots.ts";
 
 const MAX_KEY_BYTES = 1024;
 const LIST_OPTIONS: readonly string[] = ["from", "to", "reverse", "limit"];
@@ -20,6 +21,8 @@ export interface TableParts {
 export interface TableScope {
   readonly activation: Pick<Activation, "name" | "rows">;
   readonly rowWrites?: RowWrites | undefined;
+  /** With it, the table shows one commit instead of the latest. */
+  readonly snapshot?: RowSnapshot | undefined;
   writeRow?(key: ByteString, value: Uint8Array | undefined): void;
   /** Runs a read of the store, and decides whether to repeat one that fails. */
   readStore?<T>(read: () => Promise<T>): Promise<T>;
@@ -62,14 +65,13 @@ export class AgentTable<Key extends TableKey = TableKey, Value = unknown>
 
   async get(key: Key): Promise<Value | undefined> {
     const from = this.#rowKey("key", key);
-    const { activation, rowWrites } = this.#scope;
+    const { activation, rowWrites, snapshot } = this.#scope;
     const { name, rows } = activation;
     const writes = rowWrites?.has(from) ? rowWrites : rows?.writes;
     let value = writes?.get(from);
-    if (rows?.isComplete === false && !writes?.has(from)) {
-      const range = { from, to: `${from}\0`, reverse: false, limit: 1 };
-      value = (await this.#read(() => storedRows(this.#parts.store, name, range)))[0]?.[1];
-    }
+    if (snapshot !== undefined) value = await snapshot.get(from);
+    else if (rows?.isComplete === false && !writes?.has(from))
+      value = await this.#read(() => storedRow(this.#parts.store, name, from));
     return value && (this.#parts.codec.decode(value) as Value);
   }
 
@@ -90,8 +92,9 @@ export class AgentTable<Key extends TableKey = TableKey, Value = unknown>
       limit,
     };
     const { store, codec } = this.#parts;
-    const { activation, rowWrites } = this.#scope;
-    const rows = await this.#read(() => readRows(store, activation, range, rowWrites));
+    const { activation, rowWrites, snapshot } = this.#scope;
+    const rows = await (snapshot?.list(range) ??
+      this.#read(() => readRows(store, activation, range, rowWrites)));
     return rows.map(([key, value]) => [
       decodeKey(key.slice(this.#prefix.length)) as Key,
       codec.decode(value) as Value,

@@ -1,7 +1,7 @@
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Activation } from "../activation.ts";
-import { type KeyRange, rangeAfter } from "../stores/ordered-keys.ts";
+import { type ByteString, type KeyRange, rangeAfter } from "../stores/ordered-keys.ts";
 import { PAGE_BYTES, type Row, type RowWrite, readWrites } from "../stores/row-writes.ts";
 import type { StoreAccess } from "../stores/store.ts";
 import type { RowWrites } from "./pending-rows.ts";
@@ -32,6 +32,21 @@ export async function readRows(
       if (!overlay.has(row[0])) rows.push(row);
   }
   return rows.sort(([a], [b]) => (a < b === reverse ? 1 : -1)).slice(0, limit);
+}
+
+/** The value of one row that the store has. Rejects with MESH_STORE. */
+export async function storedRow(
+  store: StoreAccess,
+  name: string,
+  key: ByteString,
+): Promise<Uint8Array | undefined> {
+  const [row] = await storedRows(store, name, {
+    from: key,
+    to: `${key}\0`,
+    reverse: false,
+    limit: 1,
+  });
+  return row?.[1];
 }
 
 /** A range of the rows that the store has. Rejects as {@link readRows} does. */

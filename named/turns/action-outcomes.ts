@@ -193,7 +193,8 @@ export class ActionOutcomes {
     )
       return this.#storeArguments(transaction, message, result);
     try {
-      this.#parts.events.revokeForbidden(transaction);
+      if (transaction.hasLocal) this.#parts.onLocal(activation.name);
+      if (activation.subscribers !== undefined) this.#parts.events.beforeCommit(transaction);
       transaction.answer = this.resultOutcome(transaction, result);
       const commit = this.#parts.committer.commit(transaction);
       if (activation.record === undefined) this.setListed(activation, false);
@@ -282,6 +283,7 @@ export class ActionOutcomes {
     transaction.progress?.end(transaction);
     activation.usedMs = this.#thread.context.nowMs;
     this.observeError(activation, transaction.action, cell, error);
+    if (transaction.hasLocal) this.#parts.onLocal(activation.name);
     for (const [id, unstored] of transaction.largeArguments ?? [])
       if (unstored === undefined) this.#parts.largeArguments.release(id);
     if (hasState) this.#parts.streams.rollBack(transaction);
@@ -354,23 +356,19 @@ export class ActionOutcomes {
   }
 
   /** Throws if the caller could not be sent the result, which must be known before the commit. */
-  resultOutcome(
-    { activation, cell, events, isUnchangedCall }: Transaction,
-    result: unknown,
-  ): TurnAnswer {
+  resultOutcome(transaction: Transaction, result: unknown): TurnAnswer {
+    const { activation, cell, isUnchangedCall } = transaction;
     const kind = this.frameKind(cell);
-    const position =
-      kind === FrameKind.ASK
-        ? (events?.events.at(-1)?.position ?? activation.subscribers?.heardPosition)
-        : undefined;
+    const place =
+      kind === FrameKind.ASK ? activation.subscribers?.placeAfter(transaction) : undefined;
     const isMarked = isUnchangedCall && kind === FrameKind.ASK;
-    if (position === undefined && !isMarked) {
+    if (place === undefined && !isMarked) {
       if (result === undefined || kind === FrameKind.TELL) return undefined;
       if (typeof result === "number" || typeof result === "boolean") return ready(result);
     }
     if (kind === FrameKind.ASK) {
-      const reply = isMarked ? { result, isUnchanged: true } : resultReply(result, position);
-      return ready(this.#parts.results.fit(reply, position));
+      const reply = isMarked ? { result, isUnchanged: true } : resultReply(result, place);
+      return ready(this.#parts.results.fit(reply, place));
     }
     return ready(this.#parts.results.fitOutcome(result));
   }

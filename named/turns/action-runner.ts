@@ -134,6 +134,8 @@ export class ActionRunner implements TurnSteps {
       cell,
       fromStore(this.#thread, cell, () => {
         if (!activation.isLoaded) return this.#parts.loader.load(activation, kind);
+        if (activation.isMigrated)
+          return this.#parts.committer.commitMigration(activation, kind, cell);
         return hasUnloadedRuns(activation)
           ? loadRuns(this.#parts, activation)
           : this.#parts.events.load(activation);
@@ -222,7 +224,8 @@ export class ActionRunner implements TurnSteps {
     const needsLoad =
       activation.rows !== undefined &&
       (this.#parts.events.needsLoad(activation) || hasUnloadedRuns(activation));
-    if (needsLoad) return this.#loadAndRun(activation, kind, message, cell);
+    if (needsLoad || activation.isMigrated)
+      return this.#loadAndRun(activation, kind, message, cell);
     const transaction = new Transaction(activation, kind, cell);
     const call = withoutHeader(message);
     if (call !== message) transaction.header = headerOf(message);

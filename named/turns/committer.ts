@@ -1,8 +1,10 @@
+import type { AgentCell } from "../../actors/cell.ts";
 import { Commit, type PendingSend, type SnapshotListener } from "../../actors/commit.ts";
 import { hashOf } from "../../actors/thread/names.ts";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Activation } from "../activation.ts";
+import type { KindEntry } from "../catalog.ts";
 import type { EventHost } from "../events/event-host.ts";
 import { sizeOfSchedule, writeSchedule } from "../schedules/schedule-rows.ts";
 import { dueOf } from "../schedules/schedule-table.ts";
@@ -286,13 +288,18 @@ export class Committer implements SnapshotListener {
     return done;
   }
 
+  /** Commits a migrated state at the start of a turn. `migrate` may give another result next time. Rejects as {@link commitDuring} does. */
+  commitMigration(activation: Activation, kind: KindEntry, cell: AgentCell): Promise<void> {
+    return this.commitDuring(new Transaction(activation, kind, cell), () => {});
+  }
+
   async #commitSide(during: Transaction, change: (side: Transaction) => void): Promise<void> {
     const thread = this.#thread;
     const { activation, kind, cell } = during;
     during.checkOpen();
     const rows = new Transaction(activation, kind, cell);
     change(rows);
-    if (rows.rowWrites === undefined) return;
+    if (rows.rowWrites === undefined && !activation.isMigrated) return;
     rows.fields = activation.fields;
     this.#parts.lists.beforeCommit(activation, kind);
     const record = this.#recordWith(rows);
@@ -401,7 +408,9 @@ export class Committer implements SnapshotListener {
     if (hasRecord && record !== activation.record) activation.setRecord(record, tracked);
     activation.snapshot = snapshot;
     activation.revision++;
+    if (activation.isMigrated) writeBehind.noteFields(activation);
     activation.mustCommit = false;
+    activation.isMigrated = false;
     activation.isUnsaved = false;
     if (tracked !== undefined) {
       if (tracked.adopt(stateChange, record, activation.revision, this.#isDurable))

@@ -101,11 +101,11 @@ export class ActionContext implements KindContext {
   }
 
   get local(): KindContext["local"] {
-    return this.#transaction.activation.local;
+    return this.#openLocal().local;
   }
 
   set local(local: KindContext["local"]) {
-    this.#transaction.activation.local = local;
+    this.#openLocal().local = local;
   }
 
   step(name: string, run: (step: StepContext) => unknown, options?: StepOptions): never {
@@ -275,6 +275,14 @@ export class ActionContext implements KindContext {
 
   measured(rttMs: number, processingMs: number): void {
     if (!this.#transaction.isOver) this.#transaction.cell.measured(rttMs, processingMs);
+  }
+
+  /** Watches are told now, for an action that goes on to await something, and again at its end. */
+  #openLocal(): Transaction["activation"] {
+    const { activation } = this.#transaction;
+    this.#transaction.hasLocal = true;
+    this.#parts.onLocal(activation.name);
+    return activation;
   }
 
   #openState(): Transaction {

@@ -58,7 +58,8 @@ export class OperationTurns {
   /** Marks the agent as used and returns true, if it is loaded and the call is a plain one that it need not refuse. */
   #admit(part: SectorOperation, activation: Activation, shared: SharedCall): boolean {
     const { kind } = activation;
-    if (!activation.isLoaded || activation.record === undefined) return false;
+    if (!activation.isLoaded || activation.isMigrated || activation.record === undefined)
+      return false;
     if (kind === undefined || agentOf(shared.call) !== kind.name || kind.phases.has(shared.action))
       return false;
     if (part.has(STANDS_IN) || isNewerThanList(activation, shared, part)) return false;

@@ -1,4 +1,5 @@
 import { MeshError } from "../../api/actor/errors.ts";
+import type { Clock } from "../../api/actor/ports.ts";
 import { isRefusal } from "../../api/actor/refusal.ts";
 import { UnsupportedValueError } from "../../api/actor/unsupported-value.ts";
 import type { CallOrigin } from "../../api/named/kind-context.ts";
@@ -7,17 +8,36 @@ import { diffValues } from "../../api/protocol/value-diff.ts";
 import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
 import { errorReply } from "../calls/calls.ts";
 import { encodeResult } from "../calls/large-results.ts";
-import { CommittedContext } from "../reads/read-context.ts";
+import { SnapshotContext } from "../reads/snapshot-context.ts";
 import type { NamedThread } from "../thread.ts";
 import type { ViewReport } from "./protocol.ts";
 
 const NO_VALUE = Symbol("no value");
 
 /** The `ctx` of a watched read. */
-export class WatchContext extends CommittedContext {
+export class WatchContext extends SnapshotContext {
   /** The read has asked for its caller, so other users cannot share its result. */
   isPersonal = false;
   hasReadProgress = false;
+  /** The read has used `ctx.local` or `ctx.clock`, which change without a commit. */
+  isVolatile = false;
+  /** Called whenever the read uses `ctx.local`. */
+  onLocal: (() => void) | undefined = undefined;
+
+  override get local(): Record<string, unknown> {
+    this.isVolatile = true;
+    this.onLocal?.();
+    return super.local;
+  }
+
+  override set local(local: Record<string, unknown>) {
+    super.local = local;
+  }
+
+  override get clock(): Clock {
+    this.isVolatile = true;
+    return super.clock;
+  }
 
   override get caller(): CallOrigin {
     this.isPersonal = true;
@@ -41,6 +61,8 @@ export class WatchView {
   isTroubled = false;
   /** Its latest read has used `ctx.progress`. Any other need not run again when only that changes. */
   showsProgress = false;
+  /** See {@link WatchContext.isVolatile}. It runs again whenever the hub asks. */
+  isVolatile = false;
   readonly #thread: NamedThread;
   readonly #sendsAppends: boolean;
   #value: unknown = NO_VALUE;

@@ -1,12 +1,10 @@
 import type { WatchRequest } from "../../actors/thread/control-requests.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
-import { MeshError } from "../../api/actor/errors.ts";
 import { actionOf, argumentsOf, type Call } from "../../api/named/call.ts";
 import type { CallOrigin } from "../../api/named/client-port.ts";
 import { kindOfName } from "../../api/named/name.ts";
-import { withDeadline } from "../../platform/promises.ts";
-import { admits } from "../access/rule.ts";
+import { admits, readsClock } from "../access/rule.ts";
 import type { Activation } from "../activation.ts";
 import { actionFeature } from "../calls/code-features.ts";
 import { ENVELOPE_BYTES, type LargeResults } from "../calls/large-results.ts";
@@ -14,8 +12,10 @@ import { requestFeature } from "../calls/request-feature.ts";
 import { unknownAction } from "../calls/stubs.ts";
 import type { KindEntry } from "../catalog.ts";
 import type { EventHost } from "../events/event-host.ts";
-import { CommittedContext, runRead } from "../reads/read-context.ts";
+import { CommittedContext } from "../reads/read-context.ts";
+import { COMMIT_LOST, SnapshotContext } from "../reads/snapshot-context.ts";
 import { committed, pause, thawed } from "../thread.ts";
+import { hasUser } from "../users.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import {
   READ_MS,
@@ -30,8 +30,6 @@ import { WatchContext, WatchView } from "./view.ts";
 const EXPIRY_MS = 4 * RENEW_MS;
 /** Reads give the thread back to other work after this time, ms. */
 const SLICE_MS = 20;
-/** A read of `ctx.progress` runs again if a commit came while it awaited, because its rows may be from before that. */
-const MAX_READS = 3;
 
 /** The dependencies of {@link WatchHost}. */
 export interface WatchParts extends WorkerParts {
@@ -66,8 +64,10 @@ class HubWatches {
   isUsed = true;
   /** The agent has committed since the last evaluation began, and the hub has been told. */
   hasChanged = false;
-  /** The same for an assignment of `ctx.progress`. */
+  /** The same for a change of `ctx.progress` or `ctx.local`. */
   hasNewProgress = false;
+  /** One of its reads has used `ctx.local`. */
+  readsLocal = false;
   hasNewWatchers = false;
   /** See {@link WatchRequest.readsAppends}. */
   readsAppends = false;
@@ -96,8 +96,14 @@ export class WatchHost {
     this.#notify(agent, "hasNewProgress");
   }
 
-  #notify(agent: string, change: "hasChanged" | "hasNewProgress"): void {
+  /** Call it when an action may have changed the agent's `ctx.local`. */
+  onLocal(agent: string): void {
+    if (this.#agents.size > 0) this.#notify(agent, "hasNewProgress", true);
+  }
+
+  #notify(agent: string, change: "hasChanged" | "hasNewProgress", isLocal = false): void {
     for (const [hub, watches] of this.#agents.get(agent) ?? []) {
+      if (isLocal && !watches.readsLocal) continue;
       if (!watches.hasChanged && !watches.hasNewProgress)
         this.#parts.events.post({ agent, hub, notice: { type: "changed" } });
       watches[change] = true;
@@ -114,11 +120,7 @@ export class WatchHost {
     if (!directory.isOpen(sector)) throw new Error("the sector is moving");
     const watches = this.#register(request);
     if (watches === undefined) return { status: "forgotten" };
-    const isTroubled = (): boolean => [...watches.views.values()].some((view) => view.isTroubled);
-    if (
-      watches.watchers.size === 0 ||
-      !(watches.hasChanged || watches.hasNewProgress || watches.hasNewWatchers || isTroubled())
-    )
+    if (watches.watchers.size === 0 || !this.#mayHaveChanged(agent, watches))
       return { status: "unchanged" };
     const missing = this.#missingRead(agent, watches);
     if (
@@ -137,6 +139,18 @@ export class WatchHost {
     const bytes = this.#parts.codec.copyOf(report, "result");
     const fits = bytes.length <= thread.plan.maxPayloadBytes - ENVELOPE_BYTES;
     return { status: "changed", report: fits ? bytes : results.keep(bytes) };
+  }
+
+  #mayHaveChanged(agent: string, watches: HubWatches): boolean {
+    const { hasChanged, hasNewProgress, hasNewWatchers, views, watchers } = watches;
+    if (hasChanged || hasNewProgress || hasNewWatchers || [...views.values()].some(isUnsettled))
+      return true;
+    const kind = this.#parts.catalog.find(kindOfName(agent));
+    return (
+      kind !== undefined &&
+      readsClock(kind) &&
+      [...watchers.values()].some(({ origin }) => hasUser(origin))
+    );
   }
 
   /** The feature of a newly watched read that this node's code lacks, if there is one. */
@@ -210,32 +224,40 @@ export class WatchHost {
     activation.usedMs = thread.ports.clock.nowMs();
     this.#sliceEndMs = activation.usedMs + SLICE_MS;
     const refused = this.#refuse(watches, activation);
+    let checkedRevision = activation.revision;
     const earlier = watches.views;
     const isCurrent = (view: WatchView | undefined): boolean =>
-      isOnlyProgress && view !== undefined && !view.showsProgress && !view.isTroubled;
+      isOnlyProgress && view !== undefined && !view.showsProgress && !isUnsettled(view);
     const outdated = [...watches.watchers.values()].filter(({ view }) => !isCurrent(view));
     watches.views = new Map([...earlier].filter(([, view]) => isCurrent(view)));
     const views: ViewReport[] = Array.from(watches.views.values(), ({ id }) => ({ id }));
     const moved: [number, number][] = [];
     /** Runs the read for the first of watchers with equal arguments. Returns those that cannot share its result. */
-    const share = async (group: readonly Watcher[]): Promise<Watcher[]> => {
-      const [{ call, origin, callKey, userKey }] = group;
+    const share = async (given: readonly Watcher[]): Promise<Watcher[]> => {
       while (thread.ports.clock.nowMs() > this.#sliceEndMs) await this.#nextSlice();
-      let ctx: WatchContext;
-      let outcome: Outcome | Promise<Outcome>;
-      let revision: number;
-      let reads = 0;
-      do {
-        ({ revision } = activation);
-        ctx = new WatchContext(this.#parts, activation, origin);
-        outcome = this.#read(ctx, activation, call);
-        if (outcome instanceof Promise) outcome = await outcome;
-      } while (ctx.hasReadProgress && revision !== activation.revision && ++reads < MAX_READS);
+      // The rule is asked about the commit that the read sees.
+      if (directory.find(activation.name) !== activation)
+        throw new Error("the agent has restarted");
+      if (activation.revision !== checkedRevision) {
+        checkedRevision = activation.revision;
+        refused.push(...this.#refuse(watches, activation));
+      }
+      const group = given.filter(({ id }) => watches.watchers.has(id));
+      if (group.length === 0) return [];
+      const [{ call, origin, callKey, userKey }] = group;
+      const ctx = new WatchContext(this.#parts, activation, origin);
+      ctx.onLocal = () => {
+        watches.readsLocal = true;
+      };
+      let outcome = this.#read(ctx, activation, call);
+      if (outcome instanceof Promise) outcome = await outcome;
+      if ("result" in outcome && outcome.result === COMMIT_LOST) return share(group);
       // A read that asks for one user's identity may, after a commit, not ask for the next one's.
       const key = ctx.isPersonal || watches.views.has(callKey) ? callKey + userKey : callKey;
       const view =
         earlier.get(key) ?? new WatchView(thread, ++watches.lastView, watches.readsAppends);
       view.showsProgress = ctx.hasReadProgress;
+      view.isVolatile = ctx.isVolatile;
       watches.views.set(key, view);
       views.push("error" in outcome ? view.fail(outcome.error) : view.succeed(outcome.result));
       return group.filter((watcher) => {
@@ -250,10 +272,7 @@ export class WatchHost {
         Promise.all(groupsOf(await share(group), "userKey").map(share)),
       ),
     );
-    if (!watches.hasChanged) return { views, moved, refused };
-    // A read that awaited may have seen the commits since the rule was asked.
-    if (directory.find(activation.name) !== activation) throw new Error("the agent has restarted");
-    return { views, moved, refused: [...refused, ...this.#refuse(watches, activation)] };
+    return { views, moved, refused };
   }
 
   /** Removes and returns the watchers that the kind's `allow` refuses now. */
@@ -267,16 +286,19 @@ export class WatchHost {
   }
 
   #read(ctx: WatchContext, activation: Activation, call: Call): Outcome | Promise<Outcome> {
-    const { thread, codec } = this.#parts;
+    const { codec } = this.#parts;
     const { reads, outline } = activation.kind as KindEntry;
-    const late = (): Error =>
-      new MeshError("MESH_TIMEOUT", `a watched read of ${activation.name} took over ${READ_MS} ms`);
     try {
       const read = reads?.get(actionOf(call) as string);
       if (read === undefined) throw unknownAction(outline, actionOf(call));
-      const result = runRead(read, ctx, codec.clone(argumentsOf(call)) as unknown[]);
+      const result = SnapshotContext.run(
+        ctx,
+        read,
+        codec.clone(argumentsOf(call)) as unknown[],
+        READ_MS,
+      );
       if (!isThenable(result)) return { result };
-      return withDeadline(Promise.resolve(result), READ_MS, late, thread.later).then(
+      return Promise.resolve(result).then(
         (value) => ({ result: value }),
         (error) => ({ error }),
       );
@@ -293,6 +315,11 @@ export class WatchHost {
     });
     return this.#pause;
   }
+}
+
+/** Whether a view may change without a commit or a notice. */
+function isUnsettled({ isTroubled, isVolatile }: WatchView): boolean {
+  return isTroubled || isVolatile;
 }
 
 function groupsOf(watchers: Iterable<Watcher>, field: "callKey" | "userKey"): Watcher[][] {

@@ -1,0 +1,72 @@
+import { isThenable } from "../../actors/turns/awaiting-turns.ts";
+import { MeshError } from "../../api/actor/errors.ts";
+import { withDeadline } from "../../platform/promises.ts";
+import type { Activation } from "../activation.ts";
+import type { CallHeader } from "../calls/call-header.ts";
+import type { ActionFunction } from "../catalog.ts";
+import type { RowSnapshot } from "../tables/row-snapshots.ts";
+import type { WorkerParts } from "../worker-parts.ts";
+import { CommittedContext, runRead } from "./read-context.ts";
+
+/** The outcome of a read whose agent was destroyed or moved while it awaited. It has to run again. */
+export const COMMIT_LOST: unique symbol = Symbol("commit lost");
+
+/** The `ctx` of a read that does not have its agent's turn. It keeps showing the commit at which the read began. */
+export class SnapshotContext extends CommittedContext {
+  readonly #parts: WorkerParts;
+  readonly #activation: Activation;
+  #rows: RowSnapshot | undefined;
+
+  constructor(parts: WorkerParts, activation: Activation, header?: CallHeader) {
+    super(parts, activation, header);
+    this.#parts = parts;
+    this.#activation = activation;
+  }
+
+  protected override get rows(): RowSnapshot {
+    this.#rows ??= this.#parts.snapshots.open(this.#activation);
+    return this.#rows;
+  }
+
+  /**
+   * Runs a read. Returns its result, or if it awaits a promise of that or of {@link COMMIT_LOST}. Throws what the read
+   * throws, and rejects with MESH_TIMEOUT after `limitMs`.
+   */
+  static run(
+    ctx: SnapshotContext,
+    read: ActionFunction,
+    args: readonly unknown[],
+    limitMs: number,
+  ): unknown {
+    let result: unknown;
+    try {
+      result = runRead(read, ctx, args);
+      return isThenable(result) ? ctx.#outcomeOf(Promise.resolve(result), limitMs) : result;
+    } finally {
+      if (!isThenable(result)) ctx.#close();
+    }
+  }
+
+  async #outcomeOf(result: Promise<unknown>, limitMs: number): Promise<unknown> {
+    const late = (): Error =>
+      new MeshError("MESH_TIMEOUT", `a read of ${this.address} took more than ${limitMs} ms`);
+    const outcome = withDeadline(result, limitMs, late, this.#parts.thread.later);
+    try {
+      // What the read has not looked at yet must not come from a later commit.
+      void this.state;
+      if (this.#activation.kind?.definition.tables !== undefined) void this.rows;
+      const value = await outcome;
+      return this.#rows?.isLost ? COMMIT_LOST : value;
+    } catch (error) {
+      outcome.catch(() => {});
+      if (this.#rows?.isLost) return COMMIT_LOST;
+      throw error;
+    } finally {
+      this.#close();
+    }
+  }
+
+  #close(): void {
+    if (this.#rows !== undefined) this.#parts.snapshots.close(this.#rows);
+  }
+}
