@@ -350,6 +350,7 @@ describe("a subscription", () => {
   test("does not create a destroyed agent again, even after a crash", async () => {
     const { allow, ...open } = boards.board;
     const { mesh, client } = await start({ board: defineKind(open) }, {});
+    await mesh.get("board", "a").add();
     const seen = await listen(client, "a");
     client.cut();
     await mesh.get("board", "a").remove();
