@@ -91,8 +91,20 @@ export type RequestFrame =
   | readonly [type: "resume", id: number, consumed: number, received: number]
   | readonly [type: "cancel", id: number];
 
+/** Carries the text of a long frame from `offset` on. The server answers `next`. */
+export type ClientPartFrame = readonly [
+  type: "part",
+  offset: number,
+  text: string,
+  isLast: boolean,
+];
+
 /** A frame from a client. */
-export type ClientFrame = ClientHelloFrame | RequestFrame | readonly [type: "ping", sentMs: number];
+export type ClientFrame =
+  | ClientHelloFrame
+  | ClientPartFrame
+  | RequestFrame
+  | readonly [type: "ping", sentMs: number];
 
 /** What an authenticated client is told. */
 export interface ClientWelcome {
@@ -102,6 +114,8 @@ export interface ClientWelcome {
   readonly maxWatches?: number;
   /** Absent if the server cannot watch queries. */
   readonly watchesQueries?: true;
+  /** Absent if the server needs each frame whole. */
+  readonly readsParts?: true;
   /** The default timeout of a call. */
   readonly timeoutMs: number;
   /** The generator actions, as `kind:action`. */
@@ -141,5 +155,6 @@ export type ServerFrame =
   | EventFrame
   | readonly [type: "welcome", welcome: ClientWelcome, nowMs: number]
   | readonly [type: "part", line: number, text: string, isLast: boolean]
+  | readonly [type: "next"]
   | readonly [type: "pong", sentMs: number, nowMs: number]
   | readonly [type: "close", error: ClientError];

@@ -1,4 +1,5 @@
 /** The client's end of a connection: the greeting, and pings that prove it alive and measure the server's clock. */
+
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import {
   type AnswerFrame,
@@ -13,6 +14,7 @@ import type { Timing } from "../timers.ts";
 import type { Channel, Transport } from "../transport.ts";
 import type { ConnectOptions } from "./api.ts";
 import { ServerClock } from "./server-clock.ts";
+import { Uploads } from "./uploads.ts";
 import { receivedError } from "./values.ts";
 
 const PING_MS = 10_000;
@@ -42,6 +44,8 @@ export interface ConnectionPorts {
 /** A connection to `attachMesh`. */
 export class MeshConnection extends Reconnector<ClientWelcome, ServerFrame> {
   readonly serverClock: ServerClock;
+  /** Of the open connection, if its server reads parts. */
+  uploads: Uploads | undefined;
   /** `elapsedMs` when the server last served this client. */
   servedMs = 0;
   readonly #secret: string;
@@ -105,6 +109,7 @@ export class MeshConnection extends Reconnector<ClientWelcome, ServerFrame> {
       this.giveUpMs = Number.POSITIVE_INFINITY;
       this.#pongs = 0;
       this.#parts.clear();
+      this.uploads = frame[1].readsParts && new Uploads((text) => this.send(text));
       this.serverClock.observe(this.#greetedMs, frame[2], this.heardMs);
       // A random phase, so that clients which connect together do not ping together.
       this.setTimer(PING_MS * this.timing.random(), () => this.#beat());
@@ -122,7 +127,8 @@ export class MeshConnection extends Reconnector<ClientWelcome, ServerFrame> {
         this.#parts.delete(frame[1]);
         this.#listener.frame(JSON.parse(text));
       }
-    } else this.#listener.frame(frame);
+    } else if (frame[0] === "next") this.uploads?.confirm();
+    else this.#listener.frame(frame);
     this.servedMs = this.heardMs + this.#sleptMs;
   }
 
@@ -141,6 +147,7 @@ export class MeshConnection extends Reconnector<ClientWelcome, ServerFrame> {
 
   protected onLost(error: Error, isFinal: boolean): void {
     this.#listener.lost(error, isFinal);
+    this.uploads = undefined;
   }
 
   #beat(): void {

@@ -10,6 +10,8 @@ const MAX_OPEN = 100_000;
 export interface Request {
   /** Only for a call, which counts toward the server's `maxCalls`: its agent. */
   readonly callee?: string;
+  /** Only for a stream: its agent, whose requests keep their order. */
+  readonly agent?: string;
   /** A subscription that was open. It is sent first, so that the server keeps results behind the missed events. */
   readonly resumes?: boolean;
   /**
@@ -79,8 +81,10 @@ export class Requests {
     return new Promise((resolve) => {
       if (entry === undefined || entry.onConfirmed) return resolve();
       entry.onConfirmed = resolve;
-      if (entry.isSent) this.connection.send(`["cancel",${id}]`);
-      else if (entry.lostMs === undefined) this.remove(id);
+      const { callee, agent = callee } = entry.request;
+      const isHeld = agent !== undefined && this.connection.uploads?.drop(id, agent);
+      if (entry.lostMs === undefined && (isHeld || !entry.isSent)) this.remove(id);
+      else if (entry.isSent) this.connection.send(`["cancel",${id}]`);
       else resolve();
     });
   }
@@ -106,8 +110,9 @@ export class Requests {
   }
 
   offline(): void {
-    for (const entry of this.#entries.values()) {
-      if (entry.isSent) entry.lostMs ??= this.connection.servedMs;
+    const held = new Set(this.connection.uploads?.heldIds);
+    for (const [id, entry] of this.#entries) {
+      if (entry.isSent && !held.has(id)) entry.lostMs ??= this.connection.servedMs;
       entry.isSent = false;
       entry.onConfirmed?.();
     }
@@ -138,7 +143,7 @@ export class Requests {
   }
 
   #sendWaiting(): void {
-    const { welcome } = this.connection;
+    const { welcome, uploads } = this.connection;
     for (; welcome && this.#head < this.#queue.length; this.#head++) {
       const id = this.#queue[this.#head];
       const entry = this.#entries.get(id);
@@ -147,13 +152,16 @@ export class Requests {
       if (request.callee && this.#sentCalls >= welcome.maxCalls) break;
       if (request.callee && lostMs === undefined) {
         const ids = this.#unanswered.get(request.callee);
-        if (ids) ids.push(id);
-        else this.#unanswered.set(request.callee, [id]);
+        if (ids === undefined) this.#unanswered.set(request.callee, [id]);
+        // It is there already if a connection was lost during its upload.
+        else if (id > ids[ids.length - 1]) ids.push(id);
       }
       try {
         const text = onConfirmed ? `["cancel",${id}]` : request.frame(id, lostMs);
         checkSize(text, welcome.maxMessageBytes);
-        this.connection.send(text);
+        const { callee, agent = callee } = request;
+        if (uploads && agent !== undefined) uploads.send(id, agent, text);
+        else this.connection.send(text);
         entry.isSent = true;
         if (request.callee) this.#sentCalls++;
       } catch (error) {

@@ -35,6 +35,7 @@ export async function* readStream(
   };
   const onAbort = (): void => fail(signal?.reason);
   const id = requests.add({
+    agent: target.name,
     frame: (id, lostMs) =>
       lostMs === undefined
         ? `["${type}",${id},${fields},${readAhead}]`

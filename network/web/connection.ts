@@ -1,9 +1,14 @@
 import { MeshError } from "../../api/actor/errors.ts";
-import { CLIENT_PROTOCOL_VERSION, type ClientFrame } from "../../api/protocol/client-frames.ts";
+import {
+  CLIENT_PROTOCOL_VERSION,
+  type ClientFrame,
+  type ClientPartFrame,
+} from "../../api/protocol/client-frames.ts";
 import { wallNowMs } from "../../platform/clock.ts";
 import { errorText } from "./answers.ts";
 import type { Credentials } from "./api.ts";
 import type { ClientEndpoint } from "./endpoint.ts";
+import { IncomingParts } from "./incoming-parts.ts";
 import { limitError, Rate } from "./limits.ts";
 import { LongFrames, PART_LENGTH } from "./long-frames.ts";
 import type { OutgoingMessage } from "./outbox.ts";
@@ -49,6 +54,8 @@ export class ClientConnection {
   #readsParts = false;
   /** Made on first use. */
   #long: LongFrames | undefined;
+  /** Only while a long frame arrives. */
+  #incoming: IncomingParts | undefined;
   #isDraining = false;
   #silentMs = 0;
   /** Bytes that have yet to be counted. Negative while values are smaller than the message that brought them. */
@@ -205,7 +212,19 @@ export class ClientConnection {
       session.reportSkipped();
       this.send(`["pong",${frame[1]},${wallNowMs(this.#host.access.clock)}]`);
       this.charge();
-    } else session.receive(frame, nowMs);
+    } else if (frame[0] === "part") this.#onPart(session, frame, nowMs);
+    else session.receive(frame, nowMs);
+  }
+
+  #onPart(session: WebSession, part: ClientPartFrame, nowMs: number): void {
+    this.#incoming ??= new IncomingParts();
+    const frame = this.#incoming.add(part, this.#host.access.limits.maxMessageBytes);
+    this.send('["next"]');
+    if (frame === undefined) return;
+    // The earlier parts have been counted with their messages.
+    this.#owedBytes -= part[1];
+    this.#incoming = undefined;
+    this.#onFrame(session, frame, nowMs);
   }
 
   async #greet(message: string): Promise<void> {

@@ -55,6 +55,7 @@ export class ClientEndpoint {
       maxCalls,
       maxWatches,
       watchesQueries: true,
+      readsParts: true,
       timeoutMs,
       streams,
       remoteKinds,

@@ -27,6 +27,7 @@ const FRAMES = new Map<unknown, readonly Field[]>(
       ["token", "a string or null", (token) => token === null || isText(token)],
     ],
     ping: [["sentMs", "a number", Number.isFinite]],
+    part: [count("offset"), text("text"), ["isLast", "a boolean", (is) => is === Boolean(is)]],
     call: [...CALL, count("timeoutMs"), count("settled")],
     stream: STREAM,
     device: STREAM,

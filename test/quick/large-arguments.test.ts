@@ -143,3 +143,43 @@ test("16 MiB pass on real threads, from a client and by POST once the server all
   const calls = [PHOTO, [1]].map((bytes) => codeOf(mesh.get("folder", "a").put("x", bytes)));
   expect(await Promise.all(calls)).toEqual(["MESH_STORE", "1"]);
 }, 60_000);
+
+test("a client's upload lets its calls of other agents pass, and holds those of the same", async () => {
+  const mesh = await start();
+  const client = await mesh.connect({ latencyMs: 50 });
+  const ended = [];
+  const put = (key, name, bytes) =>
+    client
+      .get("folder", key)
+      .put(name, bytes)
+      .then(() => ended.push(name));
+  const text = '"😀\\'.repeat(100_000);
+  await Promise.all([
+    put("a", "photo", PHOTO),
+    put("c", "text", text),
+    put("a", "caption", [1]),
+    put("b", "other", [1]),
+  ]);
+  expect(ended).toEqual(["other", "photo", "caption", "text"]);
+  expect((await mesh.get("folder", "c").file("text")) === text).toBe(true);
+});
+
+test("an upload begins again after a cut, and a cancelled one never arrives", async () => {
+  const mesh = await start();
+  const client = await mesh.connect({ latencyMs: 50 });
+  const abort = new AbortController();
+  const a = client.get("folder", "a");
+  const outcomes = Promise.all([
+    client.get("folder", "a", { signal: abort.signal }).put("no", PHOTO).catch(String),
+    a.put("photo", PHOTO),
+    a.halves(PHOTO).next(),
+    a.put("caption", [1]),
+  ]);
+  await mesh.advance(60);
+  abort.abort("enough");
+  await mesh.advance(100);
+  client.cut();
+  client.restore();
+  expect(await outcomes).toEqual(["enough", 600_000, { done: false, value: 300_000 }, 1]);
+  expect(await mesh.get("folder", "a").log()).toEqual(["photo", "caption"]);
+});
