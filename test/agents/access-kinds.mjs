@@ -1,6 +1,9 @@
 // Kinds for the tests of permissions. Every value that a board gives out names the members at that commit.
 import { defineKind, event, refuse } from "../../dist/index.js";
 
+/** The members whose time is not up. */
+const membersOf = ({ state, clock }) =>
+  state.members.filter((id) => !(state.untilMs[id] <= clock.nowMs()));
 const stamp = (ctx) => ({ members: [...ctx.state.members] });
 
 /** Tells the ledger, which outlasts the board, who changed it and who was a member then. */
@@ -18,14 +21,14 @@ export const ledger = defineKind({
 });
 
 export const board = defineKind({
-  state: () => ({ members: [], cards: 0, online: 0 }),
+  state: () => ({ members: [], untilMs: {}, cards: 0, online: 0 }),
   events: { changed: event() },
   index: ({ members, cards }) => ({ members: members.join(), cards }),
   idleMs: 3000,
   allow: (ctx, { action }) =>
     action === "create"
       ? ctx.state.members.length === 0
-      : ctx.state.members.includes(ctx.caller.user.id),
+      : membersOf(ctx).includes(ctx.caller.user.id),
   onSubscribe: (ctx) => void ctx.state.online++,
   onUnsubscribe: (ctx) => void ctx.state.online--,
   actions: {
@@ -36,7 +39,7 @@ export const board = defineKind({
       note(ctx);
       // Before the change, as an action may well do: the event still leaves after it.
       ctx.emit("changed", { members });
-      ctx.state.members = members;
+      Object.assign(ctx.state, { members, untilMs: {} });
       return before;
     },
     add(ctx) {
@@ -44,7 +47,11 @@ export const board = defineKind({
       ctx.emit("changed", { ...stamp(ctx), cards: ++ctx.state.cards });
       return stamp(ctx);
     },
-    ping: (ctx) => ctx.emit("changed", stamp(ctx)),
+    ping: (ctx) => ctx.emit("changed", { members: membersOf(ctx) }),
+    /** Ends a user's membership after `ms`, when no commit marks that. The state is left frozen. */
+    expire(ctx, id, ms) {
+      ctx.state.untilMs = Object.freeze({ ...ctx.state.untilMs, [id]: ctx.clock.nowMs() + ms });
+    },
     /** Makes `guest` a member for a while, and is rolled back. */
     async tease(ctx, guest, ms) {
       ctx.state.members.push(guest);

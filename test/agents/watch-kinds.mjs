@@ -27,6 +27,16 @@ export const board = defineKind({
       },
     },
     notes: { read: (ctx) => ctx.tables.notes.list({ reverse: true, limit: 3 }) },
+    /** The last notes, one at a time, and the version that the state has afterwards. */
+    ledger: {
+      async read(ctx) {
+        const listed = await ctx.tables.notes.list({ reverse: true, limit: 1 });
+        const [[last] = [0]] = listed;
+        const next = await ctx.tables.notes.get(last + 1);
+        const count = (await ctx.tables.notes.list()).length;
+        return { last, next, count, version: ctx.state.version, stamp: ctx.state.stamp };
+      },
+    },
     first: { read: (ctx) => ctx.state.cards[0] ?? refuse("EMPTY", "no card", { at: ctx.key }) },
     text: { read: (_, length) => "é😀\n".repeat(length / 7) },
     put(ctx, card, at) {

@@ -1,4 +1,5 @@
-// Users gain and lose membership while they use every way in, through cut links, crashes and destroyed agents.
+// Users gain and lose membership by calls and by the clock, while they use every way in,
+// through cut links, crashes and destroyed agents.
 // `SEED=2` tries other plays, and `RUNS=100` more.
 import { Readable } from "node:stream";
 import fc from "fast-check";
@@ -52,6 +53,10 @@ const WAYS = {
   allWhere: async ({ client }, got) => gotAll(await client.all("board", { where: {} }).add(), got),
   find: ({ client }, got) =>
     collect(client.find("board", {}), ({ fields }) => got({ members: fields.members.split(",") })),
+  list: async ({ client }, got) =>
+    (await client.watchFind("board", {})).subscribe((matches) => {
+      for (const { fields } of matches) got({ members: fields.members.split(",") });
+    }),
   post: ({ mesh, id, key, n }, got) =>
     post(mesh, id, ["board", key, "add"], n % 2 ? { "idempotency-key": "k1" } : {}).then(got),
   asUser: ({ mesh, id, key }, got) => mesh.get("board", key, { user: { id } }).add().then(got),
@@ -71,6 +76,7 @@ const WAYS = {
 const EVENTS = {
   admit: ({ mesh, own, members }) => mesh.get("board", own).setMembers(members),
   ping: ({ mesh, own }) => mesh.get("board", own).ping(),
+  expire: ({ mesh, own, id, n }) => mesh.get("board", own).expire(id, 5 * n),
   tease: ({ mesh, own, id, n }) => mesh.get("board", own).tease(id, 10 * n),
   // An agent that does not answer must not show its key in the result of `all` either.
   occupy: ({ mesh, id, n }) => n < 5 && mesh.get("board", SECRET).tease(id, 7000),
@@ -81,7 +87,10 @@ const EVENTS = {
 const step = fc.record({
   what: fc.oneof(
     { arbitrary: fc.constantFrom(...Object.keys(WAYS)), weight: 12 },
-    { arbitrary: fc.constantFrom(...Object.keys(EVENTS), "admit", "admit", "restore"), weight: 12 },
+    {
+      arbitrary: fc.constantFrom(...Object.keys(EVENTS), "admit", "admit", "ping", "restore"),
+      weight: 12,
+    },
     { arbitrary: fc.constantFrom("crash", "crashWorker", "wait"), weight: 1 },
   ),
   id: fc.constantFrom(...USERS),

@@ -1,6 +1,8 @@
-// Watchers follow boards through cut links and crashes. `SEED=2` tries other plays, and `RUNS=100` more.
+// Watchers follow boards through cut links, crashes, `all` and migrations.
+// `SEED=2` tries other plays, and `RUNS=100` more.
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { defineKind } from "../../dist/index.js";
 import { testMesh } from "../../dist/testing/index.js";
 import { board } from "../agents/watch-kinds.mjs";
 
@@ -10,6 +12,7 @@ const READS = {
   all: ({ version }) => version,
   mine: ({ version }) => version,
   notes: (notes) => notes[0]?.[0] ?? 0,
+  ledger: ({ version }) => version,
   cards: () => undefined,
 };
 
@@ -20,7 +23,8 @@ const step = fc.record({
       arbitrary: fc.constantFrom("watch", "watch", "close", "cut", "restore", "restore"),
       weight: 12,
     },
-    { arbitrary: fc.constantFrom("crash", "crashWorker", "wait"), weight: 2 },
+    { arbitrary: fc.constantFrom("crash", "crashWorker", "wait", "migrate"), weight: 3 },
+    { arbitrary: fc.constantFrom("putAll", "flush"), weight: 4 },
   ),
   id: fc.constantFrom(...USERS),
   key: fc.constantFrom("a", "b"),
@@ -41,7 +45,25 @@ test("every watcher ends on the value of a fresh read, never goes back, and show
     for (const id of USERS.slice(0, 2))
       peers[id] = await mesh.connect({ user: { id }, latencyMs: id === "ada" ? 0 : 7 });
     const [open, faultsSeen] = [[], []];
+    /** By board and version of the kind, the stamp that `migrate` has given it. No two results of `migrate` are equal. */
+    const stamps = new Map();
+    let [kindVersion, migrations, isStopping] = [1, 0, false];
+    const checkLedger = (key, { last, next, count, version, stamp = [1] }) => {
+      const known = stamps.get(`${key} ${stamp[0]}`) ?? stamp[1];
+      stamps.set(`${key} ${stamp[0]}`, known);
+      if (last !== version || count !== version || next !== undefined || known !== stamp[1])
+        faultsSeen.push(`the ledger of ${key} shows no single commit`);
+    };
+    const migrate = async () => {
+      const version = ++kindVersion;
+      const next = { version, migrate: (old) => ({ ...old, stamp: [version, ++migrations] }) };
+      isStopping = true;
+      await mesh.redeploy({ kinds: { board: defineKind({ ...board, ...next }) } });
+      isStopping = false;
+    };
     const act = {
+      putAll: ({ id, column, n }) => peers[id].all("board").put({ id: n, column, owner: id }),
+      flush: () => mesh.named.flush(),
       async watch({ id, key, read, column }) {
         const options = id === "server" ? { user: { id } } : {};
         const watch = await peers[id].watch("board", key, options)[read](column);
@@ -49,6 +71,7 @@ test("every watcher ends on the value of a fresh read, never goes back, and show
         watch.subscribe((value) => {
           const version = READS[read](value) ?? last;
           if (version < last) faultsSeen.push(`${read} went from ${last} to ${version}`);
+          if (read === "ledger") checkLedger(key, value);
           last = version;
           counts.values++;
         });
@@ -57,6 +80,8 @@ test("every watcher ends on the value of a fresh read, never goes back, and show
       async put({ id, key, column, n }) {
         const card = { id: n, column, owner: id, text: "x".repeat(20 * n) };
         const version = await peers[id].get("board", key).put(card, n % 3 ? undefined : n % 7);
+        // A mesh that stops ends its own watches before its calls. Only a test mesh opens them again.
+        if (id === "server" && isStopping) return;
         for (const { watch, read, ...of } of open) {
           if (of.id !== id || of.key !== key || watch.error) continue;
           if (READS[read](watch.value) < version)
@@ -70,6 +95,7 @@ test("every watcher ends on the value of a fresh read, never goes back, and show
     };
     for (const each of steps) {
       if (each.what === "wait") await mesh.advance(700 * each.n);
+      else if (each.what === "migrate") await migrate();
       else if (each.what.startsWith("crash")) await mesh[each.what]();
       else Promise.resolve(act[each.what](each)).catch(({ code }) => code ?? faultsSeen.push(each));
       await mesh.advance(each.pauseMs);
