@@ -1,28 +1,25 @@
 // Bundles each entry point and thread of the package into a few files, because a thread that resolves two hundred
 // modules takes twice as long to start. All code on a thread shares one copy of each module, so agents and the runtime
 // use the same error classes. The compiler's output is kept for benchmarks and tests that import single modules.
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
 import { constantBindings } from "./constant-bindings.mjs";
 import { constantFields } from "./constant-fields.mjs";
+import { ENTRY_POINTS, npmIgnore } from "./shipped-files.mjs";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
 /** Packages stay imports, except the compiler's runtime helpers. */
 const PACKAGES = /^(?!@oxc-project)[@\w]/;
 
-/** The package's entry points: what users import, and what the package starts or imports by URL. */
+/** The source file of each entry point, by its name. */
 function entryPoints() {
-  const { files } = JSON.parse(readFileSync(`${root}package.json`, "utf8"));
-  const names = files.map(
-    (path) => /^dist\/(?!chunks\/|client\/|ai\/react)(.+)\.js$/.exec(path)?.[1],
-  );
   // The built-in agents keep the paths that journals name; see `codeUrl`.
   const sourceOf = (name) =>
     name.replace(/^adapters\//, "network/$&").replace(/^demo\//, "testing/$&");
-  return Object.fromEntries(names.filter(Boolean).map((name) => [name, `${sourceOf(name)}.ts`]));
+  return Object.fromEntries(ENTRY_POINTS.map((name) => [name, `${sourceOf(name)}.ts`]));
 }
 
 /** Threads that run no agents. Each is bundled separately, so it does not load the dispatcher's whole chunk. */
@@ -110,6 +107,7 @@ export async function bundle() {
     [],
   );
   await bundleClient();
+  writeFileSync(`${root}dist/.npmignore`, npmIgnore());
 }
 
 /** Each entry of the client is one file that shares no chunk with the runtime. */

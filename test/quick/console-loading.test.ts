@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { ENTRY_POINTS } from "../../scripts/shipped-files.mjs";
 
 const ROOT = new URL("../../", import.meta.url);
 const read = (path: string | URL): string => readFileSync(new URL(path, ROOT), "utf8");
@@ -34,8 +35,9 @@ test("no entry point or thread loads the console until it is used", () => {
   const elsewhere = new Set(folders.flatMap(declaredIn));
   const own = new Set(declaredIn("console").filter((name) => !elsewhere.has(name)));
   const loadedBy = (entries: string[]) => reachableFrom(entries).filter((name) => own.has(name));
-  const { files } = JSON.parse(read("package.json"));
-  const entries = files.filter((path: string) => /^dist\/(?!console\/)[\w/-]+\.js$/.test(path));
+  const entries = ENTRY_POINTS.filter((name) => !name.startsWith("console/")).map(
+    (name) => `dist/${name}.js`,
+  );
   const listening = ["console/control", "console/process", "console/terminal"].flatMap(declaredIn);
   const loaded = loadedBy(entries);
   expect(loaded.filter((name) => !listening.includes(name)).sort()).toEqual([

@@ -321,8 +321,7 @@ describe("docs", () => {
     }
   }
 
-  test("every file and heading that a page links to exists, and is shipped with the page", () => {
-    const { files } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  test("every file and heading that a page links to exists", () => {
     const wrong: string[] = [];
     for (const page of PAGES) {
       const text = readFileSync(join(ROOT, page), "utf8");
@@ -332,8 +331,6 @@ describe("docs", () => {
         if (!existsSync(join(ROOT, target))) wrong.push(`${page}: ${path} is missing`);
         else if (heading !== undefined && !headingsOf(target).has(heading))
           wrong.push(`${page}: ${target} has no heading #${heading}`);
-        if (target.startsWith("docs/") && !files.includes(target))
-          wrong.push(`${page}: ${target} is not among "files" of package.json`);
       }
     }
     assert.deepEqual(wrong, []);

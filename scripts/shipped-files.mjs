@@ -1,0 +1,45 @@
+// The part of dist/ that is published. The rest is the compiler's output, which only benchmarks and tests import.
+
+/** What users import, and what the package starts or imports by URL. Each is bundled to `dist/NAME.js`. */
+export const ENTRY_POINTS = [
+  "adapters/a2a/a2a-agent",
+  "adapters/http/http-agent",
+  "adapters/human/human-agent",
+  "adapters/isolated/isolated-agent",
+  "adapters/isolated/isolated-host",
+  "adapters/llm/llm-agent",
+  "adapters/nats/nats-agent",
+  "ai/index",
+  "ai/react",
+  "console/cli/main",
+  "console/cli/simulate/what-if-process",
+  "coordination/index",
+  "demo/trace-agent",
+  "index",
+  "named/named-agent",
+  "named/stores/sqlite-thread",
+  "runtime/modules/preflight-thread",
+  "runtime/workers/shard",
+  "runtime/workers/shard-entry",
+  "storage/journal/journal-worker",
+  "supervisors/conflicts/store/log-copy-thread",
+  "supervisors/conflicts/store/log-thread",
+  "testing/index",
+];
+
+/** The client's bundles, in `dist/client/`. */
+const CLIENT_BUNDLES = ["connect", "index", "nats", "node", "react", "standalone"];
+
+/** The text of `dist/.npmignore`. It ignores every file, and then names the exceptions. */
+export function npmIgnore() {
+  const shipped = [
+    "*.d.ts",
+    "/chunks/*.js",
+    "/console/dashboard/**",
+    "/console/grammar/families.txt",
+    "/console/grammar/learned.json.gz",
+    ...ENTRY_POINTS.map((name) => `/${name}.js`),
+    ...CLIENT_BUNDLES.map((name) => `/client/${name}.js`),
+  ];
+  return ["*.*", ...shipped.map((pattern) => `!${pattern}`), "/bench/", "/test/", ""].join("\n");
+}
