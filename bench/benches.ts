@@ -17,6 +17,7 @@ import { flood } from "./messages/flood.ts";
 import { overload } from "./messages/overload.ts";
 import { trust } from "./messages/trust.ts";
 import { values } from "./messages/values.ts";
+import { MODELS } from "./models/index.ts";
 import { NAMED } from "./named/index.ts";
 import { NODE_BENCHES } from "./nodes/index.ts";
 import { linkTell } from "./nodes/link-tell.ts";
@@ -31,6 +32,7 @@ export const BENCHES: readonly Bench[] = [
   ...WORKLOADS,
   ...NODE_BENCHES,
   ...NAMED,
+  ...MODELS,
   ...CLIENTS,
   chatToken,
   ...DEVICES,

@@ -52,12 +52,13 @@ export class StallMonitor {
     const { registry, placement } = this.#ports.view;
     const { queueDepth, presence } = registry;
     this.#checkOverflow(nowMs);
+    const queuing = this.#threadsWithQueuedTurns();
     const isWaiting = (row: number): boolean =>
       !isFrozen &&
       queueDepth[row] > 0 &&
       placement[row] !== 0 &&
       presence[row] === PRESENT &&
-      !this.#isQueued(row);
+      !this.#isQueued(row, queuing);
     for (const row of this.#watches.keys()) if (!isWaiting(row)) this.#watches.delete(row);
     const stalled: number[] = [];
     for (let row = 0, end = rowsInUse(registry); row < end; row++)
@@ -77,14 +78,26 @@ export class StallMonitor {
     };
   }
 
+  #threadsWithQueuedTurns(): Set<number> {
+    const { registry, placement } = this.#ports.view;
+    const threads = new Set<number>();
+    const isQueued = registry.isQueued.subarray(0, rowsInUse(registry));
+    for (let row = isQueued.indexOf(1); row >= 0; row = isQueued.indexOf(1, row + 1))
+      threads.add(placement[row]);
+    return threads;
+  }
+
   /** Whether the agent, or one that it awaits, waits in line for a limited resource. */
-  #isQueued(row: number): boolean {
-    const { topology, registry } = this.#ports.view;
-    const { isQueued, waitsOn } = registry;
+  #isQueued(row: number, queuing: ReadonlySet<number>): boolean {
+    if (queuing.size === 0) return false;
+    const { topology, registry, placement } = this.#ports.view;
+    const { isQueued, waitsOn, currentSinceMs, state } = registry;
     if (takesCalls(topology, row)) {
       const { from, to } = namedRowsOf(topology, row - topology.coordinatorBase);
       return isQueued.subarray(from, to).includes(1);
     }
+    // A worker opens only so many turns at a time, so the line continues with the agents that have not begun.
+    if (currentSinceMs[row] === 0 && state[row] === ACTIVE) return queuing.has(placement[row]);
     for (let next = row, depth = 0; next >= 0 && depth < MAX_CHAIN; next = waitsOn[next], depth++)
       if (isQueued[next] === 1) return true;
     return false;

@@ -1,7 +1,7 @@
 // Many agents on one scripted model, in virtual time.
 import { setMaxListeners } from "node:events";
 import { expect, test } from "vitest";
-import { type AllProgress, defineKind } from "../../index.ts";
+import { type AllProgress, defineAgent, defineKind, ready, refuse } from "../../index.ts";
 import { testMesh } from "../../testing/index.ts";
 
 const voter = defineKind({
@@ -111,6 +111,22 @@ test.each([{}, { where: { town: "Oslo" } }, { stored: true }])(
     expect(reports).toHaveLength(8);
   },
 );
+
+test("broadcast reports its progress before any sector has finished", async () => {
+  const agent = defineAgent({
+    init: () => null,
+    async receive(_state, _message, ctx) {
+      await ctx.timers.sleep(100 * ctx.self + 1);
+      return ctx.self === 3 ? refuse("BUSY", "three") : ready();
+    },
+  });
+  const topology = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 20 };
+  const mesh = await testMesh({ agent, topology });
+  const reports: AllProgress[] = [];
+  await mesh.broadcast("nap", { onProgress: (now) => reports.push(now) });
+  expect(reports[0]).toEqual({ selected: 20, ready: 3, failed: 0 });
+  expect(reports.at(-1)).toEqual({ selected: 20, ready: 19, failed: 1 });
+});
 
 test("an error of onProgress rejects the call after the agents have finished", async () => {
   const mesh = await swarmOf(5, { script: { text: "yes", delayMs: 2000 } });
