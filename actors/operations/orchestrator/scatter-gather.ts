@@ -439,14 +439,14 @@ export class ScatterGather {
 
   /** Reads progress from custody for sectors that have not reported because their threads hang or are down. */
   #hedge(gather: Gather): void {
-    for (const part of this.#unreportedParts(gather)) gather.hedge(part);
+    for (const part of this.#unreportedParts(gather, "committed")) gather.hedge(part);
     gather.giveUpHeld((agent) => this.#heldActs.has(agent));
   }
 
   /** An operation's counts for display, with what this node's sectors have done since their last reports. */
   countsSoFar(gather: Gather): Pick<GatherCounts, "ready" | "conflict"> {
     let { ready, conflict } = gather.counts;
-    for (const part of this.#unreportedParts(gather)) {
+    for (const part of this.#unreportedParts(gather, "latest")) {
       const reported = gather.shares.get(part.sector);
       if (reported === undefined || reported.final) continue;
       // A copy, because the sector's thread is still writing.
@@ -460,13 +460,13 @@ export class ScatterGather {
   }
 
   /** The operation's parts in the custody of the threads that still owe a final report. */
-  *#unreportedParts(gather: Gather): Iterable<SectorOperation> {
+  *#unreportedParts(gather: Gather, progress: "committed" | "latest"): Iterable<SectorOperation> {
     const { view, plan } = this.#thread;
     const silent = new Set<number>();
     for (const share of gather.shares.values())
       if (!share.final) silent.add(view.placement[coordinatorOf(view.topology, share.sector)]);
     for (const thread of silent) {
-      for (const part of new CustodyReader(plan, view.topology, thread).parts())
+      for (const part of new CustodyReader(plan, view.topology, thread).parts(progress))
         if (part.operation === gather.operation) yield part;
     }
   }

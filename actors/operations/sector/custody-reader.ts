@@ -22,14 +22,15 @@ export class CustodyReader {
     this.#control = controlDoublesOf(plan.memory.control, thread);
   }
 
-  /** The thread's current parts of operations. */
-  parts(): SectorOperation[] {
+  /** The thread's current parts of operations. For display, their progress can be the "latest", committed or not. */
+  parts(progress: "committed" | "latest" = "committed"): SectorOperation[] {
     const { words } = this.#view.custody;
     const committed = this.#control[CONTROL_COMMITTED_F64];
+    const asOf = progress === "latest" ? Number.POSITIVE_INFINITY : committed;
     return this.#view.custody
       .survey(committed)
       .messages.filter((slot) => Frame.kind(words, slot + SLOT_FRAME) === FrameKind.OPERATION)
-      .map((slot) => new SectorOperation(this.#view, slot, committed));
+      .map((slot) => new SectorOperation(this.#view, slot, asOf));
   }
 
   /** Rereads a part; undefined if it has ended and its slot is free or reused. */
