@@ -19,9 +19,24 @@ export const history: Kind = defineKind({
   },
 });
 
-/** The kind of the benchmark of `find`. */
+/** The kind of the benchmarks of `find` and of a change in a list. */
 export const order: Kind = defineKind({
   state: () => ({ status: "paid" }),
   index: (state) => state,
-  actions: {},
+  actions: {
+    set(ctx, status: string) {
+      ctx.state.status = status;
+    },
+  },
 });
+
+const threadKind = (): Kind =>
+  defineKind({
+    state: () => ({ owner: "nobody", updates: 0 }),
+    index: (state) => state,
+    actions: { touch: (ctx) => ++ctx.state.updates },
+  });
+
+/** Two equal kinds, of which only the first has open lists. */
+export const listed: Kind = threadKind();
+export const unlisted: Kind = threadKind();

@@ -16,7 +16,7 @@ export interface Credentials {
   readonly headers: Readonly<Record<string, string | string[] | undefined>> & {
     readonly cookie?: string | undefined;
   };
-  /** Only for a POST: the bytes of its body, for checking a webhook's signature. */
+  /** Only for a POST: the bytes of its body, for checking a signature. */
   readonly body?: Uint8Array | undefined;
   /** Only for a POST: its path and query. */
   readonly url?: string | undefined;

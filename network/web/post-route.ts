@@ -1,4 +1,4 @@
-/** `POST /mesh/kind/key/action`: one call in plain JSON, for webhooks and other languages. */
+/** `POST /mesh/kind/key/action`: one call in plain JSON, for scripts and other languages. */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { InvalidOptionError } from "../../api/actor/errors.ts";

@@ -1,4 +1,5 @@
 // `mesh-30k/react` on a server, and as a bundler and a compiler see it. test/services/react.test.ts has the browser.
+import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { createElement } from "react";
 import { renderToString } from "react-dom/server";
@@ -117,3 +118,31 @@ MeshProvider({ initial: [{ watch: ["board", "a", "size"], value: ["a"] }] });`,
   }).node(join(ROOT, "node_modules/typescript/bin/tsc"));
   expect([code, stdout]).toEqual([0, ""]);
 });
+
+test("the server of the guide to Next.js knows a user by her cookie, and stops on SIGTERM", async () => {
+  const files = blocksOf("docs/next.md").map(({ text }) => [/^\/\/ (.*)/.exec(text)[1], text]);
+  const project = projectWith({
+    ...Object.fromEntries(files),
+    // Next.js itself is too large a dependency for this.
+    "node_modules/next/package.json": '{"type":"module","exports":"./index.js"}',
+    "node_modules/next/index.js": `
+export default () => ({ prepare() {}, close: () => console.log("closed"), getRequestHandler: () => () => {} });`,
+    "main.js": `
+import { Server } from "node:http";
+import { cookieFor } from "./mesh/session.js";
+process.env.SESSION_SECRET = "a secret";
+const { listen } = Server.prototype;
+const listening = new Promise((resolve) => {
+  Server.prototype.listen = function () { listen.call(this, 0, "127.0.0.1", () => resolve(this.address().port)); };
+});
+await import("./mesh/server.js");
+for (const cookie of [await cookieFor("ada"), await cookieFor("bob"), "session=forged"]) {
+  const request = { method: "POST", headers: { cookie: "theme=dark; " + cookie.split(";")[0] } };
+  console.log((await fetch("http://127.0.0.1:" + (await listening) + "/mesh/list/ada/items", request)).status);
+}
+process.emit("SIGTERM");`,
+  });
+  symlinkSync(join(ROOT, "node_modules/jose"), join(project.directory, "node_modules/jose"));
+  const { code, stdout } = await project.node("main.js");
+  expect([code, stdout]).toEqual([0, "200\n403\n401\nclosed\n"]);
+}, 60_000);
