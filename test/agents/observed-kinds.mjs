@@ -31,7 +31,10 @@ export const order = defineKind({
         },
         { attempts: 2, backoffMs: 1 },
       ),
-    approve: (ctx) => ctx.step("manager", () => new Promise(() => {})),
+    approve(ctx) {
+      ctx.progress = "asked <b>Ada</b>";
+      return ctx.step("manager", () => new Promise(() => {}));
+    },
     describe: async (ctx) => (await ctx.llm.complete("say 2 words")).text,
     async delegate(ctx) {
       await ctx.get("clerk", "asked").greet();

@@ -1,4 +1,5 @@
 // defineChat in a test mesh, with the AI SDK's real providers against a local server.
+import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { createAnthropic } from "@ai-sdk/anthropic";
 import { createOpenAI } from "@ai-sdk/openai";
@@ -384,6 +385,23 @@ describe("messages", () => {
     await it.mesh.advance(60_000);
     expect(it.watch.value).toMatchObject({ messages: [], status: "ready" });
     await expect(it.mesh.get("thread", "ada", { create: false }).view()).rejects.toThrow("exist");
+  });
+
+  test("a chat of the first format opens, and its approval continues it", async () => {
+    const it = await start([{ words: ["Paid"] }]);
+    const stored = readFileSync(new URL("../fixtures/chat/thread.jsonl", import.meta.url), "utf8");
+    await it.mesh.named.import([stored]);
+    await it.until(() => it.lines().length === 2);
+    await it.chat.approve({ id: it.approvals()[0].id, approved: true });
+    await it.ended();
+    expect([it.ran, it.lines()]).toEqual([
+      ["pay"],
+      [
+        "user: <file mesh-file:m1/0>Pay",
+        "assistant: <tool-look output-available><tool-pay output-available>Paid",
+      ],
+    ]);
+    expect(it.asked[0].body).toContain("aW1hZ2U=");
   });
 
   test("a migration keeps the chat, and a wrong definition names its field", async () => {

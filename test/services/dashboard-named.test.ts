@@ -95,13 +95,13 @@ testWith("chromium")(
     await page.click("#found >> text=order:o-300");
     await page
       .locator("#agent", {
-        hasText: /total: 300.*Current step.*manager.*Schedule.*touch.*Table notes.*img/s,
+        hasText: /total: 300.*Current step.*manager.*Progress.*<b>Ada.*Schedule.*touch.*Table notes.*img/s,
       })
       .waitFor();
     await page.keyboard.press("Escape");
     await page.click("#runs-form button");
     await page.click("#runs >> text=order:o-300");
-    await page.locator("#run", { hasText: /approve.*step manager/s }).waitFor();
+    await page.locator("#run", { hasText: /approve.*step manager.*Progress.*<b>Ada/s }).waitFor();
     expect(await page.locator("#run .run-bar.open").count()).toBe(1);
     await page.click("text=Cancel run…");
     await page.click("#dialog-confirm");
