@@ -55,6 +55,9 @@ test("it runs at once with its script: login, threads, stop, regenerate, approva
     60,
   );
   expect(await node("--test")).toMatchObject({ code: 0, stdout: expect.stringMatching(/pass 2/) });
+  // So long that no machine is too slow to stop it.
+  const script = join(directory, "scripted-model.js");
+  writeFileSync(script, readFileSync(script, "utf8").replace("length: 40", "length: 4000"));
   const [{ port }, open] = await Promise.all([startServer(["server.js"], directory), browse()]);
   const one = await logIn(await open(port, "first"), "ada");
   await say(one, "tell me a story");
@@ -62,11 +65,13 @@ test("it runs at once with its script: login, threads, stop, regenerate, approva
   await textOf(two, "[role=alert]").toBe("wrong password");
   await logIn(two, "ada");
   await textOf(two, "nav li a").toBe("tell me a story");
+  await two.waitForSelector("article.assistant p");
+  await click(one, "Stop");
   await ready(two);
   await click(one, "Regenerate");
-  await two.waitForSelector("main[data-status=streaming] article.assistant p");
+  await two.waitForSelector("main[data-status=streaming] article.assistant p:has-text('day')");
   await click(two, "Stop");
-  await answersOf(one).toEqual([expect.stringMatching(/^On (?!.*day 40).*Stopped$/)]);
+  await answersOf(one).toEqual([expect.stringMatching(/^On .*Stopped$/)]);
 
   await click(one, "New chat");
   await say(one, "remind me in 1 second to stretch");
@@ -117,6 +122,12 @@ for (const provider of ["anthropic", "openai"])
         each.execute = (input, options) => (appendFileSync("ran.txt", Object.values(input) + " "), execute(input, options));
       }`;
     writeFileSync(path, kinds.replace("const model = scriptedModel;", line) + recording);
+    // The model never ends its answer, so a stop would wait for all of its deadline.
+    const main = join(directory, "server.js");
+    writeFileSync(
+      main,
+      readFileSync(main, "utf8").replace("mesh.stop()", "mesh.stop({ deadlineMs: 2000 })"),
+    );
     const ran = () => (existsSync(record) ? readFileSync(record, "utf8") : "");
     const [built, open] = await Promise.all([
       node("node_modules/vite/bin/vite.js", "build"),
@@ -170,6 +181,7 @@ for (const provider of ["anthropic", "openai"])
     const stdout = execFileSync(process.execPath, args, {
       cwd: directory,
       encoding: "utf8",
+      stdio: "pipe",
       maxBuffer: 2 ** 24,
     });
     expect(stdout.match(/"role":"\w+"/g)).toEqual(
