@@ -5,6 +5,7 @@ import type { Stream } from "openai/streaming";
 import { MeshError } from "../../api/actor/errors.ts";
 import { parseJson } from "../../coordination/primitives/values.ts";
 import { HttpPool } from "../http/http-pool.ts";
+import { turnOfEventLoop } from "../scheduler.ts";
 import { EndpointError } from "./endpoint-error.ts";
 import { type Fields, fieldsOf } from "./json-fields.ts";
 import { CALLS } from "./llm-budget.ts";
@@ -57,6 +58,8 @@ export const NOT_A_COMPLETION = "MESH_LLM_NOT_A_COMPLETION";
 
 /** Characters kept from the end of a stream, to find its last line. */
 const TAIL = 4_096;
+/** Calls that begin in one turn of the event loop. */
+const CALLS_PER_BATCH = 64;
 /** The longest timer. The pool enforces the real timeout, which also covers the response body. */
 const NEVER_MS = 2 ** 31 - 1;
 
@@ -78,12 +81,25 @@ export function openAiTransport(endpoint: Endpoint): ChatTransport & Pick<HttpPo
   // Each request has its own size limit.
   const pool = new HttpPool({ connections: endpoint.connections ?? CALLS, maxResponseBytes: 0 });
   let loading: Promise<Sdk> | undefined;
+  let lastBatch: Promise<unknown> | undefined;
+  let calls = 0;
+
+  /** Requests that got their slots while the packages load would all leave at once, so they wait here. */
+  function untilLoaded(): Promise<unknown> {
+    loading ??= loadSdk();
+    lastBatch ??= loading;
+    // Thousands of calls that continued together would look like a hang to the watchdog.
+    if (++calls % CALLS_PER_BATCH === 0) lastBatch = lastBatch.then(turnOfEventLoop);
+    return lastBatch;
+  }
 
   async function loadSdk(): Promise<Sdk> {
+    // One package at a time, because each blocks the thread while it is evaluated.
+    await pool.prepare();
+    await turnOfEventLoop();
     const [{ OpenAI, APIError }, { Stream }] = await Promise.all([
       import("openai"),
       import("openai/streaming"),
-      pool.prepare(),
     ]);
     const { origin, pathname, search } = new URL(endpoint.url);
     const client = new OpenAI({
@@ -95,6 +111,7 @@ export function openAiTransport(endpoint: Endpoint): ChatTransport & Pick<HttpPo
       logLevel: "off",
       fetch: (url, init) => post(`${url}${search}`, init as ExchangeInit),
     });
+    await turnOfEventLoop();
     return { client, Stream, APIError };
   }
 
@@ -114,9 +131,7 @@ export function openAiTransport(endpoint: Endpoint): ChatTransport & Pick<HttpPo
 
   return {
     async enter(signal) {
-      // Requests that got their slots while the packages load would all leave at once.
-      loading ??= loadSdk();
-      await loading;
+      await untilLoaded();
       signal.throwIfAborted();
       // Without a ceiling calls wait only for their slots, where priorities apply.
       return endpoint.connections === undefined ? () => {} : pool.enter(endpoint.url, signal);

@@ -7,7 +7,9 @@
 const MIN_REFUSED = 5;
 const MIN_REFUSED_SHARE = 1 / 20;
 /** After a pause, this share of what was renewed during it may start without spacing. */
-const BURST_SHARE = 0.9;
+const BURST_SHARE = 0.95;
+/** A pause this long ends a window, so it renews all that the last period has used, ms. */
+const MIN_WINDOW_PAUSE_MS = 10_000;
 /** The rate then begins at this share of the measured one. */
 const FIRST_SHARE = 0.97;
 /** It rises ever faster. A step of that curve takes this many requests, and at least this time. */
@@ -23,8 +25,8 @@ interface Period {
   readonly sinceMs: number;
   /** The number of the first request that started in it. */
   readonly first: number;
-  /** The pause that preceded it, ms. */
-  readonly pauseMs: number;
+  /** The requests that the preceding pause has made room for. */
+  readonly renewed: number;
   /** Its requests that were refused. */
   refused: number;
   /** When its first spaced request started, ms. */
@@ -54,10 +56,11 @@ export class QuotaPace {
       period.refused++;
       return;
     }
-    this.#period = { sinceMs: nowMs + pauseMs, first: next, pauseMs, refused: 0 };
     const measuredMs = (nowMs + pauseMs - period.sinceMs) / accepted;
     // A period in which the mesh was idle measures too long a gap. After the pause there is room for one request.
     this.#gapMs = Math.min(measuredMs, Math.max(pauseMs, 2 * this.#gapMs), MAX_GAP_MS);
+    const renewed = pauseMs >= MIN_WINDOW_PAUSE_MS ? accepted : pauseMs / this.#gapMs;
+    this.#period = { sinceMs: nowMs + pauseMs, first: next, renewed, refused: 0 };
   }
 
   /** Notes a refusal that was not the quota's. */
@@ -69,7 +72,7 @@ export class QuotaPace {
   onStart(request: number, nowMs: number): number {
     const period = this.#current(request, nowMs);
     if (!this.#isSpacing || this.#gapMs === 0) return 0;
-    const spaced = request + 1 - period.first - (BURST_SHARE * period.pauseMs) / this.#gapMs;
+    const spaced = request + 1 - period.first - BURST_SHARE * period.renewed;
     if (spaced < 0) return 0;
     period.spacedSinceMs ??= nowMs;
     const steps = Math.min(spaced / STEP_REQUESTS, (nowMs - period.spacedSinceMs) / STEP_MS);
@@ -78,7 +81,7 @@ export class QuotaPace {
 
   #current(request: number, nowMs: number): Period {
     if (this.#period === undefined || nowMs - this.#period.sinceMs > FORGET_MS) {
-      this.#period = { sinceMs: nowMs, first: request, pauseMs: 0, refused: 0 };
+      this.#period = { sinceMs: nowMs, first: request, renewed: 0, refused: 0 };
       this.#gapMs = 0;
       this.#isSpacing = false;
       this.#first = request;
