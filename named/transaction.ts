@@ -32,6 +32,8 @@ const MAX_SEND_BYTES = 4 * 1024 * 1024;
 const MAX_LARGE_SEND_BYTES = 64 * 1024 * 1024;
 /** Limit on the rows that one action writes, bytes. */
 const MAX_ROW_BYTES = 16 * 1024 * 1024;
+/** Room beyond that, so that the largest argument fits with its key and a few small rows. */
+const SPARE_ROW_BYTES = 64 * 1024;
 
 /** What the end of a turn and its deadline need of a `Run`. */
 export interface RunHandle {
@@ -285,7 +287,7 @@ export class Transaction {
     const writes = this.rowWrites ?? new Map();
     const replaced = writes.has(key) ? sizeOfWrite(key, writes.get(key)) : 0;
     const bytes = this.#rowBytes - replaced + sizeOfWrite(key, value);
-    if (bytes > MAX_ROW_BYTES) {
+    if (bytes > MAX_ROW_BYTES + SPARE_ROW_BYTES) {
       const text = `an action of ${this.activation.name} may write ${MAX_ROW_BYTES} bytes to its tables; continue in a scheduled call`;
       throw new MeshError("MESH_TABLE_LIMIT", text);
     }

@@ -129,7 +129,9 @@ test("16 MiB pass on real threads, from a client and by POST once the server all
   const client = await connectMesh({ url });
   onTestFinished(() => client.close());
   const largest = Buffer.alloc(16 * MIB, "ab");
-  expect(await client.get("folder", "a").measure("", largest)).toBe(16 * MIB);
+  expect(await client.get("folder", "a").put("largest", largest)).toBe(16 * MIB);
+  await mesh.named.flush();
+  expect(largest.equals(await mesh.get("folder", "a").file("largest"))).toBe(true);
   const body = JSON.stringify(["text", "é".repeat(4 * MIB)]);
   const response = await fetch(`${url}/folder/a/put`, { method: "POST", body });
   expect(await response.json()).toBe(4 * MIB);
