@@ -636,7 +636,7 @@ export class ActorLifecycle implements LifecycleHooks {
     this.#stopping = true;
     this.#hooks.operations.leaveToJournal();
     for (const cell of this.#cells.reversed()) this.stop(cell, "stopped");
-    this.#hooks.cycle.commit();
+    this.#hooks.cycle.commitCycle();
     await this.#parts.stopHooks.through();
   }
 }

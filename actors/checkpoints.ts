@@ -60,13 +60,13 @@ export class Checkpoints {
     return behavior.onFailure !== "init" && this.isKept(behavior);
   }
 
-  /** Saves the agent's snapshot: {@link prepare} and {@link commit} in one. */
+  /** Saves the agent's snapshot: {@link prepare} and {@link commitSnapshot} in one. */
   take(cell: AgentCell, durably = false): void {
-    this.commit(cell.self, this.prepare(cell), durably);
+    this.commitSnapshot(cell.self, this.prepare(cell), durably);
   }
 
   /**
-   * Writes the agent's snapshot into a slot that does not count until {@link commit}; {@link discard} frees it.
+   * Writes the agent's snapshot into a slot that does not count until {@link commitSnapshot}; {@link discard} frees it.
    * Throws SnapshotError when it cannot be saved, and whatever the behavior's `snapshot` throws.
    */
   prepare(cell: AgentCell): number {
@@ -94,7 +94,7 @@ export class Checkpoints {
   }
 
   /** Makes a prepared snapshot the agent's newest. `durably`: the turn that produced it was a durable one. */
-  commit(agent: number, slot: number, durably: boolean): void {
+  commitSnapshot(agent: number, slot: number, durably: boolean): void {
     const { view, counters } = this.#thread;
     const { journal } = this.#hooks;
     if (slot !== this.#slots[agent]) {
@@ -191,7 +191,7 @@ export class Checkpoints {
   /** Reinstates a copy of {@link bytesOf} as the agent's snapshot. Throws SnapshotError when custody is full. */
   putBack(agent: number, bytes: Uint8Array): void {
     this.#thread.codec.adopt(bytes, bytes.length);
-    this.commit(agent, this.#store(agent, bytes.length), true);
+    this.commitSnapshot(agent, this.#store(agent, bytes.length), true);
   }
 
   /** The decoded snapshots of the agents [from, to), for a handoff to another node. */
@@ -205,7 +205,7 @@ export class Checkpoints {
   /** Replaces all snapshots of the agents [from, to) with the states that another node handed off. */
   adoptStates(from: number, to: number, states: readonly SavedState[]): { adopted: number } {
     for (let agent = from; agent < to; agent++) this.forget(agent);
-    for (const [agent, snapshot] of states) this.commit(agent, this.#write(agent, snapshot), true);
+    for (const [agent, snapshot] of states) this.commitSnapshot(agent, this.#write(agent, snapshot), true);
     return { adopted: states.length };
   }
 

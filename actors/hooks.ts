@@ -56,7 +56,7 @@ export class Hooks {
 /** The thread's duty cycle. */
 export interface Cycle {
   /** Atomically commits everything since the last commit, and publishes it to other threads. See `custody.ts`. */
-  commit(): void;
+  commitCycle(): void;
   /**
    * Commits between cycles, so that the readers of a handler that sends a lot after an `await` need not wait until it
    * yields. Does nothing within a cycle, where turns commit as a whole.

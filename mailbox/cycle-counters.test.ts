@@ -29,7 +29,7 @@ test("the successor of a thread that died at any point resumes counting from the
           ledger = new CycleCounters(control);
         } else {
           ledger.prepare();
-          ledger.commit();
+          ledger.commitCounters();
           total += count;
         }
         expect([...new CycleCounters(control).counts]).toEqual(Array(COUNT_COUNT).fill(total));
@@ -46,7 +46,7 @@ test("a reader overtaken by commits never mixes the counts of two cycles", () =>
     const commitOne = (): void => {
       ledger.counts.fill(ledger.cycle);
       ledger.prepare();
-      ledger.commit();
+      ledger.commitCounters();
     };
     commitOne();
     // The writer commits one cycle and prepares another during the reader's `at`-th read.

@@ -7,7 +7,7 @@ import {
 } from "./layout.ts";
 
 /**
- * A thread's counters and cycle number. The single store in {@link commit} commits the counters together with
+ * A thread's counters and cycle number. The single store in {@link commitCounters} commits the counters together with
  * everything that the cycle stamped in custody.
  */
 export class CycleCounters {
@@ -37,7 +37,7 @@ export class CycleCounters {
   }
 
   /** Commits the open cycle and opens the next. */
-  commit(): void {
+  commitCounters(): void {
     this.#control[CONTROL_COMMITTED_F64] = this.cycle++;
   }
 }

@@ -1,10 +1,13 @@
 import { setMaxListeners } from "node:events";
 
-/** A signal that aborts with the first of `sources`, or by `cancel`. `AbortSignal.any` leaks on Node 20. */
-export function linked(sources: readonly (AbortSignal | undefined)[]): {
+/** A signal, and a function that aborts it and removes its listeners from its sources. */
+export interface LinkedSignal {
   readonly signal: AbortSignal;
   cancel(reason?: unknown): void;
-} {
+}
+
+/** A signal that aborts with the first of `sources`, or by `cancel`. `AbortSignal.any` leaks on Node 20. */
+export function linked(sources: readonly (AbortSignal | undefined)[]): LinkedSignal {
   const controller = new AbortController();
   const onAbort = ({ target }: Event): void => controller.abort((target as AbortSignal).reason);
   for (const source of sources) source?.throwIfAborted();

@@ -5,7 +5,7 @@ import type { AgentProgress } from "./reads/progress.ts";
 import type { StoreAccess } from "./stores/store.ts";
 import type { RowSnapshots } from "./tables/row-snapshots.ts";
 
-/** What all components of named agents on one worker share. */
+/** What the components of named agents on one worker may need. Each picks the members that it uses. */
 export interface WorkerParts
   extends Pick<DirectoryParts, "thread" | "codec" | "catalog" | "table"> {
   readonly store: StoreAccess;

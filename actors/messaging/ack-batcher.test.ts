@@ -31,14 +31,14 @@ async function told() {
     header.operation = receipt;
     expect(frames.place(header, length)).toBe(true);
   }
-  main.commit();
+  main.commitCycle();
   return { ...threads, finished };
 }
 
 function fillLaneToMain(shard: Dispatcher): void {
   while (shard.outbox.waiting === 0) {
     shard.outbox.posts.incidents(["x".repeat(500)]);
-    shard.commit();
+    shard.commitCycle();
   }
 }
 
@@ -68,7 +68,7 @@ test("a waiting answer is sent by the thread's successor, and the asker receives
     const id = main.asks.open(-1, -1, 0, 0, resolve, reject);
     main.outbox.ask(orchestrator, 1, "do it", 1, id, 0, undefined, -1);
   });
-  main.commit();
+  main.commitCycle();
   fillLaneToMain(shard);
   for (let cycle = 0; cycle < 5; cycle++) shard.cycle();
   expect(shard.thread.counters.counts[0]).toBe(1);

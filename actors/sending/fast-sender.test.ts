@@ -25,7 +25,7 @@ describe("the fast path", () => {
       const host = shards[target === NEAR ? 0 : 1];
       return messages.map((message) => {
         shards[0].outbox.tell(0, target, message, options, undefined);
-        shards[0].commit();
+        shards[0].commitCycle();
         host.drainLanes();
         const { traces } = host.view;
         const { counts } = shards[0].thread.counters;
@@ -60,7 +60,7 @@ describe("the fast path", () => {
       },
     });
     main.outbox.tell(main.view.topology.orchestrator, 0, { n: 1 }, undefined, undefined);
-    main.commit();
+    main.commitCycle();
     for (let cycle = 0; cycle < 3; cycle++) shard.cycle();
     const committed = last;
     shard.turnRunner.run();

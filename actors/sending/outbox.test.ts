@@ -140,7 +140,7 @@ test("messages sent between cycles are committed in whole batches, counted from 
     for (let i = 0; i < count; i++) main.outbox.tell(0, 1, i, undefined, undefined);
   };
   tell(batch / 2);
-  main.commit();
+  main.commitCycle();
   const { cycle } = main.thread.counters;
   tell(batch - 1);
   expect(main.thread.counters.cycle).toBe(cycle);

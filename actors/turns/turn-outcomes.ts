@@ -180,7 +180,7 @@ export class TurnOutcomes {
       return;
     }
     if (snapshot !== 0) {
-      this.#checkpoints.commit(cell.self, snapshot, isDurable || this.needsJournal(cell, slot));
+      this.#checkpoints.commitSnapshot(cell.self, snapshot, isDurable || this.needsJournal(cell, slot));
       commit?.listener?.onSnapshot(cell.state);
     }
     if (result === undefined) {

@@ -6,7 +6,7 @@ import type { KindContext } from "../../api/named/kind-context.ts";
 import type { RunningStep, StepContext, StepOptions } from "../../api/named/steps.ts";
 import { backOffMs } from "../../platform/back-off.ts";
 import { inStepSpan } from "../call-spans.ts";
-import { linked } from "../linked-signal.ts";
+import { type LinkedSignal, linked } from "../linked-signal.ts";
 import type { Operation, RunHistory, Wait } from "./history.ts";
 import { digestOf, type Entry } from "./records.ts";
 import type { Run } from "./run.ts";
@@ -150,7 +150,7 @@ function attempt(
   const { transaction } = run;
   const { cell, activation } = transaction;
   let history: RunHistory | undefined;
-  let own: ReturnType<typeof linked> | undefined;
+  let own: LinkedSignal | undefined;
   let end: { readonly isError: boolean; readonly reason: unknown } | undefined;
   const scope: Scope = {
     run,

@@ -42,7 +42,7 @@ import { fromStore, waitsOutOutages } from "../stores/store-outages.ts";
 import type { NamedThread } from "../thread.ts";
 import { Transaction } from "../transaction.ts";
 import { ActionDeadline } from "./action-deadline.ts";
-import { commitQueue } from "./commit-queue.ts";
+import { type EnqueueCommit, commitQueue } from "./commit-queue.ts";
 import { type Committer, PendingCommit } from "./committer.ts";
 import type { ContextParts } from "./context.ts";
 import type { StreamHost } from "./stream-host.ts";
@@ -68,7 +68,7 @@ export class ActionOutcomes {
   readonly #parts: OutcomeParts;
   readonly #thread: NamedThread;
   readonly #steps: Pick<TurnSteps, "runAction">;
-  readonly #enqueueCommit: ReturnType<typeof commitQueue>;
+  readonly #enqueueCommit: EnqueueCommit;
   readonly #goneActions = new Set<string>();
 
   constructor(parts: OutcomeParts, steps: Pick<TurnSteps, "runAction">) {
@@ -82,7 +82,7 @@ export class ActionOutcomes {
   finish(transaction: Transaction, message: Call, result: unknown): TurnResult {
     const run = transaction.run as Run | undefined;
     if (run?.stored !== undefined) return this.#await(transaction, message, run.replay(result));
-    if (!isThenable(result)) return this.commit(transaction, message, result);
+    if (!isThenable(result)) return this.commitAction(transaction, message, result);
     // In this cycle, as if they had left at once.
     run?.startOperations();
     return this.#await(transaction, message, result);
@@ -92,7 +92,7 @@ export class ActionOutcomes {
     const { cell } = transaction;
     const end = new TurnEnd();
     const onValue = (value: unknown): void => {
-      if (deadline.end()) this.#resume(cell, end, () => this.commit(transaction, message, value));
+      if (deadline.end()) this.#resume(cell, end, () => this.commitAction(transaction, message, value));
     };
     const onError = (error: unknown): void => {
       if (!deadline.end()) return;
@@ -151,7 +151,7 @@ export class ActionOutcomes {
     try {
       change();
       this.#relistWith(next);
-      const commit = this.#parts.committer.commit(next);
+      const commit = this.#parts.committer.commitTransaction(next);
       return commit instanceof PendingCommit ? this.#commitLater(commit, message) : commit;
     } catch (cause) {
       const text = "the end of a run's attempt was not stored, so it continues";
@@ -167,7 +167,7 @@ export class ActionOutcomes {
   }
 
   /** Commits, or rolls back if `result` is a refusal or cannot be sent. */
-  commit(transaction: Transaction, message: Call, result: unknown): TurnResult {
+  commitAction(transaction: Transaction, message: Call, result: unknown): TurnResult {
     if (isRefusal(result)) return this.fail(transaction, message, result);
     const { run, activation, isDestroying } = transaction;
     if (run !== undefined || activation.runs !== undefined || isDestroying) {
@@ -182,7 +182,7 @@ export class ActionOutcomes {
     return this.apply(transaction, message, result);
   }
 
-  /** {@link commit} for a transaction that has dealt with its agent's runs. */
+  /** {@link commitAction} for a transaction that has dealt with its agent's runs. */
   apply(transaction: Transaction, message: Call, result: unknown): TurnResult {
     const { activation } = transaction;
     transaction.close();
@@ -196,7 +196,7 @@ export class ActionOutcomes {
       if (transaction.hasLocal) this.#parts.onLocal(activation.name);
       if (activation.subscribers !== undefined) this.#parts.events.beforeCommit(transaction);
       transaction.answer = this.resultOutcome(transaction, result);
-      const commit = this.#parts.committer.commit(transaction);
+      const commit = this.#parts.committer.commitTransaction(transaction);
       if (activation.record === undefined) this.setListed(activation, false);
       else if (transaction.hasState && !transaction.isDestroying) {
         this.#inspectState(transaction);

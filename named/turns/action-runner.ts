@@ -39,9 +39,9 @@ import { ActionOutcomes, type OutcomeParts } from "./action-outcomes.ts";
 import { ActionContext } from "./context.ts";
 import { OperationTurns } from "./operation-turns.ts";
 import { hasUnloadedRuns, loadRuns, NO_RUN, RunTurns } from "./run-turns.ts";
-import { stateResets } from "./state-resets.ts";
+import { type FindReset, stateResets } from "./state-resets.ts";
 import type { TurnResult, TurnSteps } from "./turn-result.ts";
-import { upgradeWaits } from "./upgrade-waits.ts";
+import { type AwaitUpgrade, upgradeWaits } from "./upgrade-waits.ts";
 
 /** Failed loads that a thread logs. A wrong `migrate` fails for every agent. */
 const LOGGED_LOADS = 10;
@@ -66,9 +66,9 @@ export interface RunnerParts extends OutcomeParts {
 export class ActionRunner implements TurnSteps {
   readonly #parts: RunnerParts;
   readonly #thread: NamedThread;
-  readonly #findReset: ReturnType<typeof stateResets>;
+  readonly #findReset: FindReset;
   readonly #operations: OperationTurns;
-  readonly #awaitUpgrade: ReturnType<typeof upgradeWaits>;
+  readonly #awaitUpgrade: AwaitUpgrade;
   readonly #outcomes: ActionOutcomes;
   readonly #runs: RunTurns;
   #failedLoads = 0;
@@ -381,7 +381,7 @@ export class ActionRunner implements TurnSteps {
         return undefined;
       }
       transaction.schedule = schedule;
-      return this.#outcomes.commit(
+      return this.#outcomes.commitAction(
         transaction,
         [activation.name, schedule.calls[0].action],
         undefined,

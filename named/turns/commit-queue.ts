@@ -1,11 +1,14 @@
 import { Fifo } from "../../mailbox/fifo.ts";
 import type { NamedThread } from "../thread.ts";
 
+/** Calls `attempt` now, and then whenever it is first in the queue, until it returns true. */
+export type EnqueueCommit = (attempt: () => boolean) => void;
+
 /**
  * The commits that wait for the disk, in order, so that small ones do not keep a large one out. The journal drains
  * without any turn, so this wait cannot be part of a deadlock.
  */
-export function commitQueue(thread: NamedThread): (attempt: () => boolean) => void {
+export function commitQueue(thread: NamedThread): EnqueueCommit {
   let attempts = new Fifo<() => boolean>();
 
   function poll(): void {
@@ -19,7 +22,6 @@ export function commitQueue(thread: NamedThread): (attempt: () => boolean) => vo
     if (attempts.length > 0) thread.later(1, poll);
   }
 
-  /** Calls `attempt` now, and then when it is first in line, until it returns true. */
   return function add(attempt) {
     if (attempt()) return;
     attempts.push(attempt);

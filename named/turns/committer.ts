@@ -128,7 +128,7 @@ export class Committer implements SnapshotListener {
    * Gives what the turn must return without yielding, or a {@link PendingCommit} if it has to wait. Throws, with nothing
    * committed, if the state cannot be encoded or is too large, or with MESH_OVERFLOW_FULL.
    */
-  commit(transaction: Transaction): CommitResult {
+  commitTransaction(transaction: Transaction): CommitResult {
     const { activation, hasState, newSchedule, isDestroying } = transaction;
     if (transaction.sends !== undefined) this.#checkOverflow(activation, transaction.sends);
     if (transaction.kind.fields !== undefined) this.#index(transaction);
@@ -321,7 +321,7 @@ export class Committer implements SnapshotListener {
       during.checkOpen();
     }
     const { checkpoints } = thread;
-    checkpoints.commit(
+    checkpoints.commitSnapshot(
       activation.row,
       checkpoints.prepareBinary(activation.row, pending.snapshot as Buffer),
       true,

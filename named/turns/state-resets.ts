@@ -32,13 +32,16 @@ function listsOf(ctx: KindContext): Promise<Lists> {
   return Promise.all(Object.values<Table>(ctx.tables).map((table) => table.list()));
 }
 
+/** The built-in action of this name for one transaction; undefined if there is none. */
+export type FindReset = (action: unknown, transaction: Transaction) => ActionFunction | undefined;
+
 /**
  * Resets named agents, and keeps copies for an undo. A reset is a transaction that destroys the agent: dropping the
  * row's snapshot would bring back an older state from the store.
  */
 export function stateResets(
   codec: StateCodec,
-): (action: unknown, transaction: Transaction) => ActionFunction | undefined {
+): FindReset {
   /** By reset id and name, the oldest reset first. */
   const resets = new Map<unknown, Map<string, Copy>>();
   let keptBytes = 0;
@@ -83,7 +86,6 @@ export function stateResets(
     return true;
   }
 
-  /** The built-in action of this name for one transaction; undefined if there is none. */
   return function find(action, transaction) {
     if (action === RESET) return (ctx, id) => reset(ctx, id, transaction);
     if (action === UNDO_RESET) return (ctx, id) => undo(ctx, id, transaction);

@@ -16,6 +16,9 @@ interface Report {
   readonly expired: Promise<void>;
 }
 
+/** See {@link upgradeWaits}. */
+export type AwaitUpgrade = (cell: AgentCell, feature: string, hasCaller: boolean) => Promise<void>;
+
 /**
  * Returns a function that holds a turn whose call needs a feature. The call then moves with its sector, unfinished. The
  * function resolves when the agent has left, when the call's deadline has passed, or when waiting cannot help. Only a
@@ -23,7 +26,7 @@ interface Report {
  */
 export function upgradeWaits(
   parts: Pick<WorkerParts, "thread" | "callMain">,
-): (cell: AgentCell, feature: string, hasCaller: boolean) => Promise<void> {
+): AwaitUpgrade {
   const { thread } = parts;
   /** The calls of one sector that need the same feature share a report for each interval. */
   const reports = new Map<string, Report>();

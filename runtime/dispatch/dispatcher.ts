@@ -84,13 +84,13 @@ export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, 
     let work = 0;
     // Publish what awaiting handlers sent between cycles first, so that readers can begin while this thread drains.
     if (this.thread.dirty) {
-      this.commit();
+      this.commitCycle();
       work++;
     }
     const frames = this.drainLanes();
     work += frames;
     // Control requests are not kept in custody, so commit before a turn can kill this thread and undo them.
-    if (this.#lastCommandCycle === this.thread.counters.cycle) this.commit();
+    if (this.#lastCommandCycle === this.thread.counters.cycle) this.commitCycle();
     work += this.sectorCoordinator.passGates();
     work += this.thread.releases.advance(this.thread.nowMs);
     const timers = this.thread.wheel.advance(this.thread.nowMs, TIMERS_PER_CYCLE);
@@ -102,7 +102,7 @@ export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, 
     if (supervisionTree.hasUpdates && this.thread.runQueue.length === 0 && view.lanes.empty)
       supervisionTree.report();
     if (this.thread.needsCommit) {
-      this.commit();
+      this.commitCycle();
       work++;
     }
     this.#isBehind =
@@ -155,7 +155,7 @@ export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, 
   }
 
   /** Atomically commits everything since the last commit, and publishes it to other threads. See `custody.ts`. */
-  commit(): void {
+  commitCycle(): void {
     const { counters } = this.thread;
     const { view, journal, ports } = this;
     ports.failpoint?.("commit-begun");
@@ -168,7 +168,7 @@ export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, 
     view.lanes.prepare(counters.cycle);
     journal?.prepare(counters.cycle);
     ports.failpoint?.("commit-prepared");
-    counters.commit();
+    counters.commitCounters();
     ports.failpoint?.("commit-done");
     journal?.publish();
     view.lanes.publish();
@@ -182,7 +182,7 @@ export class Dispatcher extends ThreadComponents implements Cycle, FrameReader, 
    * yields. Does nothing within a cycle, where turns commit as a whole.
    */
   commitBetweenCycles(): void {
-    if (!this.#inCycle) this.commit();
+    if (!this.#inCycle) this.commitCycle();
   }
 
   withoutCommit<T>(work: () => T): T {

@@ -38,7 +38,7 @@ export async function bootShard(
   const clusters = topology.clustersPerSector;
   dispatcher.thread.refreshClock();
   dispatcher.heartbeats.start(sectors.from * clusters, (sectors.to - sectors.from) * clusters);
-  dispatcher.commit();
+  dispatcher.commitCycle();
   // Before the first turn, not after it: the watchdog must see a message that hangs its thread again.
   Atomics.store(view.control, CONTROL_STATE, ThreadState.RUNNING);
 }
@@ -54,6 +54,6 @@ export async function stopShard(dispatcher: Dispatcher): Promise<void> {
   // Messages that still arrive, and those waiting for capacity, become dead letters and are counted.
   dispatcher.outbox.unsent.abandon();
   for (let i = 0; i < LAST_CYCLES && dispatcher.cycle(); i++);
-  dispatcher.commit();
+  dispatcher.commitCycle();
   Atomics.store(control, CONTROL_STATE, ThreadState.STOPPED);
 }

@@ -90,7 +90,7 @@ export class FreezeBarrier implements FreezeGate {
       this.#resourceSnapshots.keep();
       work++;
     }
-    if (work > 0 || this.#thread.dirty) this.#hooks.cycle.commit();
+    if (work > 0 || this.#thread.dirty) this.#hooks.cycle.commitCycle();
     if (lanes.empty || this.#hasUndrainedFrames)
       Atomics.store(control, CONTROL_QUIET, lanes.empty ? this.#number : -this.#number);
     return work > 0;
@@ -104,7 +104,7 @@ export class FreezeBarrier implements FreezeGate {
 
   #stop(): void {
     const { view, wheel, releases, nowMs } = this.#thread;
-    this.#hooks.cycle.commit();
+    this.#hooks.cycle.commitCycle();
     this.#outbox.unsent.hold();
     wheel.stop(nowMs);
     releases.stop(nowMs);

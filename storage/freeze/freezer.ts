@@ -208,7 +208,7 @@ export class Freezer {
 
   /** The cut of a paused mesh, once everything that main held for the agents is in their custody. */
   async settledCut(): Promise<Cut> {
-    this.#ports.hooks.cycle.commit();
+    this.#ports.hooks.cycle.commitCycle();
     await this.#untilQuiet(this.#number, this.#now() + WORKER_TIMEOUT_MS);
     return this.cut();
   }
@@ -349,7 +349,7 @@ export class Freezer {
     const number = ++this.#number;
     // Publish main's sends before the workers pause, or they would be in no thread's custody.
     outbox.unsent.hold();
-    hooks.cycle.commit();
+    hooks.cycle.commitCycle();
     for (const { control } of this.#threads()) {
       Atomics.store(control, CONTROL_FREEZE, number);
       Atomics.store(control, CONTROL_COMMAND, Command.FREEZE);

@@ -200,7 +200,7 @@ describe("a durable tell", () => {
     // The message is on disk and not delivered yet when the next write fails.
     files.fault = (step) => (step.do === "append" ? { errno: 28 } : undefined);
     main.outbox.tell(0, 3, 1, { durable: true }, undefined);
-    main.commit();
+    main.commitCycle();
     write();
     main.cycle = cycle;
     write();
@@ -343,7 +343,7 @@ describe("a commit", () => {
     };
     main.outbox.tell(0, 1, 5, { durable: true }, undefined);
     expect(ring.tail).toBe(ring.head);
-    main.commit();
+    main.commitCycle();
     expect(seen).toBeGreaterThan(0);
   });
 
@@ -354,7 +354,7 @@ describe("a commit", () => {
       throw new Error("dead");
     };
     main.outbox.tell(0, 1, 5, { durable: true }, undefined);
-    expect(() => main.commit()).toThrow("dead");
+    expect(() => main.commitCycle()).toThrow("dead");
     main.cycle = () => false;
     settle();
     expect(found().live.isEmpty).toBe(true);
@@ -412,7 +412,7 @@ test("outcomes that do not fit into the ring wait for the disk, and all are writ
   const agents = RING_BYTES / 8;
   expect(journal.opened(7, new Uint8Array(8))).toBe(true);
   for (let agent = 0; agent < agents; agent++) journal.outcome(7, agent, 1);
-  shard.commit();
+  shard.commitCycle();
   expect([journal.hasRoom, journal.isWaiting]).toEqual([false, true]);
   for (let i = 0; i < 5; i++) write();
   expect(found().live.operations.get(7)?.outcomes.size).toBe(agents);

@@ -577,11 +577,11 @@ export class ThreadJournal implements JournalHooks, TimerTarget {
    */
   async flushAll(): Promise<void> {
     while ((!this.#flush() || this.isWaiting) && this.fault === undefined) {
-      this.#hooks.cycle.commit();
+      this.#hooks.cycle.commitCycle();
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
       this.poll();
     }
-    this.#hooks.cycle.commit();
+    this.#hooks.cycle.commitCycle();
     if (this.#changed.size + this.#dead.length > 0)
       Atomics.store(this.#control, JOURNAL_UNSAVED, 1);
   }

@@ -353,7 +353,7 @@ function worker(parts: Parts): Role {
       return dispatcher.busy ? 6 : 5;
     };
     const commit = (): number => {
-      dispatcher.commit();
+      dispatcher.commitCycle();
       me.turns = 0;
       if (suspended.length > 0) return 7;
       // Without a freeze, polling lanes that are already empty only adds states.

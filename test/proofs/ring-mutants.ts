@@ -147,9 +147,9 @@ export const ringMutants: readonly Mutant[] = [
       {
         file: "runtime/dispatch/dispatcher.js",
         from:
-          'counters.commit();\n        ports.failpoint?.("commit-done");\n' +
+          'counters.commitCounters();\n        ports.failpoint?.("commit-done");\n' +
           "        journal?.publish();\n        view.lanes.publish();",
-        to: "view.lanes.publish(); counters.commit();",
+        to: "view.lanes.publish(); counters.commitCounters();",
       },
     ],
   },
@@ -161,8 +161,8 @@ export const ringMutants: readonly Mutant[] = [
         file: "runtime/dispatch/dispatcher.js",
         from:
           "prepare(counters.cycle);\n        journal?.prepare(counters.cycle);\n" +
-          '        ports.failpoint?.("commit-prepared");\n        counters.commit();',
-        to: "incoming; counters.commit(); view.lanes.prepare(counters.committed);",
+          '        ports.failpoint?.("commit-prepared");\n        counters.commitCounters();',
+        to: "incoming; counters.commitCounters(); view.lanes.prepare(counters.committed);",
       },
     ],
   },

@@ -167,7 +167,7 @@ function producer(parts: Parts): Role {
       stepper.write(beyond, SENT_AT + cycle, me.next);
       for (let n = me.next - me.open; n < me.next; n++)
         stepper.write(beyond, EPOCH_AT + n, me.epoch);
-      me.dispatcher.commit();
+      me.dispatcher.commitCycle();
       me.open = 0;
       return 1;
     };

@@ -30,7 +30,7 @@ function modelOf(tick: () => Promise<void>) {
     finish("stop"),
   ];
   return {
-    ...{ specificationVersion: "v4", provider: "test", modelId: "test", supportedUrls: {} },
+    specificationVersion: "v4", provider: "test", modelId: "test", supportedUrls: {},
     async doStream({ prompt }) {
       const parts =
         prompt.at(-1).role === "user"

@@ -67,7 +67,7 @@ async function start(replies: Reply[], { provider = "Anthropic", work, respond, 
     while (!isDone()) await Promise.all([mesh.advance(20), delay(1)]);
   };
   return {
-    ...{ mesh, client, watch, ran, until, asked: models.asked },
+    mesh, client, watch, ran, until, asked: models.asked,
     chat: client.get("thread", "ada"),
     lines: () => watch.value.messages.map(lineOf),
     ended: () => until(() => ["ready", "error"].includes(watch.value.status)),

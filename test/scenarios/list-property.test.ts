@@ -36,7 +36,7 @@ const step = fc.record({
   ),
   id: fc.constantFrom(...USERS),
   key: fc.constantFrom(...KEYS),
-  ...{ owner, rank, where },
+  owner, rank, where,
   orderBy: fc.constantFrom("rank", "version"),
   reverse: fc.boolean(),
   limit: fc.constantFrom(1, 3, 100),

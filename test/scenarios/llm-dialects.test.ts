@@ -189,7 +189,7 @@ describe("the Responses API", () => {
         completionTokens: 10,
       });
       expect(requests[1]).toEqual({
-        ...{ url: "/v1/responses", model: "m", stream: true, store: false },
+        url: "/v1/responses", model: "m", stream: true, store: false,
         include: ["reasoning.encrypted_content"],
         reasoning: { effort: "low" },
         tools: [

@@ -265,9 +265,9 @@ async function writeAll(): Promise<void> {
     }
   }
   const options = {
-    ...{ module: "nodenext", target: "es2023", lib: ["es2024", "esnext.disposable"] },
-    ...{ strict: true, skipLibCheck: true, types: ["node"], preserveSymlinks: true },
-    ...{ typeRoots: [join(ROOT, "node_modules/@types")], rewriteRelativeImportExtensions: true },
+    module: "nodenext", target: "es2023", lib: ["es2024", "esnext.disposable"],
+    strict: true, skipLibCheck: true, types: ["node"], preserveSymlinks: true,
+    typeRoots: [join(ROOT, "node_modules/@types")], rewriteRelativeImportExtensions: true,
   };
   const files = sources.map((file) => relative(folder, file));
   writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions: options, files }));

@@ -23,7 +23,7 @@ test("a list and large values reach the agents of another node, and outlast its 
   const secret = "the same for all nodes, ".repeat(2);
   const start = (name) =>
     createMesh({
-      ...{ kinds, maxActive: 64, workers: 1, log: "silent", dataDir: join(root, name) },
+      kinds, maxActive: 64, workers: 1, log: "silent", dataDir: join(root, name),
       store: { url: postgres.url("postgres"), password: OWNER_PASSWORD, node: name },
       nodes: { join: nats.url, name, secret, expected: 2, leaseMs: 15_000 },
     });

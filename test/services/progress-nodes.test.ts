@@ -17,7 +17,7 @@ test("both nodes show the progress of the agents of both, and a run that moves s
   onTestFinished(async () => void (await Promise.all([nats.stop(), postgres.stop()])));
   const start = (name) =>
     openMesh({
-      ...{ kinds, maxActive: 600, dataDir: newDirectory() },
+      kinds, maxActive: 600, dataDir: newDirectory(),
       store: { url: postgres.url("postgres"), password: OWNER_PASSWORD, node: name },
       nodes: { join: nats.url, secret: "s".repeat(32), name, drainMs: 100 },
     });

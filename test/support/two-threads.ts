@@ -125,7 +125,7 @@ export async function twoThreads(
     shard.arrivalPlanner.begin();
     await shard.lifecycle.boot([whole], { from: from * agentsPerSector, to: to * agentsPerSector });
     shard.roles.begin(from, to - from);
-    shard.commit();
+    shard.commitCycle();
   }
   const settle = (alive: readonly Dispatcher[] = [main, ...shards]): void => {
     for (let idle = 0, i = 0; idle < 3 && i < 10_000; i++) {

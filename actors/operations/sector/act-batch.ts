@@ -93,7 +93,7 @@ export class ActBatch {
     const { currentSinceMs } = thread.view.registry;
     for (let i = 0; i < ends.length; i++) {
       const { alive, self } = ends[i].cell;
-      if (i > 0 && i % TURNS_PER_COMMIT === 0) hooks.cycle.commit();
+      if (i > 0 && i % TURNS_PER_COMMIT === 0) hooks.cycle.commitCycle();
       if (!alive) continue;
       this.actedMs = currentSinceMs[self];
       // The other agents' actions must not be learned as this one's processing time.

@@ -49,7 +49,7 @@ async function node(behavior: Partial<Behavior>, other?: string) {
       if (message[0] === NodeKind.MESSAGES) gateway.inbound.take(from, message[1], 0);
       if (message[0] === NodeKind.DONE) gateway.done(from, message[1]);
     }
-    main.commit();
+    main.commitCycle();
     threads.settle();
   };
   return { ...threads, map, rows, gateway, said, next, receive };

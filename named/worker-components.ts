@@ -1,0 +1,181 @@
+import { NameTable } from "../actors/thread/name-table.ts";
+import { MeshError } from "../api/actor/errors.ts";
+import { activeAgentBytes } from "../platform/heap.ts";
+import type { Activation } from "./activation.ts";
+import { WorkerArguments } from "./arguments/worker-arguments.ts";
+import { LargeResults } from "./calls/large-results.ts";
+import { callIds } from "./calls/stream-reader.ts";
+import { Stubs } from "./calls/stubs.ts";
+import { Catalog } from "./catalog.ts";
+import { Directory } from "./directory.ts";
+import { EventHost } from "./events/event-host.ts";
+import { SubscriptionActions } from "./events/subscription-actions.ts";
+import { KindLeases } from "./groups/listing.ts";
+import type { ThreadModel } from "./llm/thread-model.ts";
+import { LoadHooks } from "./loading/load-hooks.ts";
+import { Loader } from "./loading/loader.ts";
+import { MemoryBudget } from "./loading/memory-budget.ts";
+import { Profiles } from "./loading/profiles.ts";
+import { Unloader } from "./loading/unloader.ts";
+import type { MainRequest } from "./main-requests.ts";
+import { IndexBuilder } from "./queries/index-builder.ts";
+import { ConcurrentReads } from "./reads/concurrent-reads.ts";
+import { AgentProgress } from "./reads/progress.ts";
+import { deviceHost } from "./remote/device-host.ts";
+import type { RemoteKindSettings } from "./remote/protocol.ts";
+import { EarlyCalls } from "./runs/early-calls.ts";
+import { Interrupts } from "./runs/interrupts.ts";
+import type { Run } from "./runs/run.ts";
+import { StoredErrors } from "./runs/stored-errors.ts";
+import { Suspensions } from "./runs/suspensions.ts";
+import { Wakeups } from "./schedules/wakeups.ts";
+import { StateCodec } from "./state/state-codec.ts";
+import { TreeCache } from "./state/tree-cache.ts";
+import { storedContents } from "./stored-contents.ts";
+import type { StoreAccess } from "./stores/store.ts";
+import { RowSnapshots } from "./tables/row-snapshots.ts";
+import { type NamedThread } from "./thread.ts";
+import type { StateInspector } from "./turns/action-outcomes.ts";
+import { Committer } from "./turns/committer.ts";
+import { StreamHost } from "./turns/stream-host.ts";
+import { ListHost } from "./watches/lists/list-host.ts";
+import { WatchHost } from "./watches/watch-host.ts";
+import type { WorkerParts } from "./worker-parts.ts";
+import { WriteBehind } from "./write-behind.ts";
+
+import type { RunnerParts } from "./turns/action-runner.ts";
+
+/** What one worker needs to run named agents. */
+export interface NamedHostOptions {
+  /** The exports of the kinds' module, or any object of kinds by name; undefined if there are only remote kinds. */
+  readonly kinds: object | undefined;
+  /** They need `callMain`, and a `table` of `withConnectionTableBytes`. */
+  readonly remoteKinds?: readonly RemoteKindSettings[] | undefined;
+  /** Without it `ctx.llm` throws. */
+  readonly model?: ThreadModel | undefined;
+  readonly store: StoreAccess;
+  /** The mesh's `NameTable`: `nameTableBytes` long, zeroed at first, and the same for all threads. */
+  readonly table: SharedArrayBuffer;
+  /** Without it, `ctx.all` and `ctx.delegate` reject. */
+  readonly callMain?: (request: MainRequest) => Promise<unknown>;
+  readonly inspectState?: StateInspector | undefined;
+}
+
+async function noMain(): Promise<never> {
+  throw new MeshError(
+    "MESH_UNSUPPORTED",
+    "ctx.all and ctx.delegate are not available in this mesh",
+  );
+}
+
+/** The components of named agents on one worker. */
+export interface WorkerComponents extends WorkerParts, RunnerParts {
+  readonly unloader: Unloader;
+  /** By kind. */
+  readonly indexes: ReadonlyMap<string, IndexBuilder>;
+  readonly leases: KindLeases;
+  readonly watches: WatchHost;
+  readonly lists: ListHost;
+  readonly interrupts: Interrupts;
+  readonly suspensions: Suspensions;
+}
+
+/** Builds the components of one worker. They reach those after them only through callbacks. */
+export function buildComponents(
+  options: NamedHostOptions,
+  thread: NamedThread,
+  catalog: Catalog,
+  codec: StateCodec,
+): WorkerComponents {
+  const { plan, view, ports } = thread;
+  const { store, model, inspectState, remoteKinds = [], callMain = noMain } = options;
+  const outline = catalog.entries.map((kind) => kind.outline);
+  const table = new NameTable(options.table, view.topology);
+  table.publish(outline);
+  const profiles = new Profiles(plan, view);
+  const memory = new MemoryBudget(activeAgentBytes(plan.threads - 1), () => unloader.shed());
+  const directory: Directory = new Directory({
+    ...{ thread, catalog, table, codec, profiles, memory, trees: new TreeCache(thread.context) },
+    onDemand(isWaiting) {
+      unloader.watch(isWaiting);
+      if (isWaiting) suspensions.suspendAll();
+    },
+    mayCloseCycle: (slot, activation) => earlyCalls.isFromParent(slot, activation),
+    onEnd(activation) {
+      progress.onEnd(activation);
+      loadHooks.unload(activation);
+    },
+    offer: (slot, activation) => reads.take(slot, activation),
+  });
+  const progress = new AgentProgress(codec, (agent) => watches.onProgress(agent));
+  const newId = callIds(ports);
+  const largeArguments = new WorkerArguments({ thread, codec, store, callMain, newId });
+  const base: WorkerParts = {
+    ...{ thread, codec, store, catalog, table, directory },
+    ...{ progress, largeArguments, callMain },
+    snapshots: new RowSnapshots(store),
+    onLocal: (agent) => watches.onLocal(agent),
+  };
+  const loadHooks = new LoadHooks(base);
+  const loader = new Loader(base, profiles, memory);
+  const wakeups = new Wakeups(base);
+  const contentsOf = storedContents(base);
+  const onSaved = (saved: readonly Activation[]): void => unloader.onSaved(saved);
+  const writeBehind = new WriteBehind({ ...base, profiles, contentsOf, onSaved });
+  const indexes = new Map<string, IndexBuilder>();
+  for (const kind of catalog.entries)
+    if (kind.fields !== undefined)
+      indexes.set(kind.name, new IndexBuilder({ ...base, contentsOf, writeBehind }, kind));
+  const events = new EventHost(base);
+  const results = new LargeResults(thread.context, newId);
+  const watches: WatchHost = new WatchHost({
+    ...{ ...base, events, results },
+    isReady: (it) =>
+      it.isLoaded &&
+      !it.isMigrated &&
+      it.kind !== undefined &&
+      (!it.kind.hasLoadHooks || loadHooks.has(it)),
+    isOnDisk: (activation) => committer.isOnDisk(activation),
+  });
+  const onChange = (agent: string): void => watches.onCommit(agent);
+  const lists = new ListHost({ ...base, events, results });
+  const committer = new Committer({ ...base, writeBehind, wakeups, events, lists, onChange });
+  const interrupts = new Interrupts({
+    ...base,
+    interruptStream: (...args) => streams.interrupt(...args),
+  });
+  const earlyCalls: EarlyCalls = new EarlyCalls({ ...base, interrupts, results });
+  const suspensions: Suspensions = new Suspensions({
+    ...base,
+    interrupts,
+    hasStreams: (activation) => streams.has(activation),
+  });
+  const subscriptions = new SubscriptionActions({ ...base, committer }, events);
+  const reads = new ConcurrentReads({ ...base, committer, earlyCalls, results, subscriptions });
+  const errors = new StoredErrors(codec, options.kinds, (className) =>
+    ports.log.warn(
+      { className },
+      `a run has caught a ${className}, which after a crash keeps its fields but not its class; export the class from the kinds' module`,
+    ),
+  );
+  const stubs = new Stubs(outline, view.topology, table);
+  const onRun = (run: Run): void => earlyCalls.onRun(run);
+  const runParts = { ...base, committer, errors, onRun, interrupts, suspensions };
+  const contextParts = { ...runParts, stubs, events, model, newId };
+  const streams: StreamHost = new StreamHost(contextParts);
+  const leases = new KindLeases(thread, table);
+  // An operation addresses rows, so an agent that changed its row meanwhile could run it twice.
+  const isNeeded = (activation: Activation): boolean =>
+    streams.has(activation) ||
+    leases.has(activation) ||
+    devices?.isOnline(activation) === true ||
+    thread.sectorCoordinator.isAddressed(activation.row);
+  const unloader = new Unloader({ ...base, writeBehind, wakeups, memory, isNeeded });
+  const devices =
+    remoteKinds.length > 0 ? deviceHost({ ...base, unloader, shared: options.table }) : undefined;
+  return {
+    ...contextParts,
+    ...{ loader, loadHooks, reads, wakeups, streams, devices, results, subscriptions },
+    ...{ inspectState, memory, unloader, writeBehind, indexes, leases, watches, lists, earlyCalls },
+  };
+}
