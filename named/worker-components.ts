@@ -6,7 +6,7 @@ import { WorkerArguments } from "./arguments/worker-arguments.ts";
 import { LargeResults } from "./calls/large-results.ts";
 import { callIds } from "./calls/stream-reader.ts";
 import { Stubs } from "./calls/stubs.ts";
-import { Catalog } from "./catalog.ts";
+import type { Catalog } from "./catalog.ts";
 import { Directory } from "./directory.ts";
 import { EventHost } from "./events/event-host.ts";
 import { SubscriptionActions } from "./events/subscription-actions.ts";
@@ -29,21 +29,20 @@ import type { Run } from "./runs/run.ts";
 import { StoredErrors } from "./runs/stored-errors.ts";
 import { Suspensions } from "./runs/suspensions.ts";
 import { Wakeups } from "./schedules/wakeups.ts";
-import { StateCodec } from "./state/state-codec.ts";
+import type { StateCodec } from "./state/state-codec.ts";
 import { TreeCache } from "./state/tree-cache.ts";
 import { storedContents } from "./stored-contents.ts";
 import type { StoreAccess } from "./stores/store.ts";
 import { RowSnapshots } from "./tables/row-snapshots.ts";
-import { type NamedThread } from "./thread.ts";
+import type { NamedThread } from "./thread.ts";
 import type { StateInspector } from "./turns/action-outcomes.ts";
+import type { RunnerParts } from "./turns/action-runner.ts";
 import { Committer } from "./turns/committer.ts";
 import { StreamHost } from "./turns/stream-host.ts";
 import { ListHost } from "./watches/lists/list-host.ts";
 import { WatchHost } from "./watches/watch-host.ts";
 import type { WorkerParts } from "./worker-parts.ts";
 import { WriteBehind } from "./write-behind.ts";
-
-import type { RunnerParts } from "./turns/action-runner.ts";
 
 /** What one worker needs to run named agents. */
 export interface NamedHostOptions {
@@ -95,7 +94,13 @@ export function buildComponents(
   const profiles = new Profiles(plan, view);
   const memory = new MemoryBudget(activeAgentBytes(plan.threads - 1), () => unloader.shed());
   const directory: Directory = new Directory({
-    ...{ thread, catalog, table, codec, profiles, memory, trees: new TreeCache(thread.context) },
+    thread,
+    catalog,
+    table,
+    codec,
+    profiles,
+    memory,
+    trees: new TreeCache(thread.context),
     onDemand(isWaiting) {
       unloader.watch(isWaiting);
       if (isWaiting) suspensions.suspendAll();
@@ -111,8 +116,15 @@ export function buildComponents(
   const newId = callIds(ports);
   const largeArguments = new WorkerArguments({ thread, codec, store, callMain, newId });
   const base: WorkerParts = {
-    ...{ thread, codec, store, catalog, table, directory },
-    ...{ progress, largeArguments, callMain },
+    thread,
+    codec,
+    store,
+    catalog,
+    table,
+    directory,
+    progress,
+    largeArguments,
+    callMain,
     snapshots: new RowSnapshots(store),
     onLocal: (agent) => watches.onLocal(agent),
   };
@@ -129,7 +141,9 @@ export function buildComponents(
   const events = new EventHost(base);
   const results = new LargeResults(thread.context, newId);
   const watches: WatchHost = new WatchHost({
-    ...{ ...base, events, results },
+    ...base,
+    events,
+    results,
     isReady: (it) =>
       it.isLoaded &&
       !it.isMigrated &&
@@ -175,7 +189,22 @@ export function buildComponents(
     remoteKinds.length > 0 ? deviceHost({ ...base, unloader, shared: options.table }) : undefined;
   return {
     ...contextParts,
-    ...{ loader, loadHooks, reads, wakeups, streams, devices, results, subscriptions },
-    ...{ inspectState, memory, unloader, writeBehind, indexes, leases, watches, lists, earlyCalls },
+    loader,
+    loadHooks,
+    reads,
+    wakeups,
+    streams,
+    devices,
+    results,
+    subscriptions,
+    inspectState,
+    memory,
+    unloader,
+    writeBehind,
+    indexes,
+    leases,
+    watches,
+    lists,
+    earlyCalls,
   };
 }

@@ -16,6 +16,8 @@ import type { WorkerParts } from "../worker-parts.ts";
 import { ErrorLog } from "./error-log.ts";
 import { ReadOnlyView } from "./read-only-view.ts";
 
+type Parts = Pick<WorkerParts, "thread" | "codec">;
+
 /** The request of a subscription, and of a match of `find`. */
 export const NO_ACTION: AccessRequest = Object.freeze({});
 
@@ -49,7 +51,7 @@ export class RuleScope implements RuleContext {
   }
 
   /** For the holder of the agent's turn: the state that its action would see, or has made. Needs a `record`. */
-  static live({ thread, codec }: WorkerParts, activation: Activation): RuleScope {
+  static live({ thread, codec }: Parts, activation: Activation): RuleScope {
     return new RuleScope(thread, activation, new ReadOnlyView(codec).of(activation.state));
   }
 
@@ -95,7 +97,7 @@ export class RuleScope implements RuleContext {
  * agent's turn, it must pass the `committed` state, because a running action may have changed the live state.
  */
 export function admits(
-  parts: WorkerParts,
+  parts: Parts,
   activation: Activation,
   header: CallHeader | undefined,
   call: Call,

@@ -22,6 +22,8 @@ import {
   Subscribers,
 } from "./subscribers.ts";
 
+type Parts = Pick<WorkerParts, "thread" | "codec" | "store" | "callMain">;
+
 /** The row of the subscribers' table that has the position of the latest event. */
 const POSITION = 0;
 /** Limits on one event with its recipients, which must fit a message between nodes, and on those of one action, bytes. */
@@ -35,12 +37,12 @@ const EMIT_OPTIONS: readonly string[] = ["to", "at", "volatile"];
 /** Makes events and subscriptions part of transactions, and sends their notices once no crash can undo them. */
 export class EventHost {
   readonly recent: RecentEvents = new RecentEvents();
-  readonly #parts: WorkerParts;
+  readonly #parts: Parts;
   readonly #queue: NoticeQueue;
   /** The events, as `kind.name`, whose undefined `to` has been reported. */
   readonly #warned = new Set<string>();
 
-  constructor(parts: WorkerParts) {
+  constructor(parts: Parts) {
     this.#parts = parts;
     this.#queue = new NoticeQueue(BATCH_BYTES, async (notices) => {
       await committed(parts.thread);

@@ -26,7 +26,9 @@ const SWEPT_AT_ONCE = 1000;
 /** The id of the scheduled sweep. Those of the user's calls begin at 1. */
 const SWEEP_ID = -1;
 
-type Parts = WorkerParts & { readonly committer: SideCommitter };
+type Parts = Pick<WorkerParts, "thread" | "codec" | "callMain"> & {
+  readonly committer: SideCommitter;
+};
 
 /** The built-in actions that begin and end subscriptions. Each runs the kind's hook in its own transaction. */
 export class SubscriptionActions {

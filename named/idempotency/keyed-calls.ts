@@ -13,6 +13,8 @@ import { AgentTable } from "../tables/agent-table.ts";
 import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
+type Parts = Pick<WorkerParts, "thread" | "codec" | "store">;
+
 const TABLE = "#results";
 const DAY_MS = 86_400_000;
 /** Expired results that each new one deletes. */
@@ -49,7 +51,7 @@ async function lookUp(
 
 /** Undefined unless a call with this key has finished. Rejects with MESH_STORE. */
 export async function storedResultOf(
-  parts: WorkerParts,
+  parts: Parts,
   activation: Activation,
   action: string,
   key: string,
@@ -61,7 +63,7 @@ export async function storedResultOf(
 
 /** An action that returns the stored result of its key, or else runs and stores its own. Rejects with MESH_KEY_REUSED and MESH_CLIENT_LIMIT. */
 export function onceByKey(
-  parts: WorkerParts,
+  parts: Parts,
   transaction: Transaction,
   { idempotencyKey, isRunCall, mustJoin, quota }: HeaderFields,
   action: ActionFunction,

@@ -70,7 +70,7 @@ async function readBook(table: AgentTable<number, TicketRow>): Promise<TicketBoo
 
 /** Whether the call with this ticket has committed. Rejects with MESH_STORE. */
 export async function hasTicket(
-  parts: WorkerParts,
+  parts: Pick<WorkerParts, "codec" | "store">,
   activation: Activation,
   ticket: CallTicket,
 ): Promise<boolean> {
@@ -81,7 +81,7 @@ export async function hasTicket(
 
 /** An action that returns the stored result of `ticket`, or else runs and stores its own. */
 export function onceByTicket(
-  parts: WorkerParts,
+  parts: Pick<WorkerParts, "thread" | "codec" | "store">,
   transaction: Transaction,
   ticket: CallTicket,
   isOneWay: boolean,

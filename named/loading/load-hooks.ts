@@ -10,18 +10,20 @@ import { CommittedContext, runRead } from "../reads/read-context.ts";
 import { thawed } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
+type Parts = Pick<WorkerParts, "thread" | "codec" | "store" | "progress">;
+
 /** The longest that a hook is awaited, ms. */
 const HOOK_MS = 30_000;
 
 /** Runs `onLoad` and `onUnload`. */
 export class LoadHooks {
-  readonly #parts: WorkerParts;
+  readonly #parts: Parts;
   /** The agents whose `onLoad` has succeeded. */
   readonly #loaded = new Set<Activation>();
   /** By name. The agent's next `onLoad` waits for it. */
   readonly #unloading = new Map<string, Promise<void>>();
 
-  constructor(parts: WorkerParts) {
+  constructor(parts: Parts) {
     this.#parts = parts;
   }
 

@@ -25,6 +25,8 @@ import type { Profiles } from "./profiles.ts";
 import { RecordRequests } from "./record-requests.ts";
 import { completed } from "./whole-record.ts";
 
+type Parts = Pick<WorkerParts, "codec" | "store">;
+
 /** Loads that find nothing before the store is asked for its filter, which costs it a scan of all names. */
 const MISSES_FOR_FILTER = 256;
 /** Large states that are read at a time, so that a burst of calls loads them no faster than others are unloaded. */
@@ -33,7 +35,7 @@ const NOTHING = new Uint8Array(0);
 
 /** Gives activations their records: from the row's snapshot, the store, a migration, or the kind's `state`. */
 export class Loader {
-  readonly #parts: WorkerParts;
+  readonly #parts: Parts;
   readonly #codec: StateCodec;
   readonly #profiles: Profiles;
   readonly #memory: MemoryBudget;
@@ -42,7 +44,7 @@ export class Loader {
   #filter: NameFilter | undefined;
   #misses = 0;
 
-  constructor(parts: WorkerParts, profiles: Profiles, memory: MemoryBudget) {
+  constructor(parts: Parts, profiles: Profiles, memory: MemoryBudget) {
     this.#memory = memory;
     this.#records = new RecordRequests(parts.store, memory);
     this.#parts = parts;

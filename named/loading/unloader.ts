@@ -35,7 +35,7 @@ interface Evictions {
 }
 
 /** The dependencies of {@link Unloader}. */
-export interface UnloaderParts extends WorkerParts {
+export interface UnloaderParts extends Pick<WorkerParts, "thread" | "catalog" | "directory"> {
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
   readonly memory: MemoryBudget;

@@ -15,7 +15,7 @@ import { SIGNATURE } from "./fields.ts";
 const PAGE = 512;
 
 /** The dependencies of {@link IndexBuilder}. */
-export interface IndexBuilderParts extends WorkerParts {
+export interface IndexBuilderParts extends Pick<WorkerParts, "thread" | "store" | "directory"> {
   readonly contentsOf: ContentsOf;
   readonly writeBehind: WriteBehind;
 }

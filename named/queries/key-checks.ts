@@ -22,7 +22,7 @@ const AGAIN_MS = 100;
  * needs newer code. Rejects with the store's error.
  */
 export async function checkKeys(
-  parts: WorkerParts,
+  parts: Pick<WorkerParts, "thread" | "codec" | "catalog" | "store" | "directory" | "callMain">,
   { kind: kindName, sector, keys, user, request: asked, mayDefer, storedArguments }: AccessQuestion,
 ): Promise<AllowedKeys> {
   const { thread, codec, directory, catalog } = parts;
@@ -78,7 +78,7 @@ export async function checkKeys(
 }
 
 /** An open run has a scheduled call that continues it. */
-function mayHaveOpenRun({ codec }: WorkerParts, record: Buffer): boolean {
+function mayHaveOpenRun({ codec }: Pick<WorkerParts, "codec">, record: Buffer): boolean {
   if (!hasSchedule(record)) return false;
   const { hasRuns, calls } = codec.decode(scheduleIn(record)) as ScheduleTable;
   return hasRuns === true && calls.length > 0;
@@ -86,7 +86,7 @@ function mayHaveOpenRun({ codec }: WorkerParts, record: Buffer): boolean {
 
 /** The whole records of agents that are not loaded, by name. One that does not exist has none. */
 export async function recordsOf(
-  parts: WorkerParts,
+  parts: Pick<WorkerParts, "codec" | "store" | "directory">,
   names: readonly string[],
 ): Promise<Map<string, () => Buffer>> {
   const { store, directory } = parts;

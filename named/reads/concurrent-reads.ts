@@ -36,7 +36,10 @@ interface AgentReads {
   readonly leaving: Set<unknown>;
 }
 
-type Parts = WorkerParts & {
+type Parts = Pick<
+  WorkerParts,
+  "thread" | "codec" | "store" | "snapshots" | "largeArguments" | "progress"
+> & {
   readonly committer: { isOnDisk(activation: Activation): boolean };
   readonly earlyCalls: EarlyCalls;
   readonly results: LargeResults;

@@ -10,6 +10,8 @@ import { openTables, type TableScope } from "../tables/agent-table.ts";
 import type { RowSnapshot } from "../tables/row-snapshots.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
+type Parts = Pick<WorkerParts, "thread" | "codec" | "store" | "progress">;
+
 /** V8's errors for a change of a frozen object. */
 const FROZEN = /read only property|not extensible|Cannot delete property/;
 
@@ -21,13 +23,13 @@ const frozenStates = new WeakMap<Buffer, { readonly revision: number; readonly s
 
 /** The `ctx` of a `read` action or a hook: what the agent has committed. */
 export class CommittedContext implements ReadContext {
-  readonly #parts: WorkerParts;
+  readonly #parts: Parts;
   readonly #activation: Activation;
   readonly #header: CallHeader | undefined;
   #state: unknown = UNREAD;
   #progress: unknown;
 
-  constructor(parts: WorkerParts, activation: Activation, header?: CallHeader) {
+  constructor(parts: Parts, activation: Activation, header?: CallHeader) {
     this.#parts = parts;
     this.#activation = activation;
     this.#header = header;

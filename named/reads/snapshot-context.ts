@@ -8,16 +8,18 @@ import type { RowSnapshot } from "../tables/row-snapshots.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import { CommittedContext, runRead } from "./read-context.ts";
 
+type Parts = Pick<WorkerParts, "thread" | "codec" | "store" | "snapshots" | "progress">;
+
 /** The outcome of a read whose agent was destroyed or moved while it awaited. It has to run again. */
 export const COMMIT_LOST: unique symbol = Symbol("commit lost");
 
 /** The `ctx` of a read that does not have its agent's turn. It keeps showing the commit at which the read began. */
 export class SnapshotContext extends CommittedContext {
-  readonly #parts: WorkerParts;
+  readonly #parts: Parts;
   readonly #activation: Activation;
   #rows: RowSnapshot | undefined;
 
-  constructor(parts: WorkerParts, activation: Activation, header?: CallHeader) {
+  constructor(parts: Parts, activation: Activation, header?: CallHeader) {
     super(parts, activation, header);
     this.#parts = parts;
     this.#activation = activation;

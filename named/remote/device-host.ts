@@ -23,7 +23,8 @@ import {
 } from "./protocol.ts";
 
 /** The dependencies of {@link deviceHost}. */
-export interface DeviceHostParts extends WorkerParts {
+export interface DeviceHostParts
+  extends Pick<WorkerParts, "thread" | "table" | "directory" | "callMain"> {
   readonly unloader: Pick<Unloader, "makeRoom">;
   /** The named rows' shared memory. */
   readonly shared: SharedArrayBuffer;

@@ -31,7 +31,7 @@ export function storedErrorOf(call: RunCall | undefined): object | undefined {
 
 /** The reply about a child that is not open, and has no copy in the mailbox. Rejects with MESH_STORE. */
 export async function endedChildReply(
-  parts: WorkerParts,
+  parts: Pick<WorkerParts, "thread" | "codec" | "store">,
   activation: Activation,
   request: ChildRequest,
 ): Promise<unknown> {

@@ -37,7 +37,8 @@ interface Mailbox {
 }
 
 /** The dependencies of {@link EarlyCalls}. */
-export interface EarlyCallParts extends WorkerParts {
+export interface EarlyCallParts
+  extends Pick<WorkerParts, "thread" | "codec" | "store" | "directory"> {
   readonly interrupts: Interrupts;
   readonly results: LargeResults;
 }

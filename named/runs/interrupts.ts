@@ -38,7 +38,8 @@ interface Candidate {
 }
 
 /** The dependencies of {@link Interrupts}. */
-export interface InterruptParts extends WorkerParts {
+export interface InterruptParts
+  extends Pick<WorkerParts, "thread" | "codec" | "store" | "largeArguments"> {
   /** Cancels the stream whose step is `during`, or else the one of the agent that has taken the latest step. */
   interruptStream(activation: Activation, error: MeshError, during?: Transaction): void;
 }

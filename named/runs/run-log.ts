@@ -15,7 +15,19 @@ const BATCH_BYTES = 512 * 1024;
 const ENTRY_BYTES = 256;
 
 /** The dependencies of {@link RunLog}. */
-export interface LogParts extends WorkerParts {
+export interface LogParts
+  extends Pick<
+    WorkerParts,
+    | "thread"
+    | "codec"
+    | "catalog"
+    | "table"
+    | "store"
+    | "onLocal"
+    | "largeArguments"
+    | "progress"
+    | "callMain"
+  > {
   readonly committer: SideCommitter;
 }
 

@@ -33,7 +33,7 @@ export class RunSuspension {
 }
 
 /** The dependencies of {@link Suspensions}. */
-export interface SuspensionParts extends WorkerParts {
+export interface SuspensionParts extends Pick<WorkerParts, "thread" | "directory"> {
   /** An open stream keeps its agent loaded, and may refer to the state that a suspension would roll back. */
   hasStreams(activation: Activation): boolean;
   readonly interrupts: Pick<Interrupts, "hasHit">;

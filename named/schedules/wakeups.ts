@@ -10,6 +10,8 @@ import type { WorkerParts } from "../worker-parts.ts";
 import { DueScan } from "./due-scan.ts";
 import { hasOutdatedDelays, OFFSET_TOLERANCE_MS } from "./schedule-table.ts";
 
+type Parts = Pick<WorkerParts, "thread" | "catalog" | "store" | "directory" | "callMain">;
+
 /** An active agent gets a timer only this long before its call is due, ms. The unloader's sweep sets it. */
 export const HORIZON_MS = 4000;
 /** An unloaded agent is loaded this long before its call is due, ms. */
@@ -29,7 +31,7 @@ const MAX_WAITING = 1024;
 export class Wakeups implements TimerTarget {
   /** When this thread last took over agents, ms since the epoch. A call that was due by then may have run elsewhere. */
   takenOverMs = 0;
-  readonly #parts: WorkerParts;
+  readonly #parts: Parts;
   readonly #thread: NamedThread;
   readonly #scan: DueScan;
   /** After a step back: reads the index by the clock as it was before, which is when the stored delays end. */
@@ -42,7 +44,7 @@ export class Wakeups implements TimerTarget {
   #hasStepped = false;
   #isStopped = false;
 
-  constructor(parts: WorkerParts) {
+  constructor(parts: Parts) {
     const { thread, store } = parts;
     this.#parts = parts;
     this.#thread = thread;

@@ -19,13 +19,15 @@ import {
   replaceRows,
 } from "./replacement.ts";
 
+type Parts = Pick<WorkerParts, "codec" | "catalog" | "store">;
+
 /** A built-in action that takes an {@link ImportMode}, an encoded agent and its pages. Returns whether it existed. */
 export const IMPORT = "\0import";
 /** A built-in action that may take the conditions of a query. Returns whether it has destroyed an existing agent. */
 export const DESTROY = "\0destroy";
 
 /** What the actions need of a worker. */
-export interface TransferActionParts extends WorkerParts {
+export interface TransferActionParts extends Parts {
   readonly committer: SideCommitter;
   readonly writeBehind: WriteBehind;
 }
@@ -52,7 +54,7 @@ export function transferAction(
 
 /** The reply to a `check-import` request: a `LineProblem`, or an empty object. */
 export async function checkImport(
-  { store, codec, catalog }: WorkerParts,
+  { store, codec, catalog }: Parts,
   agents: Parcel,
 ): Promise<object> {
   return (

@@ -59,7 +59,7 @@ export class PendingCommit {
 export type CommitResult = TurnAnswer | Commit | PendingCommit;
 
 /** The dependencies of {@link Committer}. */
-export interface CommitterParts extends WorkerParts {
+export interface CommitterParts extends Pick<WorkerParts, "thread" | "codec" | "store"> {
   readonly writeBehind: WriteBehind;
   readonly wakeups: Wakeups;
   readonly events: EventHost;

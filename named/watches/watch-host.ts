@@ -32,7 +32,11 @@ const EXPIRY_MS = 4 * RENEW_MS;
 const SLICE_MS = 20;
 
 /** The dependencies of {@link WatchHost}. */
-export interface WatchParts extends WorkerParts {
+export interface WatchParts
+  extends Pick<
+    WorkerParts,
+    "thread" | "codec" | "catalog" | "store" | "directory" | "snapshots" | "progress" | "callMain"
+  > {
   readonly events: EventHost;
   readonly results: LargeResults;
   /** Whether the agent can be read without a turn: it is loaded, and its `onLoad` has run. */

@@ -188,9 +188,9 @@ const MUTANTS: readonly Mutant[] = [
     found: ["lost", "once", "order"],
     sabotage: {
       thread: ({ checkpoints }) => {
-        const commit = checkpoints.commit.bind(checkpoints);
+        const commit = checkpoints.commitSnapshot.bind(checkpoints);
         const forgets = every(5);
-        checkpoints.commit = (agent, slot, durably) => {
+        checkpoints.commitSnapshot = (agent, slot, durably) => {
           if (forgets()) checkpoints.discard(agent, slot);
           else commit(agent, slot, durably);
         };

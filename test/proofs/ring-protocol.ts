@@ -3,7 +3,7 @@
 //
 //   producer (thread 1) ──urgent and bulk lane──▶ consumer (thread 0)
 //
-// A producer claims frames, commits them with `Dispatcher.commit` and sleeps when the ring is full. The consumer
+// A producer claims frames, commits them with `Dispatcher.commitCycle` and sleeps when the ring is full. The consumer
 // drains, takes each frame into "custody" (one store) and sleeps when the ring is empty. The calls follow the order in
 // `runtime/workers/duty.ts` and `runtime/dispatch/dispatcher.ts`.
 import type { Operation, Protocol, Role } from "./explorer.ts";

@@ -30,7 +30,7 @@ export interface HostedList {
 
 /** The present entry of each agent in each of its lists. Rejects with the store's error. */
 export async function changesOf(
-  parts: WorkerParts,
+  parts: Pick<WorkerParts, "thread" | "codec" | "catalog" | "store" | "directory" | "progress">,
   changed: ReadonlyMap<string, ReadonlySet<HostedList>>,
 ): Promise<ListChange[]> {
   const { thread, directory, catalog } = parts;
@@ -69,7 +69,7 @@ export async function changesOf(
 
 /** Undefined if the agent does not exist. `stored` is its record, unless it is loaded. */
 function committedOf(
-  parts: WorkerParts,
+  parts: Pick<WorkerParts, "thread" | "codec" | "store" | "directory" | "progress">,
   { kind, name }: { readonly kind: KindEntry; readonly name: string },
   stored: (() => Buffer) | undefined,
 ): { readonly state: unknown } | undefined {

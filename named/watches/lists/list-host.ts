@@ -25,7 +25,11 @@ const FORGOTTEN: ListReply = { status: "forgotten" };
 const NO_LISTS: readonly LinkedList[] = [];
 
 /** The dependencies of {@link ListHost}. */
-export interface ListHostParts extends WorkerParts {
+export interface ListHostParts
+  extends Pick<
+    WorkerParts,
+    "thread" | "codec" | "catalog" | "store" | "directory" | "progress" | "callMain"
+  > {
   readonly events: EventHost;
   readonly results: LargeResults;
 }
