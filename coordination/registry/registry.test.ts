@@ -5,7 +5,9 @@ import { createRegistry, REGISTRY_LAYOUT, registryBytes } from "./registry.ts";
 describe("registry", () => {
   test("a row takes no more than 136 bytes", () => {
     expect(bytesPerRow(REGISTRY_LAYOUT)).toBeLessThanOrEqual(136);
-    expect(registryBytes(30_000) / 30_000).toBeLessThanOrEqual(136);
+    // Each column is padded to a cache line.
+    const paddingBytes = 64 * Object.keys(REGISTRY_LAYOUT).length;
+    expect(registryBytes(30_000)).toBeLessThanOrEqual(136 * 30_000 + paddingBytes);
   });
 
   test("every column of the layout is a field, and every field a column", () => {
