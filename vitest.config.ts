@@ -1,9 +1,9 @@
 import type { TestProjectInlineConfiguration, ViteUserConfig } from "vitest/config";
 import { LongestFirst } from "./test/support/longest-first.ts";
 
-/** Slow, but need only Node. */
+/** They load the machine, but need only Node. */
 const INTEGRATION = [
-  "test/integration/*.test.ts",
+  "test/*/*.heavy.test.ts",
   "console/cli/simulate/what-if.test.ts",
   "mailbox/custody-recovery.test.ts",
   "runtime/workers/jit-warmup.test.ts",
@@ -49,12 +49,19 @@ const config: ViteUserConfig = {
           isolate: false,
         },
       },
-      { test: { ...EACH, name: "quick", include: ["test/quick/*.test.ts"] } },
+      {
+        test: {
+          ...EACH,
+          name: "quick",
+          include: ["test/*/*.test.ts"],
+          exclude: ["**/*.{slow,heavy,service}.test.ts", "test/fixtures/**"],
+        },
+      },
       {
         test: {
           ...EACH,
           name: "scenarios",
-          include: ["test/scenarios/*.test.ts", "testing/simulator/*.test.ts"],
+          include: ["test/*/*.slow.test.ts", "testing/simulator/*.test.ts"],
           exclude: INTEGRATION,
         },
       },
@@ -68,7 +75,7 @@ const config: ViteUserConfig = {
           sequence: { groupOrder: 1 },
         },
       },
-      { test: { ...EACH, name: "services", include: ["test/services/*.test.ts"] } },
+      { test: { ...EACH, name: "services", include: ["test/*/*.service.test.ts"] } },
     ],
   },
 };

@@ -205,7 +205,8 @@ export class Checkpoints {
   /** Replaces all snapshots of the agents [from, to) with the states that another node handed off. */
   adoptStates(from: number, to: number, states: readonly SavedState[]): { adopted: number } {
     for (let agent = from; agent < to; agent++) this.forget(agent);
-    for (const [agent, snapshot] of states) this.commitSnapshot(agent, this.#write(agent, snapshot), true);
+    for (const [agent, snapshot] of states)
+      this.commitSnapshot(agent, this.#write(agent, snapshot), true);
     return { adopted: states.length };
   }
 

@@ -95,9 +95,18 @@ export function chatHooks<Kinds = UntypedKinds>(hooks: MeshHooks<Kinds>): ChatHo
     const { sendMessage, stop, regenerate, addToolApprovalResponse, clearError, loadEarlier } =
       outbox;
     return {
-      id: key, messages, error, status: statusOf(view, local, error),
-      isLoading: view === undefined && !watch.error, hasEarlier: view?.hasEarlier === true,
-      sendMessage, stop, regenerate, addToolApprovalResponse, clearError, loadEarlier,
+      id: key,
+      messages,
+      error,
+      status: statusOf(view, local, error),
+      isLoading: view === undefined && !watch.error,
+      hasEarlier: view?.hasEarlier === true,
+      sendMessage,
+      stop,
+      regenerate,
+      addToolApprovalResponse,
+      clearError,
+      loadEarlier,
     };
   }
 

@@ -79,7 +79,7 @@ describe("with a running mesh", () => {
   /** Progress messages from the commands. */
   const said: string[] = [];
   beforeAll(async () => {
-    mesh = await startMesh("wary");
+    mesh = await startMesh("conflict-reporting");
     for (const conflictingData of [undefined, `\u001b[2J${LONG}`, 3])
       mesh.tell(A, { do: "conflict", detail: { type: "HASH_MISMATCH", conflictingData } });
     await until("reviews", async () => (await mesh.inbox.list()).length === 3);

@@ -18,7 +18,7 @@ import { coordinatorOf, namedRowsOf, sectorOf } from "../coordination/topology/t
 import type { Activation } from "./activation.ts";
 import { detailsOf, printedProgress } from "./admin/agent-details.ts";
 import { Catalog } from "./catalog.ts";
-import { Directory } from "./directory.ts";
+import type { Directory } from "./directory.ts";
 import type { WorkerReport } from "./kind-activity.ts";
 import { RUNS_FIELD } from "./queries/fields.ts";
 import { checkKeys } from "./queries/key-checks.ts";

@@ -180,7 +180,11 @@ export class TurnOutcomes {
       return;
     }
     if (snapshot !== 0) {
-      this.#checkpoints.commitSnapshot(cell.self, snapshot, isDurable || this.needsJournal(cell, slot));
+      this.#checkpoints.commitSnapshot(
+        cell.self,
+        snapshot,
+        isDurable || this.needsJournal(cell, slot),
+      );
       commit?.listener?.onSnapshot(cell.state);
     }
     if (result === undefined) {

@@ -1,5 +1,5 @@
 // Sentences that must be understood whatever the training data. Held-out sentences are in
-// test/scenarios/phrasings.test.ts.
+// test/console/phrasings.slow.test.ts.
 import { assert, describe, test } from "vitest";
 import { COMMANDS } from "../cli/commands.ts";
 import { understand } from "./understand.ts";

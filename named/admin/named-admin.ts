@@ -128,15 +128,32 @@ export function namedAdmin(
     const sector = sectorOfName(name, view.topology.sectors);
     const { from } = namedRowsOf(view.topology, sector);
     return {
-      address: name, kind: "agent", worker: status.workerOf(from),
-      restarts: 0, generation: 0, handled: 0, failed: 0, incidents: [],
+      address: name,
+      kind: "agent",
+      worker: status.workerOf(from),
+      restarts: 0,
+      generation: 0,
+      handled: 0,
+      failed: 0,
+      incidents: [],
       queue: { depth: 0, bytes: 0 },
       state: { unavailable: "it is not active" },
       impedance: {
-        agentId: name, sectorId: sectorAddress(sector), clusterId: "", isPerson: false,
-        currentLatencyMs: 0, currentProcessingMs: 0, currentQueueDepth: 0,
-        impedanceScore: 0, lastingScore: 0, usualScore: 0, lastHeartbeat: null,
-        reliabilityScore: 1, driftCoefficient: 0, currentContextHash: "", capabilities: [],
+        agentId: name,
+        sectorId: sectorAddress(sector),
+        clusterId: "",
+        isPerson: false,
+        currentLatencyMs: 0,
+        currentProcessingMs: 0,
+        currentQueueDepth: 0,
+        impedanceScore: 0,
+        lastingScore: 0,
+        usualScore: 0,
+        lastHeartbeat: null,
+        reliabilityScore: 1,
+        driftCoefficient: 0,
+        currentContextHash: "",
+        capabilities: [],
         agentClass: impedanceClassName(view.topology.classOf[from]),
         operationalState: "offline",
       },
@@ -237,8 +254,13 @@ export function namedAdmin(
       await mustExist(name);
       const { impedance, worker } = unloaded(name);
       return {
-        address: name, agentClass: impedance.agentClass, state: impedance.operationalState,
-        worker, workerAnswers: true, queue: { depth: 0 }, unloaded: true,
+        address: name,
+        agentClass: impedance.agentClass,
+        state: impedance.operationalState,
+        worker,
+        workerAnswers: true,
+        queue: { depth: 0 },
+        unloaded: true,
       };
     },
 

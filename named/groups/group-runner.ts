@@ -362,7 +362,9 @@ function settingsOf(options: Omit<AllOptions, "forecast">): [Operation, GatherOp
   return [
     { payload: undefined, at, readyBy, priority },
     {
-      quorum, windowMs, answers: true,
+      quorum,
+      windowMs,
+      answers: true,
       ...defined({ quorumOf, timeoutMs, signal }),
     },
   ];

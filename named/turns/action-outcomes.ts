@@ -42,7 +42,7 @@ import { fromStore, waitsOutOutages } from "../stores/store-outages.ts";
 import type { NamedThread } from "../thread.ts";
 import { Transaction } from "../transaction.ts";
 import { ActionDeadline } from "./action-deadline.ts";
-import { type EnqueueCommit, commitQueue } from "./commit-queue.ts";
+import { commitQueue, type EnqueueCommit } from "./commit-queue.ts";
 import { type Committer, PendingCommit } from "./committer.ts";
 import type { ContextParts } from "./context.ts";
 import type { StreamHost } from "./stream-host.ts";
@@ -92,7 +92,8 @@ export class ActionOutcomes {
     const { cell } = transaction;
     const end = new TurnEnd();
     const onValue = (value: unknown): void => {
-      if (deadline.end()) this.#resume(cell, end, () => this.commitAction(transaction, message, value));
+      if (deadline.end())
+        this.#resume(cell, end, () => this.commitAction(transaction, message, value));
     };
     const onError = (error: unknown): void => {
       if (!deadline.end()) return;

@@ -39,9 +39,7 @@ export type FindReset = (action: unknown, transaction: Transaction) => ActionFun
  * Resets named agents, and keeps copies for an undo. A reset is a transaction that destroys the agent: dropping the
  * row's snapshot would bring back an older state from the store.
  */
-export function stateResets(
-  codec: StateCodec,
-): FindReset {
+export function stateResets(codec: StateCodec): FindReset {
   /** By reset id and name, the oldest reset first. */
   const resets = new Map<unknown, Map<string, Copy>>();
   let keptBytes = 0;

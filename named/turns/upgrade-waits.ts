@@ -24,9 +24,7 @@ export type AwaitUpgrade = (cell: AgentCell, feature: string, hasCaller: boolean
  * function resolves when the agent has left, when the call's deadline has passed, or when waiting cannot help. Only a
  * call without a caller waits for code that no node has yet.
  */
-export function upgradeWaits(
-  parts: Pick<WorkerParts, "thread" | "callMain">,
-): AwaitUpgrade {
+export function upgradeWaits(parts: Pick<WorkerParts, "thread" | "callMain">): AwaitUpgrade {
   const { thread } = parts;
   /** The calls of one sector that need the same feature share a report for each interval. */
   const reports = new Map<string, Report>();

@@ -184,7 +184,7 @@ function dispatcherOf(parts: Parts): Module {
   dispatcher.hooks = hooks;
   const column = (): Int32Array => new Int32Array(2);
   const custody = new code.Custody(parts.custody);
-  // Nothing overflows here: test/scenarios/backlog-invariants.test.ts kills workers while messages do.
+  // Nothing overflows here: test/mailbox/backlog-invariants.slow.test.ts kills workers while messages do.
   const overflow = {
     onCommitted() {},
     recover: (_, found) => found,

@@ -53,7 +53,7 @@ async function storeRow(outageMs: number, seed: number): Promise<Row> {
   const dataDir = mkdtempSync(join(tmpdir(), "mesh-store-kills-"));
   const server = await PostgresServer.start();
   try {
-    const mesh = await startMesh("wary", {
+    const mesh = await startMesh("conflict-reporting", {
       dataDir,
       store: { url: server.url(), password: OWNER_PASSWORD, node: "one" },
     });

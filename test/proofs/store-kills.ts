@@ -33,7 +33,7 @@ interface Options {
   readonly whileAway?: () => Promise<void>;
 }
 
-/** Makes `agent`, from the `wary` module, report conflicts continuously while the mesh's store is killed. */
+/** Makes `agent`, from the `conflict-reporting` module, report conflicts continuously while the mesh's store is killed. */
 export async function killStore(
   mesh: Mesh,
   server: PostgresServer,

@@ -4,7 +4,7 @@
 //   node --max-old-space-size=96 test/proofs/worker-kills-run.mjs KILLS SEED BURST
 import { setTimeout as sleep } from "node:timers/promises";
 import { createMesh } from "../../dist/index.js";
-import { padding } from "../agents/mortal-agent.mjs";
+import { padding } from "../agents/forward-and-die-agent.mjs";
 
 const [kills, seed, burst = 8] = process.argv.slice(2).map(Number);
 const SECTORS = 4;
@@ -36,7 +36,7 @@ function planned() {
 }
 
 const mesh = await createMesh({
-  agent: new URL("../agents/mortal-agent.mjs", import.meta.url),
+  agent: new URL("../agents/forward-and-die-agent.mjs", import.meta.url),
   topology: { sectors: SECTORS, clustersPerSector: 1, agentsPerCluster: AGENTS, spawnCapacity: 0 },
   workers: 2,
   log: "silent",

@@ -4,7 +4,7 @@ import { writeSync } from "node:fs";
 import { createMesh } from "../../dist/index.js";
 
 const mesh = await createMesh({
-  agent: new URL("../agents/wary-agent.mjs", import.meta.url),
+  agent: new URL("../agents/conflict-reporting-agent.mjs", import.meta.url),
   topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 3 },
   workers: 1,
   log: "silent",

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { createMesh } from "../../dist/index.js";
 
 const mesh = await createMesh({
-  agent: new URL("../agents/mortal-agent.mjs", import.meta.url),
+  agent: new URL("../agents/forward-and-die-agent.mjs", import.meta.url),
   topology: { sectors: 2, clustersPerSector: 2, agentsPerCluster: 5 },
   workers: 1,
   log: "silent",

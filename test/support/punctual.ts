@@ -12,7 +12,7 @@ export interface Seen {
 }
 
 export function start(options: Partial<MeshOptions> = {}): Promise<Mesh> {
-  return startMesh("punctual", options);
+  return startMesh("timed-work", options);
 }
 
 /** What every agent has seen, by address. */

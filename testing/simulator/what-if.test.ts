@@ -140,7 +140,7 @@ test("operations that wait for human agents get the time they need, one after an
 });
 
 test("a snapshot reflects the mesh's current state, and does not disturb it", async () => {
-  await using mesh = await startMesh("punctual");
+  await using mesh = await startMesh("timed-work");
   mesh.route.avoid("sector-2/cluster-1", { reason: "to be seen" });
   mesh.circuits.trip("sector-3/cluster-1");
   const picture = await takePicture(mesh, async () => {});

@@ -1,4 +1,4 @@
-// `keys` without a running mesh. test/integration/trust.test.ts covers it with one.
+// `keys` without a running mesh. test/trust/trust.heavy.test.ts covers it with one.
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,0 +1,427 @@
+// defineChat in a test mesh, with the AI SDK's real providers against a local server.
+import { readFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { createAnthropic } from "@ai-sdk/anthropic";
+import { createOpenAI } from "@ai-sdk/openai";
+import { tool } from "ai";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
+import { addMessage, defineChat } from "../../dist/ai/index.js";
+import { refuse } from "../../dist/index.js";
+import { testMesh } from "../../dist/testing/index.js";
+import { gate, type Reply, serveProviders } from "../support/chat-providers.ts";
+
+const MODELS = {
+  "OpenAI Responses": (baseURL) => createOpenAI({ baseURL, apiKey: "k" })("gpt-4o"),
+  "OpenAI Chat": (baseURL) => createOpenAI({ baseURL, apiKey: "k" }).chat("gpt-4o"),
+  Anthropic: (baseURL) => createAnthropic({ baseURL, apiKey: "k" })("claude-sonnet-4-5"),
+};
+const NEVER = new Promise(() => {});
+const IMAGE = { type: "file", mediaType: "image/png", url: "data:image/png;base64,aW1hZ2U=" };
+const call = (name, input = {}) => ({ name, input });
+
+/** A message as one line, with its tools' states. */
+const lineOf = ({ role, parts }) =>
+  `${role}: ${parts
+    .filter(({ type }) => type !== "step-start" && type !== "custom")
+    .map((part) => part.text ?? `<${part.type} ${part.state ?? part.url}>`)
+    .join("")}`;
+
+/** The model gives `replies` in order. `work` is what the tools do. */
+async function start(replies: Reply[], { provider = "Anthropic", work, respond, ...more } = {}) {
+  const models = await serveProviders(() => replies.shift() ?? { words: ["ok"] });
+  onTestFinished(models.close);
+  const ran: string[] = [];
+  const counted = (name, fields = {}) =>
+    tool({
+      inputSchema: z.object({}),
+      ...fields,
+      async execute(_, options) {
+        ran.push(name);
+        return (await work?.(name, options)) ?? `${name} done`;
+      },
+    });
+  const thread = defineChat({
+    state: (key) => ({ owner: key }),
+    allow: (ctx) => ctx.caller.user.id === ctx.state.owner,
+    respond: async (ctx, request) => ({
+      model: MODELS[provider](models.url),
+      tools: {
+        look: counted("look"),
+        slow: counted("slow"),
+        pay: counted("pay", { needsApproval: true }),
+      },
+      ...(await respond?.(ctx, request)),
+    }),
+    actions: {
+      note: (ctx, text) => addMessage(ctx, text),
+      remove: { interrupts: true, run: (ctx) => ctx.destroy() },
+    },
+    ...more,
+  });
+  const mesh = await testMesh({ kinds: { thread }, log: "silent", realWaitMs: 5 });
+  const client = await mesh.connect({ user: { id: "ada" } });
+  const watch = await client.watch("thread", "ada").view();
+  /** The model works in real time, and the mesh in virtual time. */
+  const until = async (isDone: () => unknown): Promise<void> => {
+    while (!isDone()) await Promise.all([mesh.advance(20), delay(1)]);
+  };
+  return {
+    mesh,
+    client,
+    watch,
+    ran,
+    until,
+    asked: models.asked,
+    chat: client.get("thread", "ada"),
+    lines: () => watch.value.messages.map(lineOf),
+    ended: () => until(() => ["ready", "error"].includes(watch.value.status)),
+    drafted: (text) => until(() => watch.value.draft && lineOf(watch.value.draft).endsWith(text)),
+    approvals: () =>
+      watch.value.messages.flatMap(({ parts }) => parts.flatMap((it) => it.approval ?? [])),
+  };
+}
+
+describe.each(Object.keys(MODELS))("with %s", (provider) => {
+  test("the message commits first, the answer grows, and its commit replaces the draft", async () => {
+    const rest = gate();
+    const it = await start([{ words: ["Once ", rest.opened, "more"] }], { provider });
+    const answers = new Set();
+    await it.chat.send({ text: "Hi", parts: [IMAGE], id: "m1" });
+    await it.drafted("Once ");
+    it.watch.subscribe(({ messages, draft }) => answers.add(messages.length - 1 + (draft ? 1 : 0)));
+    expect([it.lines(), it.watch.value.status]).toEqual([
+      ["user: <file mesh-file:m1/0>Hi"],
+      "streaming",
+    ]);
+    rest.open();
+    await it.ended();
+    expect([it.lines()[1], [...answers]]).toEqual(["assistant: Once more", [1]]);
+    expect(it.watch.value.messages[1].metadata).toEqual({ finishReason: "stop" });
+    expect(await it.chat.file("mesh-file:m1/0")).toBe(IMAGE.url);
+    expect(it.asked[0].body).toContain("aW1hZ2U=");
+  });
+
+  test("a crash repeats only the request that it has cut off, also after a retry", async () => {
+    const first = [{ status: 429 }, { words: ["Looking. "], calls: [call("look")] }];
+    const it = await start([...first, { words: ["Sun", NEVER] }, { words: ["Rain"] }], {
+      provider,
+    });
+    await it.chat.send({ text: "Weather?" });
+    await it.drafted("Sun");
+    await it.mesh.crash();
+    await it.until(() => it.lines().length === 2);
+    expect(it.lines()[1]).toBe("assistant: Looking. <tool-look output-available>Rain");
+    expect([it.ran, it.asked.length]).toEqual([["look"], 4]);
+    expect(it.asked[3].body).toBe(it.asked[2].body);
+    expect(await it.mesh.named.runs.list()).toEqual([]);
+  });
+
+  test("an approval ends the run, and starts the next after a deploy, once", async () => {
+    const it = await start([{ calls: [call("look"), call("pay")] }, { words: ["Paid"] }], {
+      provider,
+    });
+    await it.chat.send({ text: "Pay" });
+    await it.ended();
+    await it.mesh.get("thread", "ada").note("Reminder");
+    expect([it.ran, await it.mesh.named.runs.list()]).toEqual([["look"], []]);
+    await it.mesh.redeploy();
+    const [{ id }] = it.approvals();
+    await Promise.all([1, 2].map(() => it.chat.approve({ id, approved: true })));
+    await it.ended();
+    await it.chat.approve({ id, approved: true });
+    await expect(it.chat.approve({ id, approved: false })).rejects.toMatchObject({
+      code: "MESH_CHAT_NOT_FOUND",
+    });
+    expect(it.ran).toEqual(["look", "pay"]);
+    expect(it.lines().slice(1)).toEqual([
+      "assistant: <tool-look output-available><tool-pay output-available>Paid",
+      "assistant: Reminder",
+    ]);
+  });
+
+  test("stop keeps the text so far, ends the request, and the chat continues", async () => {
+    const it = await start([{ words: ["Once upon", NEVER] }], { provider });
+    await it.chat.send({ text: "Story" });
+    await it.drafted("upon");
+    await it.chat.stop();
+    await it.asked[0].closed;
+    expect(it.watch.value).toMatchObject({ status: "ready", draft: undefined });
+    expect(it.watch.value.messages[1].metadata).toEqual({ finishReason: "stopped" });
+    await it.chat.send({ text: "Go on" });
+    await it.ended();
+    expect(it.lines()).toEqual([
+      "user: Story",
+      "assistant: Once upon",
+      "user: Go on",
+      "assistant: ok",
+    ]);
+    expect(it.asked[1].body).toContain("Once upon");
+  });
+
+  test("a refusal and a broken stream are errors without the provider's words, and regenerate recovers", async () => {
+    const seen = gate();
+    const it = await start([{ status: 401 }, { words: ["Half", seen.opened], breaks: true }], {
+      provider,
+    });
+    await it.chat.send({ text: "Hi" });
+    await it.ended();
+    expect(it.watch.value.error).toBe(
+      "The answer failed (HTTP 401). The server's log has the reason.",
+    );
+    await it.chat.regenerate();
+    await it.drafted("Half");
+    seen.open();
+    await it.ended();
+    expect([it.watch.value.status, it.lines()]).toEqual(["error", ["user: Hi", "assistant: Half"]]);
+    await it.chat.regenerate();
+    await it.ended();
+    expect([it.watch.value.error, it.lines()]).toEqual([undefined, ["user: Hi", "assistant: ok"]]);
+  });
+});
+
+describe("tools", () => {
+  test("after a crash, only the unfinished one of two runs again, with the same id", async () => {
+    const ids = [];
+    const work = (name, { toolCallId }) =>
+      name === "slow" && ids.push(toolCallId) === 1 ? NEVER : 1;
+    const it = await start([{ calls: [call("slow"), call("look")] }], { work });
+    await it.chat.send({ text: "Go" });
+    await it.drafted("<tool-look output-available>");
+    await it.mesh.crash();
+    await it.until(() => it.lines().length === 2);
+    expect([it.ran, ids[1], it.asked.length]).toEqual([["slow", "look", "slow"], ids[0], 2]);
+  });
+
+  test("stop aborts one and ends its part, so that the provider takes the next message", async () => {
+    let signal: AbortSignal | undefined;
+    const work = (_, { abortSignal }) => {
+      signal = abortSignal;
+      return NEVER;
+    };
+    const it = await start([{ calls: [call("slow"), call("pay")] }], { work });
+    await it.chat.send({ text: "Go" });
+    await it.until(() => signal);
+    await it.chat.stop();
+    expect(signal?.aborted).toBe(true);
+    await it.chat.send({ text: "Next" });
+    await it.ended();
+    expect(it.lines().slice(1)).toEqual([
+      "assistant: <tool-slow output-error><tool-pay output-denied>",
+      "user: Next",
+      "assistant: ok",
+    ]);
+  });
+
+  test("stop waits for an approved one, and keeps its result", async () => {
+    const paid = gate();
+    const it = await start([{ calls: [call("pay")] }, { words: [NEVER] }], {
+      work: () => paid.opened,
+    });
+    await it.chat.send({ text: "Pay" });
+    await it.ended();
+    await it.chat.approve({ id: it.approvals()[0].id, approved: true });
+    await it.until(() => it.ran.length > 0);
+    const stopped = it.chat.stop();
+    await it.mesh.advance(100);
+    paid.open();
+    await stopped;
+    expect([it.lines()[1], it.ran]).toEqual(["assistant: <tool-pay output-available>", ["pay"]]);
+  });
+
+  test("the answer waits for all approvals, and a denied or ignored one runs nothing", async () => {
+    const it = await start([{ calls: [call("pay"), call("pay")] }, { calls: [call("pay")] }]);
+    await it.chat.send({ text: "Pay" });
+    await it.ended();
+    const [one, two] = it.approvals();
+    await it.chat.approve({ id: one.id, approved: false, reason: "too dear" });
+    expect([it.watch.value.status, it.asked.length]).toEqual(["ready", 1]);
+    await it.chat.approve({ id: two.id, approved: true });
+    await it.ended();
+    expect(it.asked[1].results.join()).toContain("too dear");
+    await it.chat.send({ text: "Never mind" });
+    await it.ended();
+    await expect(it.chat.approve({ id: it.approvals()[2].id, approved: true })).rejects.toThrow(
+      "not open",
+    );
+    expect([it.ran, it.lines()[1], it.lines()[3]]).toEqual([
+      ["pay"],
+      "assistant: <tool-pay output-denied><tool-pay output-available><tool-pay output-denied>",
+      "assistant: ok",
+    ]);
+  });
+
+  test("one that throws tells the model, one that yields shows that, and one may schedule", async () => {
+    const rest = gate();
+    const inputSchema = z.object({});
+    const respond = (ctx) => ({
+      tools: {
+        fail: tool({ inputSchema, execute: () => Promise.reject(new Error("no such city")) }),
+        later: tool({
+          inputSchema,
+          execute: () => ctx.schedule.after(60_000, "note", ctx.caller.user.id),
+        }),
+        count: tool({
+          inputSchema,
+          async *execute() {
+            yield "half";
+            await rest.opened;
+            yield "all";
+          },
+        }),
+      },
+    });
+    const calls = [call("fail"), call("later"), call("count"), call("unknown")];
+    const it = await start([{ calls }, { words: ["So", NEVER] }], { respond });
+    await it.chat.send({ text: "Go" });
+    await it.until(() => it.watch.value.draft?.parts.some(({ output }) => output === "half"));
+    rest.open();
+    await it.drafted("So");
+    await it.mesh.crash();
+    await it.until(() => it.lines().length === 2);
+    expect(it.asked[2].results.join()).toMatch(/no such city.*all.*unknown/);
+    await it.mesh.advance(200_000);
+    expect(it.lines().slice(2)).toEqual(["assistant: ada"]);
+  });
+
+  test("a deploy that removes one which a run has used ends the answer with an error", async () => {
+    let isRemoved = false;
+    const respond = () => isRemoved && { tools: {} };
+    const it = await start([{ calls: [call("look")] }, { words: ["Sun", NEVER] }], { respond });
+    await it.chat.send({ text: "Go" });
+    await it.drafted("Sun");
+    isRemoved = true;
+    await it.mesh.crash();
+    await it.until(() => it.watch.value.status === "error");
+    await it.chat.regenerate();
+    await it.ended();
+    expect(it.lines()).toEqual(["user: Go", "assistant: ok"]);
+    expect(await it.mesh.named.runs.list()).toMatchObject([{ status: "failed" }]);
+  });
+});
+
+describe("messages", () => {
+  test("a stop before the first word stores no empty answer", async () => {
+    const it = await start([{ words: [NEVER] }]);
+    await it.chat.send({ text: "Hi" });
+    await it.until(() => it.watch.value.draft);
+    await it.chat.stop();
+    expect([it.lines(), it.watch.value.status]).toEqual([["user: Hi"], "ready"]);
+  });
+
+  test("a burst is stored in order and once, behind the running answer", async () => {
+    const rest = gate();
+    const it = await start([{ words: ["First", rest.opened] }]);
+    await it.chat.send({ text: "0" });
+    await it.drafted("First");
+    const texts = Array.from({ length: 20 }, (_, i) => `${i + 1}`);
+    const sent = [...texts, ...texts].map((text) => it.chat.send({ text, id: text }));
+    rest.open();
+    await Promise.all(sent);
+    await it.ended();
+    expect(it.lines().filter((line) => line.startsWith("user"))).toEqual(
+      ["0", ...texts].map((n) => `user: ${n}`),
+    );
+    expect([it.lines()[1], it.lines().at(-1), it.asked.at(-1)?.text]).toEqual([
+      "assistant: First",
+      "assistant: ok",
+      "20",
+    ]);
+  });
+
+  test("an edit deletes what came later, with its files, and view reads in pages", async () => {
+    const it = await start([]);
+    for (const id of ["a", "b", "c"]) {
+      await it.chat.send({ id, text: id, parts: [IMAGE] });
+      await it.ended();
+    }
+    const page = await it.chat.view({ limit: 2, before: "c" });
+    expect([page.messages[0].id, page.messages.length, page.hasEarlier]).toEqual(["b", 2, true]);
+    await it.chat.send({ text: "other", messageId: "b" });
+    await it.ended();
+    expect(it.lines().slice(1)).toEqual(["assistant: ok", "user: other", "assistant: ok"]);
+    await expect(it.chat.file("mesh-file:c/0")).rejects.toMatchObject({
+      code: "MESH_CHAT_NOT_FOUND",
+    });
+  });
+
+  test("a client can add only its own messages, and only to its own chat", async () => {
+    const it = await start([]);
+    await it.chat.send({ text: "Hi", id: "a" });
+    await it.ended();
+    const forged = { type: "tool-pay", toolCallId: "1", state: "approval-responded" };
+    for (const [request, problem] of [
+      [{ text: "Hi", role: "assistant" }, "role"],
+      [{ parts: [forged] }, "parts.0.type"],
+      [{ parts: [{ ...IMAGE, url: "http://127.0.0.1:1/image.png" }] }, "parts.0.url"],
+      [{ parts: [{ ...IMAGE, url: "data:image/png;base64,%%%%" }] }, "parts.0.url"],
+      [{ text: " " }, "some text"],
+      [{ text: "x".repeat(600_000) }, "at most"],
+      [{ text: "Other", id: "a" }, "another message"],
+      [{ text: "Hi", id: "server-9" }, "id"],
+      [{ text: "Hi", messageId: it.watch.value.messages[1].id }, "user's message"],
+      ["Hi", "an object"],
+    ])
+      await expect(it.chat.send(request)).rejects.toMatchObject({
+        code: "MESH_INVALID_INPUT",
+        message: expect.stringContaining(problem),
+      });
+    const other = (await it.mesh.connect({ user: { id: "eve" } })).get("thread", "ada");
+    for (const refused of [
+      () => it.chat.answer({ user: { id: "root" } }),
+      () => other.stop(),
+      () => other.view(),
+    ])
+      await expect(refused()).rejects.toMatchObject({ code: "MESH_FORBIDDEN" });
+    expect(it.lines()).toEqual(["user: Hi", "assistant: ok"]);
+  });
+
+  test("respond gets the body and may refuse, and a chat may be destroyed during its answer", async () => {
+    const respond = (_, { body }) => {
+      if (body?.plan === "free") throw refuse("QUOTA", "your plan is used up");
+    };
+    const it = await start([{ words: ["Long", NEVER] }], { respond });
+    await it.chat.send({ text: "Hi", body: { plan: "free" } });
+    await it.ended();
+    expect([it.watch.value.error, it.asked.length]).toEqual(["your plan is used up", 0]);
+    await it.chat.regenerate();
+    await it.drafted("Long");
+    await it.chat.remove();
+    await it.mesh.advance(60_000);
+    expect(it.watch.value).toMatchObject({ messages: [], status: "ready" });
+    await expect(it.mesh.get("thread", "ada", { create: false }).view()).rejects.toThrow("exist");
+  });
+
+  test("a chat of the first format opens, and its approval continues it", async () => {
+    const it = await start([{ words: ["Paid"] }]);
+    const stored = readFileSync(new URL("../fixtures/chat/thread.jsonl", import.meta.url), "utf8");
+    await it.mesh.named.import([stored]);
+    await it.until(() => it.lines().length === 2);
+    await it.chat.approve({ id: it.approvals()[0].id, approved: true });
+    await it.ended();
+    expect([it.ran, it.lines()]).toEqual([
+      ["pay"],
+      [
+        "user: <file mesh-file:m1/0>Pay",
+        "assistant: <tool-look output-available><tool-pay output-available>Paid",
+      ],
+    ]);
+    expect(it.asked[0].body).toContain("aW1hZ2U=");
+  });
+
+  test("a migration keeps the chat, and a wrong definition names its field", async () => {
+    const it = await start([]);
+    await it.chat.send({ text: "Hi  there" });
+    await it.ended();
+    const thread = defineChat({
+      version: 2,
+      migrate: ({ owner }) => ({ owners: [owner] }),
+      respond: () => ({}),
+      actions: { facts: ({ state }) => [state.owners, state.chat.title] },
+    });
+    await it.mesh.redeploy({ kinds: { thread } });
+    expect(await it.chat.facts()).toEqual([["ada"], "Hi there"]);
+    expect(() => defineChat({})).toThrow("respond");
+    expect(() => defineChat({ respond() {}, actions: { send() {} } })).toThrow("a name other than");
+  });
+});
