@@ -140,18 +140,20 @@ export class ActionRunner implements TurnSteps {
           ? loadRuns(this.#parts, activation)
           : this.#parts.events.load(activation);
       }),
-      () => this.#runLoaded(activation, kind, message, cell),
+      () => this.#whenMemoryAllows(cell, () => this.#runLoaded(activation, kind, message, cell)),
       (error) => this.#unloadable(activation, message, cell, error),
     );
   }
 
   /** The loads of a burst end together, and their actions may each make a large state, so those wait for memory too. */
-  #runLoaded(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnResult {
+  #whenMemoryAllows(cell: AgentCell, step: () => TurnResult): TurnResult {
     const { backlog } = this.#parts.memory;
-    if (backlog !== undefined) {
-      const retry = (): TurnResult => this.#runLoaded(activation, kind, message, cell);
-      return this.#outcomes.after(cell, backlog, retry, retry);
-    }
+    if (backlog === undefined) return step();
+    const retry = (): TurnResult => this.#whenMemoryAllows(cell, step);
+    return this.#outcomes.after(cell, backlog, retry, retry);
+  }
+
+  #runLoaded(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnResult {
     // The store's time is not the agent's, and must not be learned as its processing time.
     this.#thread.view.registry.currentSinceMs[activation.row] = this.#thread.context.refreshClock();
     this.#parts.wakeups.arm(activation);
@@ -326,7 +328,7 @@ export class ActionRunner implements TurnSteps {
     return this.#outcomes.after(
       cell,
       this.#parts.loadHooks.load(activation, kind, cell),
-      () => this.#run(activation, kind, message, cell),
+      () => this.#whenMemoryAllows(cell, () => this.#run(activation, kind, message, cell)),
       (error) => this.#unloadable(activation, message, cell, error),
     );
   }

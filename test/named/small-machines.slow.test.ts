@@ -51,13 +51,18 @@ test("a burst of calls, and all of the stored agents, keep only some of them in 
   const { node } = projectWith({
     "limit.cjs": "process.constrainedMemory = () => 200 * 2 ** 20;",
     "kinds.js": `import { defineKind } from "mesh-30k";
-      let [loaded, most] = [0, 0];
+      const large = new Set();
+      let most = 0;
+      const noteLarge = (ctx) => (most = Math.max(most, large.add(ctx.key).size));
       export const note = defineKind({
         state: () => ({ text: "", calls: 0 }),
-        onLoad: () => void (most = Math.max(most, ++loaded)),
-        onUnload: () => void loaded--,
+        onLoad: (ctx) => void (ctx.state.text && noteLarge(ctx)),
+        onUnload: (ctx) => void large.delete(ctx.key),
         actions: {
-          write: (ctx) => void (ctx.state.text = ctx.key.padEnd(200_000, ".")),
+          write(ctx) {
+            ctx.state.text = ctx.key.padEnd(200_000, ".");
+            noteLarge(ctx);
+          },
           count: (ctx) => ++ctx.state.calls,
         },
       });
@@ -74,7 +79,7 @@ test("a burst of calls, and all of the stored agents, keep only some of them in 
     "app.js": `import { createMesh } from "mesh-30k";
       const mesh = await createMesh({ kinds: "./kinds.js", dataDir: "data", workers: 1, watchdogMs: 30_000, log: "warn" });
       const notes = Array.from({ length: 400 }, (_, i) => mesh.get("note", "n" + i));
-      for (const note of notes) await note.write();
+      await Promise.all(notes.map((note) => note.write()));
       await Promise.all(notes.map((note) => note.count()));
       const { values } = await mesh.all("note", { stored: true }).count();
       const twice = [...values.values()].filter((calls) => calls === 2).length;
