@@ -2,8 +2,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { InvalidOptionError } from "../api/actor/errors.ts";
 import { refuse } from "../api/actor/refusal.ts";
-import { dropAnswer, scheduleAnswer } from "./answer.ts";
-import { awaitsApproval } from "./open-parts.ts";
+import { dropAnswer, dueMessage, scheduleAnswer } from "./answer.ts";
+import { approvedCalls, awaitsApproval, resumable } from "./open-parts.ts";
 import { checkApproval, checkRegenerate, checkSend } from "./requests.ts";
 import { isToolUIPart, type UIMessage } from "./sdk.ts";
 import {
@@ -28,7 +28,10 @@ export async function send(ctx: ThreadContext, request: unknown): Promise<string
     ...(metadata !== undefined && { metadata }),
   };
   if (await isRepeat(ctx, message)) return id;
-  await dropAnswer(ctx);
+  const due = messageId === undefined ? await dueMessage(ctx) : undefined;
+  // An approval holds even if a message follows it before its tool has begun.
+  const waits = due !== undefined && approvedCalls(due).size > 0;
+  if (!waits) await dropAnswer(ctx);
   if (messageId !== undefined) {
     const position = await positionOf(ctx, messageId);
     if ((await ctx.tables.messages.get(position))?.role !== "user")
@@ -38,16 +41,24 @@ export async function send(ctx: ThreadContext, request: unknown): Promise<string
   const { chat } = ctx.state;
   chat.title ||= titleOf(message);
   putMessage(ctx, ++chat.lastPosition, message);
-  scheduleAnswer(ctx, body);
+  if (waits) chat.nextAnswer = { user: ctx.caller.user, body };
+  else scheduleAnswer(ctx, body);
   return id;
 }
 
-/** The action `regenerate`. */
+/** The action `regenerate`. As a retry it continues after the tools that have run, because they would run again with new ids. */
 export async function regenerate(ctx: ThreadContext, request?: unknown): Promise<void> {
   const { messageId, body } = checkRegenerate(request);
   const to = messageId === undefined ? undefined : (await positionOf(ctx, messageId)) + 1;
-  for await (const [position, { role }] of newestFirst(ctx, to)) {
-    if (role !== "user") continue;
+  for await (const [position, message] of newestFirst(ctx, to)) {
+    const begun = messageId === undefined ? resumable(message) : undefined;
+    if (begun !== undefined) {
+      putMessage(ctx, position, begun);
+      return scheduleAnswer(ctx, body, { id: begun.id, position });
+    }
+    // A second click on retry finds the answer that the first has continued.
+    if (messageId === undefined && position === ctx.state.chat.answer?.position) return;
+    if (message.role !== "user") continue;
     await dropAnswer(ctx);
     await deleteFrom(ctx, position + 1);
     return scheduleAnswer(ctx, body);

@@ -5,7 +5,7 @@ import { isRefusal } from "../api/actor/refusal.ts";
 import type { CallOrigin } from "../api/named/kind-context.ts";
 import { Generation, type RespondOptions } from "./generation.ts";
 import { historyUpTo } from "./history.ts";
-import { awaitsApproval, closed } from "./open-parts.ts";
+import { approvedCalls, awaitsApproval, closed } from "./open-parts.ts";
 import type { UIMessage } from "./sdk.ts";
 import { newId, putMessage, type ThreadContext } from "./thread.ts";
 
@@ -17,7 +17,7 @@ export const ABANDON = "abandonAnswer";
 export interface RespondRequest {
   /** The chat so far, with its files. */
   readonly messages: UIMessage[];
-  /** What the client has sent with its message or approval. */
+  /** What the client has sent with its message. An approval or a retry that continues the answer may replace it. */
   readonly body: unknown;
 }
 
@@ -36,12 +36,18 @@ export function scheduleAnswer(
   const { chat } = ctx.state;
   // Its row is reserved now, so that a message that is added meanwhile comes after it.
   const { id, position } = continued ?? { id: newId(ctx), position: ++chat.lastPosition };
-  chat.answer = { id, position, user: ctx.caller.user, body };
+  if (continued === undefined || body !== undefined) chat.lastBody = body;
+  chat.answer = { id, position, user: ctx.caller.user, body: chat.lastBody };
   chat.approvalPosition = undefined;
   chat.error = undefined;
   ctx.schedule.after(0, ANSWER, id);
   // It gets a turn only if the run fails in a way that it cannot catch, such as code that departs from its history.
   ctx.schedule.after(1, ABANDON);
+}
+
+/** The message of the answer that is due, if that continues one. */
+export async function dueMessage({ state, tables }: ThreadContext): Promise<UIMessage | undefined> {
+  return state.chat.answer && tables.messages.get(state.chat.answer.position);
 }
 
 /** Gives up the answer that is due, or waits for approval. */
@@ -52,12 +58,22 @@ export async function dropAnswer(ctx: ThreadContext): Promise<void> {
   const message = await ctx.tables.messages.get(position);
   if (message !== undefined) putMessage(ctx, position, closed(message));
   chat.approvalPosition = undefined;
+  chat.nextAnswer = undefined;
   endAnswer(ctx);
 }
 
 /** The action {@link ABANDON}. */
 export async function abandonAnswer(ctx: ThreadContext): Promise<void> {
   if (ctx.state.chat.answer === undefined) return;
+  const message = await dueMessage(ctx);
+  if (message !== undefined) {
+    // The failed run may have paid, and its results are lost with it.
+    const ended = closed(message, approvedCalls(message));
+    putMessage(ctx, ctx.state.chat.answer.position, {
+      ...ended,
+      metadata: { finishReason: "error" },
+    });
+  }
   await dropAnswer(ctx);
   ctx.state.chat.error = "The answer could not be finished. The server's log has the reason.";
 }
@@ -89,8 +105,19 @@ export async function answer(
   const { message } = generation;
   if (message.parts.length > 0)
     putMessage(ctx, position, { ...message, metadata: { finishReason } });
+  else if (finishReason !== "stopped")
+    ctx.state.chat.error ??= `The model gave no answer (${finishReason}).`;
   if (message.parts.some(awaitsApproval)) ctx.state.chat.approvalPosition = position;
   endAnswer(ctx);
+  await scheduleNextAnswer(ctx);
+}
+
+async function scheduleNextAnswer(ctx: ThreadContext): Promise<void> {
+  const next = ctx.state.chat.nextAnswer;
+  if (next === undefined) return;
+  await dropAnswer(ctx);
+  ctx.state.chat.nextAnswer = undefined;
+  scheduleAnswer(withCaller(ctx, { user: next.user }), next.body);
 }
 
 function endAnswer({ state, schedule }: ThreadContext): void {

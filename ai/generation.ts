@@ -3,6 +3,7 @@ import { thrownMessage } from "../api/actor/error-details.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
 import { ModelSteps } from "./model-steps.ts";
 import { awaitsApproval, closed, paused } from "./open-parts.ts";
+import { withoutRefusedParts } from "./prompt.ts";
 import {
   convertToModelMessages,
   gateway,
@@ -42,7 +43,7 @@ export class Generation {
   #message: UIMessage;
   #isComplete = false;
 
-  /** `message` is the answer so far, which has parts only after an approval. */
+  /** `message` is the answer so far, which has parts only if it continues. */
   constructor(ctx: Context, message: UIMessage) {
     // By steps, not by `ctx.signal`: a replay has to reach the step that was cancelled.
     const fail = (error: unknown): void => this.#abort.abort(error);
@@ -122,13 +123,15 @@ export class Generation {
       this.#ctx.progress = draft;
     }
     if (failure !== undefined) throw failure.error;
+    // The AI SDK reports no error for a stream that is closed early, as by a proxy.
+    if (this.finishReason === "interrupted") throw new Error("the model's response was cut off");
   }
 
   #recorded(model: LanguageModel): LanguageModel {
     const provider = globalThis.AI_SDK_DEFAULT_PROVIDER ?? gateway;
     return wrapLanguageModel({
       model: typeof model === "string" ? provider.languageModel(model) : model,
-      middleware: this.#requests.middleware,
+      middleware: [withoutRefusedParts, this.#requests.middleware],
     });
   }
 }

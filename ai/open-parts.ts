@@ -11,6 +11,29 @@ export function awaitsApproval(part: Part): boolean {
   return isToolUIPart(part) && part.state === "approval-requested";
 }
 
+/** The ids of the tool calls that the user has approved, and that have no result yet. */
+export function approvedCalls({ parts }: UIMessage): Set<string> {
+  const approved = parts
+    .filter(isToolUIPart)
+    .filter(({ state, approval }) => state === "approval-responded" && approval.approved);
+  return new Set(approved.map(({ toolCallId }) => toolCallId));
+}
+
+/** A failed answer up to its last request with a tool that may have had an effect. Undefined for any other message. */
+export function resumable({ metadata, ...message }: UIMessage): UIMessage | undefined {
+  const last = message.parts.findLastIndex(mayHaveRun);
+  if (Object(metadata).finishReason !== "error" || last < 0) return undefined;
+  const next = message.parts.findIndex(({ type }, index) => index > last && type === "step-start");
+  return next < 0 ? message : { ...message, parts: message.parts.slice(0, next) };
+}
+
+function mayHaveRun(part: Part): boolean {
+  if (!isToolUIPart(part) || part.providerExecuted) return false;
+  return part.state === "output-error"
+    ? part.errorText !== NOT_RUN
+    : part.state === "output-available";
+}
+
 /** An answer that will not continue, with every part ended. `started` has the ids of the tool calls that began to run. */
 export function closed(message: UIMessage, started: ReadonlySet<string> = new Set()): UIMessage {
   const lastStep = message.parts.findLastIndex(({ type }) => type === "step-start");

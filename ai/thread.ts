@@ -28,6 +28,10 @@ export interface ChatFields {
         readonly body: unknown;
       }
     | undefined;
+  /** Who has sent a message since, and with which `body`, if that answer has approved tools to run first. */
+  nextAnswer?: { readonly user: unknown; readonly body: unknown } | undefined;
+  /** The `body` of the last answer, which is the default when it continues. */
+  lastBody?: unknown;
   /** The row of the answer that waits for an approval. */
   approvalPosition?: number | undefined;
   /** Why the last answer has failed. */

@@ -136,7 +136,12 @@ function Chat({ threadKey }) {
   );
 }
 
-const ENDINGS = { stopped: "Stopped", length: "Cut off at the limit on tokens", error: "Failed" };
+const ENDINGS = {
+  stopped: "Stopped",
+  length: "Cut off at the limit on tokens",
+  "content-filter": "Cut off by the provider's filter",
+  error: "Failed",
+};
 
 function Message({ message: { role, parts, metadata }, decide }) {
   const ending = role === "assistant" && ENDINGS[metadata?.finishReason];

@@ -180,7 +180,138 @@ describe.each(Object.keys(MODELS))("with %s", (provider) => {
   });
 });
 
+describe.each(Object.keys(MODELS))("a retry with %s", (provider) => {
+  test("continues after a payment instead of repeating it, unless it names the message", async () => {
+    const calls = [call("look"), call("pay"), call("pay")];
+    const replies = [
+      { calls },
+      { words: ["Pa"], breaks: true },
+      { status: 401 },
+      { words: ["Paid"] },
+    ];
+    const it = await start(replies, { provider });
+    await it.chat.send({ text: "Pay", id: "m" });
+    await it.ended();
+    for (const [index, { id }] of it.approvals().entries())
+      await it.chat.approve({ id, approved: index === 0 });
+    await it.ended();
+    await it.chat.regenerate();
+    await it.ended();
+    expect(it.watch.value.status).toBe("error");
+    await Promise.all([it.chat.regenerate(), it.chat.regenerate()]);
+    await it.ended();
+    expect([it.ran, it.lines().slice(1), it.asked[3].body]).toEqual([
+      ["look", "pay"],
+      [
+        "assistant: <tool-look output-available><tool-pay output-available><tool-pay output-denied>Paid",
+      ],
+      it.asked[2].body,
+    ]);
+    replies.push({ calls: [call("look")] }, { status: 401 });
+    for (const _ of ["fails", "starts over"]) {
+      await it.chat.regenerate({ messageId: "m" });
+      await it.ended();
+    }
+    expect(it.lines()).toEqual(["user: Pay", "assistant: ok"]);
+  });
+});
+
+describe("what a model has written", () => {
+  test("blank text before a tool's call is not sent back, because Anthropic refuses it", async () => {
+    const it = await start([{ words: ["\n\n"], calls: [call("look")] }]);
+    for (const text of ["Go", "Next"]) {
+      await it.chat.send({ text });
+      await it.ended();
+    }
+    const answers = it.asked.slice(1).map(({ body }) => JSON.parse(body).messages[1].content);
+    expect(answers).toMatchObject([[{ type: "tool_use" }], [{ type: "tool_use" }]]);
+  });
+
+  test("reasoning that led to nothing is not sent back, because OpenAI refuses it", async () => {
+    const it = await start([], { provider: "OpenAI Responses" });
+    const reasoning = (itemId) => ({
+      type: "reasoning",
+      text: "",
+      providerMetadata: { openai: { itemId } },
+    });
+    await it.mesh.get("thread", "ada").note([reasoning("rs_used"), { type: "text", text: "Hi" }]);
+    await it.mesh.get("thread", "ada").note([reasoning("rs_alone")]);
+    await it.chat.send({ text: "Next" });
+    await it.ended();
+    expect(it.asked[0].body.match(/rs_\w+/g)).toEqual(["rs_used"]);
+  });
+
+  test("an empty response and one that ends early are errors", async () => {
+    const it = await start([{}, { words: ["Half"], endsEarly: true }]);
+    await it.chat.send({ text: "Hi" });
+    await it.ended();
+    expect(it.watch.value.error).toBe("The model gave no answer (stop).");
+    await it.chat.regenerate();
+    await it.ended();
+    expect([it.watch.value.status, it.lines()]).toEqual(["error", ["user: Hi", "assistant: Half"]]);
+  });
+
+  test("onStepFinish counts each finished request once, through a crash and a stop", async () => {
+    const respond = ({ state }) => ({
+      onStepFinish({ usage }) {
+        state.tokens = (state.tokens ?? 0) + (usage.totalTokens ?? 0);
+      },
+    });
+    const replies = [
+      { calls: [call("look")] },
+      { words: ["Sun", NEVER] },
+      { words: ["Rain", NEVER] },
+    ];
+    const it = await start(replies, { respond, actions: { tokens: ({ state }) => state.tokens } });
+    await it.chat.send({ text: "Go" });
+    await it.drafted("Sun");
+    await it.mesh.crash();
+    await it.drafted("Rain");
+    await it.chat.stop();
+    expect(await it.chat.tokens()).toBe(20);
+  });
+});
+
 describe("tools", () => {
+  test("an approved one runs although messages follow at once, and each answer has its body and user", async () => {
+    const asked = [];
+    const respond = (ctx, { body }) => void asked.push(`${ctx.caller.user.id} ${body}`);
+    const replies = [{ calls: [call("pay")] }, { words: ["Paid"], calls: [call("pay")] }];
+    const it = await start(replies, { respond, allow: () => true });
+    await it.chat.send({ text: "Pay", body: "first" });
+    await it.ended();
+    const as = (id) => it.mesh.get("thread", "ada", { user: { id } });
+    await Promise.all([
+      as("ada").approve({ id: it.approvals()[0].id, approved: true }),
+      as("ada").send({ text: "Thanks" }),
+      as("bob").send({ text: "Bye", body: "second" }),
+    ]);
+    await it.until(() => it.lines().length === 5);
+    expect([it.ran, asked]).toEqual([["pay"], ["ada first", "ada first", "bob second"]]);
+    expect(it.lines().slice(1)).toEqual([
+      "assistant: <tool-pay output-available>Paid<tool-pay output-denied>",
+      "user: Thanks",
+      "user: Bye",
+      "assistant: ok",
+    ]);
+  });
+
+  test("an approved one whose run is lost to a deploy is not shown as never run", async () => {
+    let isRemoved = false;
+    const respond = () => isRemoved && { tools: {} };
+    const it = await start([{ calls: [call("pay")] }, { words: ["Pa", NEVER] }], { respond });
+    await it.chat.send({ text: "Pay" });
+    await it.ended();
+    await it.chat.approve({ id: it.approvals()[0].id, approved: true });
+    await it.drafted("Pa");
+    isRemoved = true;
+    await it.mesh.crash();
+    await it.until(() => it.watch.value.status === "error");
+    await it.chat.regenerate();
+    await it.ended();
+    expect(it.asked.at(-1)?.results.join()).toContain("may have had its effect");
+  });
+
   test("after a crash, only the unfinished one of two runs again, with the same id", async () => {
     const ids = [];
     const work = (name, { toolCallId }) =>

@@ -13,6 +13,8 @@ export interface Reply {
   readonly status?: number;
   /** Breaks the connection after the words. */
   readonly breaks?: boolean;
+  /** Ends the response after the words, without its last events. */
+  readonly endsEarly?: boolean;
 }
 
 /** A request, in the same terms for all protocols. */
@@ -172,6 +174,7 @@ async function stream(response: ServerResponse, protocol: Protocol, reply: Reply
     else await word;
   }
   if (breaks) return void response.socket?.end();
+  if (reply.endsEarly) return void response.end();
   text?.end();
   for (const [i, { name, input }] of calls.entries())
     protocol.call(send, i + 1, `call_${id}_${i}`, name, JSON.stringify(input));
