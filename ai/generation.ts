@@ -2,7 +2,7 @@
 import { thrownMessage } from "../api/actor/error-details.ts";
 import type { KindContext } from "../api/named/kind-context.ts";
 import { ModelSteps } from "./model-steps.ts";
-import { awaitsApproval, closed, paused } from "./open-parts.ts";
+import { awaitsApproval, closed, paused, withRemovedToolsEnded } from "./open-parts.ts";
 import { withoutRefusedParts } from "./prompt.ts";
 import {
   convertToModelMessages,
@@ -79,12 +79,14 @@ export class Generation {
   async #stream(options: RespondOptions, history: UIMessage[]): Promise<void> {
     const { signal } = this.#abort;
     const { tools = {}, abortSignal, prepareStep } = options;
+    this.#message = withRemovedToolsEnded(this.#message, tools);
+    const messages = history.map((each) => withRemovedToolsEnded(each, tools));
     const result = streamText({
       stopWhen: ({ steps }: { steps: unknown[] }) => steps.length >= MAX_REQUESTS,
       // The caller logs it. The AI SDK's default would print it too.
       onError() {},
       ...options,
-      messages: options.messages ?? (await convertToModelMessages(history, { tools })),
+      messages: options.messages ?? (await convertToModelMessages(messages, { tools })),
       tools: this.#tools.wrap(tools),
       abortSignal: AbortSignal.any(abortSignal ? [signal, abortSignal] : [signal]),
       // Here, so that a model which the user's own `prepareStep` picks is recorded too.

@@ -1,5 +1,5 @@
 /** Tool calls without a result. Providers refuse a history that has one, so none is stored unless it waits for approval. */
-import { isToolUIPart, type UIMessage } from "./sdk.ts";
+import { getToolName, isToolUIPart, type ToolSet, type UIMessage } from "./sdk.ts";
 
 type Part = UIMessage["parts"][number];
 
@@ -17,6 +17,17 @@ export function approvedCalls({ parts }: UIMessage): Set<string> {
     .filter(isToolUIPart)
     .filter(({ state, approval }) => state === "approval-responded" && approval.approved);
   return new Set(approved.map(({ toolCallId }) => toolCallId));
+}
+
+/** An answer whose approved calls of tools that a deploy has removed are ended, so that it can continue without them. */
+export function withRemovedToolsEnded(message: UIMessage, tools: ToolSet): UIMessage {
+  const approved = approvedCalls(message);
+  const parts = message.parts.flatMap((part) => {
+    if (!isToolUIPart(part) || part.providerExecuted || !approved.has(part.toolCallId))
+      return [part];
+    return Object.hasOwn(tools, getToolName(part)) ? [part] : closedTool(part, new Set());
+  });
+  return { ...message, parts };
 }
 
 /** A failed answer up to its last request with a tool that may have had an effect. Undefined for any other message. */

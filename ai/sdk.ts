@@ -13,6 +13,7 @@ export type {
 export {
   convertToModelMessages,
   gateway,
+  getToolName,
   isToolUIPart,
   readUIMessageStream,
   streamText,

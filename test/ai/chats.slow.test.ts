@@ -296,6 +296,22 @@ describe("tools", () => {
     ]);
   });
 
+  test("the answer continues without an approved one that a deploy has removed", async () => {
+    let isRemoved = false;
+    const it = await start([{ calls: [call("pay")] }], {
+      respond: () => isRemoved && { tools: {} },
+    });
+    await it.chat.send({ text: "Pay" });
+    await it.ended();
+    isRemoved = true;
+    await it.chat.approve({ id: it.approvals()[0].id, approved: true });
+    await it.ended();
+    expect([it.lines()[1], it.asked[1].results.join()]).toEqual([
+      "assistant: <tool-pay output-error>ok",
+      expect.stringContaining("not run"),
+    ]);
+  });
+
   test("an approved one whose run is lost to a deploy is not shown as never run", async () => {
     let isRemoved = false;
     const respond = () => isRemoved && { tools: {} };
