@@ -36,16 +36,20 @@ const QUEUED_GROWTH = 0.4;
 /** At the minimum, an endpoint with fixed slots refuses one request in 25. */
 const MIN_GROWTH = 1 / 25;
 /** Starts are spread at this multiple of the rate that the limit allows, so that a refusal arrives before many more leave. */
-const PACE = 3;
-const MAX_GAP_MS = 10;
+const PACE = 1.2;
+const MAX_GAP_MS = 20;
+/** All requests of one round trip are refused when a quota runs out, so at most 5,000 start in a second. */
+const MIN_GAP_MS = 0.2;
 /** Starts that may leave together after a quiet time: this many, or those of {@link BURST_MS} if that is more. */
-const BURST = 12;
+const BURST = 6;
 const BURST_MS = 20;
 /** After this many refusals in a row the endpoint takes no request at all, and is tried with single ones. */
 const CLOSED_AFTER = 3;
 /** The time between those doubles, up to the wait that the endpoint names or else to this maximum, ms. */
 const FIRST_CLOSED_GAP_MS = 250;
 const MAX_CLOSED_GAP_MS = 4_000;
+/** When this many successive requests are refused, the next ones start a round trip apart. */
+const MIN_STREAK = 2;
 /** Weight of a new sample in the moving average. */
 const SMOOTHING = 0.05;
 
@@ -67,6 +71,10 @@ export class AdaptiveLimit {
   #firstAfterRefusal = 0;
   #firstAfterTimeout = 0;
   #refusalsInRow = 0;
+  /** The latest run of successive requests that were refused, and the number of its last. */
+  #streak = { length: 0, last: 0 };
+  /** After such a run: the time between starts, and until when it applies, ms. */
+  #caution = { gapMs: 0, untilMs: Number.NEGATIVE_INFINITY };
   #limitBeforeRefusals = FIRST_LIMIT;
   /** Moving average of the duration of answered requests, ms. */
   #durationMs = Number.POSITIVE_INFINITY;
@@ -103,8 +111,10 @@ export class AdaptiveLimit {
     if (number === 0) this.#untestedSinceMs = nowMs;
     this.#limit = Math.max(this.#limit, ++this.#inFlight);
     this.#queue.onStart(number, this.#inFlight);
-    const ownGapMs = Math.min(MAX_GAP_MS, this.#durationMs / (PACE * this.#limit));
-    const quotaGapMs = Math.max(this.#quota.onStart(number, nowMs), this.#closedGapMs());
+    const spreadMs = this.#durationMs / (PACE * this.#limit);
+    const ownGapMs = Math.min(MAX_GAP_MS, Math.max(MIN_GAP_MS, spreadMs));
+    const cautionMs = nowMs < this.#caution.untilMs ? this.#caution.gapMs : 0;
+    const quotaGapMs = Math.max(this.#quota.onStart(number, nowMs), this.#closedGapMs(), cautionMs);
     const creditMs = quotaGapMs > ownGapMs ? BURST_MS : Math.max(BURST_MS, BURST * ownGapMs);
     const dueMs = Math.max(this.#nextStartMs, nowMs - creditMs);
     this.#nextStartMs = dueMs + Math.max(ownGapMs, quotaGapMs);
@@ -141,11 +151,11 @@ export class AdaptiveLimit {
       }
       case "busy":
         this.#countRefusal(number);
-        this.#onBusy(number, outcome.waitMs, nowMs);
+        this.#onBusy(flight, outcome.waitMs, nowMs);
         break;
       case "quota":
         this.#countRefusal(number);
-        this.#quota.onExhausted(number, this.#next, outcome.pauseMs, nowMs);
+        this.#onExhausted(flight, outcome.pauseMs, nowMs);
         break;
       case "timed-out":
         if (firstTokenAtMs === undefined) this.#onTimeout(number);
@@ -186,10 +196,17 @@ export class AdaptiveLimit {
     this.#objections++;
   }
 
-  #onBusy(number: number, waitMs: number | undefined, nowMs: number): void {
+  #onBusy(flight: Flight, waitMs: number | undefined, nowMs: number): void {
     const closedMs = this.#closedGapMs(waitMs);
+    if (closedMs === 0 && this.#inFlight === 0) {
+      // It was the only request, so the endpoint objects to the rate, and a lower limit would not help.
+      this.holdUntil(nowMs + FIRST_CLOSED_GAP_MS);
+      this.#onExhausted(flight, FIRST_CLOSED_GAP_MS, nowMs);
+      return;
+    }
     if (closedMs === 0) {
-      this.#quota.onRefused(number);
+      this.#countStreak(flight, nowMs);
+      this.#quota.onRefused(flight.number);
       // The endpoint has accepted the others that are in flight, or their refusals will follow.
       this.#capacity = Math.max(1, this.#inFlight);
       this.#limit = Math.min(this.#limit, this.#capacity);
@@ -197,9 +214,26 @@ export class AdaptiveLimit {
     }
     // Fewer requests have not helped, so this is an outage or a quota that the endpoint does not name.
     this.holdUntil(nowMs + closedMs);
-    this.#quota.onExhausted(number, this.#next, closedMs, nowMs);
+    this.#onExhausted(flight, closedMs, nowMs);
     this.#limit = Math.max(this.#limit, this.#limitBeforeRefusals);
     this.#growFreely();
+  }
+
+  /**
+   * If successive requests are refused, a quota may be used up. It takes {@link CLOSED_AFTER} round trips to find
+   * that out, so only one request starts in each.
+   */
+  #countStreak({ number, startedMs }: Flight, nowMs: number): void {
+    const { length, last } = this.#streak;
+    this.#streak = { length: number === last + 1 ? length + 1 : 1, last: number };
+    if (this.#streak.length < MIN_STREAK) return;
+    const gapMs = nowMs - startedMs;
+    this.#caution = { gapMs, untilMs: nowMs + 2 * gapMs };
+  }
+
+  #onExhausted({ number, startedMs }: Flight, pauseMs: number, nowMs: number): void {
+    const roundTripMs = nowMs - startedMs;
+    this.#quota.onExhausted({ request: number, next: this.#next, pauseMs, roundTripMs }, nowMs);
   }
 
   /** The time between single requests to an endpoint that refuses all of them, ms; otherwise 0. */

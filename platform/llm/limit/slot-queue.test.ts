@@ -38,25 +38,47 @@ describe.each(Object.entries(ANSWERS))("with %s answers", (_, times) => {
   });
 });
 
-describe.each([60, 600, 3000])("a swarm uses a quota of %i requests a minute", (perMinute) => {
+const QUOTAS = [60, 200, 600, 3000].flatMap((perMinute) => [
+  { perMinute, networkMs: 10, answers: "streamed" },
+  { perMinute, networkMs: 100, answers: "streamed" },
+  { perMinute, networkMs: 100, answers: "equal" },
+]);
+
+describe.each(QUOTAS)("a swarm uses a quota (%o)", ({ perMinute, networkMs, answers }) => {
   test.each([
     ["renewed each minute", () => fixedWindow(perMinute), 240_000],
     ["renewed continuously", () => tokenBucket(perMinute, perMinute), 240_000],
     ["enforced each second", () => tokenBucket(perMinute, perMinute / 60), 299_000],
   ])("%s", async (_, quota, leastMs) => {
-    const endpoint = { times: ANSWERS.streamed, quota: quota() };
+    const endpoint = { times: ANSWERS[answers], quota: quota(), networkMs };
     const { elapsedMs, refusedShare } = await simulateSwarm(5 * perMinute, endpoint, SEED);
     expect(leastMs / elapsedMs).toBeGreaterThan(0.85);
     expect(refusedShare).toBeLessThan(0.1);
   });
 });
 
-test("a swarm follows a quota that the endpoint does not name", async () => {
-  const endpoint = { times: ANSWERS.equal, quota: tokenBucket(600, 10), isTerse: true };
-  const { elapsedMs, refusedShare } = await simulateSwarm(3000, endpoint, SEED);
-  expect(300_000 / elapsedMs).toBeGreaterThan(0.85);
+test("a renewed window is used at once, to its last request", async () => {
+  const endpoint = { times: () => [1000, 0] as const, quota: fixedWindow(1000), networkMs: 100 };
+  const { elapsedMs, refusedShare } = await simulateSwarm(2000, endpoint, SEED);
+  expect(61_000 / elapsedMs).toBeGreaterThan(0.95);
   expect(refusedShare).toBeLessThan(0.1);
 });
+
+test.each([
+  [600, 10, 10, 300_000],
+  [600, 10, 100, 300_000],
+  [600, 600, 100, 240_000],
+  [60, 1, 100, 300_000],
+])(
+  "a swarm follows an unnamed quota of %i that saves up %i (%i ms away)",
+  async (perMinute, burst, networkMs, leastMs) => {
+    const quota = tokenBucket(perMinute, burst);
+    const endpoint = { times: ANSWERS.equal, quota, isTerse: true, networkMs };
+    const { elapsedMs, refusedShare } = await simulateSwarm(5 * perMinute, endpoint, SEED);
+    expect(leastMs / elapsedMs).toBeGreaterThan(0.85);
+    expect(refusedShare).toBeLessThan(0.1);
+  },
+);
 
 test("an endpoint without limits gets 3,000 requests in five rounds", async () => {
   const { elapsedMs } = await simulateSwarm(3000, { times: () => [3000, 0] });
