@@ -100,12 +100,16 @@ export class StoredErrors {
     }
   }
 
-  /** The name of the error's class, or of its nearest ancestor that has one. A cause, often a library's, gets no warning. */
+  /**
+   * The name of the error's class, or of its nearest ancestor that has one. A cause, often a library's, gets no
+   * warning, and neither does a subclass of LlmError, which users cannot import.
+   */
   #nameOf(error: Error, mayWarn: boolean): string {
     const own = Object.getPrototypeOf(error);
     let prototype = own;
     while (!this.#names.has(prototype)) prototype = Object.getPrototypeOf(prototype);
-    if (mayWarn && prototype !== own && !this.#warned.has(own)) {
+    const isLost = prototype !== own && prototype !== LlmError.prototype;
+    if (mayWarn && isLost && !this.#warned.has(own)) {
       this.#warned.add(own);
       this.#warn(own.constructor?.name || error.name);
     }

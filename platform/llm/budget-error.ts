@@ -12,7 +12,9 @@ export class BudgetError extends LlmError {
 
   constructor({ node, left }: Refusal, most: Amount) {
     const expected = `within the budget of ${node}: ${format(left)} left`;
-    const received = `a call of up to ${format(most)}`;
+    // Without a price, every call costs 0 USD.
+    const nanoUsd = most.nanoUsd || Number.POSITIVE_INFINITY;
+    const received = `a call of up to ${format({ ...most, nanoUsd })}`;
     super("MESH_LLM_BUDGET", `${received} is not ${expected}`);
     this.expected = expected;
     this.received = received;

@@ -22,6 +22,8 @@ const CONTINUED = /^(?:text|refusal|thinking|reasoning\.text|reasoning\.summary)
 const KEPT_EMPTY = ["reasoning_content", "reasoning_details"];
 /** Finish reasons of an answer that was withheld. */
 const FILTERED: ReadonlySet<string> = new Set(["content_filter", "refusal"]);
+/** What Mistral, and gateways to Anthropic and Gemini, say in place of `length`. */
+const CUT_OFF = /^(?:model_length|max_tokens|model_context_window_exceeded)$/i;
 
 /** One completion, as far as it has arrived. */
 export class ChatChoice {
@@ -62,6 +64,7 @@ export class ChatChoice {
     for (const call of listOf(calls)) this.#addCall(call, isWhole);
     const reason = textOf(choice.finish_reason);
     if (reason !== "") [this.finish, this.finishDetail = ""] = reason.split(/:\s*/);
+    if (CUT_OFF.test(reason)) this.finish = "length";
   }
 
   /** The finish reason with its detail. */

@@ -13,9 +13,9 @@ export interface Usage {
   readonly reasoningTokens: number;
 }
 
-/** Finish reasons of a completion that the endpoint gave up: the usual one, DeepSeek's, and Gemini's for a garbled tool call. */
+/** Finish reasons of a completion that the endpoint gave up: the usual one, vLLM's, DeepSeek's, and Gemini's for a garbled tool call. */
 const FAILED =
-  /^(?:error|insufficient_system_resource|function_call_filter|malformed_function_call)$/i;
+  /^(?:error|abort|insufficient_system_resource|function_call_filter|malformed_function_call)$/i;
 /** Used to estimate the token count of a non-streamed answer. */
 const LETTERS_PER_TOKEN = 4;
 

@@ -53,8 +53,10 @@ const WINDOW = /maximum context length is (\d+)/i;
 const PROMPT_LENGTH = /(\d+) (?:input tokens|in the messages)/i;
 const LIMIT_NAME = /max_(?:completion_|output_|new_)?tokens/i;
 const REQUIRED = /required|missing|must be (?:set|provided|specified)/i;
-/** Gemini and OpenAI name the wait in the message. */
-const WAIT_IN_TEXT = /(?:retry|try again) in (\d+(?:\.\d+)?)(m?s)\b/i;
+/** Gemini, OpenAI and Azure name the wait in the message. */
+const WAIT_IN_TEXT = /(?:retry|try again) (?:in|after) ((?:[\d.]+ ?(?:ms|seconds?|s|m|h))+)\b/i;
+const DURATION_PART = /(\d+(?:\.\d+)?) ?(ms|s|m|h)/g;
+const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 
 /** An error that the endpoint reported. Its message is the endpoint's own, on one line. */
 export class EndpointError extends Error {
@@ -102,12 +104,11 @@ export class EndpointError extends Error {
 
   /** How long the endpoint asks to wait, ms; undefined if it does not say. */
   waitMs(nowMs: number): number | undefined {
-    const [, amount, unit] = WAIT_IN_TEXT.exec(this.text) ?? [];
     const inSeconds = (ms: number): string => (ms / 1000).toFixed(3);
     return [
       inSeconds(Number(this.#headers?.get("retry-after-ms"))),
       this.#headers?.get("retry-after") ?? undefined,
-      amount && inSeconds(Number(amount) * (unit === "ms" ? 1 : 1000)),
+      inSeconds(durationMs(WAIT_IN_TEXT.exec(this.text)?.[1])),
     ]
       .map((asked) => retryAfterMs(asked, nowMs))
       .find((ms) => ms !== undefined);
@@ -148,6 +149,12 @@ export class EndpointError extends Error {
   get isOutOfTokens(): boolean {
     return /could not finish the message because max_tokens/i.test(this.text);
   }
+}
+
+/** Reads a duration such as "1m30.5s" or "2 seconds"; 0 if there is none. */
+function durationMs(text = ""): number {
+  const parts = [...text.toLowerCase().matchAll(DURATION_PART)];
+  return parts.reduce((sum, [, amount, unit]) => sum + Number(amount) * UNIT_MS[unit], 0);
 }
 
 function messageOf(status: number, text: string): string {

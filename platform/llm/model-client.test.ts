@@ -567,3 +567,16 @@ describe("the budget", () => {
     assert.equal(spent(), 0);
   });
 });
+
+test("an answer that vLLM's engine has aborted is requested again", async () => {
+  const { ask } = await endpoint([stream([delta({ content: "hal" }, "abort")]), OK]);
+  assert.equal((await ask()).text, "ok");
+});
+
+test.each(["model_length", "MAX_TOKENS", "model_context_window_exceeded"])(
+  "an answer that ends with %s is cut off",
+  async (reason) => {
+    const { ask } = await endpoint([stream([delta({ content: "hal" }, reason)])]);
+    assert.equal((await ask()).finish, "length");
+  },
+);
