@@ -8,7 +8,7 @@ export type OnCounting = (count: () => AllProgress) => void;
 const PERIOD_MS = 250;
 
 /**
- * Runs `work`, and reports its counts periodically and once more at its end. If `onProgress` throws, it is not called
+ * Runs `work`, and reports its counts periodically and once more at its end. If `onProgress` throws or rejects, it is not called
  * again, and the result is rejected with that error once the agents have finished.
  */
 export async function withProgressReports<Result>(
@@ -21,6 +21,11 @@ export async function withProgressReports<Result>(
   let fault: { readonly error: unknown } | undefined;
   const counters: (() => AllProgress)[] = [];
 
+  function fail(error: unknown): void {
+    fault ??= { error };
+    cancel?.();
+  }
+
   function report(): void {
     const sum = { selected: 0, ready: 0, failed: 0 };
     for (const { selected, ready, failed } of counters.map((count) => count())) {
@@ -29,10 +34,10 @@ export async function withProgressReports<Result>(
       sum.failed += failed;
     }
     try {
-      onProgress(sum);
+      Promise.resolve(onProgress(sum)).catch(fail);
       cancel = later(PERIOD_MS, report);
     } catch (error) {
-      fault = { error };
+      fail(error);
     }
   }
 
@@ -42,7 +47,7 @@ export async function withProgressReports<Result>(
       cancel ??= later(PERIOD_MS, report);
     });
     if (fault !== undefined) throw fault.error;
-    onProgress(countsOf(result));
+    await onProgress(countsOf(result));
     return result;
   } finally {
     cancel?.();
