@@ -5,6 +5,7 @@ import { SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { firstNameAt } from "../../mailbox/origin-id.ts";
 import { isOverflowed } from "../../mailbox/overflow-store.ts";
+import type { AgentCell } from "../cell.ts";
 import type { CellTable } from "../cell-table.ts";
 import type { Hooks } from "../hooks.ts";
 import { DeadLetterCode } from "../sending/dead-letter-code.ts";
@@ -72,9 +73,7 @@ export class Aborts {
     const { mailboxes } = this.#parts.thread;
     const cell = this.#parts.cells.cellOf(agent);
     if (cell !== undefined && cell.slot !== 0 && isIt(cell.slot)) {
-      if (cell.extras?.onAbort !== undefined) cell.extras.onAbort();
-      // Reading `signal` creates it, for a turn that reads it only later.
-      else if (!cell.signal.aborted) cell.more.controller?.abort(abortError());
+      abortTurn(cell);
       return true;
     }
     const stash = cell?.extras?.stash ?? [];
@@ -130,4 +129,11 @@ function abortError(): MeshError {
   const error = new MeshError("MESH_ABORTED", "the caller has aborted the ask");
   error.name = "AbortError";
   return error;
+}
+
+/** Tells an agent's open turn that its caller has aborted it. */
+export function abortTurn(cell: AgentCell): void {
+  if (cell.extras?.onAbort !== undefined) cell.extras.onAbort();
+  // Reading `signal` creates it, for a turn that reads it only later.
+  else if (!cell.signal.aborted) cell.more.controller?.abort(abortError());
 }

@@ -5,11 +5,12 @@ import { mapWords, popCount } from "../../coordination/primitives/bitmap.ts";
  * operation. The thread whose confirmation reaches the threshold opens the gate, so sectors proceed together even if
  * the orchestrator's thread is blocked or gone.
  *
- *   word of a gate 0              2       3           4            6       8             14      16
- *        ├ operation f64 (0: free) ┼ state ┼ threshold ┼ opened f64 ┼ spare ┼ times 3 f64 ┼ spare ┼ sectors confirmed ┤
+ *   word of a gate 0              2       3           4            6       8             14            16
+ *        ├ operation f64 (0: free) ┼ state ┼ threshold ┼ opened f64 ┼ spare ┼ times 3 f64 ┼ aborted f64 ┼ sectors confirmed ┤
  *
  * The times are those of an operation whose T can move, and replace those of its frames; T is 0 for any other. The first
- * spare word of the first gate counts cancellations and moves at all gates.
+ * spare word of the first gate counts cancellations and moves at all gates. `aborted` is the last operation at this
+ * gate that was aborted. It outlasts the release of the gate, which follows at once.
  */
 const STATE = 2;
 const THRESHOLD = 3;
@@ -18,6 +19,7 @@ const CHANGES = 6;
 const ARRIVAL_F64 = 4;
 const CLOSE_F64 = 5;
 const DEADLINE_F64 = 6;
+const ABORTED_F64 = 7;
 const MAP = 16;
 
 const MAX_GATES = 4096;
@@ -92,8 +94,12 @@ export class WaveGates {
 
   /** Frees a gate after all sectors have reported. Orchestrator only. */
   release(gate: number): void {
-    this.#doubles[(gate * this.#stride) >>> 1] = 0;
-    this.#free.push(gate);
+    const at = (gate * this.#stride) >>> 1;
+    const wasAborted = this.#doubles[at + ABORTED_F64] === this.#doubles[at];
+    this.#doubles[at] = 0;
+    // Such a gate is reused last, so that a busy thread still finds the abort.
+    if (wasAborted) this.#free.unshift(gate);
+    else this.#free.push(gate);
   }
 
   /** The gate state of an operation or a sector's part of it; OPEN if it has no gate. */
@@ -154,6 +160,16 @@ export class WaveGates {
   cancel(gate: number): void {
     Atomics.store(this.#words, gate * this.#stride + STATE, GateState.CANCELLED);
     Atomics.add(this.#words, CHANGES, 1);
+  }
+
+  /** Records that the cancellation which follows is an abort, not a timeout or a stop. Orchestrator only. */
+  noteAbort(gate: number, operation: number): void {
+    this.#doubles[((gate * this.#stride) >>> 1) + ABORTED_F64] = operation;
+  }
+
+  /** Whether an operation was aborted. */
+  wasAborted({ gate, operation }: { readonly gate: number; readonly operation: number }): boolean {
+    return gate >= 0 && this.#doubles[((gate * this.#stride) >>> 1) + ABORTED_F64] === operation;
   }
 
   /** Sets the times of an operation whose T can move. Orchestrator only. */

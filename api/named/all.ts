@@ -26,13 +26,13 @@ export interface AllOptions<Fields = IndexFields> {
   readonly quorumOf?: QuorumOf;
   /** With a T: how long after it agents may begin and results are awaited, ms. Default 5,000. */
   readonly windowMs?: number;
-  /** Time for the whole operation, ms. Default: until T plus the window, or 30,000 without a T. */
+  /** Time for the whole operation, ms. Default: until T plus the window; without a T 30,000, or ten minutes with a model. */
   readonly timeoutMs?: number;
   /** Probability with which each agent should be ready by T, 0.5 to 0.999. Default 0.95. */
   readonly readyBy?: number;
   /** Default 1. At T the action runs before the agent's waiting calls. */
   readonly priority?: Priority;
-  /** Rejects the call with the signal's reason. Before T, no agent then runs the action. */
+  /** Rejects the call with the signal's reason. No agent then begins the action. Without a T, running ones are aborted. */
   readonly signal?: AbortSignal;
   /** Not in a client: calls as this user. Agents whose `allow` refuses are in no count. */
   readonly user?: unknown;

@@ -5,7 +5,7 @@ import { type Call, type ErrorReply, errorIn } from "../../api/named/call.ts";
 import { Deferred } from "../../platform/promises.ts";
 import { fetchedAnswer, largeReplyOf } from "../calls/large-results.ts";
 import { retryDelayMs } from "../thread.ts";
-import { NO_CHILD, REQUEST_PRIORITY, requestMessage } from "./child-protocol.ts";
+import { NO_CHILD, REQUEST_PRIORITY, requestMessage, statusOf } from "./child-protocol.ts";
 import type { Wait } from "./history.ts";
 import type { ChildRef, Entry } from "./records.ts";
 import type { Run, RunParts } from "./run.ts";
@@ -153,6 +153,13 @@ export class Children {
     const reply = await this.#request(child, this.keyOf(entry), cancels, timeoutMs);
     this.noteStatus(entry, reply);
     return reply;
+  }
+
+  /** Whether an agent of the entry's `all` is still running its call, or has finished it. */
+  async hasSurvived(entry: Entry, child: ChildRef): Promise<boolean> {
+    const reply = await this.#request(child, this.keyOf(entry), false);
+    const status = statusOf(reply);
+    return status === undefined ? "result" in Object(reply) : status.child !== "none";
   }
 
   /** Remembers if a reply shows that the entry's child is stored. */

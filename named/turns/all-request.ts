@@ -48,10 +48,12 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
     const { signal, cancel } = linked([outer]);
     let selection = entry.selection;
     const work = (async (): Promise<unknown> => {
-      if (selection !== undefined) return callAgents(key, selection, optionsOfRepeat(), signal);
+      if (selection !== undefined)
+        return callAgents(entry, key, selection, optionsOfRepeat(), signal);
       selection = await select(entry, signal);
       // Without keys, the first attempt reaches the active agents in one operation, which is faster.
-      return callAgents(key, options.where === undefined ? undefined : selection, options, signal);
+      const keys = options.where === undefined ? undefined : selection;
+      return callAgents(entry, key, keys, options, signal);
     })();
     const ended = Promise.allSettled([work]);
     async function close(): Promise<readonly string[]> {
@@ -60,10 +62,11 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
       return selection ?? [];
     }
     run.children.addGroup(wait, { kind, action, close });
-    await ended;
+    const [{ status }] = await ended;
     cancel();
     // The interruption settles the wait, once the agents have ended their calls.
     if (run.children.isStopping(entry)) return new Promise(() => {});
+    if (status === "rejected" && given?.aborted === true) await run.children.stop(entry);
     const result = await work;
     entry.selection = undefined;
     return result;
@@ -88,7 +91,18 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
     return arrival.kind === "time" && arrival.atMs <= nowMs ? rest : options;
   }
 
+  /** Whether an agent was restarted during its call, which has continued. Its failure is then not the call's outcome. */
+  async function hasRestarted(entry: Entry, result: AllResult<unknown>): Promise<boolean> {
+    if (result.failed === 0) return false;
+    for (const [key, outcome] of result.outcomes) {
+      if (outcome.status !== "failed" || outcome.error.code !== "MESH_AGENT_FAILED") continue;
+      if (await run.children.hasSurvived(entry, { agent: `${kind}:${key}`, action })) return true;
+    }
+    return false;
+  }
+
   async function callAgents(
+    entry: Entry,
     key: string,
     selected: readonly string[] | undefined,
     first: AllOptions,
@@ -103,8 +117,9 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
       const result = (await send(changes, { ...own, signal })) as AllResult<unknown>;
       // A stop, a freeze or the loss of another node may be why an agent has no result.
       if (run.isMeshStopping && result.ready < result.selected) throw new MeshStoppedError();
-      if (!hasUnanswered(run, result)) return result;
-      if (freezeBarrier.isFrozen || freezeBarrier.freezes !== freezes) {
+      const isRestarted = await hasRestarted(entry, result);
+      if (!isRestarted && !hasUnanswered(run, result)) return result;
+      if (isRestarted || freezeBarrier.isFrozen || freezeBarrier.freezes !== freezes) {
         await thawed(parts.thread);
         sinceMs = ports.clock.nowMs();
         own = optionsOfRepeat();

@@ -143,3 +143,33 @@ test.each([
   const mesh = await swarmOf(0, { script: [] });
   await expect(mesh.get("voter", "a").useTool(fields)).rejects.toThrow(message);
 });
+
+test("aborting all ends the open model requests, and sends no more", async () => {
+  let requests = 0;
+  const mesh = await swarmOf(200, { script: () => ({ text: `${++requests}`, delayMs: 5000 }) });
+  const controller = new AbortController();
+  const voting = mesh.all("voter", { signal: controller.signal }).vote();
+  await mesh.advance(500);
+  const sent = requests;
+  controller.abort();
+  await expect(voting).rejects.toMatchObject({ name: "AbortError" });
+  await mesh.advance(60_000);
+  expect(requests).toBe(sent);
+  const { values } = await mesh.all("voter").vote();
+  expect([...values.values()]).toEqual(Array(200).fill(1));
+});
+
+test("an async onProgress that throws rejects all", async () => {
+  const mesh = await swarmOf(3, { script: { text: "yes", delayMs: 1000 } });
+  const onProgress = () => Promise.reject(new Error("the display is gone"));
+  await expect(mesh.all("voter", { onProgress }).vote()).rejects.toThrow("the display is gone");
+});
+
+test("a spent budget of tokens names no money, and causes no warning about its error's class", async () => {
+  const llm = { script: "yes", budget: { mesh: { tokens: 5 } } };
+  const mesh = await testMesh({ kinds: { voter }, llm, log: "warn" });
+  await expect(mesh.get("voter", "1", { idempotencyKey: "once" }).vote()).rejects.toThrow(
+    /^a call of up to \d+ tokens is not within/,
+  );
+  expect(JSON.stringify(await mesh.logs())).not.toContain("export the class");
+});

@@ -5,12 +5,13 @@ import { start } from "../support/runs.ts";
 const KEYS = ["fast", "slow"];
 
 /** A run that books at every hotel. The slow one takes `slowMs`, and 3 s to undo its booking. */
-async function booking(slowMs, optionsOf = () => ({})) {
+async function booking(slowMs, optionsOf = () => ({}), before = async () => {}) {
   const events = [];
   const hotel = defineKind({
     state: () => ({ bookings: 0 }),
     actions: {
       open: (ctx) => void Object.assign(ctx.state, { isOpen: true }),
+      clean: (ctx) => ctx.sleep(5000),
       bookings: { read: (ctx) => ctx.state.bookings },
       async book(ctx) {
         try {
@@ -38,6 +39,7 @@ async function booking(slowMs, optionsOf = () => ({})) {
   );
   const { mesh, oneWay } = started;
   for (const key of KEYS) await mesh.get("hotel", key).open();
+  await before(mesh);
   await oneWay.work();
   await mesh.advance(500);
   const bookings = () => Promise.all(KEYS.map((key) => mesh.get("hotel", key).bookings()));
@@ -47,6 +49,7 @@ async function booking(slowMs, optionsOf = () => ({})) {
 const DISTURBANCES = {
   nothing: async () => {},
   "a crash": (mesh) => mesh.crash(),
+  "a restart of an agent": (mesh) => mesh.restart("hotel:slow", { keepState: true }),
   "a deploy": (mesh) => mesh.redeploy(),
   async "a long freeze"(mesh) {
     await mesh.freeze();
@@ -86,3 +89,23 @@ test.each(Object.keys(DISTURBANCES))(
     ]);
   },
 );
+
+test("a cancelled run's all never begins at an agent that was busy", async () => {
+  const occupy = (mesh) => mesh.get("hotel", "slow", { oneWay: true }).clean();
+  const { mesh, job, oneWay, events, bookings } = await booking(100, undefined, occupy);
+  await oneWay.cancel();
+  await mesh.advance(100_000);
+  expect(await job.result()).toBe("MESH_CANCELLED");
+  expect([events, await bookings()]).toEqual([["refunded"], [1, 0]]);
+});
+
+test("the signal of a run's all ends its calls before the run continues", async () => {
+  const controller = new AbortController();
+  const { mesh, events, bookings } = await booking(20_000, () => ({ signal: controller.signal }));
+  controller.abort();
+  await mesh.advance(100_000);
+  expect([events, await bookings()]).toEqual([
+    ["undone", "refunded"],
+    [1, 0],
+  ]);
+});

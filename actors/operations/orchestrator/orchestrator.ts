@@ -340,7 +340,9 @@ export class Orchestrator {
       let cancelTier: (() => void) | undefined;
       const abort = (): void => {
         gather.cancelled = settings.signal?.reason;
-        gathers.end(gather, "aborted");
+        // Only calls of named agents are aborted. Other messages that wait in a mailbox still run.
+        if (settings.call === undefined) gathers.end(gather, "aborted");
+        else gathers.abort(gather);
       };
       const look = (): void => {
         quorumMs ??= this.#quorumSince(gather, settings, startedMs);

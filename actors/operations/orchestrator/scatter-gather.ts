@@ -415,6 +415,13 @@ export class ScatterGather {
     return { openedMs: gates.openedMs(gather.gate), confirmed: gates.confirmed(gather.gate) };
   }
 
+  /** Ends an `all` that its caller has aborted. Without a T, its calls are aborted too. */
+  abort(gather: Gather): void {
+    if (!this.#gathers.has(gather.operation)) return;
+    this.#thread.view.gates.noteAbort(gather.gate, gather.operation);
+    this.end(gather, "aborted");
+  }
+
   /** Ends an operation with its current results; unsent messages are not sent. Idempotent. */
   end(gather: Gather, end: GatherEnd): void {
     const entry = this.#gathers.get(gather.operation);

@@ -29,6 +29,7 @@ import { isTraced } from "../../sending/spans.ts";
 import type { ThreadContext } from "../../thread/context.ts";
 import type { TimerTarget } from "../../thread/timer-wheel.ts";
 import type { TurnRunner } from "../../turns/turn-runner.ts";
+import { AbortedCalls } from "./aborted-calls.ts";
 import { ActBatch } from "./act-batch.ts";
 import type { ArrivalPlanner, ArrivalPlannerParts } from "./arrival-planner.ts";
 import { Attempts } from "./attempts.ts";
@@ -57,7 +58,7 @@ const BITS = 2 ** 24;
 /** The collaborators of {@link SectorCoordinator}. */
 export interface SectorCoordinatorParts
   extends Pick<ArrivalPlannerParts, "thread" | "cells" | "payloads" | "turnRunner"> {
-  readonly hooks: Pick<Hooks, "conflicts" | "cycle" | "journal" | "roles">;
+  readonly hooks: Pick<Hooks, "conflicts" | "cycle" | "journal" | "named" | "roles">;
   readonly deduplicator: SendDeduplicator;
   readonly outbox: Outbox;
   readonly arrivalPlanner: ArrivalPlanner;
@@ -93,6 +94,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
   readonly #reports: SectorReports;
   readonly #hedges: HedgedRequests;
   readonly #gates: OperationGates;
+  readonly #abortedCalls: AbortedCalls;
   readonly #heldActs: PendingActs;
   readonly #outcomes: OutcomeRecorder;
   readonly #attempts = new Attempts();
@@ -125,6 +127,7 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     this.#reports = new SectorReports(thread, hooks, outbox);
     this.#hedges = new HedgedRequests(parts, this);
     this.#gates = new OperationGates(thread);
+    this.#abortedCalls = new AbortedCalls(thread, cells, hooks);
     this.#heldActs = new PendingActs(thread, cells);
     this.#outcomes = new OutcomeRecorder(thread, hooks);
   }
@@ -156,6 +159,8 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     const passed = this.#gates.passed();
     for (const part of passed) if (this.#parts.get(part.slot) === part) this.#start(part);
     const changeable = this.#gates.changeable(this.#parts.values());
+    // After `changeable`, which marks the changes as seen.
+    this.#abortedCalls.abortOpenTurns(this.#parts.values());
     for (const part of changeable) {
       if (this.#gates.isCancelled(part)) this.#cancel(part);
       else if (!part.closed) this.#move(part);
@@ -438,9 +443,10 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     return false;
   }
 
-  /** See {@link SectorOperation.isImmediate}. */
+  /** See {@link SectorOperation.isImmediate}. The fast path does not look for an abort. */
   isImmediate(slot: number): boolean {
-    return this.#partOf(slot).isImmediate;
+    const part = this.#partOf(slot);
+    return part.isImmediate && !this.#thread.view.gates.wasAborted(part);
   }
 
   isActing(slot: number, agent: number): boolean {
@@ -506,14 +512,17 @@ export class SectorCoordinator implements OperationTurns, TimerTarget {
     return part?.hedges.has(agent - part.firstAgent) === true;
   }
 
-  /** True if no turn is needed: its work was done elsewhere, or it is an `act` that was aborted or has lapsed after T. */
+  /** True if no turn is needed: its work was done elsewhere, it was aborted, or it is an `act` that has lapsed after T. */
   isKnown(slot: number, agent: number): boolean {
     const part = this.#partOf(slot);
     const bit = agent - part.firstAgent;
     const isActing = part.isActing(bit);
     const hedge = part.hedgeOf(bit);
     const isInVain = hedge !== undefined && !part.waitsFor(hedge.straggler);
-    if (isActing && (isInVain || !this.isOpen(part) || this.#heldActs.hasLapsed(part))) {
+    const isDropped = isActing
+      ? isInVain || !this.isOpen(part) || this.#heldActs.hasLapsed(part)
+      : this.#abortedCalls.drops(part, agent);
+    if (isDropped) {
       this.skip(slot, agent);
       return true;
     }

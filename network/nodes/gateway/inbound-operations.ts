@@ -78,7 +78,7 @@ export class InboundOperations {
         this.#onTimes(this.records.find(node, message[1]), movedTimes(message[2], -offsetMs));
         return true;
       case NodeKind.OVER:
-        this.#onOver(this.records.find(node, message[1]));
+        this.#onOver(this.records.find(node, message[1]), message[2] === true);
         return true;
       case NodeKind.SUCCESSOR:
         this.#onSuccessor(node, message[1], message[2], message[3]);
@@ -178,9 +178,13 @@ export class InboundOperations {
       .catch(() => {});
   }
 
-  #onOver(record: OperationRecord | undefined): void {
+  #onOver(record: OperationRecord | undefined, isAborted: boolean): void {
     if (record === undefined) return;
-    for (const gather of record.gathers) this.#ports.gathers.end(gather, "aborted");
+    const { gathers } = this.#ports;
+    for (const gather of record.gathers) {
+      if (isAborted) gathers.abort(gather);
+      else gathers.end(gather, "aborted");
+    }
     if (record.journaledAs !== undefined) this.#ports.commits.journal()?.closed(record.journaledAs);
     this.records.over(record.node, record.operation);
   }

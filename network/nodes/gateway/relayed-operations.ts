@@ -339,14 +339,15 @@ export class RelayedOperations implements GatherRelay {
     if (sent) this.#tellAll(sent, [NodeKind.TIMES, operation, { arrivalMs, closeMs, deadlineMs }]);
   }
 
-  ended({ operation }: Gather, end: GatherEnd): void {
+  ended(gather: Gather, end: GatherEnd): void {
+    const { operation } = gather;
     const sent = this.#sent.get(operation);
     if (sent === undefined) return;
     this.#sent.delete(operation);
     this.#due.delete(sent);
     // The operation continues without this node, as if the node were lost.
     if (end === "mesh-stopped") return;
-    this.#tellAll(sent, [NodeKind.OVER, operation]);
+    this.#tellAll(sent, [NodeKind.OVER, operation, this.#thread.view.gates.wasAborted(gather)]);
   }
 
   /** Records that a node or its link is lost. The node with the orchestrator role finds out which. */

@@ -122,7 +122,7 @@ export type NodeMessage =
   | readonly [tag: typeof NodeKind.CONFIRMED, operation: number, sectors: readonly number[]]
   | readonly [tag: typeof NodeKind.GATE, operation: number, state: number]
   | readonly [tag: typeof NodeKind.TIMES, operation: number, times: OperationTimes]
-  | readonly [tag: typeof NodeKind.OVER, operation: number]
+  | readonly [tag: typeof NodeKind.OVER, operation: number, isAborted?: boolean]
   | readonly [tag: typeof NodeKind.GOSSIP, gossip: Uint8Array]
   | readonly [tag: typeof NodeKind.REQUEST, id: number, call: string, args: Uint8Array]
   | readonly [
