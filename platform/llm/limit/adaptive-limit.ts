@@ -38,8 +38,6 @@ const MIN_GROWTH = 1 / 25;
 /** Starts are spread at this multiple of the rate that the limit allows, so that a refusal arrives before many more leave. */
 const PACE = 1.2;
 const MAX_GAP_MS = 20;
-/** All requests of one round trip are refused when a quota runs out, so at most 5,000 start in a second. */
-const MIN_GAP_MS = 0.2;
 /** Starts that may leave together after a quiet time: this many, or those of {@link BURST_MS} if that is more. */
 const BURST = 6;
 const BURST_MS = 20;
@@ -111,8 +109,7 @@ export class AdaptiveLimit {
     if (number === 0) this.#untestedSinceMs = nowMs;
     this.#limit = Math.max(this.#limit, ++this.#inFlight);
     this.#queue.onStart(number, this.#inFlight);
-    const spreadMs = this.#durationMs / (PACE * this.#limit);
-    const ownGapMs = Math.min(MAX_GAP_MS, Math.max(MIN_GAP_MS, spreadMs));
+    const ownGapMs = Math.min(MAX_GAP_MS, this.#durationMs / (PACE * this.#limit));
     const cautionMs = nowMs < this.#caution.untilMs ? this.#caution.gapMs : 0;
     const quotaGapMs = Math.max(this.#quota.onStart(number, nowMs), this.#closedGapMs(), cautionMs);
     const creditMs = quotaGapMs > ownGapMs ? BURST_MS : Math.max(BURST_MS, BURST * ownGapMs);

@@ -14,6 +14,8 @@ const FIRST_SHARE = 0.97;
 const STEP_REQUESTS = 30;
 const STEP_MS = 2_000;
 const RISE_PER_STEP = 0.06;
+/** A quota is assumed to save up no more than it renews in this time, ms. */
+const SAVED_UP_MS = 60_000;
 const MAX_GAP_MS = 20_000;
 /** Older measurements no longer apply, ms. */
 const FORGET_MS = 120_000;
@@ -79,7 +81,7 @@ export class QuotaPace {
       ...period,
       started: next - period.first,
       endedMs: nowMs,
-      leastGapMs: isFirst ? Math.min(pauseMs, roundTripMs) : 0,
+      leastGapMs: isFirst ? Math.min(pauseMs, roundTripMs, SAVED_UP_MS / accepted) : 0,
       mostGapMs: 2 * this.#gapMs(period),
       isFirst,
     };
