@@ -3,7 +3,7 @@
  * its refusals, so the requests accepted between two pauses give the rate at which it is renewed.
  */
 
-/** Requests are spaced once a quota has refused this many, and more than this share. */
+/** A quota begins to space requests once this many, and more than this share, have been refused. */
 const MIN_REFUSED = 5;
 const MIN_REFUSED_SHARE = 1 / 20;
 /** A pause this long ends a window, so it renews all that the last period has used, ms. */
@@ -57,18 +57,17 @@ export class QuotaPace {
   #period: Period | undefined;
   #ended: EndedPeriod | undefined;
   #isSpacing = false;
-  /** The first request that is remembered, and the quota's refusals since. */
+  /** The first request that is remembered, and the refusals since. */
   #first = 0;
   #refused = 0;
 
   /** Notes that the quota refused a request and asked for a pause. */
   onExhausted({ request, next, pauseMs, roundTripMs }: QuotaRefusal, nowMs: number): void {
     const period = this.#current(request, nowMs);
-    this.#refused++;
-    this.#isSpacing ||=
-      this.#refused >= Math.max(MIN_REFUSED, MIN_REFUSED_SHARE * (next - this.#first));
     const accepted = request - period.first - period.refused;
     this.onRefused(request);
+    this.#isSpacing ||=
+      this.#refused >= Math.max(MIN_REFUSED, MIN_REFUSED_SHARE * (next - this.#first));
     if (request < period.first) return;
     const sinceMs = nowMs + pauseMs;
     if (accepted <= 0) {
@@ -90,6 +89,7 @@ export class QuotaPace {
 
   /** Notes a refusal, also one that was not the quota's. */
   onRefused(request: number): void {
+    this.#refused++;
     const period = [this.#period, this.#ended].find((it) => it && request >= it.first);
     if (period !== undefined) period.refused++;
   }

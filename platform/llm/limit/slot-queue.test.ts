@@ -119,3 +119,11 @@ test("slots go by rank and then by arrival, and a thread's restart frees its own
     ...["urgent true", "early true", "late true"],
   ]);
 });
+
+test("a swarm follows an unnamed quota that is renewed each minute", async () => {
+  const quota = fixedWindow(600);
+  const endpoint = { times: ANSWERS.streamed, quota, isTerse: true, networkMs: 100 };
+  const { elapsedMs, refusedShare } = await simulateSwarm(3000, endpoint, SEED);
+  expect(240_000 / elapsedMs).toBeGreaterThan(0.85);
+  expect(refusedShare).toBeLessThan(0.1);
+});
