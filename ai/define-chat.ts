@@ -7,6 +7,7 @@ import type { IndexFields } from "../api/named/queries.ts";
 import { table } from "../api/named/tables.ts";
 import { approve, regenerate, send, stop } from "./actions.ts";
 import { ABANDON, ANSWER, abandonAnswer, answer, type Respond } from "./answer.ts";
+import { actionKeepingChat, keepingChat } from "./keep-chat.ts";
 import type {
   ApproveRequest,
   ChatView,
@@ -124,14 +125,15 @@ export function defineChat(
     regenerate,
     approve,
     stop: { interrupts: true, run: stop },
-    [ANSWER]: (ctx: ThreadContext, id: string) => answer(withoutUser(ctx), respond, id),
+    [ANSWER]: (ctx: ThreadContext, id: string) =>
+      answer(keepingChat(withoutUser(ctx)), respond, id),
     [ABANDON]: (ctx: ThreadContext) => abandonAnswer(withoutUser(ctx)),
   };
   const ownTables = { messages: table(), messageIds: table(), messageFiles: table() };
   return defineKind({
     ...rest,
     state: (key: string) => withChat("state", state(key), newChat()),
-    actions: joined("actions", actions, ownActions),
+    actions: joined("actions", actions, ownActions, actionKeepingChat),
     tables: joined("tables", tables, ownTables),
     ...(migrate && {
       migrate({ chat = newChat(), ...old }, from: number) {
@@ -151,12 +153,18 @@ function withChat(field: string, state: unknown, chat: ChatFields): object {
   return { ...state, chat };
 }
 
-function joined(field: string, given: object = {}, own: object): object {
+function joined(
+  field: string,
+  given: object = {},
+  own: object,
+  adapt = (member: unknown): unknown => member,
+): object {
   if (typeof given !== "object" || given === null) throw invalid(field, given, "an object");
   const taken = Object.keys(given).find((name) => Object.hasOwn(own, name));
   if (taken !== undefined)
     throw invalid(field, taken, `a name other than ${Object.keys(own).join(", ")}`);
-  return { ...own, ...given };
+  const adapted = Object.entries(given).map(([name, member]) => [name, adapt(member)]);
+  return { ...own, ...Object.fromEntries(adapted) };
 }
 
 /** A user's call would make the answer depend on that user's connection. */

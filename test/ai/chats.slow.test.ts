@@ -556,6 +556,30 @@ describe("messages", () => {
     expect(it.asked[0].body).toContain("aW1hZ2U=");
   });
 
+  test("an action of any form that assigns the state keeps the chat", async () => {
+    const it = await start([]);
+    await it.chat.send({ text: "Hi" });
+    await it.ended();
+    const assign = (ctx, owner) => void Object.assign(ctx, { state: { owner } });
+    const thread = defineChat({
+      respond: () => ({}),
+      actions: {
+        plain: assign,
+        checked: { input: z.string(), run: assign },
+        async *streamed(ctx, owner) {
+          yield assign(ctx, owner);
+        },
+        facts: { read: ({ state }) => [state.owner, state.chat.title] },
+      },
+    });
+    await it.mesh.redeploy({ kinds: { thread } });
+    const chat = it.mesh.get("thread", "ada");
+    await chat.plain("a");
+    await chat.checked("b");
+    for await (const _ of chat.streamed("c"));
+    expect(await chat.facts()).toEqual(["c", "Hi"]);
+  });
+
   test("a migration keeps the chat, and a wrong definition names its field", async () => {
     const it = await start([]);
     await it.chat.send({ text: "Hi  there" });
