@@ -15,20 +15,27 @@ export interface AvailabilityPorts extends NodeParts<"bus" | "log"> {
 }
 
 /**
- * Decides whether this node can serve. Each server shows whether others still reach the second: NATS announces their
- * writes to the database, and their records in the database say whether they have NATS.
+ * Decides whether this node can serve, and whether an outage affects only this node. With PostgreSQL, each server shows
+ * whether the other nodes still reach the other server: their database writes are announced over NATS, and their
+ * database records say whether they are connected to NATS.
  */
 export class Availability {
-  /** Undefined while it can. */
+  /** The current outage; undefined while this node can serve. */
   outage: NodeOutage | undefined;
   readonly #ports: AvailabilityPorts;
   readonly #leases: SectorLeases;
-  /** Since when it has had no lease, and since when others seem to have theirs, ms. */
+  /**
+   * Set while this node has no valid lease. `sinceMs` is when the lease lapsed, and `othersMs` is when other nodes
+   * first seemed to be serving despite that. `isLocal` says that only this node is affected.
+   */
   #lapse: { readonly sinceMs: number; othersMs?: number; isLocal?: boolean } | undefined;
-  /** Since when the store has refused it, ms. */
+  /** When the store began to refuse this node, for example its login, ms. Undefined while the store accepts it. */
   #refusedSinceMs: number | undefined;
   #writesHeard: number | undefined;
-  /** While it has no NATS, by name: when another node was first seen to have it, and that node's beat then. */
+  /**
+   * Used while this node is disconnected from NATS. By node name: when that node was first seen to be connected, and
+   * its lease renewal counter (`beat`) at that time.
+   */
   readonly #connected = new Map<string, { readonly sinceMs: number; readonly beat: number }>();
 
   constructor(ports: AvailabilityPorts, leases: SectorLeases) {
@@ -76,8 +83,9 @@ export class Availability {
   }
 
   /**
-   * The lease does not show a refusal, because its connection stays open when a password changes. The node keeps its
-   * sectors and clients: the other nodes usually share its login, and a handover needs the store.
+   * Reports an outage if the store keeps refusing this node. The lease does not reveal that, because the lease's
+   * connection stays open when a password changes. The node keeps its sectors and clients: the other nodes usually
+   * share its login, and a handover needs the store.
    */
   #checkRefusal(nowMs: number): NodeOutage | undefined {
     if (this.#refusedSinceMs === undefined) return undefined;
@@ -87,7 +95,8 @@ export class Availability {
 
   #checkStore(nowMs: number): NodeOutage | undefined {
     const { connected, writesHeard } = this.#ports.bus;
-    // Without NATS it cannot tell, and is more likely to be cut off than both servers are to be down.
+    // Without NATS, this node cannot tell whether others serve. Assume that they do: it is more likely that this node
+    // is cut off than that NATS and the database are both down.
     const othersMayServe = !connected || writesHeard !== this.#writesHeard;
     this.#writesHeard = writesHeard;
     if (nowMs < this.#leases.validUntilMs) {

@@ -37,7 +37,10 @@ const NAMES = [
 
 /** Allowance for the metadata in a frame, bytes. */
 const FRAME_OVERHEAD = 64 * 1024;
-/** A smaller `maxPayloadBytes` is not worth suggesting. */
+/**
+ * The lowest `maxPayloadBytes` that an error message suggests. Below it, the message suggests only a larger
+ * max_payload.
+ */
 const MIN_PAYLOAD = 1024;
 
 /** The ports that the mesh provides to {@link openNode}. */

@@ -40,12 +40,13 @@ const CHECKS_PER_LEASE = 16;
 /** Maximum interval between checks, ms. */
 const MAX_CHECK_MS = 250;
 /**
- * Interval for publishing agent rows, ms. Other nodes are up to date within a second, including polling and transit.
+ * Interval for publishing the registry rows of local agents, ms. Other nodes are then up to date within a second,
+ * including polling and transit.
  */
 const ROWS_MS = 500;
 /** Interval for the other status gossip, ms. */
 const GOSSIP_MS = 1_000;
-/** Delay before the first rows after gaining a sector or meeting a node, ms. */
+/** Delay before registry rows are first published after gaining a sector or meeting a node, ms. */
 const FIRST_ROWS_MS = 100;
 /** How long a joining node waits for all sectors to run, here or elsewhere, ms. */
 const JOIN_MS = 60_000;
@@ -67,7 +68,9 @@ export interface MembershipPorts
   readonly tail: JournalTail | undefined;
   /** This node's kinds, as it publishes them. Undefined in a mesh without named agents. */
   readonly kinds?: (() => NodeCode["kinds"]) | undefined;
-  /** Publishes them. Called before this node announces itself, so that the others know at once what it can run. */
+  /**
+   * Publishes this node's kinds. Called before the node announces itself, so that others know at once what it can run.
+   */
   readonly publishKinds?: () => Promise<void> | undefined;
   /** Called when the shared configuration changes. */
   readonly onConfig: (config: SharedConfig) => void;
@@ -85,16 +88,16 @@ export function membership(ports: MembershipPorts): JoinedNode {
   const moves = new Map<number, Promise<void>>();
   /** Sectors with a move that has begun. */
   const moving = new Set<number>();
-  /** By sector: how many times its lease was lost. */
+  /** By sector: how many times this node has lost the sector's lease. */
   const leaseLossCounts = new Map<number, number>();
   /** Keys of nodes that are leaving gracefully. */
   const leaving = new Set<string>();
   /** By name: when a node was lost. */
   const lost = new Map<string, number>();
   let onDeclaredDead = Promise.resolve();
-  /** Number of buckets seen so far. */
+  /** Number of buckets of lease records seen so far. It grows when the server loses its data. */
   let buckets = 0;
-  /** Its key at the last poll. */
+  /** This node's key (name and incarnation) at the last poll. */
   let polledKey: string | undefined;
   let rowsAtMs = 0;
   let gossipAtMs = 0;
@@ -102,7 +105,10 @@ export function membership(ports: MembershipPorts): JoinedNode {
   let stopped = false;
   /** The workers are stopping, so no sector can arrive or leave any more. */
   let areMovesAbandoned = false;
-  /** Whether the stop should hand the sectors over: it has time for that, and they do not stay in a frozen journal. */
+  /**
+   * Whether the current stop is expected to hand the sectors over. It is not if it has no time to drain, or if the mesh
+   * is frozen and the states stay in this node's journal.
+   */
   let expectsHandover = false;
   /** The handovers that the stop should have finished, and did not. */
   let abandoned: readonly HandoverPhase[] = [];
@@ -197,7 +203,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
   }
 
   function changed(): void {
-    // Until all sectors are marked with the cut, the records belong to an earlier run.
+    // Ignore changes until startup has prepared the lease records. Until then they may belong to an earlier run.
     if (!hasBegun) return;
     for (const change of leases.takeChanges()) onChange(change);
   }
@@ -209,7 +215,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
         "the other nodes declared this node dead; it rejoins under a new incarnation",
       );
       endpoint.operations.onDeclaredDead();
-      // Seal first: dropping a peer reroutes the messages that were in flight to it.
+      // Close this node's journal copy to new entries first, because dropping a peer reroutes the messages in flight to
+      // it.
       onDeclaredDead = sectorStates.onDeclaredDead();
       for (const { key } of peers.all) peers.dropPeer(key);
       return;
@@ -252,11 +259,13 @@ export function membership(ports: MembershipPorts): JoinedNode {
         endpoint.store?.release(leaseId);
         enqueueMove(leaseId, async () => {
           try {
-            // Wait for the seal, so that the next holder does not find these agents stopped in the journal.
+            // Wait until this node's journal copy is closed, so that the next holder does not find these agents stopped
+            // in it.
             await onDeclaredDead;
             sectorStates.reconcile(leaseId, await endpoint.migration.evict(leaseId));
           } finally {
-            // Again, for the calls that began while its agents were still running here.
+            // Count the loss a second time, to invalidate the calls that began while the sector's agents still ran
+            // here.
             endpoint.losses++;
             endpoint.lostMs = clock.nowMs();
             endpoint.losing--;
@@ -273,7 +282,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
     }
   }
 
-  /** Returns a check that this node has held the sector without interruption since now. */
+  /** Returns a function that tells whether this node has held the sector without interruption since this call. */
   function ownershipCheckOf(leaseId: number): () => boolean {
     const losses = leaseLossCounts.get(leaseId);
     return () =>
@@ -297,7 +306,9 @@ export function membership(ports: MembershipPorts): JoinedNode {
     await endpoint.takeOver(leaseId, epoch, states, { holds, settle }, past);
   }
 
-  /** Uses the current leases, which may have changed again since the move was queued. */
+  /**
+   * Tells the endpoint where a sector is. Reads the current leases, which may have changed since the move was queued.
+   */
   function moved(leaseId: number): void {
     if (leases.holds(leaseId)) return;
     const host = leases.hostOf(leaseId);
@@ -363,7 +374,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
   }
 
   return {
-    /** Also waits for this node's sectors to be ready. Gives up after a timeout. */
+    /** Joins the mesh, and waits until every sector runs on some node. Resolves anyway after a timeout. */
     async join(signal?: AbortSignal): Promise<void> {
       rows.listen();
       await bus.watch({
@@ -385,7 +396,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
           if (hasBegun) sectorStates.onServerDataLoss();
         },
         onConnection: (connected) => {
-          // If it wrote before starting, the node would mistake its own record for another node's with the same name.
+          // Write nothing before startup has finished, or this node would mistake its own record for that of another
+          // node with the same name.
           if (!hasBegun) return;
           sectorStates.connected(connected);
           if (connected) poll();
@@ -432,7 +444,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
           !peers.isSending
         )
           return;
-        // All nodes are stopping, so their journals keep the rest.
+        // All nodes are stopping, so none can take the sectors. What is unfinished stays in each node's journal.
         if (moves.size === 0 && !leases.hasSuccessor) {
           expectsHandover = false;
           return;
@@ -455,7 +467,8 @@ export function membership(ports: MembershipPorts): JoinedNode {
       const unfinished = handovers.unfinished();
       if (unfinished.length === 0 || !leases.hasSuccessor) return;
       if (expectsHandover) abandoned = unfinished;
-      // Stopping workers refuse their waiting calls. Without those answers, the callers' nodes retry as after a crash.
+      // Stopping workers refuse their waiting calls. Do not send those refusals, so that the callers' nodes retry the
+      // calls as they would after a crash.
       if (tail !== undefined) peers.mute();
     },
 
@@ -476,7 +489,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
       stopped = true;
       areMovesAbandoned = true;
       cancel();
-      // A node that was refused has no record. The record under its name belongs to another node.
+      // A node that was refused at join must not mark itself dead: the record under its name belongs to another node.
       const hasJoined = Number.isFinite(leases.validUntilMs);
       const isCopied = await sectorStates.close();
       if (bus.isStoreUp && hasJoined) await bus.write(leases.leaveWrite());

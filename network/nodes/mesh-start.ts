@@ -63,7 +63,7 @@ async function untilConfigRestored({ leases, config, clock, wait }: StartPorts):
 /** Discards the records left by a mesh of another shape. */
 async function replace(theirs: MeshShape, ports: MeshStartPorts): Promise<void> {
   const { config, size } = ports;
-  // The node that wrote the shape may be about to start, so wait a full lease.
+  // The node that wrote the other shape may be about to start, so wait a full lease to see whether it is alive.
   const hosts = await initializeAll(undefined, ports, false);
   const isStill = ({ size: stored }: SharedConfig): boolean => isDeepStrictEqual(stored, theirs);
   const [expected, local] = [theirs, size].map(sizeInWords);

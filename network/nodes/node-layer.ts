@@ -32,7 +32,7 @@ export interface NodeSeam {
   readonly openEndpoint: (ports: NodeEndpointPorts) => NodeEndpoint;
 }
 
-/** Creates the seam for one mesh. */
+/** Creates the {@link NodeSeam} for one mesh. */
 export function createSeam(): NodeSeam {
   return { peers: { ...NO_PEERS }, openEndpoint: (ports) => new NodeEndpoint(ports) };
 }
@@ -78,7 +78,7 @@ export class NodeLayer implements Nodes {
     this.services = distributedServices({ ...ports, origin, later: systemLater });
     this.#nodes = this.services.nodes;
     this.#nodes.handle({ hear: (name, message) => this.#listeners.get(name)?.(message) });
-    // After the answer has left.
+    // Delay the stop, so that the answer to the stop request is sent first.
     const stop = (): void => (this.#listeners.get("stop") ?? ports.stop)(undefined);
     this.#nodes.handle({ stop: () => void systemLater(STOP_DELAY_MS, stop) });
     this.#nodes.handle({ "named.events": (notices) => ports.named?.events.relay.deliver(notices) });
@@ -178,7 +178,7 @@ export class NodeLayer implements Nodes {
     await this.#nodes.member?.leave(drainMs);
   }
 
-  /** Messages for other nodes, if none of those is staying to take them. */
+  /** Number of messages held for other nodes, if no other node stays alive to take them; otherwise 0. */
   get stranded(): number {
     const { nodes = [], held = 0 } = this.#nodes.member?.status() ?? {};
     return nodes.some(({ here, state }) => !here && state === "alive") ? 0 : held;

@@ -23,7 +23,7 @@ export interface Peer {
   readonly name: string;
   readonly incarnation: string;
   readonly link: NodeLink<Uint8Array>;
-  /** Link generation. Both ends reset together, and messages of an older generation are ignored. */
+  /** A counter that grows each time the link is reset. Both ends reset together, and ignore older generations. */
   readonly generation: number;
   heardMs: number;
 }
@@ -38,7 +38,7 @@ export interface NodePeersPorts
 }
 
 type Packet = LinkPacket<Uint8Array>;
-/** The payload comes last, so that up to half a megabyte is not copied twice. */
+/** What a link publishes. The payload comes last, so that up to half a megabyte is not copied twice. */
 type Envelope = readonly [
   from: string,
   to: string,
@@ -113,7 +113,7 @@ export class NodePeers {
     this.#ports.endpoint.onNodeGone(key);
   }
 
-  /** Sends pings and retransmissions. They bypass the stream, which may be what lost the frame. */
+  /** Sends pings and retransmissions. They bypass the JetStream stream of frames, which may be what lost the frame. */
   tick(nowMs: number): void {
     for (const peer of this.#peers.values()) {
       for (const packet of peer.link.tick(nowMs)) this.#send(peer, packet);
@@ -167,7 +167,10 @@ export class NodePeers {
     return this.#codec.encodeBytes(messages);
   }
 
-  /** Decodes a payload. Agent messages are decoded in place, since they are copied on; others may be retained. */
+  /**
+   * Decodes a payload. Agent messages are decoded without a copy, because they are copied to a lane later. Other
+   * messages are copied, because their receivers may keep them.
+   */
   #read(payload: Uint8Array): readonly NodeMessage[] {
     const messages = this.#codec.decodeInPlace(payload) as readonly NodeMessage[];
     if (messages.every(([kind]) => kind === NodeKind.MESSAGES || kind === NodeKind.DONE))

@@ -13,7 +13,7 @@ interface StatusParts extends NodeParts<"bus" | "endpoint" | "clock" | "leases">
   readonly peers: NodePeers;
   /** By name: when a node was lost. Expired entries are deleted from this map. */
   readonly lost: Map<string, number>;
-  /** Undefined without a journal. */
+  /** Whether the server's copy of the journal is up to date; undefined without a journal. */
   readonly copied: boolean | undefined;
   readonly outage: NodeOutage | undefined;
 }

@@ -5,7 +5,10 @@ import type { NodeParts } from "./node-parts.ts";
 
 /** Interval between updates for an unchanged sector, ms. */
 const UNCHANGED_MS = 10_000;
-/** Interval between full updates of a sector, ms. The receiver adds the latency to its node when rows arrive. */
+/**
+ * Interval between updates that carry all rows of a sector, ms. They refresh the latency to this node, which the
+ * receiver adds to each row only when the row arrives.
+ */
 const FULL_MS = 60_000;
 /** Size limit for a batch of sector updates, so that it does not delay other traffic, bytes. */
 const MESSAGE_BYTES = 65_536;

@@ -19,10 +19,10 @@ import { nameOf } from "./transport/node-message.ts";
 
 /** How long calls wait for the kinds and actions of a node that has left, ms. */
 const ABSENT_MS = 600_000;
-/** How long they wait for a node that has joined to publish its kinds, ms. */
+/** How long calls wait for a node that has just joined to publish its kinds, ms. */
 const JOINING_MS = 60_000;
 
-/** The code of all nodes, as the node `self` sees it. `ownKinds` must not change once it is called. */
+/** Describes which code each node runs, as the node `self` sees it. `ownKinds` must always return the same kinds. */
 export function codeView(
   self: string,
   ownKinds: () => NodeCode["kinds"],
@@ -66,22 +66,26 @@ export function rollingUpgrade(
   named: NamedClient,
   clock: Clock,
 ): () => Promise<void> {
-  /** By node key: since when it has been listed but not live, or live but not listed, ms. */
+  /**
+   * By node key: since when the node has had published kinds but not been live, or been live without published kinds,
+   * ms.
+   */
   let sinceMs = new Map<string, number>();
   let isWriting = false;
   named.onMissingFeature(onMissing);
 
   function onMissing({ sector, feature }: FeatureRequest): FeatureStatus {
     const { code = {} } = node.config;
-    // A sector does not go back to older code for a kind or action that this code has dropped: its states would send
-    // it here again.
+    // Also require the features that this node's stored data needs. Otherwise a call of a kind or action that this code
+    // has dropped would move the sector to older code, and its states would then move it back here.
     const needed = isVersion(feature)
       ? [feature]
       : [feature, ...storedFeatures(publishedKinds(named.kinds))];
     const isListed = Object.values(code).some(({ kinds }) =>
       needed.every((each) => supports(kinds, each)),
     );
-    // A state proves that such code exists, and nothing else can run the agent.
+    // Require a state version even if no node lists it. The stored state proves that such code exists, and no other
+    // code can run the agent.
     if (isListed || isVersion(feature)) node.require(sector, feature);
     if (isListed || compare().unlisted.some((key) => ageMs(key) < JOINING_MS)) return "available";
     return isVersion(feature) ? "awaited" : "unknown";
@@ -114,7 +118,7 @@ export function rollingUpgrade(
         const kept = Object.entries(code).filter(([, each]) => !expired.includes(each.key));
         return { code: { ...Object.fromEntries(kept), [nameOf(key)]: { key, kinds } } };
       })
-      // The next call tries again.
+      // If the write fails, the next tick tries again.
       .catch(() => {});
     isWriting = false;
   };

@@ -1,4 +1,7 @@
-/** Hands this node's sectors to other nodes, for a stop, an upgrade or an even share. */
+/**
+ * Hands this node's sectors to other nodes: when it stops, during an upgrade, or to balance the sectors among the
+ * nodes.
+ */
 import { backOffMs } from "../../platform/back-off.ts";
 import type { HandoverPhase, StateChunk } from "./gateway/sector-migration.ts";
 import type { LeaseRecord } from "./leases/lease-records.ts";
@@ -29,7 +32,7 @@ export interface SectorHandoversPorts
  * so a handover can be abandoned at any moment.
  */
 export class SectorHandovers {
-  /** The deadline of this node's stop, ms; Infinity while it runs. */
+  /** The deadline of this node's stop, ms; Infinity unless the node is stopping. */
   deadlineMs: number = Number.POSITIVE_INFINITY;
   readonly #ports: SectorHandoversPorts;
   /** Leases whose sectors have stopped here and await their release write, with the location of their agents' states. */
@@ -75,7 +78,7 @@ export class SectorHandovers {
     this.#retained.delete(sector);
   }
 
-  /** For each sector that this node still has agents of: the phase that its handover has reached. */
+  /** The phase that the handover has reached, for each sector whose agents are still on this node. */
   unfinished(): HandoverPhase[] {
     const { leases, endpoint } = this.#ports;
     return Array.from({ length: endpoint.topology.sectors }, (_, sector) => sector)
@@ -95,7 +98,9 @@ export class SectorHandovers {
     }
   }
 
-  /** A sector whose states cannot be stored keeps running here, and the handover is retried later. */
+  /**
+   * Whether the sector's states can be stored. If not, the sector keeps running here and the handover is retried later.
+   */
   async #mayHandOver(sector: number, holds: () => boolean): Promise<boolean> {
     const { bus, sectorStates, clock, report } = this.#ports;
     let why =
@@ -133,9 +138,9 @@ export class SectorHandovers {
         },
       });
     } catch (error) {
-      // A lost sector is evicted by its next move, which first waits until the journal's copy is sealed.
+      // If the lease was lost, the handling of that loss stops the agents, after it has closed the journal's copy.
       if (!holds()) return;
-      // Its agents have halted, and only the journal's copy is known to be complete.
+      // The sector's agents have halted, and only the server's copy of the journal is known to have all their states.
       report(
         sector,
         `its handover failed, so this node rejoins as after a crash: ${String(error)}`,
@@ -144,7 +149,7 @@ export class SectorHandovers {
       return;
     }
     endpoint.store?.release(sector);
-    // The next holder continues operations from this node's last reports.
+    // Send the pending progress reports first, because the next holder continues operations from them.
     if (endpoint.store !== undefined) await endpoint.operations.taken.reported;
     if (holds()) this.#released.set(sector, location);
     else if (sectorStates.outdated.has(sector)) sectorStates.reconcile(sector, chunks);

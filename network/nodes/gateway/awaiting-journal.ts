@@ -21,7 +21,10 @@ export class AwaitingJournal {
   readonly #onWritten: (id: number) => void;
   readonly #isCopied: () => boolean;
   readonly #acknowledgements: (() => void)[] = [];
-  /** Flat pairs of id and sender: those waiting for the rings to be written up to `#tails`, and those added since. */
+  /**
+   * Waiting messages, as flat pairs of message id and sender. `#awaited` waits until the workers' journal rings are
+   * written to disk up to the positions in `#tails`. `#next` holds the messages added since those positions were taken.
+   */
   #awaited: number[] = [];
   #next: number[] = [];
   readonly #tails: Int32Array;
@@ -29,7 +32,10 @@ export class AwaitingJournal {
   readonly #waiting = new Map<number, number>();
   readonly #timer = { onTimer: (): void => this.#poll() };
 
-  /** `isCopied`: whether the server has all that is on disk. `onWritten` releases the message with this id. */
+  /**
+   * `isCopied` says whether the server's copy of the journal has everything that is on this node's disk. `onWritten` is
+   * called with a message's id when the message may be sent.
+   */
   constructor(
     thread: ThreadContext,
     journal: JournalHooks,
@@ -52,7 +58,10 @@ export class AwaitingJournal {
     return this.#rings.some(({ tail, head }) => tail !== head) || !this.#isCopied();
   }
 
-  /** Holds a message back if it must wait, and returns whether it did. `isOfTurn`: a turn's durable send or step. */
+  /**
+   * Holds a message back if it must wait, and returns whether it did. It must wait if `isOfTurn` is true (it is a
+   * durable send or a step made by a turn), or if an earlier message of the same sender is waiting.
+   */
   keeps(id: number, sender: number, isOfTurn: boolean): boolean {
     const waiting = this.#waiting.get(sender);
     if (!isOfTurn && waiting === undefined) return false;
@@ -62,7 +71,7 @@ export class AwaitingJournal {
     return true;
   }
 
-  /** Calls `acknowledge` once the server has what is on disk now. */
+  /** Calls `acknowledge` once the server's copy of the journal has everything that is on this node's disk now. */
   whenCopied(acknowledge: () => void): void {
     if (this.#acknowledgements.length === 0 && this.#isCopied()) {
       acknowledge();

@@ -24,7 +24,7 @@ export function divergences(
     const received = codec.decodeBytes(state);
     const { view, ports } = thread;
     if (isNamedRow(view.topology, agent)) {
-      // The row may have another agent here, so there is nothing to compare with.
+      // On this node, the same row may belong to a different named agent, so there is nothing to compare with.
       const { name, revision } = readHead(received as Uint8Array);
       const text = "a node changed this agent after losing its sector; that change is void";
       ports.log.warn({ actor: name, revision }, text);

@@ -14,7 +14,9 @@ import type { ForwardedEvent, RecentNodeEvents } from "./recent-events.ts";
 interface GossipMessage extends RemoteProcess {
   /** Identifies the process; different at each start. */
   readonly origin: string;
-  /** The receiver must discard what it knew about this process, because the history restarts here. */
+  /**
+   * True in the first message to a node. The receiver discards what it knew about the sender, whose history is resent.
+   */
   readonly first: boolean;
   readonly counts: NodeCounts;
   /** Ids of recently replayed dead letters. */
@@ -38,7 +40,7 @@ export interface GossipSources {
   readonly heard: (node: string, events: readonly ForwardedEvent[]) => void;
 }
 
-/** How much has been sent to another node. */
+/** The positions up to which incidents, dead letters, KPIs and events have been sent to one other node. */
 interface Cursor {
   readonly incidents: number;
   readonly letter: number;
@@ -75,11 +77,11 @@ const PROCESSES = 64;
 export class Gossip {
   readonly #sources: GossipSources;
   readonly #codec = PayloadCodec.forwarding();
-  /** By node. */
+  /** By node: how much has been sent to that node. */
   readonly #cursor = new Map<string, Cursor>();
   /** The latest counters of each other live node, by its link key. */
   readonly counts: Map<string, NodeCounts> = new Map();
-  /** By process, including ended ones. */
+  /** What is known about other processes, including ended ones, by their `origin`. */
   readonly #remoteProcesses = new Map<string, RemoteProcess>();
   readonly #shares = new KpiShares();
 
@@ -146,7 +148,7 @@ export class Gossip {
       return { ...one, atMs: one.atMs - offsetMs, node: name };
     };
     const replayed = new Set(message.replayed);
-    // Reinsert at the end, so that the first entry is the one silent for longest.
+    // Reinsert the entry at the end, so that the map's first entry is the process that has been silent for longest.
     this.#remoteProcesses.delete(origin);
     const happened = [
       ...message.incidents.map((each) => ["incident", moved(each)] as const),
@@ -217,7 +219,7 @@ export class Gossip {
 
 function add(status: MeshStatus, counts: NodeCounts): MeshStatus {
   const cascades = [status.lastCascadeMs, counts.lastCascadeMs].filter((ms) => ms !== undefined);
-  // Every node reports a full freeze itself, so add only partial ones.
+  // Every node reports a freeze of the whole mesh itself, so add only the other nodes' partial freezes.
   const parts = (counts.frozen ?? []).filter(({ scope }) => scope !== "all");
   const frozen = [...(status.frozen ?? []), ...parts];
   return {

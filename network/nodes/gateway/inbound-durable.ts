@@ -18,12 +18,15 @@ import type { LaneQueue } from "./lane-queue.ts";
 
 export type DurableName = readonly [origin: number, sequence: number];
 
-/** The durable messages of a sector on its previous node. Each is either reflected in its states or still open. */
+/**
+ * The durable messages that a sector had on its previous node. The `finished` ones are reflected in its agents' states.
+ * The `open` ones have not been handled yet.
+ */
 export interface DurablePast {
   readonly finished: MessageNames;
-  /** Set only if that node was lost. A node that hands a sector over sends these itself. */
+  /** Unhandled messages. Empty unless the previous node was lost: in a handover, that node sends them itself. */
   readonly open: readonly UnfinishedMessage[];
-  /** That node's clock minus ours, ms. */
+  /** The previous node's clock minus ours, ms. */
   readonly offsetMs: number;
 }
 
@@ -31,17 +34,18 @@ export interface DurablePast {
 export const NO_PAST: DurablePast = { finished: [], open: [], offsetMs: 0 };
 
 /**
- * Accepts durable messages from other nodes, including those left by a lost node. Each keeps the name that it has in
- * its sender's journal, and becomes this node's responsibility once it is in the local journal.
+ * Accepts durable messages from other nodes, including those left by a lost node. A message's "name" is the pair of
+ * origin and sequence number that identifies it in every journal. The message becomes this node's responsibility once
+ * it is in the local journal.
  *
- * After a node is lost there may be several copies of a message. Except for those that a successor has taken over, all
- * go to the sector's host, which deduplicates by name and keeps the first.
+ * After a node is lost there may be several copies of a message. Except for those that a successor node has taken over,
+ * all go to the sector's host, which deduplicates by name and keeps the first.
  */
 export class InboundDurable {
-  /** Messages given to the local sectors, and messages that they had finished before moving here. */
+  /** `#accepted` has the messages delivered to local sectors; `#migrated` those that they finished on another node. */
   readonly #accepted = new AcceptedMessages();
   readonly #migrated = new AcceptedMessages(FINISHED_KEPT);
-  /** Earlier messages of this node that a successor finishes. */
+  /** Messages that this node had open when it was declared dead or went down. A successor node finishes them. */
   #leftToSuccessor = new NameMap<true>();
   readonly #superseded: (name: DurableName) => void;
   readonly #thread: ThreadContext;
@@ -50,7 +54,10 @@ export class InboundDurable {
   readonly #frames: FrameRouter;
   readonly #header: Header = emptyHeader();
 
-  /** `superseded` is called when a copy arrives that replaces any copy main holds for another node. */
+  /**
+   * `superseded` is called when a message is accepted for a local agent, so that main drops any copy of the same
+   * message that it still holds for another node.
+   */
   constructor(
     thread: ThreadContext,
     hooks: Pick<Hooks, "inbox">,
@@ -71,8 +78,9 @@ export class InboundDurable {
   }
 
   /**
-   * This node was declared dead or was down, so a successor finishes the messages that its journal had open. That may
-   * be so long ago that no node remembers their names. Any that come back from the successor are treated as new.
+   * Marks `messages` as belonging to a successor node. They were open in this node's journal when it was declared dead
+   * or went down. This node must not send them, because so much time may have passed that no node could deduplicate
+   * them. Any that come back from the successor are treated as new.
    */
   disown(messages: readonly UnfinishedMessage[]): void {
     this.#leftToSuccessor = new NameMap();
@@ -80,7 +88,7 @@ export class InboundDurable {
       this.#leftToSuccessor.set(origin as number, sequence, true);
   }
 
-  /** Adds to the disowned messages, including those that an agent here was given. */
+  /** Marks more messages as belonging to a successor node, even those already delivered to a local agent. */
   discard(messages: readonly CutMessage[]): void {
     for (const { origin, sequence } of messages) {
       this.#leftToSuccessor.set(origin as number, sequence, true);
@@ -104,13 +112,14 @@ export class InboundDurable {
   }
 
   /**
-   * Forgets a message whose agent has left, so that it is new if both return. True if main had given it to the agent.
+   * Forgets a message whose agent has moved to another node, so that the message counts as new if both come back.
+   * Returns true if main had delivered the message to the agent.
    */
   left(name: DurableName): boolean {
     return this.#accepted.delete(...name);
   }
 
-  /** Forgets a sector's messages, because another node already held the sector when they arrived. */
+  /** Forgets which messages a sector has accepted or finished on this node, so that none counts as a duplicate. */
   forget(sector: number): void {
     this.#accepted.forget(sector);
     this.#migrated.forget(sector);
@@ -147,8 +156,8 @@ export class InboundDurable {
   }
 
   /**
-   * Journals a message in main's custody that came from the cut shared by all nodes, making this node responsible for
-   * it. Returns false while the journal is full.
+   * Journals a durable message that is in main's custody and came from the cut that all nodes started from. This node
+   * is then responsible for the message. Returns false while the journal is full.
    */
   promise(slot: number): boolean {
     const journal = this.#journal;
@@ -196,8 +205,9 @@ export class InboundDurable {
   }
 
   /**
-   * `sent` holds the digests of what the message's turn already sent on its previous node. `prepare` fills the header
-   * and the codec's scratch buffer, and returns the encoded length.
+   * Journals a durable message and passes it to its agent's thread, unless it is a duplicate. `sent` holds the digests
+   * of the messages that its turn already sent on the previous node. `prepare` fills the header and the codec's scratch
+   * buffer, and returns the encoded length. `then` is called once the message is on disk.
    */
   #place(
     name: DurableName,
@@ -219,7 +229,7 @@ export class InboundDurable {
         header.operation = origin;
         header.sequence = sequence;
         header.hash = 0;
-        // Also needs room for one entry per send, each no larger than an empty message.
+        // The journal also needs room for one entry per earlier send, each no larger than an empty message.
         if (sent.length > 0 && !journal.hasRoomFor([length, ...sent.map(() => 0)])) return false;
         if (!journal.accept(header, this.#thread.codec, length)) return false;
         if (!this.#frames.place(header, length)) {

@@ -26,7 +26,7 @@ interface ArrivalPorts {
   /** Undefined without a journal. */
   readonly durable: InboundDurable | undefined;
   readonly owed: PendingAcks;
-  /** Calls back once the server has what is on this node's disk now. */
+  /** Calls back once the server's copy of the journal has everything that is on this node's disk now. */
   readonly whenCopied: (then: () => void) => void;
   /** Returns a message that is not for this node to its sender. */
   readonly back: (node: string, id: number) => void;
@@ -52,7 +52,9 @@ export class InboundMessages {
   #block = new MessageBlock();
   /** Pooled because a block that has waited is in the old generation, and freeing it needs a full collection. */
   readonly #spare: MessageBlock[] = [];
-  /** The last waiting run. */
+  /**
+   * The most recently queued run of waiting messages. The next message joins it if it directly follows in the block.
+   */
   #run: WaitingRun | undefined;
 
   constructor(ports: ArrivalPorts) {
@@ -127,7 +129,7 @@ export class InboundMessages {
     durable.take(block, word, offsetMs, () => whenCopied(() => owed.finish(number)));
   }
 
-  /** The queue is bounded, because other nodes limit their unacknowledged messages. */
+  /** Queues a message until its lane has room. The queue is bounded: senders limit their unacknowledged messages. */
   #placeLater(node: string, block: MessageBlock, word: number, offsetMs: number): void {
     const last = this.#run;
     if (last?.block === block && last.behind === word) {
@@ -151,8 +153,9 @@ export class InboundMessages {
   }
 
   /**
-   * With its keys spelled out, a message may be too long for a lane or custody. Re-encoded with shapes, as its sender
-   * had it, it fits unless this node's shape table is full. In that case it becomes a dead letter here.
+   * Accepts a message that is too long for a lane or custody as it arrived. Between nodes, objects are encoded with
+   * their keys spelled out. Re-encoded with shapes (ids that stand for lists of keys), as its sender had it, the
+   * message fits unless this node's shape table is full. In that case it becomes a dead letter here.
    */
   #takeLong(node: string, block: MessageBlock, word: number, offsetMs: number): void {
     const { thread, deadLetterRouter, owed } = this.#ports;

@@ -26,17 +26,17 @@ import {
 import { bytesOf, type OperationRecord, OperationRecords, wordsOf } from "./operation-records.ts";
 import type { SectorMap } from "./sector-map.ts";
 
-/** Polling interval for a wave's gate, ms. */
+/** Interval for polling an operation's gate, which opens when enough sectors have confirmed, ms. */
 const POLL_MS = 2;
-/** Maximum first attempts whose local operation number is remembered. */
+/** Maximum remembered mappings from a remote operation's first attempt to its local operation number. */
 const MAX_ROOTS = 256;
 
 /** How a node commits the outcomes of named agents in other nodes' operations. */
 export interface PartCommits {
   readonly journal: () => JournalHooks | undefined;
-  /** Resolves when no takeover can undo the turns so far, or rejects if the journal fails. */
+  /** Resolves when no takeover can undo the turns that have run so far. Rejects if the journal fails. */
   readonly committed: () => Promise<void>;
-  /** How often this node has lost a sector. */
+  /** A counter that grows whenever this node loses a sector. */
   readonly losses: () => number;
 }
 
@@ -51,7 +51,7 @@ interface TakenPorts {
 /** Runs the local parts of operations started by other nodes. */
 export class InboundOperations {
   readonly records: OperationRecords = new OperationRecords();
-  /** Resolves when the reports so far have been sent. */
+  /** Resolves when all progress reports that are queued so far have been sent to the coordinating nodes. */
   reported: Promise<void> = Promise.resolve();
   readonly #uncommitted: (() => void)[] = [];
   readonly #ports: TakenPorts;
@@ -136,7 +136,7 @@ export class InboundOperations {
       payload: body,
       facts,
       root: root === localId ? undefined : root,
-      // An unreachable threshold, because the originating node counts the confirmations.
+      // A threshold that cannot be reached here: the originating node counts the confirmations and opens the gate.
       threshold: gated ? shares.size + 1 : 0,
       isPart: true,
     };
@@ -165,7 +165,7 @@ export class InboundOperations {
     }
   }
 
-  /** Keeps the order. What waits at the same time shares one wait. */
+  /** Calls `send` once the turns so far are committed, in order. Sends that are queued together share one wait. */
   #afterCommit(send: () => void): void {
     if (this.#uncommitted.push(send) > 1) return;
     this.reported = this.reported
@@ -174,7 +174,7 @@ export class InboundOperations {
         await this.#ports.commits.committed();
         for (const each of sends) each();
       })
-      // The operation then counts these agents as in transit.
+      // If the commit fails, nothing is reported, and the operation counts these agents as TRANSIT.
       .catch(() => {});
   }
 
@@ -231,7 +231,10 @@ export class InboundOperations {
     }
   }
 
-  /** Another node has taken over a lost node's operation, and receives the local parts' reports from now on. */
+  /**
+   * Node `node` has taken over an operation of the lost node `from`, under the new `number`. Sends it the progress of
+   * the local parts; later reports go to it too.
+   */
   #onSuccessor(node: string, from: string, operation: number, number: number): void {
     const record = this.records.pass(from, operation, node, number);
     for (const { shares } of record?.gathers ?? [])
@@ -246,7 +249,7 @@ function moved(plan: SentPlan, byMs: number): SentPlan {
 }
 
 function movedTimes(times: OperationTimes, byMs: number): OperationTimes {
-  // A date that the wall clock has long passed can be before the other clock's origin.
+  // A time long in the past can precede the start of the other clock. Keep it positive, because 0 means "none".
   const move = (ms: number): number => Math.max(1, ms + byMs);
   return {
     arrivalMs: times.arrivalMs === 0 ? 0 : move(times.arrivalMs),

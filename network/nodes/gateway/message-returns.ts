@@ -16,7 +16,10 @@ const KEPT_FLAGS = FrameFlag.VOLATILE | FrameFlag.PROBE | FrameFlag.REDELIVERED 
 
 type ReturnParts = RemoteRepliesParts & { readonly hooks: Pick<Hooks, "inbox"> };
 
-/** The result of a return: forwarded to its agent, already known, no room yet, or undecodable. */
+/**
+ * The result of delivering a held message locally: passed to its agent (`home`), a duplicate (`known`), no room yet
+ * (`full`), or undecodable (`unreadable`).
+ */
 export type Returned = "home" | "known" | "full" | "unreadable";
 
 /**

@@ -31,7 +31,10 @@ export type WriteMessage = (
 export function messageWriter(thread: ThreadContext, payloadReader: PayloadReader): WriteMessage {
   const wire = PayloadCodec.forwarding();
 
-  /** The bytes after the payload: the digests of the turn's sends, and the message's first name. */
+  /**
+   * Returns the bytes that follow the payload: digests of the messages that this message's turn has already sent, and
+   * the identity (sender, sequence number, time) that the message had when it was first sent.
+   */
   function trailAt(memory: FrameMemory, word: number, flags: number): Uint8Array {
     if ((flags & FrameFlag.NAMED) === 0) return bytesOfOwnName(memory, word);
     const { words, bytes } = memory;
@@ -66,8 +69,8 @@ export function messageWriter(thread: ThreadContext, payloadReader: PayloadReade
     const carried = (flags & (CARRIED | FrameFlag.DURABLE)) | FrameFlag.NAMED;
     const word = block.add(id, epoch, frameType(frameKind(type), framePriority(type), carried));
     Frame.setTarget(block.words, word, Frame.target(words, at));
-    // Children are known only on their own node, so name the agent that they belong to. Without a sender, their
-    // messages would pass for the mesh owner's, and their asks would get no answer.
+    // A spawned child is known only on its own node, so give the agent that it belongs to as the sender. Without a
+    // sender, the child's messages would seem to come from the mesh's owner, and its asks would get no answer.
     Frame.setSource(block.words, word, view.routes.homeOf(Frame.source(words, at)));
     Frame.setOperation(block.doubles, word, Frame.operation(doubles, at));
     Frame.setSequence(block.doubles, word, Frame.sequence(doubles, at));

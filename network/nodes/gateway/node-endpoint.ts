@@ -50,9 +50,9 @@ export interface NodeEndpointPorts extends NodeGatewayParts {
 export class NodeEndpoint {
   /** Called when there is something to send to a node. */
   wanted: (node: string) => void = () => {};
-  /** Like `wanted`, for messages that can wait briefly to be batched. */
+  /** Like `wanted`, but for acknowledgements, which can wait briefly to be batched. */
   onAcksPending: (node: string) => void = () => {};
-  /** Whether the server's copy of the journal has all that is on disk. */
+  /** Whether the server's copy of the journal has everything that is on this node's disk. */
   isCopied: () => boolean = () => true;
   /** Deletes the dead letters of these messages, if they have any. */
   dropLetters: (messages: readonly CutMessage[]) => void = () => {};
@@ -62,14 +62,16 @@ export class NodeEndpoint {
   gossip: Gossip | undefined;
   /** The store of named agents; undefined without kinds. */
   readonly store: SharedStore | undefined;
-  /** Grows when another node has taken a sector from this one, and when that sector has stopped here. */
+  /**
+   * Incremented when another node takes a sector from this one, and again when that sector's agents have stopped here.
+   */
   losses = 0;
-  /** When the last such sector stopped, ms. */
+  /** When the agents of the most recently lost sector stopped here, in ms of the mesh clock. */
   lostMs: number = Number.NEGATIVE_INFINITY;
-  /** Sectors that it has lost, and whose agents still run here. */
+  /** Number of sectors that this node has lost, but whose agents still run here. */
   losing = 0;
   readonly rpc: NodeRpc;
-  /** By link key. */
+  /** Each other node's clock minus ours, in ms, by the key of that node's link. */
   readonly #offsets = new Map<string, number>();
   readonly topology: Topology;
   readonly operations: RelayedOperations;
@@ -207,7 +209,7 @@ export class NodeEndpoint {
     return true;
   }
 
-  /** A log of this node has ended, and another node finishes these messages from it. */
+  /** Gives up these durable messages: this node's journal copy was taken over, and another node finishes them. */
   disown(messages: readonly UnfinishedMessage[]): void {
     this.#now();
     this.gateway.disown(messages);
@@ -228,7 +230,7 @@ export class NodeEndpoint {
     this.#thread.nudge();
   }
 
-  /** Another node now has the sector, or none does. */
+  /** Records that a sector has moved to another node or has no host, and reroutes its messages and operations. */
   moved(sector: number, host: SectorHost): void {
     this.#now();
     this.migration.moved(sector, host);
@@ -264,7 +266,7 @@ export class NodeEndpoint {
     }
   }
 
-  /** A node's clock minus ours, as of its last message, ms. */
+  /** Another node's clock minus ours, as of that node's last message, ms. */
   offsetOf(node: string): number {
     return this.#offsets.get(node) ?? 0;
   }
@@ -329,7 +331,7 @@ export class NodeEndpoint {
     return this.rows.adopt(sector, rows, latencyMs, this.#now());
   }
 
-  /** Expires held asks. Called about twice a second. */
+  /** Dead-letters the asks for other nodes whose deadline has passed. Called about twice a second. */
   sweep(): void {
     this.gateway.sweep(this.#now());
   }

@@ -42,20 +42,20 @@ interface Held {
   sector: number;
   /** The destination node, if known. */
   node: string | undefined;
-  /** The node whose send queue it waits in. It may be queued twice if its sector moved away and back. */
+  /** The node in whose send queue the message waits. It may be queued twice if its sector moved away and back. */
   unsentTo: string | undefined;
-  /** See {@link RemoteRows.rowOf}, and whether it is counted there. */
+  /** The registry row whose queue depth includes this message ({@link RemoteRows.rowOf}), while `counted` is true. */
   row: number;
   counted: boolean;
-  /** The name of a durable message. */
+  /** The origin and sequence number that identify a durable message in every journal; null for other messages. */
   name: DurableName | null;
-  /** It is durable and was given to its agent here, so another node may have released its own copy. */
+  /** The message is durable and was delivered to its agent here, so another node may have released its own copy. */
   isTaken: boolean;
-  /** It waits for the journal: see {@link AwaitingJournal}. */
+  /** The message may not be sent until the journal has been replicated: see {@link AwaitingJournal}. */
   isUnwritten: boolean;
-  /** It is a call of a named agent that `node` may have run. Sending it again could run it twice. */
+  /** The message is a call of a named agent that `node` may have run. Sending it again could run it twice. */
   isSentCall: boolean;
-  /** `node` has returned it, and it waits to be sent again. */
+  /** `node` has returned the message undelivered, and the message waits to be sent again. */
   isReturned: boolean;
 }
 
@@ -82,11 +82,11 @@ function nothingHeld(): Held {
 export interface GatewayPorts {
   /** Called when there is something to send to a node. */
   readonly wanted: (node: string) => void;
-  /** Called when there are completions to send to a node, which are less urgent. */
+  /** Called when there are acknowledgements of finished messages to send to a node. They are less urgent. */
   readonly onAcksPending: (node: string) => void;
-  /** Whether the server's copy of the journal has all that is on disk. */
+  /** Whether the server's copy of the journal has everything that is on this node's disk. */
   readonly isCopied: () => boolean;
-  /** How often this node has lost a sector; undefined if answers need not wait for `isCopied`. */
+  /** A counter that grows whenever this node loses a sector; undefined if answers need not wait for `isCopied`. */
   readonly losses: () => number | undefined;
 }
 
@@ -112,9 +112,12 @@ export class NodeGateway implements Gateway {
   readonly #block = new MessageBlock();
   readonly #answers: RemoteReplies;
   readonly #unwritten: AwaitingJournal | undefined;
-  /** By id, in arrival order. */
+  /** The messages held for other nodes, by id, in arrival order. */
   readonly #held = new NumberedEntries(nothingHeld);
-  /** The durable held messages. Names are unique here, or finishing one copy would close the other in the journal. */
+  /**
+   * The held durable messages, by their journal name. Only one copy of each is kept, because finishing one copy would
+   * mark the other as finished in the journal too.
+   */
   readonly #named = new NameMap<Held>();
   /** By node: ids of the messages not yet sent. */
   readonly #unsent = new Map<string, Fifo<number>>();
@@ -151,7 +154,7 @@ export class NodeGateway implements Gateway {
     this.#answers = new RemoteReplies(parts, map, this.#pendingAcks, (node, message, agent) => {
       const losses = isNamedRow(thread.view.topology, agent) ? ports.losses() : undefined;
       if (losses === undefined) this.send(node, message);
-      // After a loss, the caller's node gives the call up as uncertain.
+      // Send no answer if a sector was lost meanwhile. The caller's node then fails the call as uncertain.
       else this.#unwritten?.whenCopied(() => losses === ports.losses() && this.send(node, message));
     });
     this.durable = journal && new InboundDurable(thread, hooks, journal, lanes, superseded);
@@ -216,7 +219,10 @@ export class NodeGateway implements Gateway {
     return true;
   }
 
-  /** Whether a durable message could still be rolled back, or names sends that could (`network/nodes/replication/fenced-turns.ts`). */
+  /**
+   * Whether a durable message must wait for the journal's replication. It must if a takeover could still roll back the
+   * message itself, or the earlier sends that it lists (see `network/nodes/replication/fenced-turns.ts`).
+   */
   #dependsOnCopy([origin]: DurableName, slot: number, isTaken: boolean): boolean {
     if (!isTaken && !isOfMain(origin)) return true;
     const { custody } = this.#thread.view;
@@ -225,7 +231,10 @@ export class NodeGateway implements Gateway {
     return isProvisional || broughtSendsAt(custody, at).length > 0;
   }
 
-  /** Whether it is an agent's call with an idempotency key, which may derive from something that is not yet durable. */
+  /**
+   * Whether the message is a named agent's call with an idempotency key, made while replication is behind. Such a call
+   * must wait, because it may derive from a change that is not yet durable.
+   */
   #isEarlyStep(held: Held, sender: number): boolean {
     const { custody, topology } = this.#thread.view;
     if (!isNamedRow(topology, sender) || !this.#isCall(held) || !this.#unwritten?.isBehind)
@@ -235,7 +244,7 @@ export class NodeGateway implements Gateway {
       const call = this.#parts.payloadReader.decodeAt(custody.words, custody.bytes, at);
       return isCall(call) && fieldsOf(headerOf(call)).idempotencyKey !== undefined;
     } catch {
-      // It becomes a dead letter on its way.
+      // An undecodable message need not wait: it becomes a dead letter when it is sent.
       return false;
     }
   }
@@ -302,7 +311,8 @@ export class NodeGateway implements Gateway {
     const { words } = this.#thread.view.custody;
     const type = Frame.type(words, held.slot + SLOT_FRAME);
     if ((frameFlags(type) & FrameFlag.SHARED) !== 0) {
-      // That node has it from the shared cut and is responsible for it. The local journal has no entry for it.
+      // The destination node has this message from the cut that all nodes started from, and is responsible for it. The
+      // local journal has no entry for it.
       Frame.clearFlags(words, held.slot + SLOT_FRAME, PROMISED);
       this.#end(held.id, held.slot);
       return;
@@ -334,7 +344,7 @@ export class NodeGateway implements Gateway {
     for (const [, held] of this.#held) {
       if (held.sector !== sector) continue;
       const at = held.slot + SLOT_FRAME;
-      // The agent's row now belongs to its thread, or to main again.
+      // The agent's queue depth is counted by its thread if the sector is now local, and otherwise by main.
       if (this.#map.isHere(sector)) held.counted = false;
       else if (!held.counted) held.counted = this.#rows.count(held.row, Frame.length(words, at), 1);
       const isDurable = Frame.has(words, at, FrameFlag.DURABLE);
@@ -417,7 +427,7 @@ export class NodeGateway implements Gateway {
     return out;
   }
 
-  /** The ids by which other nodes know these asks from main. */
+  /** Maps the local numbers of asks that main has made to the message ids by which other nodes know those asks. */
   idsOf(asks: readonly number[]): number[] {
     const { custody, topology } = this.#thread.view;
     const { words, doubles } = custody;
@@ -461,7 +471,10 @@ export class NodeGateway implements Gateway {
     }
   }
 
-  /** This node was declared dead. Others may have finished its durable messages, so these wait for replication. */
+  /**
+   * Called when this node was declared dead. Other nodes may have finished its durable messages, so those are held back
+   * until the journal's replication has caught up.
+   */
   withhold(): void {
     const { words } = this.#thread.view.custody;
     for (const [id, held] of this.#held) {
@@ -481,7 +494,7 @@ export class NodeGateway implements Gateway {
     }
   }
 
-  /** Resolves once the server has what is on this node's disk now. */
+  /** Resolves once the server's copy of the journal has everything that is on this node's disk now. */
   copied(): Promise<void> {
     return new Promise((resolve) =>
       this.#unwritten ? this.#unwritten.whenCopied(resolve) : resolve(),
@@ -524,7 +537,10 @@ export class NodeGateway implements Gateway {
     }
   }
 
-  /** Handles BACK from another node. The messages are rerouted after a delay, when their sectors may be located. */
+  /**
+   * Handles messages that another node has returned undelivered (BACK). They are rerouted after a delay, by which time
+   * their sector's new host may be known.
+   */
   onReturned(node: string, ids: readonly number[]): void {
     const { wheel, nowMs } = this.#thread;
     const again = ids.filter((id) => this.#held.get(id)?.node === node);

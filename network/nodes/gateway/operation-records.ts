@@ -16,14 +16,14 @@ export interface OperationRecord {
   plan: SentPlan;
   /** The encoded payload for the agents. */
   readonly payload: Uint8Array;
-  /** This and the next field arrive right after the plan. */
+  /** The operation's metadata and its `targets`. Both arrive in a separate message, right after the plan. */
   about?: SentAbout;
   readonly targets: TargetTuple[];
   /** The operation's parts in this node's sectors. */
   readonly gathers: Gather[];
-  /** Enough sectors have confirmed. */
+  /** Enough sectors have confirmed the operation for it to be delivered to the agents, or it needs no confirmation. */
   isOpen: boolean;
-  /** The number under which this node journals its outcomes, if it does. */
+  /** The number under which this node journals the outcomes of the operation; undefined if it does not journal them. */
   journaledAs?: number;
 }
 
@@ -134,7 +134,10 @@ export class OperationRecords {
     evictOldest(this.#outcomes, MAX_IDS);
   }
 
-  /** Marks in a share the agents that had finished according to the previous host's journal. */
+  /**
+   * Marks in `share`, one sector's part of an operation, the agents that had finished according to the previous host's
+   * journal. `holds` says whether READY agents wait until T before they act.
+   */
   recall(messageId: string, share: SectorShare, holds: boolean): void {
     const { agents } = share;
     const from = share.sector * agents;

@@ -8,22 +8,22 @@ import type { FrameMemory } from "../../../mailbox/ring.ts";
 import { LaneQueue } from "./lane-queue.ts";
 import type { RemoteRows } from "./remote-rows.ts";
 
-/** Maximum messages held for other nodes. Beyond it, remote agents count as full. */
+/** Maximum messages held for other nodes. Beyond it, senders see the mailboxes of remote agents as full. */
 const MAX_HELD = 32_768;
 /** Backpressure ends when the number held falls to this fraction of its peak. */
 const ROOM_AGAIN = 1 / 2;
 /** Memory overhead per queued message in addition to its frame, bytes. */
 const ENTRY_BYTES = 256;
-/** If no message finishes for this long, their receivers may themselves be blocked by backpressure, ms. */
+/** If no held message finishes for this long, assume that the receivers are themselves blocked by backpressure, ms. */
 const TIMEOUT_MS = 100;
 
 /**
- * Overflow queue for messages to other nodes while main's custody is full. Left on their lanes they would block the
- * completions of inbound messages behind them, which other nodes may need before they can finish ours.
+ * Overflow queue for messages to other nodes while main's custody is full. Left on their lanes, these messages would
+ * block the completions of inbound messages behind them, which other nodes may need before they can finish ours.
  *
- * While anything is queued here, remote agents count as full, and messages for them wait in their senders' overflow. If
- * no message finishes, however, the held ones are for agents that are slow or await one of those that wait. Messages are
- * then admitted until one finishes, or the queue reaches the threads' combined backlog limit.
+ * While anything is queued here, remote agents count as full, and messages for them wait with their senders. That can
+ * deadlock: a remote agent may be waiting for one of the blocked messages. So if no held message finishes for a while,
+ * new messages are admitted until one finishes, or until the queue reaches the threads' combined backlog limit.
  */
 export class OutboundOverflow implements DepartureQueue {
   readonly #rows: RemoteRows;
@@ -35,7 +35,7 @@ export class OutboundOverflow implements DepartureQueue {
   readonly #frame: FrameMemory;
   #bytes = 0;
   #held = 0;
-  /** Peak number held since backpressure began; 0 without backpressure. */
+  /** Peak number of held messages since backpressure began; 0 without backpressure. */
   #maxHeld = 0;
   /** A message has finished since the last check. */
   #hasEnded = false;
@@ -88,13 +88,13 @@ export class OutboundOverflow implements DepartureQueue {
     return true;
   }
 
-  /** A message was added. `held` is the new total. */
+  /** Called when main begins to hold a message for another node. `held` is the new number of held messages. */
   begun(held: number): void {
     this.#held = held;
     if (held >= MAX_HELD) this.#updateBackpressure();
   }
 
-  /** A message has finished. `held` is the new total. */
+  /** Called when a held message has finished. `held` is the new number of held messages. */
   ended(held: number): void {
     this.#held = held;
     this.#hasEnded = true;

@@ -14,7 +14,7 @@ type Entry = { -readonly [Key in keyof Owed]: Owed[Key] };
 /** Tracks unfinished inbound messages by a local number, and the completions still to be sent. */
 export class PendingAcks {
   readonly #wanted: (node: string) => void;
-  /** By number minus {@link GATEWAY_IDS}. */
+  /** The unfinished inbound messages, by their local number minus {@link GATEWAY_IDS}. */
   readonly #entries = new NumberedEntries<Entry>(() => ({ node: "", id: 0, isAsk: false }));
   /** By node: the first and last id of each range of finished messages. */
   readonly #finished = new Map<string, number[]>();

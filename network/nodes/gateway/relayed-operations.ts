@@ -33,7 +33,7 @@ import type { NodeGateway } from "./node-gateway.ts";
 import { bytesOf, wordsOf } from "./operation-records.ts";
 import type { SectorMap } from "./sector-map.ts";
 
-/** Polling interval for a wave's gate, ms. */
+/** Interval for polling an operation's gate, which opens when enough sectors have confirmed, ms. */
 const POLL_MS = 2;
 /** Size limit for the bitmaps in one message, bytes. */
 const MAX_SHARE_BYTES = 256 * 1024;
@@ -43,22 +43,22 @@ const AGAIN_MS = 50;
 const MAX_LOST = 64;
 /** Flags that apply only on the originating node. */
 const LOCAL_FLAGS = OperationFlag.JOURNALED | OperationFlag.CARRIED;
-/** Stands for this node when it resumes an operation in which it has parts itself. */
+/** The node key that stands for this node, used when it resumes an operation in which it has parts itself. */
 export const HERE = "";
 
 /** A local operation with parts on other nodes. */
 interface Sent {
   readonly gather: Gather;
   readonly about: GatherAbout | undefined;
-  /** Encoded when it is first sent. */
+  /** The operation's message, encoded when it is first sent to another node. */
   payload: Uint8Array | undefined;
-  /** By sector: the node that has its part. */
+  /** By sector: the node that runs that sector's part of the operation. */
   readonly nodeOf: Map<number, string>;
   /** Parts to send together at the end of the cycle. */
   readonly waiting: Map<string, SectorShare[]>;
-  /** Nodes that could resume the operation. */
+  /** Nodes that have received a record of the operation, and could resume it if this node were lost. */
   readonly keepers: Set<string>;
-  /** The last gate state that was sent. */
+  /** The last state of the operation's confirmation gate that was sent to the other nodes. */
   reportedGate: number;
   /** The operation's previous owner, until the takeover is announced. */
   adopted: AdoptedOperation | undefined;
@@ -73,9 +73,9 @@ export interface AdoptedOperation {
   readonly operation: number;
   /** The hosts of the parts still running. */
   readonly hosts: ReadonlyMap<number, string>;
-  /** Other nodes that have a record of it. */
+  /** Other nodes that have a record of the operation. */
   readonly keepers: readonly string[];
-  /** Enough sectors had confirmed. */
+  /** Enough sectors had confirmed the operation for it to be delivered to the agents. */
   readonly isOpen: boolean;
 }
 
@@ -85,8 +85,8 @@ export interface AdoptedOperation {
  * to resume the operation.
  *
  * When a sector moves, its part follows with its progress: finished agents are not asked again, interrupted ones are,
- * and READY ones act on the new node. If the node dies instead, fixed agents that had acted without being reported are
- * asked twice. Its journal has the outcomes of named ones.
+ * and READY ones act on the new node. If a node dies instead, its fixed agents that had acted without being reported
+ * are asked twice. Named agents are not, because the dead node's journal has their outcomes.
  */
 export class RelayedOperations implements GatherRelay {
   readonly #thread: ThreadContext;
@@ -180,7 +180,10 @@ export class RelayedOperations implements GatherRelay {
     return true;
   }
 
-  /** This node was declared dead. Its successor sends the open parts now, and agents would act for both. */
+  /**
+   * Called when this node was declared dead. Its successor now sends the unfinished parts of its operations, so this
+   * node stops sending them. Otherwise agents would act twice.
+   */
   onDeclaredDead(): void {
     for (const sent of this.#sent.values()) sent.isSuperseded = sent.keepers.size > 0;
   }
@@ -315,7 +318,7 @@ export class RelayedOperations implements GatherRelay {
     return this.#thread.view.gates.state(gate, operation);
   }
 
-  /** Notifies the nodes when the gate leaves the waiting state. */
+  /** Tells the other nodes as soon as the operation's confirmation gate has opened, failed or been cancelled. */
   #watchGate(sent: Sent): void {
     const { wheel, nowMs } = this.#thread;
     const { operation } = sent.gather;
@@ -350,7 +353,7 @@ export class RelayedOperations implements GatherRelay {
     this.#tellAll(sent, [NodeKind.OVER, operation, this.#thread.view.gates.wasAborted(gather)]);
   }
 
-  /** Records that a node or its link is lost. The node with the orchestrator role finds out which. */
+  /** Records that a node, or only the link to it, is lost. The node with the orchestrator role finds out which. */
   onNodeGone(node: string): void {
     this.lost.add(node);
     evictOldest(this.lost, MAX_LOST);

@@ -81,7 +81,10 @@ export class RemoteReplies {
     else this.#parts.outbox.posts.replyControl(Frame.target(words, at), asker, id, value);
   }
 
-  /** Handles a reply on one of main's lanes. False if it is for neither a remote agent nor a departing one. */
+  /**
+   * Handles a reply on one of main's lanes. Returns false if the asker is neither on another node nor in a sector that
+   * is leaving this one.
+   */
   give(ring: FrameMemory, word: number): boolean {
     const { words, doubles } = ring;
     const number = Frame.operation(doubles, word);

@@ -30,7 +30,7 @@ import type { SectorMap } from "./sector-map.ts";
  */
 const ROW_BYTES = 4 + 2 + 6 * 4 + 2 + 4 + 4 + 4 * 2;
 const ROW_WORDS = ROW_BYTES / 4;
-/** The presence is above the state in its byte. */
+/** Bits that an agent's state takes in its byte. The agent's presence is stored in the bits above them. */
 const STATE_BITS = 3;
 /** The route marks set by an agent's host: circuit breakers, partial freezes, and agents joining or leaving. */
 const GOSSIPED_MARKS =
@@ -110,7 +110,7 @@ export class RemoteRows {
   readonly leaving: Set<number> = new Set();
   /** Sectors whose rows have been received from other nodes. */
   readonly #known = new Set<number>();
-  /** Sectors whose latest population is known, because this node ran them or heard from their host. */
+  /** Sectors for which it is known which agents exist, because this node ran the sector or heard from its host. */
   readonly populationKnown: Set<number> = new Set();
   /** Sectors whose rows are currently unknown. */
   readonly vacated: Set<number> = new Set();
@@ -134,7 +134,10 @@ export class RemoteRows {
     return this.#map.isHere(sector) || this.leaving.has(sector);
   }
 
-  /** The row in which the frame at `word` is counted: its target's, or for a call the one that its name picks. */
+  /**
+   * The registry row whose queue depth counts the frame at `word`. That is the target's row, except for a call of a
+   * named agent, where the hash of the agent's name selects the row.
+   */
   rowOf({ words, bytes }: Pick<FrameMemory, "words" | "bytes">, word: number): number {
     const { topology } = this.#view;
     const target = Frame.target(words, word);
@@ -170,7 +173,9 @@ export class RemoteRows {
     }
   }
 
-  /** Held calls whose name cannot be read are counted in the row of their sector's coordinator. */
+  /**
+   * Resets the queue counters of a sector's coordinator, which count the held calls whose agent name cannot be read.
+   */
   #uncountCalls(sector: number): void {
     const { topology, registry } = this.#view;
     registry.queueDepth[coordinatorOf(topology, sector)] = 0;
@@ -213,7 +218,7 @@ export class RemoteRows {
     for (let agent = from; agent < from + agentsPerSector; agent++) {
       const state = registry.state[agent];
       if (state !== VACANT_SLOT && !(isOfCut && isOver(state))) registry.state[agent] = NOT_STARTED;
-      // Its breaker and freeze marks belonged to the previous host.
+      // Clear the agent's circuit breaker and freeze marks, which belonged to the previous host.
       this.#mark(agent, routes.marks[agent] & RouteMark.OUTSIDE);
     }
   }

@@ -6,7 +6,7 @@ import { coordinatorOf } from "../../../coordination/topology/topology.ts";
 export interface SectorHost {
   /** Undefined if the sector is local or has no known host. */
   readonly node: string | undefined;
-  /** The lease epoch. */
+  /** The epoch of the sector's lease, which grows each time the sector gets another host. */
   readonly epoch: number;
 }
 
@@ -63,7 +63,7 @@ export class SectorMap {
     return this.#passingMs[sector] > nowMs;
   }
 
-  /** Notes when a sector's agents were told to start; undefined once they have. */
+  /** Records when a sector's agents were told to start. Pass undefined once they have started. */
   setStarting(sector: number, nowMs: number | undefined): void {
     if (nowMs === undefined) this.#startingMs.delete(sector);
     else this.#startingMs.set(sector, nowMs + STARTING_MS);
@@ -92,7 +92,10 @@ export class SectorMap {
     placement[coordinatorOf(topology, sector)] = thread;
   }
 
-  /** Like `place`, for commands to the sector's cluster leads. These reach the thread until it releases the sector. */
+  /**
+   * Like `place`, but routes the commands for the sector's cluster leads. It is separate because commands must reach
+   * the thread until the thread has released the sector.
+   */
   placeLeads(sector: number, here: boolean): void {
     const { placement, topology } = this.#view;
     const { clustersPerSector, leadBase } = topology;

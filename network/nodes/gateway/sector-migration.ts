@@ -46,9 +46,9 @@ export function isEmptyChunk({ states, names = [] }: StateChunk): boolean {
 /** What a sector's agents start from: the given states, this node's own earlier ones, or the cut's. */
 export type SectorStart = readonly StateChunk[] | "own" | "cut";
 
-/** The lease under which a sector starts here. */
+/** The lease under which a sector starts on this node. */
 export interface Tenure {
-  /** Whether this node still holds it. */
+  /** Whether this node still holds the lease. */
   holds(): boolean;
   /** Resolves when the agents' states would survive the loss of this node, or with false if the sector was lost. */
   settle(): Promise<boolean>;
@@ -65,9 +65,12 @@ export type HandoverPhase =
 
 /** How a sector leaves this node. */
 export interface Departure {
-  /** Maximum time for its agents to finish their messages, ms. */
+  /** Maximum time for the sector's agents to finish their messages, ms. */
   readonly drainMs: number;
-  /** Stores their final states. It runs before the stop is journaled, because until then the journal must have them. */
+  /**
+   * Stores the agents' final states for the next host. Called before the agents' stop is journaled, because the journal
+   * must keep the states until they are stored.
+   */
   keep(states: readonly StateChunk[]): Promise<void>;
   onPhase(phase: HandoverPhase): void;
 }
@@ -75,7 +78,8 @@ export interface Departure {
 /** Observes sectors that arrive on this node or leave it. */
 export interface SectorListener {
   /**
-   * A sector is arriving, and this node does not know its population: it has neither run it nor heard from its host.
+   * Called before a sector arrives if this node does not know which agents the sector has, because this node has
+   * neither run the sector nor heard from its host.
    */
   beforeArrival(sector: number): void;
   /** The sector's agents are about to start, and are not reachable yet. */
@@ -145,10 +149,11 @@ export class SectorMigration {
     this.listener?.onArrival(sector);
     map.place(sector, true);
     map.setStarting(sector, thread.nowMs);
-    // This arrives before the messages, because commands use the urgent lane, which is read first.
+    // The start command arrives before the held messages, because commands use the urgent lane, which is read first.
     const kind = typeof states === "string" ? states : states.length === 0 ? "none" : "given";
     const started = this.#commandClusters(sector, "move-in", kind);
-    // Adopt these first. They are the oldest, and other nodes' copies do not record what their turns already sent.
+    // Adopt the lost node's open messages first. They are the oldest, and other nodes' copies of them do not record
+    // what their turns already sent.
     for (const message of past.open) gateway.durable?.adopt(message, past.offsetMs);
     gateway.moved(sector);
     thread.nudge();
@@ -175,7 +180,7 @@ export class SectorMigration {
     // Same host, possibly under a new epoch: messages in flight must not be sent twice.
     if (host.node !== undefined && host.node === before.node) return;
     if (host.node === undefined) rows.vacate(sector);
-    // The other node may change its population.
+    // The new host may add or remove agents, so this node no longer knows which exist.
     else rows.populationKnown.delete(sector);
     gateway.moved(sector);
   }
@@ -205,7 +210,7 @@ export class SectorMigration {
 
   /**
    * Stops the agents of a sector whose lease this node has lost. Returns their last states, which serve only to report
-   * conflicts: the next holder continues from the journal's copy.
+   * conflicts: the next holder continues from the server's copy of this node's journal.
    */
   async evict(sector: number): Promise<readonly StateChunk[]> {
     const { map, rows, thread } = this.#ports;
@@ -269,11 +274,14 @@ export class SectorMigration {
     const clusters = clustersOf(this.#ports.thread.view.topology, sector);
     const chunks = clusters.map(async ({ from, to }) => this.#statesOf(from, to, isLast));
     const all = (await Promise.all(chunks)).flat();
-    // If any agent has state, include the empty chunks too, so that they override older states.
+    // If any agent has state, include the empty chunks too, so that they override older states on the next host.
     return all.every(isEmptyChunk) ? [] : all;
   }
 
-  /** Splits the range in halves if the worker cannot answer for all of it, which is usually too large for one message. */
+  /**
+   * Reads the states of a range of agents. If that fails, usually because the answer is too large for one message,
+   * reads each half of the range separately.
+   */
   async #statesOf(from: number, to: number, isLast: boolean): Promise<StateChunk[]> {
     try {
       const request = { verb: "states", from, to, isLast } as const;

@@ -35,7 +35,7 @@ const START_TRIES = 3;
 /** Log entries fetched per batch. */
 const ENTRIES_AT_ONCE = 1_000;
 
-/** The sizes of the streams in an account that requires a size, bytes. */
+/** Sizes of the streams, in bytes. Used only if the NATS account requires each stream to have a size. */
 const RECORDS_BYTES = 16 * 1024 * 1024;
 const STATES_BYTES = 1024 * 1024 * 1024;
 const LOGS_BYTES = 1024 * 1024 * 1024;
@@ -67,7 +67,7 @@ export async function openJetStream(
   const seen = new SeenRecords();
   /** The bucket of states; undefined when it must be reopened. */
   let states: Promise<Bucket> | undefined;
-  /** The bucket's creation time by the server's clock. A different time means a different bucket. */
+  /** The bucket's creation time by the server's clock, ms. If it changes, the bucket was lost and created again. */
   let bucketMs = Number.NaN;
   let listener: RecordListener | undefined;
   /** Whether the last append found the log stream full. */
@@ -75,7 +75,7 @@ export async function openJetStream(
   let closed = false;
   /** Generation of the current watch. Earlier watches stop. */
   let currentWatch = 0;
-  /** The records are being read again. */
+  /** True while the records are being read again, after a reconnect or a suspected loss of writes. */
   let isReopening = false;
   const kvm = await nats.jetStream();
   try {
@@ -96,13 +96,14 @@ export async function openJetStream(
         await nats.openFrames();
         break;
       } catch (error) {
-        // A server announces each of its addresses, so a cluster may be smaller than it seems.
+        // A server announces each of its addresses, so a cluster may have fewer servers than it seems. If it keeps
+        // refusing the number of replicas, fall back to one.
         isSmall ||= tries > max / 3 && (error as { code?: number }).code === NO_PEERS;
         if (tries >= max) throw error;
         await new Promise((resolve) => setTimeout(resolve, AGAIN_MS));
       }
     }
-    // The server of a reconnect may be a different one, or may have lost its data.
+    // Read everything again after a reconnect: the server may be a different one, or may have lost its data.
     nats.onConnection((isConnected) => (isConnected ? reopen() : listener?.onConnection(false)));
   }
 
@@ -121,7 +122,8 @@ export async function openJetStream(
         { stream: streamInfo.config.name },
         "the mesh's streams have one replica on a NATS cluster: raise it with `nats stream edit --replicas 3`",
       );
-    // Only for a new bucket. In a cluster the log stream has its own leader, and a reconnect must not wait for it.
+    // Create the log stream only with a new bucket. In a cluster that stream has its own leader, and a reconnect must
+    // not wait for it.
     if (isAnother) await makeLogs(manager);
     bucketMs = madeMs;
     records = bucket;
@@ -184,7 +186,9 @@ export async function openJetStream(
     }
   }
 
-  /** The server may have lost some streams and kept the bucket. */
+  /**
+   * Creates the log stream and the bucket of states if they are missing: a server can lose them and keep the records.
+   */
   async function restoreStreams(): Promise<void> {
     try {
       await makeLogs(kvm());
@@ -194,7 +198,7 @@ export async function openJetStream(
     }
   }
 
-  /** Calls `moved` after each step, to signal progress. */
+  /** Reads all records, then watches them for changes. Calls `moved` after each step, to signal progress. */
   async function readAndFollow(moved = (): void => {}): Promise<void> {
     const bucket = records as Bucket;
     const watching = currentWatch;
@@ -245,7 +249,10 @@ export async function openJetStream(
     }
   }
 
-  /** States use a separate, unwatched bucket. A sector's handoff stays there until the next one replaces it. */
+  /**
+   * Runs `act` on the separate, unwatched bucket for agent states. The states that a sector hands over stay there until
+   * its next handover replaces them.
+   */
   async function withStates<T>(act: (bucket: Bucket) => Promise<T>): Promise<T> {
     states ??= createBucket(`${mesh}-states`, STATES_BYTES);
     try {

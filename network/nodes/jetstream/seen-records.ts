@@ -13,32 +13,41 @@ export interface RecordVersion {
  */
 export class SeenRecords {
   readonly #revisions = new Map<string, number>();
-  /** By key, the revision of a record that the server has in the place of a newer one. */
+  /** By key: the revision of an outdated record that the server serves because it has lost the newer one. */
   readonly #stale = new Map<string, number>();
   #newestMs = Number.NEGATIVE_INFINITY;
 
-  /** A record was read or written. `writtenMs` is not known of this node's own writes. */
+  /** Notes that a record was read or written. `writtenMs` is unknown for this node's own writes. */
   note(key: string, revision: number, writtenMs: number = Number.NEGATIVE_INFINITY): void {
     this.#revisions.set(key, Math.max(revision, this.#revisions.get(key) ?? 0));
     this.#newestMs = Math.max(this.#newestMs, writtenMs);
   }
 
-  /** Whether this version is older than one that was seen. Its revision counts, its content does not. */
+  /**
+   * Whether this version is older than one seen before. If so, use its revision for the next write, but not its
+   * content.
+   */
   isStale({ key, revision }: RecordVersion): boolean {
     return this.#stale.get(key) === revision;
   }
 
-  /** Call before reading all records, and pass the result to {@link compare}: writes may go on meanwhile. */
+  /**
+   * The revisions seen so far. Call it before reading all records, because writes may continue during the read, and
+   * pass the result to {@link compare}.
+   */
   snapshot(): ReadonlyMap<string, number> {
     return new Map(this.#revisions);
   }
 
-  /** Whether `records` lack a write that was seen `before`. If so, their revisions count from now on. */
+  /**
+   * Whether the server has lost writes: `records` lack a revision that is in `before`. If so, the revisions seen so far
+   * are forgotten, and outdated records are marked as stale.
+   */
   compare(before: ReadonlyMap<string, number>, records: readonly RecordVersion[]): boolean {
     const found = new Map(records.map((record) => [record.key, record.revision]));
     if ([...before].every(([key, revision]) => (found.get(key) ?? 0) >= revision)) return false;
     for (const { key, revision, writtenMs } of records) {
-      // A lower revision with a later time was written by a node that has recovered sooner.
+      // A record with a lower revision but a later time is not stale: a node that recovered sooner has rewritten it.
       const isOlder = revision < (this.#revisions.get(key) ?? 0) && writtenMs <= this.#newestMs;
       if (isOlder) this.#stale.set(key, revision);
       else if (this.#stale.get(key) !== revision) this.#stale.delete(key);
@@ -48,7 +57,7 @@ export class SeenRecords {
     return true;
   }
 
-  /** The bucket is a new one. */
+  /** Forgets everything. Call it when the bucket has been replaced by a new one. */
   clear(): void {
     this.#revisions.clear();
     this.#stale.clear();

@@ -9,7 +9,10 @@
  */
 import type { SharedConfig } from "../../../api/mesh/node-api.ts";
 
-/** What a node can read: from 2 the headers of calls, from 3 patched records, from 4 stored arguments and watched queries. */
+/**
+ * The version of the protocol between nodes, which says what a node can read. Version 2 adds the headers of calls, 3
+ * adds patched records, and 4 adds stored arguments and watched queries.
+ */
 export const NODE_PROTOCOL = 4;
 
 /** A node's heartbeat record. `dead` is written by another node, or by the node itself when it leaves. */
@@ -21,7 +24,7 @@ export interface NodeRecord {
   readonly leaseMs: number;
   /** See {@link NODE_PROTOCOL}. Absent for a node of version 0.1.0. */
   readonly protocol?: number;
-  /** Whether it reaches NATS. Absent with JetStream, and for a node of version 0.2.0 or earlier. */
+  /** Whether the node is connected to NATS. Absent with JetStream, and for a node of version 0.2.0 or earlier. */
   readonly connected?: boolean;
 }
 
@@ -44,14 +47,17 @@ export interface LeaseRecord {
    * the sector, and updates it before the agents start.
    */
   readonly states?: string | number;
-  /** A feature that the sector's agents may need, and that some node has lacked. See `sector-needs.ts`. */
+  /** A code feature that a node should have to run this sector's agents. Set once some node has lacked it. */
   readonly needs?: string;
 }
 
 /** Any record in the bucket. */
 export type BucketRecord = NodeRecord | LeaseRecord | SharedConfig;
 
-/** Renewals per lease, and the factor by which other nodes wait longer than a lease. */
+/**
+ * `RENEWALS` is how often a node renews its lease within one lease duration. Other nodes wait `MARGIN` times that
+ * duration before they declare it dead.
+ */
 export const RENEWALS = 4;
 export const MARGIN = 1.25;
 

@@ -11,9 +11,12 @@ export class LocalLease {
   #nextMs = Number.NEGATIVE_INFINITY;
   /** Deadline for the reply to the current renewal. */
   #awaitedMs = Number.NEGATIVE_INFINITY;
-  /** Until when no other node can declare this one dead, by its own clock, ms; -Infinity before the first renewal. */
+  /**
+   * Until this time, no other node can declare this node dead. In ms of this node's clock; -Infinity before the first
+   * renewal.
+   */
   validUntilMs: number = Number.NEGATIVE_INFINITY;
-  /** Like {@link validUntilMs}, by the renewals passed to {@link watched} alone. */
+  /** Like {@link validUntilMs}, but counts only the renewals that were passed to {@link watched}. */
   watchedUntilMs: number = Number.NEGATIVE_INFINITY;
 
   constructor(leaseMs: number) {
@@ -28,7 +31,8 @@ export class LocalLease {
   /** The beat of the renewal that is due now; undefined if none is. */
   renew(nowMs: number): number | undefined {
     if (nowMs < Math.max(this.#awaitedMs, this.#nextMs)) return undefined;
-    // If the server dies with this write, no reply comes, and the next server may not have it.
+    // Stop waiting for the reply after half a lease. If the server dies during this write, no reply comes, and the next
+    // server may not have the write.
     this.#awaitedMs = nowMs + this.#leaseMs / 2;
     this.#nextMs = nowMs + this.#leaseMs / RENEWALS;
     const beat = this.next();

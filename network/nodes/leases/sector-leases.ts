@@ -45,7 +45,7 @@ export interface LeaseOptions extends Pick<NodeOptions, "expected" | "patienceMs
 /** A node as this one sees it. */
 export interface SeenNode extends NodeRecord {
   readonly name: string;
-  /** When its record last changed, by this node's clock. */
+  /** When the node's record last changed, in ms of this node's clock. */
   readonly changedMs: number;
   readonly sectors: number;
 }
@@ -57,16 +57,16 @@ interface LeaseEntry {
   writing: boolean;
   /** This node holds the lease and is handing it over. */
   leaving: boolean;
-  /** Since when the record has been deleted or overwritten with something else; NaN while it is intact. */
+  /** When the record was deleted or overwritten with something invalid, ms; NaN while the record is intact. */
   foreignMs: number;
-  /** A feature that this node has found it lacks for the sector, until the record says so. */
+  /** A code feature that the sector needs and this node lacks. It is written to the lease's record. */
   needs?: string | undefined;
 }
 
 /** A node whose records fail authentication. */
 interface Stranger {
   readonly revision: number;
-  /** How often its record has changed. */
+  /** How often the node's record has changed. More than once means that the node is alive. */
   readonly changes: number;
 }
 
@@ -87,8 +87,8 @@ export class SectorLeases {
   readonly #lease: LocalLease;
   #joinedMs = Number.NaN;
   /**
-   * The server has lost its data, and this node belonged to the earlier mesh. For a sector without a record, the node
-   * that has its states may still join.
+   * True if the server has lost its data and this node belonged to the mesh before that. The node then waits before it
+   * claims a sector without a record, because the node that has that sector's states may still join.
    */
   isReturning = false;
   #draining = false;
@@ -115,7 +115,7 @@ export class SectorLeases {
     return this.#options.name;
   }
 
-  /** Until when no other node can declare this one dead, by its own clock, ms. */
+  /** Until this time, no other node can declare this node dead. In ms of this node's clock. */
   get validUntilMs(): number {
     return this.#lease.validUntilMs;
   }
@@ -167,7 +167,10 @@ export class SectorLeases {
     return this.#entries[leaseId].record?.states;
   }
 
-  /** The write that changes the location of a sector's states. Undefined if a write is in flight or it is not held. */
+  /**
+   * Returns the write that changes where a sector's states are stored. Returns undefined if another write is in flight,
+   * or if this node does not hold the lease.
+   */
   moveStates(leaseId: number, states: LeaseRecord["states"]): LeaseWrite | undefined {
     const { record, writing } = this.#entries[leaseId];
     if (record === undefined || !this.holds(leaseId) || writing) return undefined;
@@ -283,25 +286,28 @@ export class SectorLeases {
     return this.#write(leaseId, recordOf({ epoch: this.epochOf(leaseId) }, states));
   }
 
-  /** Notes that a sector needs a feature that this node's code lacks. It moves once a node has that. */
+  /**
+   * Notes that a sector needs a feature that this node's code lacks. The sector moves once another node has the
+   * feature.
+   */
   require(leaseId: number, feature: string): void {
     if (this.holds(leaseId)) this.#entries[leaseId].needs = feature;
   }
 
-  /** Those of the nodes `up` that have what a sector needs; all of them if none has. */
+  /** The nodes in `up` that have the code feature that a sector needs; all of `up` if none has it. */
   #candidates(leaseId: number, up: readonly SeenNode[]): readonly SeenNode[] {
     const { record, needs = record?.needs } = this.#entries[leaseId];
     return ableNodes(this.#options.code, up, needs);
   }
 
-  /** The feature that a lease should name while this node holds it. */
+  /** The code feature that this node should record in the lease as required for the sector. */
   #needsOf(leaseId: number, nodes: readonly SeenNode[]): string | undefined {
     const { record, needs } = this.#entries[leaseId];
     if (leaseId === this.#options.sectors) return undefined;
     return needs ?? strictestFeature(this.#options.code, nodes, record?.needs);
   }
 
-  /** Cancels the handover of a lease for now. It is chosen again if this node still has too many. */
+  /** Cancels the handover of a lease for now. It is chosen again if this node still holds more than its share. */
   retain(leaseId: number): void {
     this.#entries[leaseId].leaving = false;
   }
@@ -317,14 +323,19 @@ export class SectorLeases {
     return this.nodes.some(({ name, state }) => name !== this.name && state === "alive");
   }
 
-  /** Tells the others whether this node reaches NATS. That ends a resignation. */
+  /**
+   * Sets whether this node is connected to NATS, which its next renewal publishes. Reconnecting undoes {@link resign}.
+   */
   setConnected(connected: boolean): void {
     if (connected !== this.#connected) this.#lease.renewSoon();
     this.#connected = connected;
     if (connected) this.hasResigned = false;
   }
 
-  /** Marks this node dead until it reaches NATS again. A handover would leave its messages behind, unlike a takeover. */
+  /**
+   * Marks this node dead until it reaches NATS again, so that other nodes take over its sectors. A takeover also
+   * recovers its unfinished messages from the journal, whereas a handover without NATS would leave them behind.
+   */
   resign(): void {
     if (!this.hasResigned) this.#lease.end();
     this.hasResigned = true;
@@ -389,7 +400,7 @@ export class SectorLeases {
     return writes;
   }
 
-  /** Rewrites the records of held leases that the bucket has lost, or that should name another feature. */
+  /** Rewrites the records of this node's leases if the bucket has lost them, or if the required feature has changed. */
   #assertions(): LeaseWrite[] {
     const writes: LeaseWrite[] = [];
     const { nodes } = this;
@@ -476,7 +487,7 @@ export class SectorLeases {
     const { record, foreignMs } = this.#entries[leaseId];
     if (record === undefined && nowMs - foreignMs < this.#options.leaseMs) return true;
     if (record?.node === undefined) return false;
-    // A holder rewrites a lost record at once. None has, so the lease was released in the meantime.
+    // A holder rewrites a lost record at once. This record was not rewritten, so the lease must have been released.
     if (!this.holds(leaseId) && nowMs - foreignMs > 2 * this.#options.leaseMs) return false;
     return this.isUp(record.node, record.incarnation as string);
   }

@@ -29,8 +29,9 @@ export function ableNodes<N extends NodeIdentity>(
 }
 
 /**
- * The feature to name in the lease of a sector that this node runs: the one that rules out the most nodes. That is
- * `recorded`, the lease's present feature, unless one of this node's stored versions rules out more.
+ * Chooses the code feature to record as required in the lease of a sector that this node runs: the feature that the
+ * fewest nodes have. That is `recorded`, the lease's current feature, unless a feature that is needed to read this
+ * node's stored data is rarer.
  */
 export function strictestFeature(
   code: CodeView | undefined,

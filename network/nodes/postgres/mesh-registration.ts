@@ -23,17 +23,17 @@ import { NODES_SCHEMA, SQL } from "./schema.ts";
 /** The file in the journal's directory that has the mesh's id. */
 const ID_FILE = "mesh-id";
 const STATEMENT_MS = 60_000;
-/** How long a node listens for running ones, ms. */
+/** How long a joining node listens on NATS for the traffic of running nodes, ms. */
 const LISTEN_MS = 3_000;
 
-/** A node with a database. */
+/** What a node that has a PostgreSQL database presents when it registers its mesh there. */
 export interface Applicant {
   readonly plan: StorePlan;
   /** A public fingerprint of the join secret or the keys. */
   readonly owner: string;
-  /** Undefined without a data directory. */
+  /** The journal's directory; undefined without a data directory. */
   readonly files: JournalFolder | undefined;
-  /** Whether the database has its named agents. */
+  /** Whether this node stores its named agents in the database. */
   readonly hasAgents: boolean;
 }
 
@@ -63,12 +63,15 @@ export async function registerMesh(node: Application): Promise<SharedStoreKind> 
 
 async function register(node: Application, client: PgClient): Promise<SharedStoreKind> {
   const { plan, owner, files, hasAgents, mesh, wanted, nats, log } = node;
-  /** The id in the data directory. */
+  /** The mesh id that is stored in this node's data directory, if any. */
   const ownId = files?.list().includes(ID_FILE)
     ? Buffer.from(files.read(ID_FILE)).toString()
     : undefined;
 
-  /** A role that may not create the schema continues with JetStream, as it did in version 0.1.0. */
+  /**
+   * Creates or migrates the schema for nodes, and returns whether it exists. If the database role may not create it,
+   * the mesh continues with JetStream, as it did in version 0.1.0.
+   */
   async function hasSchema(): Promise<boolean> {
     try {
       await migrate(client, NODES_SCHEMA);
@@ -86,7 +89,7 @@ async function register(node: Application, client: PgClient): Promise<SharedStor
     }
   }
 
-  /** Version 0.1.0 wrote no row. */
+  /** Refuses to start if the database has agents of a mesh without a row, which version 0.1.0 did not write. */
   async function refuseUnregisteredAgents(): Promise<void> {
     if (!hasAgents || wanted !== undefined || files?.list().includes(SECTORS_FILE)) return;
     const [space] = await query(AGENTS_SQL.space);
@@ -107,7 +110,10 @@ async function register(node: Application, client: PgClient): Promise<SharedStor
       throw refusal("whose running nodes are not on this NATS server");
   }
 
-  /** The new store begins empty, and the nodes fill it from their data directories. */
+  /**
+   * Moves the mesh's shared store to `to`. The new store begins empty, and the nodes fill it from their data
+   * directories.
+   */
   async function move(to: SharedStoreKind): Promise<void> {
     const isRunning = await seesLeaseRenewals(to === "postgres" ? "jetstream" : "postgres");
     const hasOldLeases = to === "jetstream" && (await nats.hasBucket());
@@ -123,7 +129,10 @@ async function register(node: Application, client: PgClient): Promise<SharedStor
     await begin(SQL.move, to);
   }
 
-  /** Empties the mesh's tables, unless another node has run the statement first. */
+  /**
+   * Runs the statement `text`, and empties the mesh's tables if it changed a row. It changes none if another node ran
+   * it first.
+   */
   function begin(text: string, ...values: PgValue[]): Promise<void> {
     return client.transaction(async () => {
       if ((await query(text, ...values)).length > 0) await query(SQL.clear);
@@ -152,7 +161,8 @@ async function register(node: Application, client: PgClient): Promise<SharedStor
   const isOwn = row !== undefined && row.id === ownId;
   const hasBucket = !(isOwn && row.shared_store === "postgres") && (await nats.hasBucket());
   const found = wanted ?? (hasBucket ? "jetstream" : "postgres");
-  // Such a mesh keeps only conflict logs here, each under its node's name.
+  // A mesh with JetStream and no named agents needs no row. It keeps only conflict logs here, each under its node's
+  // name.
   if (found === "jetstream" && !hasAgents && !isOwn && row?.owner !== owner) return found;
   if (row === undefined) {
     if (!hasBucket) await refuseUnregisteredAgents();

@@ -11,8 +11,9 @@ const READ_VALUES = 32;
 type Value = readonly [name: string, bytes: Uint8Array];
 
 /**
- * Stores and reads the parts of handoffs in batches. A stop hands over hundreds of small parts at once. With a
- * statement for each, that would outlast its deadline on a distant database, and hold up the journal's writes.
+ * Stores and reads, in batches, the agent states that nodes hand over. A stop hands over hundreds of small parts at
+ * once. One statement per part would outlast the stop's deadline on a distant database, and hold up the journal's
+ * writes.
  */
 export function postgresHandoffs(
   query: (text: string, values: PgValue[]) => Promise<readonly PgRow[]>,

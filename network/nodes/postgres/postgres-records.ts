@@ -14,11 +14,16 @@ import type { LogEntry, Messaging, RecordListener, SharedRecords } from "../tran
 import { postgresHandoffs } from "./postgres-handoffs.ts";
 import { SQL } from "./schema.ts";
 
-/** The subject on which a node says that it has written records. Others then read at once, and know that the database is up. */
+/**
+ * The NATS subject on which a node announces that it has written records. The other nodes then read the records at
+ * once, and know that the database is up.
+ */
 export const WRITTEN = "written";
 /** Interval between reads of the records, and between retries, ms. */
 const POLL_MS = 250;
-/** Timeouts of a statement on records, and on logs and handoffs, ms. */
+/**
+ * Statement timeouts, ms: `RECORD_MS` for lease and configuration records, `LOG_MS` for journal copies and handoffs.
+ */
 const RECORD_MS = 2_000;
 const LOG_MS = 10_000;
 /** Minimum interval between reports of an outage, ms. A read-only database fails every other statement. */
@@ -34,8 +39,9 @@ interface QueuedWrite extends BucketWrite {
 }
 
 /**
- * The shared store in PostgreSQL, and the mesh's commit point. Log operations wait out an outage. The journal waits for
- * them, so nothing is acknowledged that the database does not have.
+ * The shared store in PostgreSQL. A change counts as committed once it is here. During an outage, operations on the
+ * logs (the copies of the nodes' journals) wait and retry. The journal waits for them, so nothing is acknowledged that
+ * the database does not have.
  */
 export function postgresRecords(
   plan: StorePlan,
@@ -47,13 +53,13 @@ export function postgresRecords(
   let listener: RecordListener | undefined;
   const queued: QueuedWrite[] = [];
   let knownCreatedMs = Number.NaN;
-  /** All records up to this revision have been reported. */
+  /** All records up to this revision have been passed to the listener. */
   let reportedRevision = 0;
   let timer: NodeJS.Timeout | undefined;
   let isSyncing = false;
   let isSyncDue = false;
   let isDown = false;
-  /** Whether the present outage is in the log, and when the next one may be. */
+  /** Whether the current outage has been logged. `reportAtMs` is the earliest time at which to log the next one. */
   let isReported = false;
   let reportAtMs = 0;
   let mayWait = true;
@@ -63,7 +69,7 @@ export function postgresRecords(
       { ...connectionConfig(plan, `${mesh} ${name}`, queryMs), avoidsTransactions: true },
       size,
     );
-  /** Leases have a dedicated connection, so that they never wait behind a long log. */
+  /** Leases have a dedicated connection, so that they never wait behind a long read or write of a journal copy. */
   const records = openPool("leases", RECORD_MS, 1);
   const logs = openPool("journals", LOG_MS, 2);
 
@@ -203,7 +209,10 @@ export function postgresRecords(
       timer = setInterval(() => void sync(), POLL_MS).unref();
     },
 
-    /** The retry of an append that had committed is a conflict, after which the caller reads the log's end. */
+    /**
+     * If an append committed but its reply was lost, the retry reports a conflict. The caller then rereads the log's
+     * end.
+     */
     async append(log: string, bytes: Uint8Array, after: number | undefined): Promise<LeaseWritten> {
       try {
         for (;;) {
@@ -217,7 +226,7 @@ export function postgresRecords(
     },
 
     async entries(log: string, from = 1): Promise<readonly LogEntry[]> {
-      // Its writer may keep appending.
+      // Stop at the entry that is last now, because the log's writer may keep appending.
       const end = (await last(log))?.number ?? 0;
       const entries: LogEntry[] = [];
       for (let next = from; next <= end; ) {

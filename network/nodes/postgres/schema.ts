@@ -4,7 +4,10 @@ import type { Schema } from "../../../supervisors/conflicts/store/postgres-schem
 /** The schema's name. */
 export const NODES = "mesh_30k_nodes";
 
-/** No foreign keys: each append would lock the mesh's row, which every lease renewal updates. */
+/**
+ * The first migration. It has no foreign keys, because each append would then lock the mesh's row, which every lease
+ * renewal updates.
+ */
 const FIRST = `
   CREATE TABLE ${NODES}.meshes (
     name TEXT PRIMARY KEY,
@@ -49,7 +52,11 @@ export const NODES_SCHEMA: Schema = {
 };
 
 const NOW_MS = "(extract(epoch FROM clock_timestamp()) * 1000)::bigint";
-/** A true condition that makes its own statement commit durably, and limits its wait for locks behind a pooler too. A stricter `synchronous_commit` is kept. */
+/**
+ * An SQL condition that is always true, used for its side effects on the statement that contains it. It turns
+ * `synchronous_commit` on if it is off, and limits the wait for locks to 2 s. That also works behind a connection
+ * pooler.
+ */
 const DURABLY = `set_config('synchronous_commit',
   replace(current_setting('synchronous_commit'), 'off', 'on'), true)
   || set_config('lock_timeout', '2s', true) IS NOT NULL`;
@@ -72,7 +79,10 @@ export const SQL: Readonly<Record<Statement, string>> = {
     WITH records AS (DELETE FROM ${NODES}.records WHERE mesh = $1),
     handoffs AS (DELETE FROM ${NODES}.handoffs WHERE mesh = $1)
     DELETE FROM ${NODES}.log_entries WHERE mesh = $1`,
-  /** The lock on the mesh's row makes revisions commit in their order, so a reader misses none. */
+  /**
+   * Writes records by compare-and-set. The lock on the mesh's row makes revisions commit in order, so a reader misses
+   * none.
+   */
   write: `
     WITH next AS (UPDATE ${NODES}.meshes SET revision = revision + 1 WHERE name = $1 AND ${DURABLY} RETURNING revision),
     given AS (SELECT * FROM next, unnest($2::text[], $3::bigint[], $4::text[]) AS g (key, expected, value)),
@@ -93,12 +103,15 @@ export const SQL: Readonly<Record<Statement, string>> = {
     FROM unnest($2::text[], $3::int[], $4::int[]) AS part (name, start, length) WHERE ${DURABLY}
     ON CONFLICT (mesh, name) DO UPDATE SET bytes = excluded.bytes`,
   kept: `SELECT name, bytes FROM ${NODES}.handoffs WHERE mesh = $1 AND name = ANY ($2::text[])`,
-  /** Of a batch and a takeover's seal that follow the same entry, the primary key admits one. */
+  /**
+   * Appends a log entry. If a journal batch and a takeover's end marker (a seal) race for the same entry number, the
+   * primary key admits only one of them.
+   */
   append: `
     INSERT INTO ${NODES}.log_entries SELECT $1, $2, last + 1, ${NOW_MS}, $3 FROM (SELECT ${LAST} AS last OFFSET 0) log
     WHERE last = coalesce($4::bigint, last) AND ${DURABLY} ON CONFLICT DO NOTHING RETURNING number`,
   last: `SELECT number, written_ms, bytes FROM ${LOG} ORDER BY number DESC LIMIT 1`,
-  /** A page of about 8 MiB. */
+  /** Reads a page of about 8 MiB of a log's entries. */
   entries: `
     SELECT number, written_ms, bytes FROM (
       SELECT *, sum(length(bytes)) OVER (ORDER BY number) - length(bytes) AS preceding

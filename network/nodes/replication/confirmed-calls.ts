@@ -4,7 +4,7 @@ import { pauseOn } from "../../../platform/promises.ts";
 import type { Scheduler } from "../../../platform/scheduler.ts";
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 
-/** Polling interval while the server lacks part of the journal, ms. */
+/** Polling interval while the server's copy of the journal is incomplete, ms. */
 const POLL_MS = 20;
 
 type Endpoint = Pick<NodeEndpoint, "isCopied" | "losses" | "losing" | "lostMs">;
@@ -30,7 +30,7 @@ export function callConfirmer(
     const endMs = clock.nowMs() + timeoutMs;
     const value = await result;
     const isVoid = (): boolean => endpoint.losses !== losses || endpoint.lostMs >= sinceMs;
-    // A caller that retries before all lost sectors have stopped would only fail again.
+    // Keep waiting while lost sectors are still stopping: a caller that retried before then would only fail again.
     while (endpoint.losing > 0 || !isVoid()) {
       if (isConfirmed(endpoint, sinceMs)) return value;
       if (clock.nowMs() >= endMs)

@@ -22,7 +22,7 @@ export interface CutStart {
   readonly name: string;
   /** The shared configuration stored in the cut. */
   readonly config: Partial<SharedConfig>;
-  /** Its stored named agents. */
+  /** The named agents that the store had when the cut was taken. */
   readonly stored?: Cut["stored"];
 }
 
@@ -48,9 +48,11 @@ export async function beginFromCut(start: CutStart, ports: StartPorts): Promise<
 }
 
 /**
- * Marks all sectors as starting from the states named by `states`, or from none, overriding the bucket's old records. If
- * live nodes hold sectors, stops and returns their names. With `isSudden`, writes at once when no other host is on
- * record; otherwise waits a full lease for live nodes to show up.
+ * Marks every sector as starting from the states named by `states`, or from none, overriding the bucket's old records.
+ * Resolves with an empty list. If live nodes hold sectors, it instead stops and resolves with their names.
+ *
+ * With `isSudden`, it writes at once when no other node is recorded as a host. Otherwise it first waits a full lease
+ * for live nodes to show up.
  */
 export async function initializeAll(
   states: LeaseRecord["states"],

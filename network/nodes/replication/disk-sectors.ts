@@ -78,7 +78,7 @@ export class DiskSectors {
       [number, DiskSector][],
     ];
     if (!isSameSize(size, this.#size)) return [];
-    // Earlier versions stored only the array of states.
+    // Earlier versions stored `left` as a plain array of state chunks.
     return sectors.map(([sector, { epoch, left }]) => [
       sector,
       Array.isArray(left)

@@ -8,35 +8,41 @@ import type {
 import type { NodeEndpoint } from "../gateway/node-endpoint.ts";
 import type { NodeParts } from "../node-parts.ts";
 
-/** Between two checks that the discarded messages have ended in the journal, ms. */
+/** Interval between checks that the journal records the discarded messages as finished, ms. */
 const CHECK_MS = 20;
 /** Maximum number of checks. A message still queued in a worker after them is discarded when it reaches main. */
 const CHECKS = 5;
 
-/** The point in this node's journal from which other nodes may have continued. */
+/**
+ * The position in this node's journal where its copy on the server ended. Other nodes may have continued from there.
+ */
 export interface Fence {
   /** The journal up to that point. */
   readonly before: OrphanedJournal;
-  /** Whether the senders of later messages from other nodes still have them: none was acknowledged. */
+  /**
+   * Whether messages that other nodes sent after that point will be resent, because this node acknowledged none of
+   * them.
+   */
   readonly inboundIsResent: boolean;
-  /** The messages of `before` that another node has taken over. */
+  /** The messages that were open at that point and that another node has taken over. */
   readonly inherited: () => readonly UnfinishedMessage[];
 }
 
 /** What {@link FencedTurns} needs. */
 export interface FencedTurnsPorts
   extends NodeParts<"endpoint" | "leases" | "tail" | "clock" | "later" | "log"> {
-  /** The rollback is over, and the journal may be copied again. */
+  /** Called when the rollback has finished, so that the journal may be copied again. */
   readonly onDone: () => void;
 }
 
 /**
  * Rolls back the turns that a node ran in sectors it had already lost, because it was paused or partitioned.
  *
- * The sector's next holder continues from the server's copy of the journal and repeats every later turn of a durable
- * message. The repeated turn finds another state and may send something else, so its sends cannot be matched with the
- * first ones by id. Instead the first ones never take effect: no durable send leaves a node before the copy has its
- * turn (`network/nodes/gateway/awaiting-journal.ts`), and the copy does not resume before this class has discarded them.
+ * The sector's next holder continues from the server's copy of the journal, and repeats every later turn that handled a
+ * durable message. A repeated turn may see a different state and send different messages, so its sends cannot be
+ * deduplicated against the original ones by id. Instead, the original sends never take effect. No durable send leaves a
+ * node before the copy has its turn (`network/nodes/gateway/awaiting-journal.ts`), and copying does not resume before
+ * this class has discarded those sends.
  */
 export class FencedTurns {
   readonly #ports: FencedTurnsPorts;
@@ -50,12 +56,17 @@ export class FencedTurns {
     this.#ports = ports;
   }
 
-  /** While true, the journal must not be copied and no sector may begin. */
+  /**
+   * Whether a rollback is due or running. Until it ends, the journal must not be copied and no sector may start here.
+   */
   get isPending(): boolean {
     return this.#fence !== undefined;
   }
 
-  /** The copy has ended at `fence`. Of several fences the first counts: nothing was copied between them. */
+  /**
+   * Schedules a rollback to `fence`, where the journal's copy ended. If one is already pending, its fence stays,
+   * because nothing has been copied since.
+   */
   begin(fence: Fence): void {
     if (this.isPending) return;
     this.#fence = fence;
@@ -78,9 +89,10 @@ export class FencedTurns {
     const { leases, clock, tail, log, onDone } = this.#ports;
     const fence = this.#fence;
     if (fence === undefined || this.#isRunning) return;
-    // Only a renewal after the fence shows that the sectors which still run here are this node's.
+    // Wait for a lease renewal after the fence. Only that shows that the sectors still running here belong to this
+    // node.
     if (!isSettled || leases.renewedMs < this.#sinceMs) {
-      // Treat it like an unresponsive server: the journal must not wait for replication indefinitely.
+      // If this takes longer than a lease, let the journal continue without waiting for replication.
       if (clock.nowMs() - this.#sinceMs > leases.longestMs) tail.copied(false);
       return;
     }
@@ -114,7 +126,8 @@ export class FencedTurns {
       const discarded = open.filter(
         (message) =>
           isSentAgain(message, isLost, inboundIsResent) ||
-          // Its next turn would skip the sends that are discarded here. `SplitBrainRepair` delivers it again.
+          // Also discard a message whose turn has already sent others: on redelivery that turn would skip those sends,
+          // although they are discarded here. `SplitBrainRepair` delivers the message again.
           (message.hasSent && isLost(message.target)),
       );
       if (discarded.length === 0) return;
@@ -126,7 +139,10 @@ export class FencedTurns {
   }
 }
 
-/** Whether an agent was in one of these sectors. Spawned children count as lost: they end with their parents. */
+/**
+ * Returns a test of whether an agent was in one of `sectors`. Spawned children count as lost: they end with their
+ * parents.
+ */
 export function lostAgents(
   { topology }: NodeEndpoint,
   sectors: ReadonlySet<number>,
@@ -134,7 +150,7 @@ export function lostAgents(
   return (agent) => agent >= topology.orchestrator || sectors.has(sectorOf(topology, agent));
 }
 
-/** Those of the `later` messages that another node handles again, so that their dead letters here would be repeats. */
+/** The messages in `later` that another node handles again. A dead letter for one of them here would be a duplicate. */
 export function handledAgain(
   before: OrphanedJournal,
   later: readonly LaterMessage[],

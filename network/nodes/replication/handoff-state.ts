@@ -3,13 +3,13 @@ import type { MessageNames } from "../../../storage/journal/finished-messages.ts
 import { isEmptyChunk, type StateChunk } from "../gateway/sector-migration.ts";
 import type { NodeBus } from "../transport/node-bus.ts";
 
-/** Numbers of the `finished` list per stored part; well below the server's message size limit. */
+/** Maximum elements of the `finished` list in one stored part; well below the server's message size limit. */
 const NAMES_PER_PART = 16_384;
 
-/** The data that moves with a sector. */
+/** A handoff: the data that moves with a sector from one node to the next. */
 export interface Handoff {
   readonly chunks: readonly StateChunk[];
-  /** The durable messages known to be reflected in these states. */
+  /** The ids of the durable messages whose effects are already in these states, so that they are not handled again. */
   readonly finished: MessageNames;
 }
 
@@ -35,7 +35,10 @@ export class HandoffState {
     this.#bus = bus;
   }
 
-  /** Stores a handoff for the sector's next holder after `epoch`. Resolves with false on failure. */
+  /**
+   * Stores a handoff for the sector's next holder, tagged with the ending lease's `epoch`. Resolves with false on
+   * failure.
+   */
   async leave(sector: number, epoch: number, { chunks, finished }: Handoff): Promise<boolean> {
     const parts: Part[] = [...chunks];
     for (let at = 0; at < finished.length; at += NAMES_PER_PART)

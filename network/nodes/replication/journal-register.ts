@@ -14,18 +14,22 @@ export interface JournalRegisterPorts
   extends NodeParts<"config" | "leases" | "clock" | "later" | "log"> {
   /** Whether a log belongs to this node's journal. */
   readonly owns: (log: string) => boolean;
-  /** Seals a log and moves its open messages into this node's journal. Resolves with false if that is impossible. */
+  /**
+   * Closes a log to further entries, and moves its open messages into this node's journal. Resolves with false on
+   * failure.
+   */
   readonly inherit: (log: string) => Promise<boolean>;
 }
 
 /**
- * Records which node is responsible for the durable messages in each log on the server, even if the log's node held no
- * sector. That is the writer while it lives, then one successor, then another if the successor is lost too. A log is
- * removed once its messages are in another log.
+ * Records which node is responsible for the durable messages in each log. A log is the server's copy of one node's
+ * journal, and is registered even if that node holds no sector. The responsible node is the log's writer while it
+ * lives, then one successor, then another if the successor is lost too. A log is unregistered once its messages are in
+ * another log.
  */
 export class JournalRegister {
   readonly #ports: JournalRegisterPorts;
-  /** Logs that this node is about to inherit. */
+  /** Logs of lost nodes that this node is taking over. */
   readonly #claimed = new Set<string>();
   #retryAtMs = 0;
   #failures = 0;
@@ -81,7 +85,7 @@ export class JournalRegister {
     return Object.fromEntries(kept);
   }
 
-  /** Inherits the logs that no live node is responsible for. */
+  /** Takes over the open messages of the logs that no live node is responsible for. */
   poll(): void {
     const { clock, log, config } = this.#ports;
     if (config.current.frozen !== null || clock.nowMs() < this.#retryAtMs) return;

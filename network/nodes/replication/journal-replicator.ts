@@ -10,8 +10,8 @@ import type { JournalRegister } from "./journal-register.ts";
 export type LogRecord =
   | { readonly kind: "part"; readonly madeMs: number; readonly part: JournalPart }
   /**
-   * A seal: the journal's owner can append nothing after it. `at` is the journal position of the seal, kept once the
-   * earlier entries have been deleted.
+   * A seal: an end marker after which the journal's owner can append nothing. `at` is the journal position where the
+   * log ended, and is set when the earlier entries are deleted.
    */
   | {
       readonly kind: "seal";
@@ -19,12 +19,15 @@ export type LogRecord =
       readonly at?: JournalPlace | undefined;
     };
 
-/** File in the journal directory that names the current log. Open messages of earlier logs may have returned since. */
+/**
+ * File in the journal directory that records which log is current. It keeps a restart from rereading earlier logs,
+ * whose open messages may have come back to this node since.
+ */
 const NOTE = "log";
 
 interface Noted {
   readonly generation: number;
-  /** Whether the log was registered. An unregistered log is never inherited, even if another node sealed it. */
+  /** Whether the log was registered. No node takes over an unregistered log's messages, even after sealing that log. */
   readonly isEntered: boolean;
 }
 
@@ -38,9 +41,15 @@ export interface JournalReplicatorPorts
   extends NodeParts<"bus" | "tail" | "clock" | "later" | "log"> {
   /** Called when the named log has been sealed. */
   readonly sealed: (log: string) => Promise<void>;
-  /** The server has lost the log or its tail. The log had reached `at` in this run, and may have been sealed. */
+  /**
+   * Called when the server has lost the log or its last entries, possibly including a seal. `at` is the journal
+   * position that the log had reached since this node started, if any.
+   */
   readonly vanished: (at: JournalPlace | undefined) => void;
-  /** Whether others are known to have continued from the log, although the server has lost their seal. */
+  /**
+   * Whether other nodes are known to have continued from the log, although the server has lost the seal that they
+   * wrote.
+   */
   readonly hasLostSeal: () => boolean;
   /** False while the journal may hold turns that have to be rolled back before it is copied further. */
   readonly mayCopy: () => boolean;
@@ -62,7 +71,7 @@ export class JournalReplicator {
   readonly #codec = new PayloadCodec();
   /** Incremented whenever a seal ends a log and a new one starts. */
   #generation: number;
-  /** Whether the log has been in the register. */
+  /** Whether the current log has ever been registered (see `journal-register.ts`). */
   wasEntered: boolean;
   /** The journal position copied so far; undefined while unknown. */
   #at: JournalPlace | undefined;
@@ -71,7 +80,7 @@ export class JournalReplicator {
   #last = 0;
   /** The last position known to be in this log; undefined if the log has nothing. */
   #reached: JournalPlace | undefined;
-  /** Number of the first entry of each segment. */
+  /** By journal segment: the number of the segment's first entry in the log. */
   readonly #firsts = new Map<number, number>();
   /** The log is sealed, and the next one has not started yet. */
   #isSealed = false;
@@ -81,7 +90,7 @@ export class JournalReplicator {
   #hasLostData = false;
   #isUnverified = false;
   #isReplicating = false;
-  /** There may be new data that the current step has not seen. */
+  /** The journal may have grown since the current step of the copy loop began. */
   #isWanted = false;
   #isClosed = false;
 
@@ -133,7 +142,9 @@ export class JournalReplicator {
     this.#isNew = true;
   }
 
-  /** Finds the end of the log. Returns false if it is sealed. */
+  /**
+   * Finds the end of the log, and sets the position from which to continue copying. Returns false if the log is sealed.
+   */
   async #resume(): Promise<boolean> {
     const { bus, tail } = this.#ports;
     const entry = await bus.last(this.name);
@@ -180,7 +191,7 @@ export class JournalReplicator {
     this.#isReplicating = false;
   }
 
-  /** Returns false if there is nothing to do, or nothing can be done now. */
+  /** One step of the copy loop. Returns false if there is nothing to copy, or if copying is impossible for now. */
   async #step(): Promise<boolean> {
     const { bus, tail, register } = this.#ports;
     if (this.#isClosed) return false;
@@ -196,7 +207,7 @@ export class JournalReplicator {
     const at = this.#at as JournalPlace;
     const part = tail.read(at, bus.maxBytes / 4);
     if (part !== undefined) {
-      // Hold the journal back, or under constant writes it would always stay one batch ahead.
+      // Make the journal's writer wait for the copy, or under constant writes it would always stay one batch ahead.
       if (!tail.isAwaited && part.segment === tail.end.segment) tail.holdBack();
       return this.#append(at === this.#restartPosition ? { ...part, isBeginning: true } : part);
     }
@@ -221,7 +232,8 @@ export class JournalReplicator {
     // The journal has deleted the next segment, so restart from its current beginning.
     this.#restartPosition = tail.begin;
     this.#at = this.#restartPosition;
-    // The journal may have been written and compacted beyond what this thread knows. A notification will follow.
+    // The journal may have been written and compacted beyond what this thread knows. If so, stop for now: the writer's
+    // next notification restarts the copy.
     return this.#at.segment <= tail.end.segment;
   }
 
@@ -265,11 +277,11 @@ export class JournalReplicator {
     const { bus, clock } = this.#ports;
     const { name } = this;
     const record = encodeRecord(this.#codec, { kind: "seal", madeMs: clock.nowMs() });
-    // The next log takes over whether or not the seal was written.
+    // Ignore the result: this node moves on to the next log whether or not the seal was written.
     await bus.append(name, record, undefined);
     this.#isSealed = true;
     while (this.name === name && !this.#isClosed) {
-      // Again, because a step that was still opening this log has cleared it.
+      // Set the flag again, because a copy step that was still opening this log may have cleared it.
       this.#isSealed = true;
       await this.replicate();
       const ms = this.#isReplicating ? POLL_MS : AGAIN_MS;
@@ -313,7 +325,10 @@ export class JournalReplicator {
     return forget || this.#isAtEnd;
   }
 
-  /** Deletes the whole log or nothing. Otherwise the next start would continue after an entry still in flight. */
+  /**
+   * Deletes the whole log, unless an append may still be in flight. That append would leave a log without its
+   * beginning, and the next start would continue from it.
+   */
   async #forget(): Promise<void> {
     const { bus, clock } = this.#ports;
     const endMs = clock.nowMs() + TIMEOUT_MS;

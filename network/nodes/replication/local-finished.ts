@@ -12,8 +12,9 @@ const TRIES = 3;
 export type FinishedOfSector = (sector: number) => Promise<MessageNames>;
 
 /**
- * Finds in this node's journal the durable messages that a sector whose agents are idle has finished. Rejects if the
- * journal cannot be written or read, because with an incomplete list those messages would take effect twice.
+ * Returns a function that lists, from this node's journal, the durable messages that a sector has finished. The
+ * sector's agents must be idle. The function rejects if the journal cannot be written or read, because with an
+ * incomplete list some messages would take effect twice.
  */
 export function localFinished(parts: NodeParts<"tail" | "endpoint" | "later">): FinishedOfSector {
   let reading: Promise<FinishedMessages> | undefined;

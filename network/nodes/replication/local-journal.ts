@@ -27,8 +27,11 @@ export interface LocalJournalPorts
 }
 
 /**
- * A node's journal in a multi-node mesh. Replicates and registers the journal, inherits the open messages of lost
- * nodes, and works out what still belongs to this node after others have continued from its log.
+ * A node's journal in a multi-node mesh. Copies the journal to a log on the server, registers that log, and takes over
+ * the open messages of lost nodes.
+ *
+ * A node that takes over from this one ends this node's log with a marker, the "seal", and continues from that
+ * position, the "fence". This class then works out which sectors and messages still belong to this node.
  */
 export class LocalJournal {
   readonly copy: JournalReplicator;
@@ -40,17 +43,21 @@ export class LocalJournal {
   readonly #fenced: FencedTurns;
   /** Where the journal ended when this node started. */
   readonly #startedAt: JournalPlace;
-  /** False until this run may have acknowledged a write. Until then the whole journal is from an earlier run. */
+  /** False until this process may have acknowledged a write. Until then, the whole journal is from before its start. */
   #mayHaveAcknowledged = false;
   /** Sectors that this node held when it last stopped while cut off from the others. */
   #heldWhileIsolated: readonly number[];
-  /** The subset of those that other nodes had continued by the time this node returned. */
+  /** The sectors in `#heldWhileIsolated` that other nodes had taken over and run by the time this node restarted. */
   #continuedElsewhere: readonly number[] = [];
-  /** Sectors on its disk that other nodes had continued with at its start, until its log is known to be intact. */
+  /**
+   * Sectors on this node's disk that other nodes had taken over when it started. Cleared once its log has been checked.
+   */
   #replaced: readonly number[] = [];
-  /** The last fence, while the sectors' records still name the log that ended there. */
+  /**
+   * The last fence and its journal position. Kept while the sectors' lease records still name the log that ended there.
+   */
   #lastFence: readonly [fence: Fence, at: JournalPlace] | undefined;
-  /** Seals in progress since the node was declared dead. */
+  /** Number of seals that this node is writing to its own log because it was declared dead. */
   #sealing = 0;
   /** The copy has stopped to wait for the lease, and has to be restarted. */
   #isCopyPaused = false;
@@ -66,7 +73,8 @@ export class LocalJournal {
     this.splitBrain = new SplitBrainRepair(ports);
     this.#fenced = new FencedTurns({ ...ports, onDone: () => void this.copy.replicate() });
     this.#fenced.lost(this.splitBrain.sectors);
-    // NATS may outlast the database. Without its lease, a node could then answer from a state that another has changed.
+    // With PostgreSQL, NATS may stay reachable while the database is not. A node without a valid lease could then
+    // answer from a state that another node has since changed.
     const needsLease = ports.bus.sharedStore === "postgres";
     const isLeased = (): boolean => !needsLease || ports.clock.nowMs() < ports.leases.validUntilMs;
     endpoint.isCopied = () =>
@@ -142,13 +150,15 @@ export class LocalJournal {
   }
 
   /**
-   * Another node has taken a sector. If it was the last one and this node has seen neither a dead mark nor a seal, the
-   * server has lost both, and the others continued from the last confirmed position or shortly after it.
+   * Called when another node has taken a sector. If that was this node's last sector, and this node has seen neither a
+   * record that declares it dead nor a seal, then the server has lost both. The other nodes continued from the last
+   * confirmed journal position or shortly after it.
    */
   onLeaseLost(): void {
     const { leases, tail } = this.#ports;
     if (this.#sealing > 0 || this.#fenced.isPending || this.copy.isCaughtUp) return;
-    // A sector that stays here may have handled sends of the lost ones, which repeated turns would send again.
+    // Roll nothing back while a sector remains here. It may have handled messages from the lost sectors, which their
+    // repeated turns would send again.
     if (leases.held > 0 || !this.#mayHaveAcknowledged || tail.copiedUpTo === undefined) return;
     this.#partWithoutSeal(tail.copiedUpTo);
   }
@@ -158,7 +168,7 @@ export class LocalJournal {
     const { leases, clock, endpoint, tail } = this.#ports;
     tail.retain(!this.isCopied);
     this.#fenced.poll(isSettled);
-    // The writer may have been held back for a copy that now waits.
+    // Release the journal's writer, which may be waiting for a copy that is itself waiting for the lease.
     if (this.#awaitsLease) tail.copied(false);
     if (clock.nowMs() >= leases.validUntilMs || this.#fenced.isPending) return;
     if (this.#isCopyPaused || !this.#register.has(this.copy.name)) void this.copy.replicate();
@@ -196,7 +206,9 @@ export class LocalJournal {
     this.#continuedElsewhere = [];
   }
 
-  /** Resolves when a lost node's open messages are in this journal and replicated, or with false on failure. */
+  /**
+   * Takes over a lost node's open messages. Resolves when they are in this journal and replicated; false on failure.
+   */
   async #inherit(log: string): Promise<boolean> {
     const { orphans, endpoint } = this.#ports;
     const { orphan, offsetMs } = await orphans.open(log);
@@ -206,20 +218,23 @@ export class LocalJournal {
     return isWritten && !this.#isClosed;
   }
 
-  /** The messages that were open when this journal's log was sealed belong to its successor node, if it has one. */
+  /**
+   * Called when this node's `log` was sealed. The messages that were open then belong to the successor node, if any.
+   */
   async #onSealed(log: string): Promise<void> {
     const { orphans, endpoint, tail } = this.#ports;
     const { at = tail.begin, isGone, orphan: copied } = await orphans.open(log);
     this.#replaced = [];
     // The local journal still has what the server has deleted.
     const orphan = isGone ? new OrphanedJournal(tail.filesUpTo(at)) : copied;
-    // No record has named this log, so others continue from the one before it.
+    // No lease record has named this log yet, so other nodes continue from the previous log's fence.
     if (this.#lastFence !== undefined) return this.#part(...this.#lastFence);
     const { wasEntered } = this.copy;
     const inherited = (): readonly UnfinishedMessage[] =>
       wasEntered && this.#register.isInherited(log) ? orphan.messages : [];
     const mayHavePromised = this.#mayHaveAcknowledged || tail.wasAlone || this.splitBrain.isOpen;
-    // The writer waits for the copy after each batch, so a copy that lacks several was cut short by the server.
+    // The journal's writer waits for the copy after each batch. So if the copy lacks more than one batch, the server
+    // lost them.
     const isCutShort =
       !mayHavePromised &&
       !isGone &&
@@ -232,7 +247,8 @@ export class LocalJournal {
       endpoint.disown(inherited());
       return;
     }
-    // The last writes were never acknowledged, and the turns that sent them are repeated.
+    // The journal's last writes were never acknowledged, and the turns that made them are repeated on another node. So
+    // this node must not send their messages.
     const unpromised = new OrphanedJournal(tail.files).messages.filter(
       ({ origin, sequence }) => !orphan.isOpen(origin as number, sequence),
     );
@@ -250,23 +266,27 @@ export class LocalJournal {
     this.#partWithoutSeal(at ?? tail.copiedUpTo ?? tail.begin);
   }
 
-  /** Like {@link #part}, when no seal shows where the log ended or who has inherited its messages. */
+  /**
+   * Starts split-brain repair from `place`, when no seal shows where the log ended or which node took over its
+   * messages.
+   */
   #partWithoutSeal(place: JournalPlace): void {
     const before = new OrphanedJournal(this.#ports.tail.filesUpTo(place));
-    // The senders may not consider this node dead, and may be waiting for its acknowledgements.
+    // The nodes that sent messages here may not consider this node dead, so do not count on them to resend.
     this.#part({ before, inboundIsResent: false, inherited: () => [] }, place);
   }
 
   /**
-   * The copy may have lacked the last batch of the previous run. Either the sends of its turns are with another node,
-   * or those turns were repeated.
+   * Discards the messages that replaced sectors sent in the last journal batch before this node restarted. The server's
+   * copy may have lacked that batch. Either another node has those messages, or it has repeated the turns that sent
+   * them.
    */
   #discardUnconfirmed(): void {
     const { endpoint, tail } = this.#ports;
     if (this.#replaced.length === 0) return;
     const isLost = lostAgents(endpoint, new Set(this.#replaced));
     const { segment, offset } = this.#startedAt;
-    // Without its last byte the last batch is torn, and left out.
+    // Cutting off one byte makes the last batch incomplete, so the reader leaves that batch out.
     const confirmed = new OrphanedJournal(tail.filesUpTo({ segment, offset: offset - 1 }));
     const open = confirmed.openSince(tail.files);
     endpoint.discard(open.filter((message) => isSentAgain(message, isLost, false)));
@@ -296,12 +316,12 @@ export class LocalJournal {
     const { leases, endpoint } = this.#ports;
     this.#isClosed = true;
     const isOver = leases.held === 0 && endpoint.gateway.held === 0 && !this.#mayHaveMessages();
-    // If this fails, the successor node finds nothing to finish.
+    // A failure is harmless: a successor node then takes over the log and finds no open messages.
     if (isOver) await this.#register.leave(this.copy.name).catch(() => {});
     return this.copy.close(isOver);
   }
 
-  /** Asks the journal, because the messages of a sector that has just left may not have reached the gateway. */
+  /** Whether the journal has open messages. The gateway's count may miss those of a sector that has just left. */
   #mayHaveMessages(): boolean {
     try {
       return new OrphanedJournal(this.#ports.tail.files).messages.length > 0;

@@ -12,10 +12,13 @@ import { behind, decodeRecord, encodeRecord, type LogRecord } from "./journal-re
 /** How long a log that was read stays cached for other sectors of the same node, ms. */
 const KEPT_MS = 10_000;
 
-/** How long a sealed log stays on the server, in case its node returns, ms. */
+/**
+ * How long a sealed log stays on the server, in case its node returns, ms. A seal is an end marker that stops the log's
+ * node from appending.
+ */
 const LEFT_MS = 600_000;
 
-/** An orphaned journal, which is no longer written. */
+/** The journal of a lost node, as read from its copy (its log) on the server. */
 export interface OpenedOrphan {
   readonly orphan: OrphanedJournal;
   /** The writer's clock minus the clock of the node that sealed the log, ms. */
@@ -29,7 +32,7 @@ export interface OpenedOrphan {
 /** A log that was prefetched before it was sealed. */
 interface Foreseen {
   readonly entries: readonly LogEntry[];
-  /** The parsed journal. Valid if no entries follow, as is the case when the node is dead. */
+  /** The journal parsed from `entries`. It can be reused if the lost node appended nothing after the prefetch. */
   readonly orphan?: OrphanedJournal;
 }
 

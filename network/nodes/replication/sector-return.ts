@@ -23,9 +23,11 @@ interface SectorReturnPorts
 }
 
 /**
- * Restores sectors that the server lost while no node was running. A starting node stores the states from its disk as
- * if it had just released those sectors. If two nodes had the same sector, the later holder wins. Resolves with the
- * sectors that still have no record, whose states are on nodes yet to join, or lost.
+ * Restores the sectors whose states the server lost while no node was running. A starting node stores the states from
+ * its disk as if it had just released those sectors. If two nodes had the same sector, the later holder wins.
+ *
+ * Resolves with the sectors that still have no lease record. Their states are on nodes that have yet to join, or are
+ * lost.
  */
 export async function returnSectors(ports: SectorReturnPorts): Promise<ReadonlySet<number>> {
   const { disk, leases, topology, clock, wait, log } = ports;
@@ -33,7 +35,7 @@ export async function returnSectors(ports: SectorReturnPorts): Promise<ReadonlyS
   const sectors = Array.from({ length: topology.sectors }, (_, sector) => sector);
   const isComplete = (): boolean => sectors.every((sector) => leases.isKnown(sector));
   const endMs = clock.nowMs() + leases.longestMs * MARGIN;
-  // A node that runs a sector rewrites its record at once.
+  // Wait for missing lease records: a running node rewrites those of its sectors at once.
   while (!isComplete() && clock.nowMs() < endMs) await wait(POLL_MS);
   let orphan: OrphanedJournal | undefined;
   for (const [sector, { epoch, left }] of disk.all) {

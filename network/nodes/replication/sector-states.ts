@@ -18,7 +18,9 @@ import { handoffOf, returnSectors, targetsOf } from "./sector-return.ts";
 /** Polling interval for a record change, and retry delay for reading or storing states, ms. */
 const POLL_MS = 10;
 const AGAIN_MS = 250;
-/** No lease has this epoch, so nobody continues from a handoff that is left under it. */
+/**
+ * The epoch under which states are stored only to test the store. No lease has it, so no node starts from those states.
+ */
 const TRIAL_EPOCH = 0;
 /** How long a sector waits for states that the server does not have, ms. */
 const TIMEOUT_MS = 10_000;
@@ -49,9 +51,10 @@ interface Found {
 }
 
 /**
- * Locates and fetches sector states: from the log of a lost holder, or from the handoff of one that released the sector.
- * The sector's record says which. It is updated before the agents start, so that if two nodes both think they hold the
- * sector, only one continues.
+ * Locates and fetches the states of a sector's agents. They are either in a log (the server's copy of a lost holder's
+ * journal) or in a handoff (what a holder stored when it released the sector). The sector's lease record says which.
+ * That record is updated before the agents start, so that if two nodes both think they hold the sector, only one
+ * continues.
  */
 export class SectorStates {
   readonly #ports: SectorStatesPorts;
@@ -63,11 +66,11 @@ export class SectorStates {
   readonly #left = new Map<number, DiskSector>();
   /** Sectors whose records the server has lost. */
   #unknown: ReadonlySet<number> = new Set();
-  /** Sectors that were lost, but whose agents are still running here. */
+  /** Sectors that another node has taken, but whose agents are still running here. */
   readonly outdated: Set<number> = new Set();
   /** Logs whose operations this node has already loaded. */
   readonly #inherited = new Set<string>();
-  /** Until this time, other nodes may still join with missing states. */
+  /** Until this time, nodes that have the missing states may still join, ms. */
   #awaitPeersUntilMs = 0;
   #isClosed = false;
 
@@ -124,7 +127,9 @@ export class SectorStates {
     this.#republishHandoffs();
   }
 
-  /** The next holder of a sector that this node gave up may be waiting for a handoff that the server has lost. */
+  /**
+   * Stores this node's handoffs again, because a sector's next holder may be waiting for one that the server has lost.
+   */
   #republishHandoffs(): void {
     for (const [sector, { epoch, left }] of this.#left)
       if (left !== undefined && !isEmpty(left)) void this.#handoff.leave(sector, epoch, left);
@@ -139,9 +144,12 @@ export class SectorStates {
   }
 
   /**
-   * The states that a sector's agents start with: `local` if this node's journal has them, `cut` if the cut does. Empty
-   * only if the server keeps answering that it does not have them, and no node restores them in time. After any other
-   * failure the states still exist, so the sector waits for as long as this node `holds` it.
+   * Finds the states that a sector's agents start with: `"own"` if this node's journal has them, `"cut"` if the cut
+   * does, and otherwise the states themselves.
+   *
+   * The agents start without their states only if the server keeps answering that it does not have them, and no node
+   * restores them in time. After any other failure the states still exist, so this retries for as long as this node
+   * `holds` the sector.
    */
   async fetch(sector: number, holds: () => boolean): Promise<Found> {
     const { leases, clock, log, report } = this.#ports;
@@ -202,7 +210,7 @@ export class SectorStates {
     const silent = leases.nodes.filter(({ name, changedMs, leaseMs }) => {
       return name !== leases.name && changedMs < nowMs - leaseMs * SILENT;
     });
-    // A node that misses its own renewals knows nothing about the others, and should spend its time on its lease.
+    // If this node's own renewals are late, the silence of others means nothing, and renewing its lease is more urgent.
     const isResponsive = leases.nodes.some(({ name, changedMs, leaseMs }) => {
       return name === leases.name && changedMs > nowMs - leaseMs / 2;
     });
@@ -292,7 +300,9 @@ export class SectorStates {
     );
   }
 
-  /** This node was declared dead, so its sectors do not continue from anything it writes from now on. */
+  /**
+   * Called when this node was declared dead. Ends its journal's copy, so that no node continues from its later writes.
+   */
   async onDeclaredDead(): Promise<void> {
     await this.journal?.onDeclaredDead();
     for (const sector of this.outdated) this.#ports.endpoint.gateway.durable?.forget(sector);
@@ -347,10 +357,13 @@ export class SectorStates {
     return where;
   }
 
-  /** Another node holds the sector, or none does. Keeps the local copy until some node has continued from it. */
+  /**
+   * Called when another node holds the sector, or none does. Forgets this node's copy of the sector's states, but only
+   * once some node has started from them.
+   */
   onRemote(sector: number): void {
     const { leases } = this.#ports;
-    // If this node stops before the repair is done, its disk must still show that it had the sector.
+    // Keep the entry until split-brain repair is done: if this node stops first, its disk must still show the sector.
     if (
       leases.holds(sector) ||
       this.outdated.has(sector) ||

@@ -5,7 +5,7 @@ import type { NodeBus } from "../transport/node-bus.ts";
 
 /** Maximum attempts when other nodes keep winning the compare-and-set. */
 const TRIES = 20;
-/** Delay for the winning write to arrive here, ms. */
+/** Delay before a retry, so that the other node's winning write arrives here first, ms. */
 const AGAIN_MS = 25;
 /** Attempts at mesh startup, and the delay between them in ms. */
 const START_TRIES = 30;
@@ -25,7 +25,7 @@ export class SharedConfigStore {
   #revision = 0;
   /** Whether the bucket's record is missing or older than this node's. */
   isLost = false;
-  /** Number of buckets seen so far. */
+  /** Number of buckets seen so far. It grows when the server loses its data. */
   #buckets = 0;
 
   constructor(
@@ -42,7 +42,7 @@ export class SharedConfigStore {
   onEntry(config: SharedConfig, revision: number): void {
     if (revision <= this.#revision) return;
     this.#revision = revision;
-    // The bucket has lost data, and this node's copy is newer.
+    // If the stored configuration is older than this node's, the bucket has lost data.
     this.isLost = config.number < this.current.number;
     if (this.isLost) return;
     this.current = config;

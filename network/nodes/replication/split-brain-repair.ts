@@ -11,7 +11,10 @@ import type { NodeParts } from "../node-parts.ts";
 import { isSentAgain, lostAgents } from "./fenced-turns.ts";
 import { statesOf } from "./sector-return.ts";
 
-/** File in the journal directory. Exists from when a log is found to have ended until the repair is complete. */
+/**
+ * File in the journal directory that marks a pending repair. It is written when this node finds that its journal's copy
+ * on the server was ended, and deleted when the repair is complete.
+ */
 const NAME = "apart";
 /** Sectors lost within this time are repaired together, with one read of the journal, ms. */
 const TOGETHER_MS = 50;
@@ -20,13 +23,13 @@ const AGAIN_MS = 250;
 const TIMEOUT_MS = 10_000;
 /** Retry delay after a failed journal read or write, ms. */
 const RETRY_MS = 2_000;
-/** Rolled-back sends that are remembered. */
+/** Maximum rolled-back messages that are remembered. */
 const MAX_VOIDED = 100_000;
 
 /** The journal position from which other nodes may have continued, and the sectors that this node had then. */
 interface SplitPoint {
   readonly at: JournalPlace;
-  /** The sectors. The key is stored on disk. */
+  /** The sectors that this node had. The field keeps its name because it is stored on disk. */
   readonly posts: readonly number[];
 }
 
@@ -40,21 +43,26 @@ export interface SplitBrainRepairPorts
 }
 
 /**
- * Split-brain repair. Work that a node did in sectors it had already lost is neither trusted nor discarded. The durable
- * messages that it handled are redelivered to the current holder, which is also told which agents changed. Messages
- * that a repeated turn or another node sends again are left out.
+ * Repairs a split brain, in which this node kept running sectors that another node had already taken. The durable
+ * messages that this node handled there are redelivered to the current holder, which is also told which agents changed.
+ * Messages that a repeated turn or another node sends again are left out.
  */
 export class SplitBrainRepair {
   readonly #ports: SplitBrainRepairPorts;
   /** The journal at the point from which others may have continued; undefined if there is nothing to repair. */
   #before: OrphanedJournal | undefined;
   readonly #lost: LostSector[] = [];
-  /** Every sector lost since then, including those already repaired. */
+  /** Every sector lost since the split point, including those already repaired. */
   readonly #everLost = new Set<number>();
-  /** See `Fence.inboundIsResent`; not known after a restart. */
+  /**
+   * Whether other nodes resend the messages that they sent here after the split point. Assumed false after a restart.
+   */
   #inboundIsResent = false;
   #retryAtMs = 0;
-  /** The sends of turns that earlier repairs rolled back. After a loss of data, a split point may lie before them. */
+  /**
+   * Ids of the messages that earlier repairs rolled back. They must not be redelivered if the server loses data and a
+   * later repair starts from an earlier point.
+   */
   readonly #voided = new Set<string>();
   /** The sectors under repair. */
   #underRepair: readonly LostSector[] | undefined;
@@ -87,7 +95,8 @@ export class SplitBrainRepair {
   }
 
   /**
-   * A log has ended at the end of `before`. Of several in a row the first counts, as no node continued from the rest.
+   * Begins a repair. `before` is the journal up to where its copy on the server ended. If a repair is already open, its
+   * earlier split point stays, because no node continued from the later one.
    */
   begin(before: OrphanedJournal, splitPoint: SplitPoint, inboundIsResent: boolean): void {
     this.#inboundIsResent = inboundIsResent && (this.#inboundIsResent || !this.isOpen);
@@ -98,7 +107,10 @@ export class SplitBrainRepair {
     );
   }
 
-  /** Failure is only logged: a disk that rejects this also rejects journal writes, so nothing is acknowledged. */
+  /**
+   * Writes or deletes the marker file. A failure is only logged: such a disk also rejects journal writes, so nothing is
+   * acknowledged.
+   */
   #note(change: (files: JournalFolder) => void): void {
     const { tail, log } = this.#ports;
     try {

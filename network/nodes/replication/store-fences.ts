@@ -32,7 +32,10 @@ export async function acquireSector(
   }
 }
 
-/** Sets the stored agents aside for those of a cut, or for none, unless another node has begun to run sectors. */
+/**
+ * Replaces the store's named agents with those of `cut`, or with none, and keeps the old ones aside. Does nothing if
+ * another node has begun to run sectors.
+ */
 export async function resetStore(
   { store, leases, clock }: StoreFencePorts,
   cut: CutStart | undefined,

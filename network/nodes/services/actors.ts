@@ -45,7 +45,7 @@ export function distributedActors(
     kill: (worker) => actors.kill(worker),
     "child.ask": (address, message, options) =>
       (actors.ask(address, message, options) as Promise<Answer>).catch((error: unknown) => {
-        // As a value, because an error loses its class between nodes.
+        // Return the refusal as a value, because an error loses its class between nodes.
         if (isRefusal(error)) return { refusal: reasonOf(error) };
         throw error;
       }),
@@ -56,7 +56,10 @@ export function distributedActors(
     "child.kill": (address) => actors.kill(address),
   });
 
-  /** A child or a named agent on another node: only that node knows its row. `kind:*` is this node's agents. */
+  /**
+   * Locates a child or a named agent that is on another node; undefined for a local one. `kind:*` always counts as
+   * local.
+   */
   function remoteActor(address: string): RemoteActor | undefined {
     if (!address.includes(":")) return remoteChild(address);
     const node = keyOfName(address) === "*" ? undefined : nodes.remoteHostOf(address);
@@ -150,7 +153,8 @@ export function distributedActors(
       const host = nodes.remoteHostOf(address);
       if (host === undefined) return actors.why(address);
       const asked = nodes.ask(host, "why", [address], INSPECT_MS);
-      // Gossip does not name the agents of rows, so this node would take a named agent for unloaded or missing.
+      // Do not fall back to local data for a named agent. Gossip carries no agent names, so this node would wrongly
+      // report the agent as unloaded or missing.
       const remote = await (address.includes(":") ? asked : asked.catch(ifSilent));
       return remote ? { ...remote, worker: `${host}/${remote.worker}` } : actors.why(address);
     },

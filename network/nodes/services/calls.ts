@@ -79,7 +79,7 @@ export interface Calls {
   "conflicts.verify": Mesh["conflicts"]["verify"];
   "conflicts.resolve": Mesh["conflicts"]["resolve"];
 
-  /** `from` is the link key of the caller. */
+  /** Attaches a device whose socket is on the calling node. `from` is the key (name and incarnation) of that node. */
   "devices.attach"(
     from: string,
     link: number,
@@ -132,7 +132,7 @@ export interface Calls {
   "quarantine.release": Mesh["quarantine"]["release"];
   "quarantine.discard": Mesh["quarantine"]["discard"];
 
-  /** `position` tells apart modules with the same file name. */
+  /** Tries a new version of a module. `position` tells apart modules with the same file name. */
   "reload.try"(trial: string, file: string, position: number, options: ReloadOptions): TrialResult;
   "reload.end"(trial: string, why: string | null): readonly ReloadResult[];
 

@@ -8,7 +8,10 @@ import type { NodeClient } from "./node-client.ts";
 
 /** Circuit breakers that exchange failures and states with other nodes. */
 export interface DistributedCircuits extends Circuits {
-  /** See `Peers.reportFailure`. If the sector's host is missing or unreachable, the failure is not the agents' fault. */
+  /**
+   * Reports a failure to the node that has the sector's circuit breaker. It is dropped if that node is missing or
+   * unreachable, because the failure is then not the agents' fault.
+   */
   forward(sector: number, failure: CircuitFailure): void;
   /** Applies the other nodes' breaker states, about once a second. `isLeader`: this node controls the global breaker. */
   tick(isLeader: boolean): void;

@@ -5,9 +5,9 @@ import type { NodeClient } from "./node-client.ts";
 const LISTED = 100;
 
 /**
- * The conflicts of all nodes. Queries the other nodes' logs unless they share a store. Each conflict is resolved on the
- * node that recorded it, which has its review, runs its strategies and holds its source. `isShared`: this node's log
- * also has the conflicts of all other nodes.
+ * The conflicts of all nodes. Each conflict is resolved on the node that recorded it, because that node has its review
+ * item, runs its resolution strategies and knows its source. With `isShared`, all nodes write one conflict log.
+ * Otherwise the other nodes are queried.
  */
 export function distributedConflicts(
   local: Conflicts,
@@ -55,8 +55,8 @@ export function distributedConflicts(
     },
 
     /**
-     * Each node verifies its own hash chain, and one that does not answer counts as a fault. An expected head applies
-     * only to this node.
+     * Each node verifies the hash chain of its own conflict log, and a node that does not answer counts as a fault. The
+     * last hash in `expected` is checked only against this node's log.
      */
     async verify(expected = {}) {
       const own = await local.verify(expected);

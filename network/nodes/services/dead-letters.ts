@@ -15,7 +15,7 @@ export function distributedDeadLetters(
   gossip: Gossip,
   isConfirmed: () => Promise<boolean>,
 ): DeadLetters {
-  // The message of an unconfirmed letter may still be handled by its agent's next node.
+  // Replay only once the journal is confirmed. Until then, a node that takes over may still handle the same message.
   nodes.handle({ replay: async (id) => (await isConfirmed()) && local.replay(id) });
 
   const letters: DeadLetters = {

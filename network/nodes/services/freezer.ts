@@ -28,7 +28,10 @@ const GRACE_MS = 2_000;
 /** Time allowed for messages in flight between nodes to arrive after all have paused, ms. */
 const SETTLE_MS = 5_000;
 const POLL_MS = 5;
-/** Attempts at a cut while sectors move, and the pause between those of a live cut, ms. */
+/**
+ * Maximum attempts at a cut while sectors are moving, and the delay in ms between attempts at a live cut. A live cut is
+ * a mesh snapshot for which a running mesh pauses briefly.
+ */
 const [CUT_ATTEMPTS, CUT_RETRY_MS] = [5, 500];
 /** Chunk size for sending a node's cut to the node that writes the file, bytes. */
 const PIECE_BYTES = 256 * 1024;
@@ -44,7 +47,10 @@ export interface DistributedFreezerPorts extends NodeParts<"endpoint" | "later" 
 
 /** A freezer that follows the shared configuration. */
 export interface DistributedFreezer extends MeshFreezer {
-  /** Called about once a second. The leading node resumes a mesh that is paused for the live cut of a lost node. */
+  /**
+   * Called about once a second. If a node was lost while it had the mesh paused for a snapshot, the node with the
+   * orchestrator role resumes the mesh.
+   */
   tick(): void;
   /** Applies the shared configuration. Called on each change, and about once a second. */
   applyConfig({ frozen }: SharedConfig): void;
@@ -57,7 +63,7 @@ export interface DistributedFreezer extends MeshFreezer {
  * node changed it. Once all are paused with nothing in flight between them, their cuts form a consistent mesh snapshot.
  */
 export function distributedFreezer(ports: DistributedFreezerPorts): DistributedFreezer {
-  /** This node's freeze, with the configuration number that requested it. */
+  /** This node's pause, with the revision number of the shared configuration that requested it. */
   let pause: { readonly number: number; readonly result: Promise<FreezeResult> } | undefined;
   let resuming: Promise<unknown> = Promise.resolve();
   /** Number of live cuts that this node is taking or finishing. */
@@ -132,7 +138,10 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
     }
   }
 
-  /** No move ends during a pause. False if a threat holds the mesh, or a thaw would also release frozen parts. */
+  /**
+   * Thaws the mesh so that sector moves can finish, which they cannot during a pause. Returns false if the thaw fails,
+   * if there is an outage, or if a thaw would also release individually frozen parts.
+   */
   async function resumeForMoves(): Promise<boolean> {
     const { joined } = nodes;
     if (joined.config.paused.length > 0 || joined.status().outage) return false;
@@ -182,7 +191,10 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
     return resumeAll(await nodes.joined.updateConfig(() => all));
   }
 
-  /** Whether the live nodes have all sectors and messages, and are staying, and this node runs all of its own. */
+  /**
+   * Whether no sector is moving: every sector has a host that is not leaving, no lost node's journal awaits a
+   * successor, and this node has no outage and runs all the sectors that it holds.
+   */
   function isSteady(): boolean {
     const { joined } = nodes;
     const { nodes: live, unhosted, outage } = joined.status();
@@ -202,14 +214,17 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
     return waitUntil(() => isSteady(), TIMEOUT_MS, "cut: a takeover or handover did not end");
   }
 
-  /** A pause would hold up the moves, and so prolong an outage. A node of 0.2.0 answers with another error. */
+  /**
+   * Waits until no node has a sector move in progress, because a pause would hold up the moves and prolong an outage.
+   * Errors other than silence are ignored: a node of version 0.2.0 does not know this request.
+   */
   async function untilAllSteady(): Promise<void> {
     await untilSteady();
     const replies = await nodes.askOthers("freeze.steady", [], TIMEOUT_MS + GRACE_MS);
     const failed = replies.find(({ error }) => error?.code === "MESH_NODE_SILENT");
     if (failed === undefined) return untilSteady();
     if (nodes.others.includes(failed.node)) throw failed.error;
-    // The others take over from it now.
+    // The silent node is gone, so wait for the others to take over its sectors.
     return untilAllSteady();
   }
 
@@ -290,7 +305,7 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
   async function pauseAll(frozen: number, timeoutMs: number): Promise<FreezeResult> {
     const local = await untilPaused(frozen);
     const replies = await nodes.askOthers("freeze.stands", [frozen], timeoutMs + GRACE_MS);
-    // A node that has left in the meantime, and had nothing to freeze, is not late.
+    // A node that has left in the meantime, and had no sectors to freeze, does not count as late.
     const status = nodes.joined.status();
     const hasSome = (name: string): boolean =>
       status.unhosted > 0 || status.nodes.some((one) => one.name === name && one.sectors > 0);
@@ -318,7 +333,7 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
     return nodes.remoteHostOf(scope);
   }
 
-  /** Whether some node runs a part, as far as this one knows. True for a scope outside any sector. */
+  /** Whether some node runs the sector of `scope`, as far as this node knows. True for a scope outside any sector. */
   function isHosted(scope: string): boolean {
     const sector = endpoint.sectorOf(scope);
     const host = nodes.joined.hostOf(scope);
@@ -358,7 +373,7 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
   /** Resolves when everything that this node sent has arrived, and every held message is with a node. */
   async function untilSettled(): Promise<void> {
     const isSettled = (): boolean => !nodes.joined.isSending && endpoint.isSettled;
-    // No move ends during a pause, so a live cut gives up at once.
+    // A sector move cannot finish during a pause, so a live cut gives up at once when one begins.
     const isMoving = (): boolean => Boolean(nodes.joined.config.passing) && !isSteady();
     await waitUntil(
       () => isSettled() || isMoving(),
@@ -368,7 +383,10 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
     if (isMoving()) throw new CutError("sectors", "a takeover or handover has begun");
   }
 
-  /** Rejects with MESH_NOT_PRESERVED, whose message begins with `failure`, rather than leave anything out. */
+  /**
+   * Combines the cuts of all nodes. If anything would be missing, rejects with MESH_NOT_PRESERVED, whose message begins
+   * with `failure`.
+   */
   async function joinAllCuts(
     failure = "cut: the mesh snapshot would be incomplete",
   ): Promise<JoinedCut> {
@@ -441,7 +459,7 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
       const { joined } = nodes;
       const { frozen, passing } = joined.config;
       if (frozen === null || !passing || liveSnapshots > 0) return;
-      // A node also retries for its own cut if it could not tell the others to resume.
+      // Resume the mesh if the node that paused it is gone, or if this node paused it and failed to resume it.
       const isLocal = passing === joined.key;
       const isOrphaned = joined.isLeader && ![...joined.others.values()].includes(passing);
       if (!isLocal && !isOrphaned) return;

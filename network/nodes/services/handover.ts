@@ -11,9 +11,9 @@ interface Part {
 }
 
 /**
- * Carries a sector's settings to its next holder: parts isolated for a threat, parts frozen individually, and which
- * slots have agents. Each node publishes these for its sectors in the shared configuration. Returns the
- * function that does so.
+ * Carries a sector's settings to its next holder: the agents, clusters and sectors that are isolated for a threat or
+ * frozen individually, and which agents exist after scaling. Each node publishes these for its sectors in the shared
+ * configuration. Returns the function that publishes them.
  */
 export function openHandover(
   local: LocalServices,
@@ -43,7 +43,9 @@ export function openHandover(
   };
   for (const event of ["frozen", "thawed"] as const) local.events.on(event, () => void publish());
 
-  /** It is called about once a second, so a failed write is only logged. */
+  /**
+   * Publishes the settings if they have changed. A failed write is only logged, because this runs about once a second.
+   */
   async function publish(): Promise<void> {
     try {
       const { joined } = nodes;
@@ -68,7 +70,7 @@ export function openHandover(
     return isCurrent ? undefined : { isolated, paused, seats: occupiedSlots };
   }
 
-  /** The populations of local sectors that differ from the initial one, or are already in the configuration. */
+  /** Which agents exist in each local sector that has been scaled, or that the configuration already lists. */
   function populations(published: readonly SectorPopulation[]): readonly SectorPopulation[] {
     const { population } = scale;
     const { topology } = endpoint;

@@ -26,7 +26,10 @@ const DECIDE = { approved: "inbox.approve", denied: "inbox.deny", closed: "inbox
 
 /** An inbox that also follows the decisions made on other nodes. */
 export interface DistributedInbox extends HumanInbox {
-  /** Asks new nodes for decisions on items that are open here. `live` maps live nodes' names to per-start keys. */
+  /**
+   * Asks nodes not asked before for their decisions on the items that are open here. `live` maps the name of each live
+   * node to a key that changes when that node restarts.
+   */
   catchUpWith(live: ReadonlyMap<string, string>): Promise<void>;
 }
 
@@ -75,20 +78,20 @@ export function distributedInbox(
   ): Promise<InboxItem> {
     const [first, ...others] = await copiesOf(itemId);
     const decide = (): Promise<InboxItem> => nodes.askOwner(first?.node, call, [itemId, decision]);
-    // The local inbox reports that there is no such item.
+    // No node has the item, so let the local inbox throw its "no such item" error.
     if (first === undefined) return decide();
     const isOpen = first.item.state === "open";
     const item = isOpen ? await decide() : first.item;
     const open = others.filter((other) => other.item.state === "open");
     const [ending] = endingOf(item);
     await Promise.all(open.map(({ node }) => follow(node, ending)));
-    // For an item that was already decided, the error names the decider.
+    // If the item was already decided, deciding it again throws the error that names the decider.
     return isOpen ? item : decide();
   }
 
   /** Applies a decision to one node's copy. */
   async function follow(node: string, { itemId, state, by, comment }: InboxEnding): Promise<void> {
-    // Another node may have done so already. An unreachable node catches up when it returns.
+    // Ignore failures. Another node may have applied the decision already, and an unreachable node catches up later.
     await nodes
       .askOwner(node, DECIDE[state], [itemId, { by, comment } as Decision])
       .catch(() => {});
@@ -162,7 +165,7 @@ export function distributedInbox(
         if (item == null) [first] = await copiesOf(itemId);
         else first = { node, item };
       }
-      // The local inbox reports that there is no such item.
+      // No node has the item, so let the local inbox throw its "no such item" error.
       return local.decision(itemId);
     },
 

@@ -23,7 +23,10 @@ import type { Scaling } from "../../../supervisors/scaling/scaling.ts";
 export interface LocalReloads {
   /** Paths of the modules that match `name`. */
   filesOf(name: string | undefined): readonly string[];
-  /** `agree` takes the local failure, if any, and resolves to a reason to roll back, if any. */
+  /**
+   * Reloads modules. `agree` gets the reason why the new version failed here, if it did, and resolves with a reason to
+   * roll back, or with undefined to keep the version.
+   */
   reload(
     name?: string,
     options?: ReloadOptions,

@@ -11,7 +11,7 @@ import type { NodeClient } from "./node-client.ts";
 
 /** What one node knows about an operation. */
 interface NodeReport {
-  /** The node's link key. */
+  /** The reporting node's key: its name and incarnation. */
   readonly node: string;
   readonly known: KnownOperation;
 }
@@ -24,7 +24,7 @@ export interface DistributedOperationPorts extends NodeParts<"endpoint" | "clock
 
 /** The operations of other nodes. */
 export interface DistributedOperations {
-  /** See `Peers.hasOperation`. */
+  /** Whether another node has reported an operation with this id. */
   isRemote(messageId: string): Promise<boolean>;
   /** Called about once a second. */
   tick(): void;
@@ -36,8 +36,9 @@ export interface DistributedOperations {
  * sectors. An operation past its deadline ends with the results so far.
  *
  * The lost node's own agents are asked again unless its journal shows that they had finished. Without a journal entry
- * (no `dataDir`, or a broadcast) only read-only verbs are repeated, and the other agents are TRANSIT. A wave that had
- * not opened ends as `gate-failed`. A node that comes back does not start the operation again.
+ * (no `dataDir`, or a broadcast) only read-only operations are repeated; in others those agents count as TRANSIT. An
+ * operation that was still waiting for sectors to confirm ends as `gate-failed`. A node that comes back does not start
+ * the operation again.
  */
 export function distributedOperations(ports: DistributedOperationPorts): DistributedOperations {
   let isResuming = false;
@@ -114,7 +115,7 @@ export function distributedOperations(ports: DistributedOperationPorts): Distrib
     return { shares, hosts };
   }
 
-  /** The link key of a sector's host. */
+  /** The key (name and incarnation) of a sector's host; `HERE` for this node. */
   function hostOf(sector: number): string | undefined {
     const name = nodes.hostOf(sectorAddress(sector));
     return name === nodes.name ? HERE : nodes.joined.others.get(name ?? "");

@@ -8,7 +8,10 @@ import type { LocalReloads } from "./local-services.ts";
 import type { NodeClient } from "./node-client.ts";
 
 const WINDOW_MS = 2_000;
-/** Time beyond the window for a node to load and switch, ms. Also how long a node waits for the overall verdict. */
+/**
+ * Time allowed for a node to load and switch to a new version, in addition to the trial window, ms. Also how long a
+ * node waits for the decision to keep or roll back the version.
+ */
 const GRACE_MS = 30_000;
 
 /** A version on trial here, until all nodes have tried it. */

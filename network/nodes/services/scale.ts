@@ -13,7 +13,7 @@ import type { Scaling } from "../../../supervisors/scaling/scaling.ts";
 import type { Args, Result } from "./calls.ts";
 import type { NodeClient } from "./node-client.ts";
 
-/** Extra time for a node beyond its agents' own timeout, ms. */
+/** Time allowed for a node to reply, in addition to the timeout for starting or draining its agents, ms. */
 const GRACE_MS = 120_000;
 
 /** The results from the nodes that answered, and the errors of the others. */

@@ -11,7 +11,9 @@ type Options = Parameters<Tasks["reassign"]>[1];
 
 /** Tasks that can also be withdrawn from the agents of other nodes. */
 export interface DistributedTasks extends Tasks {
-  /** See `Peers.withdrawTasks`. */
+  /**
+   * Withdraws tasks from an agent on another node, and resolves with whether that worked. Undefined for a local agent.
+   */
   withdrawRemote(agent: string, asks: readonly number[]): Promise<boolean> | undefined;
 }
 

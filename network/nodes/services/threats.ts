@@ -49,7 +49,8 @@ export function distributedThreats(
     act(act) {
       local.act(act);
       const { who, kind } = act;
-      // Reading and freezing are always allowed. A local user is not the user of that name on another machine.
+      // Reading (`look`) and freezing (`brake`) are always allowed. Another node's suspensions do not apply to a user
+      // of this machine, who is not the same person as a user of that name there.
       if (kind === "brake" || kind === "look" || who.local) return;
       for (const [key, { threats }] of gossip.counts)
         if (threats?.suspended.includes(who.name))

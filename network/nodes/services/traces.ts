@@ -32,7 +32,7 @@ export function distributedTraces(
     "traces.history": (limit) => localHistory(limit),
   });
 
-  /** The effects of a message that node `from` sent to another node. */
+  /** The messages caused by the trace's last message, if node `from` sent that message to another node. */
   async function remoteEffects({ hops }: Trace, from: string): Promise<readonly Hop[]> {
     const { name } = nodes;
     const last = hops.at(-1);

@@ -1,4 +1,7 @@
-/** What the node that has a device's socket and the node that has its sector tell each other. Times are the sender's. */
+/**
+ * Messages between the node that has a device's socket and the node that runs the device's sector. Times are by the
+ * sender's clock.
+ */
 import type {
   Delivery,
   DeviceClock,
@@ -6,10 +9,12 @@ import type {
   DeviceSession,
 } from "../../../api/named/devices.ts";
 
-/** What the sector's node needs to know of a session. A node of the first release sends none of it. */
+/** What the sector's node needs to know about a device's session. A node of version 0.1.0 sends none of it. */
 export type SessionFacts = Pick<DeviceSession, "queues" | "instance">;
 
-/** From the socket's node. `link` is the number that it gave the attach. */
+/**
+ * A message from the node that has the socket. `link` is the number that the sender chose when it attached the device.
+ */
 export type FromDevice =
   | readonly ["heartbeat", link: number, latencyMs: number, processingMs: number, queue: number]
   | readonly ["clock", link: number, clock: DeviceClock]
@@ -20,7 +25,10 @@ export type FromDevice =
   | readonly ["resend", link: number]
   | readonly ["detach", link: number];
 
-/** From the sector's node. `lost`: it has no such link, which must attach again. */
+/**
+ * A message from the sector's node. `lost` means that the sender does not know the link, so the device must attach
+ * again.
+ */
 export type ToDevice =
   | readonly ["deliver", link: number, delivery: Delivery]
   | readonly ["cancel", link: number, id: string]

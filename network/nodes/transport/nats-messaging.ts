@@ -16,7 +16,7 @@ import {
 import { frameInbox, openFrameStream, streamedSubject } from "./frame-stream.ts";
 import type { Join, Messaging } from "./node-bus.ts";
 
-/** The client's entry to JetStream. */
+/** The NATS client's key-value manager, which also gives access to JetStream. */
 export type Kvm = import("@nats-io/kv").Kvm;
 /** Manages the streams, consumers and account. */
 export type JetStreamManager = Awaited<ReturnType<Kvm["js"]["jetstreamManager"]>>;
@@ -41,7 +41,10 @@ const REFUSALS: ReadonlySet<string> = new Set([
   "UserAuthenticationExpiredError",
 ]);
 
-/** Garbage per received byte, approximately: the client assembles a message in a buffer that it keeps doubling. */
+/**
+ * Approximate bytes of garbage per received byte. The NATS client assembles a message in a buffer that it keeps
+ * doubling.
+ */
 const READ_COPIES = 3;
 
 const PACKAGES = "@nats-io/transport-node @nats-io/kv";
@@ -117,7 +120,7 @@ export class NatsMessaging implements Messaging {
     return this.#listedServers >= CLUSTER || Boolean(this.#connection.info?.cluster);
   }
 
-  /** For a new stream: by the servers that are listed, or that the cluster announces. */
+  /** The number of replicas for a new stream: 3 if at least three servers are listed or announced, and otherwise 1. */
   get replicas(): number {
     const announced = this.#connection.info?.connect_urls?.length ?? 0;
     return Math.max(this.#listedServers, announced) < CLUSTER ? 1 : CLUSTER;
@@ -151,7 +154,10 @@ export class NatsMessaging implements Messaging {
     return () => new kv.Kvm(this.#connection);
   }
 
-  /** Whether JetStream has this mesh's leases. Needs no JetStream client. Rejects with MESH_JOIN if it does not say. */
+  /**
+   * Whether JetStream has this mesh's bucket of leases. Needs no JetStream client. Rejects with MESH_JOIN if JetStream
+   * gives no clear answer.
+   */
   async hasBucket(): Promise<boolean> {
     for (let tries = 1; ; tries++) {
       try {

@@ -4,7 +4,7 @@ import type { BucketRecord, BucketWrite, LeaseWritten } from "../leases/lease-re
 /** Concatenates byte arrays. */
 export type Join = (parts: readonly Uint8Array[]) => Uint8Array;
 
-/** All that nodes have in common. */
+/** Everything that connects the nodes: messaging, and the shared store. */
 export interface NodeBus extends Messaging, SharedRecords {}
 
 /** Ordered, at-most-once messages between nodes. */
@@ -26,11 +26,14 @@ export interface Messaging {
 /** The shared store: one bucket of records, stored values, and logs. */
 export interface SharedRecords {
   readonly sharedStore: SharedStoreKind;
-  /** While false, the node continues without the store. PostgreSQL never allows that: its log operations wait. */
+  /**
+   * Whether the store is usable. While false, the node continues without it. With PostgreSQL it stays true until the
+   * node stops, because log operations wait out an outage.
+   */
   readonly isStoreUp: boolean;
   /** Why the database refuses this node new connections or its statements; undefined while it does not. */
   refusal?(): string | undefined;
-  /** How often other nodes have announced a write. Absent if the store is in NATS itself. */
+  /** How often other nodes have announced a write to the store. Absent if the store is in NATS itself. */
   readonly writesHeard?: number | undefined;
   /** Makes operations that wait out an outage fail instead, so that the node can stop. */
   stopWaiting?(): void;

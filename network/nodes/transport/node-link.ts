@@ -90,7 +90,7 @@ export class NodeLink<T> {
     }
     if (packet.kind === "pong") this.#clock.observe(packet.t0Ms, packet.t1Ms, packet.t2Ms, nowMs);
     else if (packet.ack) this.#sender.acknowledge(packet.ack, nowMs);
-    // An early frame is dropped. By the time it is resent, its timestamps can be converted.
+    // A frame that arrives before the clock offset is known is dropped. When it is resent, its times can be converted.
     if (packet.kind !== "frame" || this.clock === undefined) return { packets: [], payloads: [] };
     this.unacknowledged++;
     return { packets: [], payloads: this.#receiver.take(packet.frame) };

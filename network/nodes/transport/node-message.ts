@@ -23,9 +23,9 @@ export const NodeKind = {
   REPORT: 6,
   /** One agent's answer to an operation. */
   VALUE: 7,
-  /** Sectors that have confirmed receipt of their part of a wave. */
+  /** Sectors that have confirmed receipt of their part of an operation that waits for confirmations (a wave). */
   CONFIRMED: 8,
-  /** The state of a wave's gate. */
+  /** The state of a wave's gate: open once enough sectors have confirmed, or else failed or cancelled. */
   GATE: 9,
   /** An operation has ended, even if some sectors have not reported. */
   OVER: 10,
@@ -41,7 +41,7 @@ export const NodeKind = {
   RECORD: 15,
   /** The sender takes over an operation of a lost node. */
   SUCCESSOR: 16,
-  /** The progress of a sector's part of that operation at the sender. */
+  /** The sender's progress on one sector's part of an operation, sent to the node that has taken the operation over. */
   PROGRESS: 17,
   /** Parts that the sender cannot accept yet, because their sectors are still moving to it. */
   UNTAKEN: 18,
@@ -50,8 +50,9 @@ export const NodeKind = {
 } as const;
 
 /**
- * Maximum size of one protocol message, bytes. A frame holds half of the server's limit plus the message that crosses
- * that mark. With its keys spelled out, a value can be many times larger than on the threads, which use a shape table.
+ * Maximum size of one protocol message, bytes. A network frame is filled to half of the server's limit, so the last
+ * message must fit into the other half. A value can be many times larger between nodes than between threads, because
+ * its object keys are spelled out.
  */
 export const MAX_MESSAGE_BYTES: number = 400 * 1024;
 
@@ -76,7 +77,10 @@ export interface SentPlan extends OperationTimes {
   readonly flags: number;
   /** Agents wait until the sender reports that enough sectors have confirmed. */
   readonly gated: boolean;
-  /** It is a journaled call of named agents. The receiver journals their outcomes, and reports only committed ones. */
+  /**
+   * The operation is a journaled call of named agents. The receiver journals their outcomes, and reports only committed
+   * ones.
+   */
   readonly isCall?: boolean;
   readonly requiresLow: number;
   readonly requiresHigh: number;

@@ -14,7 +14,7 @@ import { VerificationBudget } from "../../../platform/trust/crypto/verification-
 import type { BucketWrite, LeaseWritten } from "../leases/lease-records.ts";
 import type { Join, LogEntry, NodeBus, RecordListener } from "./node-bus.ts";
 
-/** The predecessor number of a log entry that may follow any other. */
+/** The predecessor number that is signed for an unconditional append, whose log entry may follow any other. */
 const ANYWHERE = Number.MAX_SAFE_INTEGER;
 
 /** Dependencies of {@link signedBus}. */
@@ -49,7 +49,7 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
   let recordListener: RecordListener | undefined;
   let lastNumber = 0;
 
-  /** Has records that were signed with a superseded key rewritten, because that key will expire. */
+  /** Makes this node rewrite the records that it signed with an earlier key, because that key will expire. */
   function renewSigned(certificate: Uint8Array): void {
     for (const [key, signedHere] of signedRecords) {
       if (signedHere.certificate === certificate) continue;
@@ -118,7 +118,8 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
     const name = String(lasting) + certificates.map(textOf).join("");
     const known = verifiedKeys.get(name);
     if (known !== undefined) return nowMs < known.notAfterMs ? known : "expired";
-    // A legitimate node sends often enough to get through among any number of forgers.
+    // Limit the certificate checks after failures. A legitimate node sends often enough to get through despite the
+    // limit.
     if (budget.state(nowMs) !== "open") return "throttled";
     const peerIdentity = trust.verifyChain(certificates, lasting, nowMs);
     if (typeof peerIdentity === "string") {
@@ -246,7 +247,8 @@ export function signedBus({ bus, trust, clock, onRefused }: SignedBusPorts): Nod
       const last = await bus.last(log);
       if (last === undefined) return undefined;
       const signedHere = (await entries(log)).at(-1);
-      // The next append must follow the log's true last entry, even a foreign one.
+      // Report the number of the log's real last entry, even an unauthenticated one, because the next append must
+      // follow it.
       if (signedHere !== undefined) return { ...signedHere, number: last.number };
       await bus.forget(log, last.number + 1);
       return undefined;

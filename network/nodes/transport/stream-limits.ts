@@ -8,7 +8,7 @@ const MAX_BYTES_REQUIRED = 10_113;
 /** JetStream error codes for a `max_bytes` that does not fit: no server, memory, storage, and the limit per stream. */
 const NO_ROOM: ReadonlySet<unknown> = new Set([10_005, 10_023, 10_028, 10_047, 10_122]);
 
-/** Creates a stream with these settings added to its own. */
+/** A function that creates a stream, with `limit` added to the stream's other settings. */
 type Create<T> = (limit: { max_bytes?: number }) => Promise<T>;
 
 /**
@@ -43,12 +43,13 @@ export async function createUpTo<T>(bytes: number, create: Create<T>): Promise<T
 async function allowedBytes(account: JetStreamManager, replicas: number): Promise<number> {
   const info = await account.getAccountInfo();
   const tier = info.tiers?.[`R${replicas}` as "R1" | "R3"];
-  // Negative limits mean none.
+  // A negative limit means unlimited.
   const { max_storage, storage_max_stream_bytes } = (tier ?? info).limits;
   const perStream = storage_max_stream_bytes > 0 ? storage_max_stream_bytes : Infinity;
   if (max_storage < 0) return perStream;
   let free = max_storage;
-  // Servers before 2.10 do not report the reserved storage. A tier counts its own streams, and each of them once.
+  // Add up the reserved storage, which servers before 2.10 do not report. With tiered limits, a tier counts only
+  // streams with its number of replicas, and counts each stream once.
   for await (const { config } of account.streams.list()) {
     if (config.storage !== "file" || (tier && config.num_replicas !== replicas)) continue;
     free -= Math.max(config.max_bytes, 0) * (tier ? 1 : config.num_replicas);
