@@ -249,7 +249,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
       case "lost": {
         report(
           leaseId,
-          "its lease went to another node: this node's work in it since then is void",
+          "another node has taken over this sector: what this node has done in the sector since then is discarded",
         );
         handovers.onLost(leaseId);
         sectorStates.outdated.add(leaseId);
@@ -296,7 +296,10 @@ export function membership(ports: MembershipPorts): JoinedNode {
   async function takeOver(leaseId: number, epoch: number, holds: () => boolean): Promise<void> {
     const { states, past } = await sectorStates.fetch(leaseId, holds);
     if (holds() && hasNewerRecords(endpoint.topology, states)) {
-      report(leaseId, "it waits for a node of the later release that wrote its states");
+      report(
+        leaseId,
+        "this sector cannot start on this node, because a later release wrote its states; start a node of that release",
+      );
       leases.require(leaseId, NEWER_RUNTIME);
       return;
     }
@@ -453,7 +456,10 @@ export function membership(ports: MembershipPorts): JoinedNode {
       }
       const { held: outbound, unfinishedInbound: inbound } = endpoint.gateway;
       if (expectsHandover)
-        log.warn({ sectors: leases.held, outbound, inbound }, "the stop has reached its deadline");
+        log.warn(
+          { sectors: leases.held, outbound, inbound },
+          "the stop has reached its deadline before all sectors and messages were handed over",
+        );
       // Sectors move through the shared store, so they may all have left although NATS carries nothing.
       const isSilent = ({ heardMs }: Peer): boolean => clock.nowMs() - heardMs > SILENT_MS;
       const isOwing = inbound > 0 && leases.held === 0;

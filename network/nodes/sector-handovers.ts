@@ -118,7 +118,8 @@ export class SectorHandovers {
     const tries = (this.#retained.get(sector)?.tries ?? 0) + 1;
     const waitMs = backOffMs(RETAIN_BACK_OFF, tries);
     this.#retained.set(sector, { tries, untilMs: clock.nowMs() + waitMs });
-    if (tries === RETAIN_TRIES) report(sector, `it stays on this node: ${why}`);
+    if (tries === RETAIN_TRIES)
+      report(sector, `this sector cannot be handed over, and stays on this node: ${why}`);
     return false;
   }
 
@@ -134,7 +135,7 @@ export class SectorHandovers {
         onPhase: (phase) => this.#phases.set(sector, phase),
         async keep(states) {
           location = await sectorStates.leave(sector, states, holds);
-          if (!holds()) throw new Error("the lease has ended");
+          if (!holds()) throw new Error("this node lost the sector's lease during the handover");
         },
       });
     } catch (error) {
@@ -143,7 +144,7 @@ export class SectorHandovers {
       // The sector's agents have halted, and only the server's copy of the journal is known to have all their states.
       report(
         sector,
-        `its handover failed, so this node rejoins as after a crash: ${String(error)}`,
+        `this sector's handover failed, so this node rejoins as after a crash: ${String(error)}`,
       );
       leases.startNewIncarnation();
       return;

@@ -26,7 +26,8 @@ export function divergences(
     if (isNamedRow(view.topology, agent)) {
       // On this node, the same row may belong to a different named agent, so there is nothing to compare with.
       const { name, revision } = readHead(received as Uint8Array);
-      const text = "a node changed this agent after losing its sector; that change is void";
+      const text =
+        "a node changed this agent after another node had taken over its sector; that change is discarded";
       ports.log.warn({ actor: name, revision }, text);
       return;
     }

@@ -252,8 +252,8 @@ export class RelayedOperations implements GatherRelay {
     if (payload.length > MAX_MESSAGE_BYTES) {
       const { log } = this.#thread.ports;
       log.error(
-        { operation, bytes: payload.length },
-        "an operation is too large to send to other nodes",
+        { operation, bytes: payload.length, maxBytes: MAX_MESSAGE_BYTES },
+        "an operation is too large to send to other nodes, so their agents do not get it; send a smaller payload",
       );
       return;
     }

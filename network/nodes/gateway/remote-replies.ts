@@ -56,7 +56,7 @@ export class RemoteReplies {
 
   /** Rejects the call of a named agent in a slot, because the node that it was sent to is gone. */
   lose(slot: number, node: string): void {
-    const text = `node ${node} was lost before it answered; the call has run once or not at all`;
+    const text = `node ${node} was lost before it answered; the call has run once or not at all. Retry it only if it is safe to repeat or has an idempotencyKey`;
     const error = new MeshError("MESH_CALL_UNCERTAIN", text);
     this.#relay(slot, 1, 0, errorReply(error, this.#parts.thread.plan.maxPayloadBytes));
   }
@@ -97,7 +97,9 @@ export class RemoteReplies {
     try {
       length = this.#wire.encode(this.#parts.payloadReader.decodeAt(words, ring.bytes, word));
       if (length > MAX_MESSAGE_BYTES)
-        throw new RangeError(`an answer of ${length} bytes is too long for another node`);
+        throw new RangeError(
+          `an answer of ${length} bytes is too long for another node (at most ${MAX_MESSAGE_BYTES}); return less at once`,
+        );
     } catch (error) {
       length = this.#wire.encode(String(error));
       flags = FrameFlag.FAILED;

@@ -324,7 +324,7 @@ export class SectorMigration {
         }
         log.error(
           { agent: from, error: String(error) },
-          "cannot start a sector yet: its states do not fit on this node",
+          "cannot start a sector yet: its states do not fit on this node; check custodyBytes and maxPayloadBytes",
         );
         await pauseOn(this.#ports.later, UNFIT_MS);
       }

@@ -194,7 +194,11 @@ export async function openJetStream(
       await makeLogs(kvm());
       await withStates(async () => {});
     } catch (error) {
-      if (!closed) logger.warn({ error: errorText(error) }, "JetStream may lack a stream");
+      if (!closed)
+        logger.warn(
+          { error: errorText(error) },
+          "could not check or recreate the mesh's JetStream streams",
+        );
     }
   }
 
@@ -244,7 +248,7 @@ export async function openJetStream(
     const value = parseJson(new TextDecoder().decode(entry.value)) as BucketRecord | undefined;
     if (value !== undefined) listener?.onEntry(entry.key, value, entry.revision);
     else {
-      logger.warn({ key: entry.key }, "a record is not valid JSON");
+      logger.warn({ key: entry.key }, "a record in the mesh's JetStream bucket is not valid JSON");
       listener?.onForeign(entry.key, entry.revision);
     }
   }
@@ -393,7 +397,7 @@ async function withIdleTimeout(
 ): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   const stuck = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`no answer within ${ms} ms`)), ms);
+    timer = setTimeout(() => reject(new Error(`JetStream gave no answer within ${ms} ms`)), ms);
   });
   try {
     await Promise.race([act(() => void timer?.refresh()), stuck]);

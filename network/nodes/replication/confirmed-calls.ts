@@ -42,5 +42,8 @@ export function callConfirmer(
 }
 
 function uncertain(why: string): MeshError {
-  return new MeshError("MESH_CALL_UNCERTAIN", `${why}; the call takes effect once or not at all`);
+  return new MeshError(
+    "MESH_CALL_UNCERTAIN",
+    `${why}; the call takes effect once or not at all. Retry it only if it is safe to repeat or has an idempotencyKey`,
+  );
 }

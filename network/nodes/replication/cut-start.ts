@@ -66,7 +66,7 @@ export async function initializeAll(
     if (nowMs - beganMs > TIMEOUT_MS)
       throw new MeshError(
         "MESH_NODES_APART",
-        "nodes.join: cannot write the sectors' lease records",
+        `nodes.join: cannot write the sectors' lease records within ${TIMEOUT_MS} ms; check that the shared store is reachable and writable`,
       );
     const hosts = leases.nodes.filter(
       ({ name, sectors: held }) => name !== leases.name && held > 0,

@@ -65,7 +65,8 @@ export class JournalRegister {
     const endMs = clock.nowMs() + leases.longestMs;
     // Without a valid lease, other nodes would treat the log as a dead node's.
     while (clock.nowMs() >= leases.validUntilMs) {
-      if (clock.nowMs() > endMs) throw new Error("this node has no lease");
+      if (clock.nowMs() > endMs)
+        throw new Error("cannot register this node's journal, because its lease has expired");
       await pauseOn(later, POLL_MS);
     }
     const keeper = { ...this.#self, isHeir: false };

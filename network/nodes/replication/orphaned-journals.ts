@@ -121,7 +121,8 @@ export class OrphanedJournals {
     // Seal unconditionally: checking for an existing seal would take as long as reading the log.
     const seal = { kind: "seal", madeMs: clock.nowMs() } as const;
     const sealed = await bus.append(log, encodeRecord(this.#codec, seal), undefined);
-    if (!sealed.ok) throw new Error(`could not seal log ${log}: ${sealed.why}`);
+    if (!sealed.ok)
+      throw new Error(`could not close the journal copy ${log} to further writes: ${sealed.why}`);
     const parts: JournalPart[] = [];
     let aheadMs = 0;
     let lastNumber: number | undefined;

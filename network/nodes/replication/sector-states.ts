@@ -183,12 +183,15 @@ export class SectorStates {
           endMs = Math.max(endMs, clock.nowMs() + TIMEOUT_MS);
         if (clock.nowMs() > endMs) {
           log.error(fields, `${STATE_LOST}: its states could not be fetched`);
-          report(sector, "its agents start without state: the shared store has lost their states");
+          report(
+            sector,
+            "this sector's agents start without state: the shared store has lost their states",
+          );
           return found([]);
         }
         if (clock.nowMs() > reportAtMs) {
           reportAtMs = Number.POSITIVE_INFINITY;
-          report(sector, `it cannot start until its states can be read: ${String(error)}`);
+          report(sector, `this sector cannot start until its states can be read: ${String(error)}`);
         }
         log.warn(fields, "could not fetch a sector's states yet");
         await pauseOn(this.#ports.later, AGAIN_MS);
@@ -264,7 +267,7 @@ export class SectorStates {
         if (tries === 1 && holds())
           report(
             sector,
-            `it cannot start until this node can journal its states: ${String(error)}`,
+            `this sector cannot start until this node can journal its states: ${String(error)}`,
           );
         await pauseOn(later, AGAIN_MS);
       }

@@ -403,7 +403,10 @@ export function distributedFreezer(ports: DistributedFreezerPorts): DistributedF
       checkCoverage(parts[0].cut, sectorsByNode);
       const [lost] = nodes.joined.orphanedJournals;
       if (lost !== undefined)
-        throw new CutError("messages", `no node has taken over those in the journal ${lost}`);
+        throw new CutError(
+          "messages",
+          `no node has taken over the unfinished messages in a lost node's journal (${lost})`,
+        );
       const stored = await endpoint.store?.dump();
       return { cut: { ...joinCuts(parts), ...(stored && { stored }) }, sectorsByNode };
     } catch (cause) {

@@ -67,7 +67,10 @@ export function distributedScale(
       const address = addressOf(topology, agent);
       const node = nodes.hostOf(address);
       if (node === undefined)
-        throw new MeshError("MESH_NODE_SILENT", `scale: no node runs the sector of ${address}`);
+        throw new MeshError(
+          "MESH_NODE_SILENT",
+          `scale: no node runs the sector of ${address}; try again when a node has taken it over`,
+        );
       getOrCreate(byNode, node, () => []).push(agent);
     }
     return byNode;

@@ -107,7 +107,9 @@ export class NatsMessaging implements Messaging {
       options.frames === "jetstream"
         ? { node: options.name ?? "", replicas: this.replicas }
         : undefined;
-    this.#follow().catch((error) => log.error({ error: errorText(error) }, "nats"));
+    this.#follow().catch((error) =>
+      log.error({ error: errorText(error) }, "could not follow the status of the NATS connection"),
+    );
     if (this.#frames !== undefined) void this.#keepFrames();
   }
 
@@ -168,7 +170,7 @@ export class NatsMessaging implements Messaging {
       } catch (error) {
         if (/permissions violation/i.test(errorText(error))) return false;
         if (/no responders/i.test(errorText(error)) && !this.hasJetStream) return false;
-        const text = `nodes.join: JetStream does not say whether it has this mesh: ${errorText(error)}`;
+        const text = `nodes.join: could not find out whether JetStream has this mesh's leases: ${errorText(error)}`;
         if (tries === STREAM_TRIES) throw new MeshError("MESH_JOIN", text, { cause: error });
         await sleep(POLL_MS);
       }
@@ -249,7 +251,7 @@ export class NatsMessaging implements Messaging {
     this.#connection.subscribe(isStreamed ? frameInbox(this.#name, node) : prefix + subject, {
       callback: (error, message) => {
         if (error !== null) {
-          this.#log.error({ subject, error: errorText(error) }, "nats subscription");
+          this.#log.error({ subject, error: errorText(error) }, "a NATS subscription has failed");
           return;
         }
         try {

@@ -56,7 +56,11 @@ export class NodeRpc {
     const answer = this.handlers[call];
     const { send } = this.#ports;
     try {
-      if (answer === undefined) throw new MeshError("MESH_QUESTION", `${call}: unknown request`);
+      if (answer === undefined)
+        throw new MeshError(
+          "MESH_QUESTION",
+          `${call}: unknown request; the node that got it may run an older release`,
+        );
       const value = await answer(...(this.#codec.decodeBytes(args) as never[]));
       send(node, [NodeKind.RESPONSE, id, null, this.#encode(call, value)]);
     } catch (error) {
