@@ -9,7 +9,7 @@ import {
   useRef,
   useSyncExternalStore,
 } from "react";
-import type { EventHandlers, SubscribeOptions, Subscription } from "../api/named/events.ts";
+import type { EventHandlers, SubscribeOptions } from "../api/named/events.ts";
 import type {
   AgentHandle,
   ArgumentsOf,
@@ -24,6 +24,7 @@ import type {
 import type { FieldsOf, IndexFields, Where } from "../api/named/queries.ts";
 import type { ListOptions, MatchesOf, ReadName } from "../api/named/watches.ts";
 import type { MeshClient } from "./mesh/api.ts";
+import { MountedSubscription } from "./react/mounted-subscription.ts";
 import { ProvidedClient } from "./react/provided-client.ts";
 import { findIdOf, idOf, type WatchSource, type WatchState } from "./react/shared-watches.ts";
 
@@ -79,17 +80,17 @@ export interface MeshProviderProps<Kinds> {
 /** A provider, and the hooks for the components below it. */
 export interface MeshHooks<Kinds> {
   MeshProvider(props: MeshProviderProps<Kinds>): ReactNode;
-  /** The live result of a read. Components with equal arguments share a watch. With an undefined key it stays "loading". */
+  /** The live result of a read. Components with equal arguments share a watch. Without a key it stays "loading". */
   useWatch<Name extends KindName<Kinds>, Read extends ReadName<KindAt<Kinds, Name>>>(
     kind: Name,
-    key: string | undefined,
+    key: string | null | undefined,
     read: Read | ReadOptions<Read>,
     ...args: ArgumentsOf<ActionAt<Kinds, Name, Read>>
   ): WatchState<ResultOf<ActionAt<Kinds, Name, Read>>>;
-  /** The live matches of a query. Components with equal arguments share a watch. With an undefined `where` it stays "loading". */
+  /** The live matches of a query. Components with equal arguments share a watch. Without a `where` it stays "loading". */
   useFind<Name extends KindName<Kinds>>(
     kind: Name,
-    where: Where<FieldsOf<KindAt<Kinds, Name>>> | undefined,
+    where: Where<FieldsOf<KindAt<Kinds, Name>>> | null | undefined,
     options?: UseFindOptions<FieldsOf<KindAt<Kinds, Name>>>,
   ): WatchState<MatchesOf<KindAt<Kinds, Name>>>;
   /** A handle with the options of `get`, which is the same while those are equal. Its calls wait until the client has connected. */
@@ -104,14 +105,16 @@ export interface MeshHooks<Kinds> {
     key: string,
     options: OneWayOptions,
   ): OneWayHandle<KindAt<Kinds, Name>, Promise<void>>;
-  /** Subscribes while the component is mounted and has a key. The functions of the latest render are called. */
+  /** Subscribes while the component is mounted and has a key, and tries again if `allow` refuses. The functions of the latest render are called. */
   useEvents<Name extends KindName<Kinds>>(
     kind: Name,
-    key: string | undefined,
+    key: string | null | undefined,
     handlers: EventHandlers<KindAt<Kinds, Name>>,
     options?: Pick<SubscribeOptions, "onGap" | "onError">,
   ): void;
 }
+
+const isMissing = (key: unknown): key is null | undefined => key === undefined || key === null;
 
 /**
  * Makes a provider and hooks that are typed by the kinds. Call it once, in a module of its own.
@@ -158,18 +161,19 @@ export function meshHooks<Kinds = UntypedKinds>(): MeshHooks<Kinds> {
       [mesh, id],
     );
     const state = useSyncExternalStore(subscribe, current, first);
-    const previous = useRef<unknown>(undefined);
+    // Another client may be another user, who must not see this value.
+    const previous = useMemo((): { value?: unknown } => ({}), [mesh]);
     const isLoading = state.status === "loading" && state.value === undefined && id !== undefined;
-    const value = keepPrevious && isLoading ? previous.current : state.value;
+    const value = keepPrevious && isLoading ? previous.value : state.value;
     useEffect(() => {
-      previous.current = value;
+      previous.value = value;
     });
     return useMemo(() => (value === state.value ? state : { ...state, value }), [state, value]);
   }
 
   function useWatch(
     kind: string,
-    key: string | undefined,
+    key: string | null | undefined,
     given: string | ReadOptions<string>,
     ...args: unknown[]
   ): WatchState<unknown> {
@@ -177,17 +181,21 @@ export function meshHooks<Kinds = UntypedKinds>(): MeshHooks<Kinds> {
     const open: WatchSource["open"] = (client, options) =>
       client.watch(kind, key as string, options)[read](...args);
     const source = { id: idOf([kind, key, read, ...args]), agent: `${kind}:${key}`, open };
-    return useShared(key === undefined ? undefined : source, keepPrevious);
+    return useShared(isMissing(key) ? undefined : source, keepPrevious);
   }
 
   function useFind(
     kind: string,
-    where: Where | undefined,
+    where: Where | null | undefined,
     { keepPrevious = false, ...list }: UseFindOptions = {},
   ): WatchState<unknown> {
-    const open: WatchSource["open"] = (client, options) =>
-      client.watchFind(kind, where, { ...list, ...options });
-    return useShared(where && { id: findIdOf([kind, where, list]), open }, keepPrevious);
+    const source: WatchSource | undefined = where
+      ? {
+          id: findIdOf([kind, where, list]),
+          open: (client, options) => client.watchFind(kind, where, { ...list, ...options }),
+        }
+      : undefined;
+    return useShared(source, keepPrevious);
   }
 
   function useAgent(kind: string, key: string, options?: CallOptions): object {
@@ -199,7 +207,7 @@ export function meshHooks<Kinds = UntypedKinds>(): MeshHooks<Kinds> {
 
   function useEvents(
     kind: string,
-    key: string | undefined,
+    key: string | null | undefined,
     handlers: Readonly<Record<string, ((value: unknown) => unknown) | undefined>>,
     options?: SubscribeOptions,
   ): void {
@@ -210,27 +218,19 @@ export function meshHooks<Kinds = UntypedKinds>(): MeshHooks<Kinds> {
       latest.current = { handlers, options };
     });
     useEffect(() => {
-      if (key === undefined || !hasClient) return undefined;
-      let isMounted = true;
-      const own = JSON.parse(names).map((name: string) => [
-        name,
-        (value: unknown) => isMounted && latest.current.handlers[name]?.(value),
-      ]);
-      const onGap = (): unknown => isMounted && latest.current.options?.onGap?.();
-      const onError = (error: Error): unknown =>
-        isMounted && (latest.current.options?.onError ?? console.error)(error);
-      const open = async (): Promise<Subscription | undefined> => {
-        const client = await mesh.connected;
-        // StrictMode has undone its first effect by now, so `onSubscribe` runs once.
-        if (!isMounted) return undefined;
-        return client
-          .subscribe(kind, key, Object.fromEntries(own), { onGap, onError })
-          .catch((error) => (error.code === "MESH_TIMEOUT" ? open() : Promise.reject(error)));
-      };
-      const opened = open().catch((error) => void onError(error));
+      if (isMissing(key) || !hasClient) return undefined;
+      const subscription = new MountedSubscription(mesh.connected, {
+        kind,
+        key,
+        events: JSON.parse(names),
+        onEvent: (name, value) => latest.current.handlers[name]?.(value),
+        onGap: () => latest.current.options?.onGap?.(),
+        onError: (error) => (latest.current.options?.onError ?? console.error)(error),
+      });
+      mesh.subscriptions.add(subscription);
       return () => {
-        isMounted = false;
-        void opened.then((subscription) => subscription?.close());
+        mesh.subscriptions.delete(subscription);
+        subscription.close();
       };
     }, [mesh, hasClient, kind, key, names]);
   }

@@ -126,6 +126,8 @@ class Client implements MeshClient {
   }
 
   async watchFind(kind: string, where?: object, options: object = {}): Promise<never> {
+    // On the wire, null means no conditions, which would list every agent.
+    if (where === null) throw new InvalidOptionError("where", where, "an object");
     const [list, own] = splitFindOptions(options);
     const { timeoutMs = this.#welcome.timeoutMs } = own;
     const target = { ...this.#target(kind, "", list as object), timeoutMs };

@@ -1,6 +1,7 @@
 import type { CallOptions } from "../../api/named/handle.ts";
 import { NOT_ACTIONS } from "../../api/named/handle-display.ts";
 import type { MeshClient } from "../mesh/api.ts";
+import type { MountedSubscription } from "./mounted-subscription.ts";
 import { SharedWatches } from "./shared-watches.ts";
 
 /** The client of one provider, which may still be connecting. */
@@ -9,6 +10,7 @@ export class ProvidedClient {
   client: MeshClient | undefined;
   readonly connected: Promise<MeshClient>;
   readonly watches: SharedWatches;
+  readonly subscriptions: Set<MountedSubscription> = new Set();
 
   constructor(given: MeshClient | PromiseLike<MeshClient> | undefined) {
     if (given !== undefined && !("then" in given)) this.client = given;
@@ -30,6 +32,7 @@ export class ProvidedClient {
         if (!(result instanceof Promise)) return result;
         return result.then((value) => {
           this.watches.retry(`${kind}:${key}`);
+          for (const subscription of this.subscriptions) subscription.retry(`${kind}:${key}`);
           return value;
         });
       }

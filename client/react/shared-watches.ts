@@ -2,13 +2,10 @@ import type { Watch, WatchOptions } from "../../api/named/watches.ts";
 import { MAX_CLIENT_DEPTH } from "../../api/protocol/client-frames.ts";
 import { encodeValue } from "../../api/protocol/json-values.ts";
 import type { MeshClient } from "../mesh/api.ts";
-import { after } from "../timers.ts";
+import { RefusalRetry } from "./refusal-retry.ts";
 
 /** Values of closed watches that a provider keeps, besides those that replace an `initial` one. */
 const MAX_LAST_VALUES = 100;
-/** A refused watch is tried again after the first delay, which doubles up to the second, ms. */
-const FIRST_RETRY_MS = 1000;
-const MAX_RETRY_MS = 30_000;
 
 /** What `useWatch` and `useFind` return. */
 export interface WatchState<Value> {
@@ -47,11 +44,12 @@ export function idOf(value: unknown): string {
   }
 }
 
-/** The {@link idOf} a query, in which the order of fields and options means nothing. */
+/** The {@link idOf} a query, in which the order of fields and options means nothing, nor does an undefined option. */
 export function findIdOf([kind, where, options = {}]: readonly [string, object, object?]): string {
-  const sorted = (fields: object): unknown =>
-    Object.entries(fields).sort(([a], [b]) => (a < b ? -1 : 1));
-  return idOf({ kind, where: sorted(where), options: sorted(options) });
+  const sorted = (fields: [string, unknown][]): unknown =>
+    fields.sort(([a], [b]) => (a < b ? -1 : 1));
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  return idOf({ kind, where: sorted(Object.entries(where)), options: sorted(given) });
 }
 
 const loading = (value: unknown): State => ({ value, error: undefined, status: "loading" });
@@ -65,9 +63,8 @@ class SharedWatch {
   readonly listeners = new Set<() => void>();
   readonly #client: Promise<MeshClient>;
   readonly #abort = new AbortController();
+  readonly #retry = new RefusalRetry();
   #isOpen = false;
-  #retryMs = FIRST_RETRY_MS;
-  #cancelRetry: (() => void) | undefined;
 
   constructor(client: Promise<MeshClient>, source: WatchSource, state: State) {
     this.#client = client;
@@ -79,12 +76,12 @@ class SharedWatch {
   open(): void {
     if (this.#isOpen || this.#abort.signal.aborted) return;
     this.#isOpen = true;
-    this.#cancelRetry?.();
+    this.#retry.cancel();
     this.#follow().catch((error) => this.#show({ error, status: "closed" }));
   }
 
   close(): void {
-    this.#cancelRetry?.();
+    this.#retry.cancel();
     this.#abort.abort();
   }
 
@@ -98,7 +95,7 @@ class SharedWatch {
       allowError: true,
     });
     watch = opened;
-    this.#retryMs = FIRST_RETRY_MS;
+    this.#retry.reset();
     opened.subscribe((value, error) =>
       this.#show({ error, status: opened.status, ...(!error && { value }) }),
     );
@@ -108,12 +105,7 @@ class SharedWatch {
     if (this.#abort.signal.aborted) return;
     this.state = { ...this.state, ...next };
     this.#isOpen = this.state.status !== "closed";
-    if (isRefused(this.state)) {
-      // Another user may let this one in at any time.
-      this.#cancelRetry?.();
-      this.#cancelRetry = after(this.#retryMs, () => this.open());
-      this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS);
-    }
+    if (isRefused(this.state)) this.#retry.schedule(() => this.open());
     for (const listener of this.listeners) listener();
   }
 }
