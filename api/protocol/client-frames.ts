@@ -154,7 +154,7 @@ export type ServerFrame =
   | AnswerFrame
   | EventFrame
   | readonly [type: "welcome", welcome: ClientWelcome, nowMs: number]
-  | readonly [type: "part", line: number, text: string, isLast: boolean]
+  | readonly [type: "part", line: number, text: string | null, isLast: boolean]
   | readonly [type: "next"]
   | readonly [type: "pong", sentMs: number, nowMs: number]
   | readonly [type: "close", error: ClientError];

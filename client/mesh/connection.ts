@@ -122,7 +122,8 @@ export class MeshConnection extends Reconnector<ClientWelcome, ServerFrame> {
       if (this.#pongs > BURST_PINGS) this.#patienceMs = PING_MS;
     } else if (frame[0] === "part") {
       const text = (this.#parts.get(frame[1]) ?? "") + frame[2];
-      if (!frame[3]) this.#parts.set(frame[1], text);
+      if (frame[2] === null) this.#parts.delete(frame[1]);
+      else if (!frame[3]) this.#parts.set(frame[1], text);
       else {
         this.#parts.delete(frame[1]);
         this.#listener.frame(JSON.parse(text));

@@ -127,7 +127,12 @@ export class ClientConnection {
 
   /** Whether a long frame of this agent, or of any, is still being sent. */
   holds(agent?: string): boolean {
-    return agent === undefined ? Boolean(this.#long?.length) : this.#long?.has(agent) === true;
+    return this.#long?.has(agent) === true;
+  }
+
+  /** Stops sending the long values of a request that the client has cancelled. */
+  dropValues(id: number): void {
+    this.#long?.drop(id);
   }
 
   /** Whether the client has yet to take much. If so, {@link WebSession.catchUp} is called later. */

@@ -375,6 +375,7 @@ export class WebSession implements Principal {
     const watch = this.#watches?.get(id);
     if (!stream && !subscription && !watch) this.link?.charge();
     watch?.close();
+    this.link?.dropValues(id);
     if (this.#calls?.has(id)) return this.#calls.get(id)?.abort();
     this.#streams?.delete(id);
     if (subscription?.isClosing) return this.link?.charge();
