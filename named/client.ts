@@ -104,6 +104,7 @@ export class NamedClient implements NamedAgents {
   readonly #lists: ListHub;
   readonly #localWatches: LocalWatches;
   readonly #argumentStore: ArgumentStore;
+  readonly #argumentSender: ArgumentSender;
   readonly #replication: Replication | undefined;
   readonly #parts: MainParts;
   readonly #readActivity: ReadActivity;
@@ -131,6 +132,7 @@ export class NamedClient implements NamedAgents {
       later,
       newId,
     });
+    this.#argumentSender = sender;
     this.table = table;
     this.store = store;
     this.selections = new KindSelections(parts, options.enrolments);
@@ -394,6 +396,22 @@ export class NamedClient implements NamedAgents {
     await this.#flush(true, timeoutMs).catch((error: Error) => {
       const text = "named agents stay in the journal until the next start";
       this.#parts.main.thread.ports.log.warn({ error: error.message }, text);
+    });
+  }
+
+  /**
+   * Call it before {@link beginStop}, after which nothing is sent. Resolves when the calls that wait for the store to take large
+   * arguments have been sent, or after `timeoutMs`; undefined if there are none.
+   */
+  sendHeldCalls(timeoutMs: number): Promise<void> | undefined {
+    const sent = this.#argumentSender.close();
+    if (sent === undefined) return undefined;
+    return new Promise((resolve) => {
+      const cancel = this.#parts.later(timeoutMs, resolve);
+      void sent.then(() => {
+        cancel();
+        resolve();
+      });
     });
   }
 

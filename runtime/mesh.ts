@@ -334,13 +334,17 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
   }
 
   async #stop(deadlineMs: number): Promise<void> {
+    const endMs = systemClock.nowMs() + deadlineMs;
+    // At most half of the time, so that a store that hangs leaves some for the drain.
+    const heldCalls = this.named?.sendHeldCalls(deadlineMs / 2);
+    if (heldCalls !== undefined) await heldCalls;
+    const leftMs = heldCalls === undefined ? deadlineMs : Math.max(0, endMs - systemClock.nowMs());
     this.#pool.beginStop();
     this.named?.beginStop();
     this.#localDevices?.beginStop();
     this.#mainServices.setState("stopping");
     this.#mainServices.guards.close();
-    const endMs = systemClock.nowMs() + deadlineMs;
-    await this.nodes?.leave(deadlineMs);
+    await this.nodes?.leave(leftMs);
     // A frozen mesh cannot drain; its in-flight messages are in the frozen file.
     if (!this.#mainServices.freezer.isPaused) {
       const deferred = (): number =>

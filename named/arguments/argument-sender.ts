@@ -1,6 +1,6 @@
 import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { AskOptions } from "../../api/actor/context.ts";
-import { MeshError, UndeliverableError } from "../../api/actor/errors.ts";
+import { MeshError, MeshStoppedError, UndeliverableError } from "../../api/actor/errors.ts";
 import { agentOf, type Call } from "../../api/named/call.ts";
 import { Deferred, withDeadline } from "../../platform/promises.ts";
 import type { Scheduler } from "../../platform/scheduler.ts";
@@ -35,6 +35,7 @@ export class ArgumentSender {
   /** By agent: resolves when its latest call that had to wait has left. */
   readonly #lines = new Map<string, Promise<unknown>>();
   #unstoredBytes = 0;
+  #isClosed = false;
 
   constructor(parts: ArgumentSenderParts) {
     this.#parts = parts;
@@ -56,6 +57,15 @@ export class ArgumentSender {
     }
     if (bytes === undefined && !this.isHolding(call)) return send(target, call, options);
     return this.#sendInOrder(send, target, call, options, bytes, isOneWay);
+  }
+
+  /**
+   * From now on, a call that would have to wait here rejects with MESH_STOPPED. Resolves when those that already wait have
+   * left; undefined if there are none.
+   */
+  close(): Promise<unknown> | undefined {
+    this.#isClosed = true;
+    return this.#lines.size > 0 ? Promise.all(this.#lines.values()) : undefined;
   }
 
   /** Whether calls of this call's agent wait here. */
@@ -94,6 +104,7 @@ export class ArgumentSender {
     const { thread, writer, newId } = this.#parts;
     const { codec } = thread;
     options.signal?.throwIfAborted();
+    if (this.#isClosed) throw new MeshStoppedError();
     const id = bytes && digestOf(newId());
     // A copy, because the caller may change its arguments meanwhile.
     const message = id

@@ -1,6 +1,7 @@
 // Arguments, and results of `all`, that do not fit a message.
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { connect, createServer as createTcpServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { connectMesh } from "../../dist/client/node.js";
 import { attachMesh } from "../../dist/index.js";
@@ -185,3 +186,58 @@ test("an upload begins again after a cut, and a cancelled one never arrives", as
   expect(await outcomes).toEqual(["enough", 600_000, { done: false, value: 300_000 }, 1]);
   expect(await mesh.get("folder", "a").log()).toEqual(["photo", "caption"]);
 });
+
+test("a stop drains the calls whose arguments are still being stored, and those behind them", async () => {
+  const kinds = new URL("../agents/file-kinds.mjs", import.meta.url);
+  const options = { kinds, dataDir: temporaryDirectory(), workers: 1 };
+  const mesh = await startNamed(options);
+  const calls = Promise.all([
+    codeOf(mesh.get("folder", "a").put("awaited", bytesOf(4 * MIB))),
+    codeOf(mesh.get("folder", "a", { oneWay: true }).put("one-way", PHOTO)),
+    codeOf(mesh.get("folder", "a").put("small", bytesOf(1))),
+  ]);
+  const stopped = mesh.stop({ deadlineMs: 50_000 });
+  expect(await codeOf(mesh.get("folder", "a").put("late", PHOTO))).toBe("MESH_STOPPED");
+  await stopped;
+  expect(await calls).toEqual([`${4 * MIB}`, "undefined", "1"]);
+  await using next = await startNamed(options);
+  expect(await next.get("folder", "a").log()).toEqual(["awaited", "one-way", "small"]);
+}, 60_000);
+
+test("a download stops when its call is aborted, and the agent's next long result is whole", async () => {
+  const kinds = new URL("../agents/file-kinds.mjs", import.meta.url);
+  await using mesh = await startNamed({ kinds, workers: 1 });
+  await mesh.get("folder", "a").put("film", new Uint8Array(15 * MIB));
+  await mesh.get("folder", "a").put("photo", PHOTO);
+  const server = createServer();
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  await attachMesh(mesh, server, { allow: () => true });
+  const abort = new AbortController();
+  let received = 0;
+  // Holds the download from its first parts until the cancellation has passed.
+  const proxy = createTcpServer((near) => {
+    const far = connect(server.address().port, "127.0.0.1");
+    for (const socket of [near, far]) socket.on("error", () => {});
+    near.pipe(far);
+    near.on("data", () => far.resume());
+    far.on("end", () => near.end());
+    far.on("data", (data) => {
+      near.write(data);
+      received += data.length;
+      if (received < 300_000 || abort.signal.aborted) return;
+      far.pause();
+      abort.abort(new Error("no longer wanted"));
+    });
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => {
+    proxy.close();
+    server.close();
+  });
+  await using client = await connectMesh({ url: `ws://127.0.0.1:${proxy.address().port}/mesh` });
+  const film = client.get("folder", "a", { signal: abort.signal }).file("film");
+  await expect(film).rejects.toThrow("no longer wanted");
+  expect(isPhoto(await client.get("folder", "a").file("photo"))).toBe(true);
+  // The film has 20 MiB as base64, of which the sockets' buffers hold less than 12.
+  expect(received).toBeLessThan(15 * MIB);
+}, 60_000);
