@@ -42,7 +42,14 @@ export function distributedDeadLetters(
       return { total: sum("total"), window: sum("window"), windowMs: own.windowMs };
     },
     replay: (id, node) => nodes.askOwner(node, "replay", [id]),
-    replayAll: (filter = {}) => replayAll(letters, filter),
+    replayAll(filter = {}) {
+      // A lost node's letters are still listed. They remain, and must not keep the others from being replayed.
+      const isLost = (node?: string): boolean =>
+        node !== filter.node && node !== nodes.name && !nodes.joined.others.has(node as string);
+      const replay: DeadLetters["replay"] = async (id, node) =>
+        !isLost(node) && letters.replay(id, node);
+      return replayAll({ list: letters.list, replay }, filter);
+    },
   };
   return letters;
 }
