@@ -1,8 +1,9 @@
 // What happens to stored named agents: backups, fresh starts, a full disk, and data of an earlier release.
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { gunzipSync } from "node:zlib";
+import { expect, test, vi } from "vitest";
 import { COMMANDS } from "../../dist/console/cli/commands.js";
 import { restoreBackup, writeBackup } from "../../dist/console/cli/data/backups.js";
 import { localLine } from "../../dist/console/command/line.js";
@@ -214,3 +215,34 @@ test("a backup of more than is kept in memory has the store as it was, while cal
   writeFileSync(state, bytes);
   await expect(readCut(state)).rejects.toThrow("SHA-256 does not match");
 });
+
+test("a stored call with large arguments runs, and an agent that only a subscription stored is deleted", async () => {
+  const fixture = new URL("../fixtures/large-arguments/", import.meta.url);
+  const dataDir = temporaryDirectory();
+  cpSync(new URL("data", fixture), dataDir, { recursive: true });
+  for (const name of readdirSync(join(dataDir, "journal"))) {
+    const path = join(dataDir, "journal", name);
+    writeFileSync(path.replace(/\.gz$/, ""), gunzipSync(readFileSync(path)));
+    rmSync(path);
+  }
+  await using mesh = await startNamed({
+    kinds: new URL("kinds.mjs", fixture),
+    dataDir,
+    workers: 1,
+  });
+  const rooms = async () => {
+    const keys = [];
+    for await (const { key } of mesh.find("room", {})) keys.push(key);
+    return keys.sort();
+  };
+  const folder = mesh.get("folder", "a");
+  expect(await folder.names()).toEqual(["photo", "after"]);
+  const photo = new Uint8Array(600_000).map((_, i) => i % 251);
+  expect(Buffer.compare(await folder.file("photo"), photo)).toBe(0);
+  // The subscriptions of the killed process end after at most 30 s.
+  await vi.waitFor(async () => expect(await rooms()).toEqual(["called"]), {
+    timeout: 80_000,
+    interval: 250,
+  });
+  expect((await mesh.named.store.counts())["#calls.arguments"] ?? 0).toBe(0);
+}, 100_000);
