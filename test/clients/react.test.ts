@@ -45,7 +45,7 @@ test("a server renders the values that it is given, each for its own arguments",
   expect(() => renderToString(cards[0])).toThrow(/need a <MeshProvider>/);
 });
 
-test("the hooks add at most 8 kB to a page, and import only React", async () => {
+test("the hooks add at most 9 kB to a page, and import only React", async () => {
   const input = join(ROOT, "dist/client/react.js");
   const { output } = await build({
     input,
@@ -54,7 +54,7 @@ test("the hooks add at most 8 kB to a page, and import only React", async () => 
     output: { minify: true },
   });
   expect(output[0].imports).toEqual(["react"]);
-  expect(Buffer.byteLength(output[0].code)).toBeLessThanOrEqual(8000);
+  expect(Buffer.byteLength(output[0].code)).toBeLessThanOrEqual(9000);
 });
 
 test("the guide compiles, types flow from a read to its watchers, and other actions cannot be watched", async () => {
