@@ -70,6 +70,8 @@ const FLUSH_MS = 60_000;
 const DETAILS_MS = 2000;
 /** Cycles that main runs at most to read the answers that precede a batch of events. */
 const MAX_DRAINS = 8;
+/** Longest wait of a stop for large arguments, ms. Its deadline may be infinite, which a timer cannot be. */
+const MAX_HELD_MS = 86_400_000;
 
 /** The dependencies of {@link NamedClient}. */
 export interface NamedClientOptions {
@@ -405,9 +407,9 @@ export class NamedClient implements NamedAgents {
    */
   sendHeldCalls(timeoutMs: number): Promise<void> | undefined {
     const sent = this.#argumentSender.close();
-    if (sent === undefined) return undefined;
+    if (sent === undefined || !(timeoutMs > 0)) return undefined;
     return new Promise((resolve) => {
-      const cancel = this.#parts.later(timeoutMs, resolve);
+      const cancel = this.#parts.later(Math.min(timeoutMs, MAX_HELD_MS), resolve);
       void sent.then(() => {
         cancel();
         resolve();

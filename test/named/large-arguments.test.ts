@@ -196,7 +196,7 @@ test("a stop drains the calls whose arguments are still being stored, and those 
     codeOf(mesh.get("folder", "a", { oneWay: true }).put("one-way", PHOTO)),
     codeOf(mesh.get("folder", "a").put("small", bytesOf(1))),
   ]);
-  const stopped = mesh.stop({ deadlineMs: 50_000 });
+  const stopped = mesh.stop({ deadlineMs: Number.POSITIVE_INFINITY });
   expect(await codeOf(mesh.get("folder", "a").put("late", PHOTO))).toBe("MESH_STOPPED");
   await stopped;
   expect(await calls).toEqual([`${4 * MIB}`, "undefined", "1"]);
