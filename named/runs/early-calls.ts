@@ -20,7 +20,13 @@ import { originOfCall } from "./kept-runs.ts";
 import { CANCEL } from "./records.ts";
 import type { Run } from "./run.ts";
 import { RunSuspension } from "./suspensions.ts";
-import { answerWaiting, entriesOf, readCall, type WaitingCall } from "./waiting-calls.ts";
+import {
+  answerWaiting,
+  entriesOf,
+  readCall,
+  type WaitingCall,
+  withdrawGroupCalls,
+} from "./waiting-calls.ts";
 
 /** Messages that are decoded before the thread's other work gets its turn. */
 const SCAN_BATCH = 4096;
@@ -265,6 +271,7 @@ export class EarlyCalls {
   ): Promise<unknown> {
     const { thread, results } = this.#parts;
     const origin = childOriginOf(request);
+    if (request.cancels) withdrawGroupCalls(thread, activation.row, origin);
     for (const copy of children.values()) {
       if (copy.origin !== origin || copy.frameKind !== FrameKind.ASK) continue;
       if (!answerWaiting(thread, activation.row, copy, NO_CHILD))

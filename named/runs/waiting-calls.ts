@@ -90,3 +90,18 @@ export function answerWaiting(
   context.nudge();
   return true;
 }
+
+/**
+ * Takes the calls of `all` with this origin out of an agent's mailbox. Aborting their operation does not suffice: one
+ * that was restored after a crash has no caller that could abort it.
+ */
+export function withdrawGroupCalls(thread: NamedThread, row: number, origin: string): void {
+  const { mailboxes, sectorCoordinator, context } = thread;
+  for (const entry of entriesOf(thread, row)) {
+    if (!sectorCoordinator.has(entry) || readCall(thread, entry)?.origin !== origin) continue;
+    mailboxes.remove(row, (each) => each === entry);
+    sectorCoordinator.skip(entry, row);
+    context.touch();
+    context.nudge();
+  }
+}

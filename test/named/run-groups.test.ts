@@ -90,14 +90,18 @@ test.each(Object.keys(DISTURBANCES))(
   },
 );
 
-test("a cancelled run's all never begins at an agent that was busy", async () => {
-  const occupy = (mesh) => mesh.get("hotel", "slow", { oneWay: true }).clean();
-  const { mesh, job, oneWay, events, bookings } = await booking(100, undefined, occupy);
-  await oneWay.cancel();
-  await mesh.advance(100_000);
-  expect(await job.result()).toBe("MESH_CANCELLED");
-  expect([events, await bookings()]).toEqual([["refunded"], [1, 0]]);
-});
+test.each(["nothing", "a crash"])(
+  "after %s, a cancelled run's all never begins at an agent that was busy",
+  async (name) => {
+    const occupy = (mesh) => mesh.get("hotel", "slow", { oneWay: true }).clean();
+    const { mesh, job, oneWay, events, bookings } = await booking(100, undefined, occupy);
+    await DISTURBANCES[name](mesh);
+    await oneWay.cancel();
+    await mesh.advance(100_000);
+    expect(await job.result()).toBe("MESH_CANCELLED");
+    expect([events, await bookings()]).toEqual([["refunded"], [1, 0]]);
+  },
+);
 
 test("the signal of a run's all ends its calls before the run continues", async () => {
   const controller = new AbortController();
