@@ -22,6 +22,14 @@ export const desk = defineKind({ state: () => ({ all: 0, where: 0, active: 0, de
   add: async (ctx, way) => (await busy(), ++ctx.state[way]),
   look: { read: async (ctx) => (await busy(), ctx.state) },
 } });
+export const sleeper = defineKind({ state: () => ({ status: "new" }), actions: {
+  open: (ctx) => void (ctx.state.status = "open"),
+  async sleep(ctx) {
+    ctx.progress = "asleep";
+    await new Promise((resolve) => ctx.signal.addEventListener("abort", resolve));
+  },
+  look: { read: (ctx) => ctx.progress ?? ctx.state.status },
+} });
 const WAYS = {
   read: (ctx, key) => ctx.get(desk, key).look(),
   call: (ctx, key) => ctx.get(desk, key).add("call"),
@@ -59,35 +67,35 @@ beforeAll(async () => {
 });
 afterAll(() => postgres?.stop());
 
+async function twoNodes(database: string) {
+  const [nats, root] = [await NatsServer.start(["-js=false"]), temporaryDirectory()];
+  onTestFinished(() => nats.stop());
+  postgres.sql(`CREATE DATABASE ${database}`);
+  writeFileSync(join(root, "kinds.mjs"), KINDS);
+  writeFileSync(join(root, "node.mjs"), NODE);
+  const optionsOf = (name) => ({
+    kinds: join(root, "kinds.mjs"),
+    dataDir: join(root, name),
+    log: "silent",
+    maxActive: 600,
+    workers: 1,
+    watchdogMs: 60_000,
+    store: { url: postgres.url(database), password: OWNER_PASSWORD, node: name },
+    nodes: { join: nats.url, secret: "s".repeat(32), name, leaseMs: 4000, drainMs: 100 },
+  });
+  const mesh = await createMesh(optionsOf("one"));
+  onTestFinished(() => mesh.stop());
+  const other = spawn(process.execPath, [join(root, "node.mjs"), JSON.stringify(optionsOf("two"))]);
+  onTestFinished(() => void other.kill("SIGKILL"));
+  await once(other.stdout, "data");
+  const sharing = () => mesh.status().nodes.nodes.filter(({ sectors }) => sectors > 0);
+  await expect.poll(sharing, PATIENT).toHaveLength(2);
+  return { mesh, other };
+}
+
 for (const signal of ["SIGTERM", "SIGKILL"] as const)
   test(`a run gets no error when another node gets ${signal}`, async () => {
-    const [nats, root] = [await NatsServer.start(["-js=false"]), temporaryDirectory()];
-    onTestFinished(() => nats.stop());
-    const database = signal.toLowerCase();
-    postgres.sql(`CREATE DATABASE ${database}`);
-    writeFileSync(join(root, "kinds.mjs"), KINDS);
-    writeFileSync(join(root, "node.mjs"), NODE);
-    const optionsOf = (name) => ({
-      kinds: join(root, "kinds.mjs"),
-      dataDir: join(root, name),
-      log: "silent",
-      maxActive: 600,
-      workers: 1,
-      watchdogMs: 60_000,
-      store: { url: postgres.url(database), password: OWNER_PASSWORD, node: name },
-      nodes: { join: nats.url, secret: "s".repeat(32), name, leaseMs: 4000, drainMs: 100 },
-    });
-    const mesh = await createMesh(optionsOf("one"));
-    onTestFinished(() => mesh.stop());
-    const other = spawn(process.execPath, [
-      join(root, "node.mjs"),
-      JSON.stringify(optionsOf("two")),
-    ]);
-    onTestFinished(() => void other.kill("SIGKILL"));
-    await once(other.stdout, "data");
-    const sharing = () => mesh.status().nodes.nodes.filter(({ sectors }) => sectors > 0);
-    await expect.poll(sharing, PATIENT).toHaveLength(2);
-
+    const { mesh, other } = await twoNodes(signal.toLowerCase());
     const desks = KEYS.map((key) => mesh.get("desk", key, { timeoutMs: 60_000 }));
     const sumOf = async (way) =>
       (await Promise.all(desks.map((desk) => desk.look()))).reduce((sum, it) => sum + it[way], 0);
@@ -107,3 +115,16 @@ for (const signal of ["SIGTERM", "SIGKILL"] as const)
     const sums = await Promise.all(["call", "delegate", "all", "where"].map(sumOf));
     expect(sums).toEqual([calls + KEYS.length, calls, calls, calls]);
   }, 240_000);
+
+test("aborting all aborts its calls on both nodes", async () => {
+  const { mesh } = await twoNodes("aborted");
+  const sleepers = Array.from({ length: 20 }, (_, i) => mesh.get("sleeper", `s${i}`));
+  await Promise.all(sleepers.map((sleeper) => sleeper.open()));
+  const looks = () => Promise.all(sleepers.map((sleeper) => sleeper.look()));
+  const controller = new AbortController();
+  const sleeping = mesh.all("sleeper", { signal: controller.signal, timeoutMs: 600_000 }).sleep();
+  await expect.poll(looks, PATIENT).toEqual(sleepers.map(() => "asleep"));
+  controller.abort();
+  await expect(sleeping).rejects.toMatchObject({ name: "AbortError" });
+  await expect.poll(looks, PATIENT).toEqual(sleepers.map(() => "open"));
+}, 240_000);
