@@ -13,12 +13,12 @@ type Outcome<Answer> = Result<Answer> | RefusalError | void;
 export interface CleanupReason {
   readonly reason:
     | "failed"
-    /** By an operator. */
+    /** An operator killed the agent. */
     | "killed"
-    /** Without a failure of its own: by an operator, or together with a sibling that failed. */
+    /** The agent is restarted although it did not fail: by an operator, or together with a sibling that failed. */
     | "restarted"
     | "quarantined"
-    /** By `ctx.stop`, with its parent, or because the mesh was scaled down. */
+    /** The agent was stopped by `ctx.stop`, together with its parent, or because the mesh was scaled down. */
     | "stopped"
     /** The mesh stops. */
     | "shutdown"
@@ -28,12 +28,12 @@ export interface CleanupReason {
     | "rolled-back"
     /** The agent continues, with a state that another version of its module has restored. */
     | "reloaded";
-  /** With `failed`: what was thrown. */
+  /** What was thrown, if `reason` is `failed`. */
   readonly error?: unknown;
 }
 
 /**
- * An actor's code, separate from its state, like an OTP callback module. All agents of a shard share one behavior
+ * An actor's code, separate from its state, like an OTP callback module. All agents on a worker share one behavior
  * object, so it must be stateless: keep per-agent data in `State`.
  */
 export interface Behavior<State = unknown, Message = unknown, Answer = unknown> {
@@ -97,8 +97,9 @@ export interface Behavior<State = unknown, Message = unknown, Answer = unknown> 
     ctx: ActorContext<Message, NoInfer<State>>,
   ): void | Promise<void>;
   /**
-   * A value (copied by the mesh's `values` mode) from which {@link restore} makes the same state. With it, the state
-   * survives the death of the worker, and each message has its effect on it exactly once.
+   * Returns a value from which {@link restore} can rebuild the state. The value is copied according to the mesh's
+   * `values` option. With this hook, the state survives the death of the worker, and each message affects the state
+   * exactly once.
    */
   snapshot?(state: State): unknown;
   /**
@@ -174,8 +175,9 @@ export function weightOf(behavior: Weighing | undefined, message: unknown): numb
 }
 
 /**
- * The known processing time of a message relative to one of weight 1, for agents of `behavior`. Delays are divided by
- * this factor before the predictor learns them, and predictions are multiplied by it.
+ * The known processing time of a message of this `weight`, relative to a message of weight 1. It is 1 unless the
+ * behavior has `takesByWeight`. The predictor divides measured delays by this factor, and multiplies its predictions by
+ * it.
  */
 export function proportionOf(behavior: Weighing | undefined, weight: number): number {
   return behavior?.takesByWeight === true ? weight : 1;
@@ -198,9 +200,9 @@ export interface Probe {
 }
 
 /**
- * A {@link Behavior} as {@link defineAgent} infers it. `Returned` is all that `receive` returns, so that its answers
- * may have several types. `Restored` and `InitMessage` default to `Snapshot` and `Message`; they are separate so that a
- * hook that is written earlier does not settle those.
+ * A {@link Behavior} as {@link defineAgent} infers it. `Returned` is the whole return type of `receive`, so that
+ * answers may have several types. `Restored` and `InitMessage` default to `Snapshot` and `Message`. They are separate
+ * parameters so that the compiler does not fix those two types from whichever hook is written first.
  */
 export interface AgentDefinition<State, Message, Returned, Snapshot, Restored, InitMessage>
   extends Omit<Behavior<State, Message>, "init" | "receive" | "snapshot" | "restore"> {

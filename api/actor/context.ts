@@ -8,16 +8,17 @@ import type { RemoteSystem } from "./remote-system.ts";
 import type { Answer } from "./result.ts";
 
 /**
- * 0 background, 1 normal, 2 high, 3 critical. Priority 3 has a dedicated lane and an eighth of custody, ignores the
- * mailbox limit, and passes its thread's waiting sends to the same target.
+ * The priority of a message: 0 background, 1 normal, 2 high, 3 critical. Priority 3 has a dedicated lane between
+ * threads and an eighth of each worker's custody. It ignores the mailbox limit, and overtakes its thread's waiting
+ * sends to the same target.
  *
  * An agent and its children together may send 100 priority-3 messages a second, until the target's mailbox holds twice
- * its limit. The rest travel, and are ordered, as priority 2. Sends from main are not counted.
+ * its limit. Further ones are delivered and ordered as priority 2. Sends from the main thread are not counted.
  */
 export type Priority = 0 | 1 | 2 | 3;
 
 export interface SendOptions {
-  /** Default 1. */
+  /** The message's priority, from 0 (background) to 3 (critical). Default 1. */
   readonly priority?: Priority;
   /**
    * The message is dropped (a dead letter) if its turn has not begun after this time, ms. Default: never.
@@ -90,7 +91,7 @@ export interface Timers<Message> {
   once(delayMs: number, message: Message): Timer;
   /** Tells the agent itself `message` every `periodMs` (≥ 1), counted from the due time. Missed periods are skipped. */
   every(periodMs: number, message: Message): Timer;
-  /** Resolves after `delayMs`; rejects at the message's deadline, and when the incarnation ends. */
+  /** Resolves after `delayMs`. Rejects at the current message's deadline, and when the agent stops or restarts. */
   sleep(delayMs: number): Promise<void>;
 }
 
@@ -98,24 +99,27 @@ export interface Timers<Message> {
 export interface Envelope {
   /** The sender; undefined when the message came from outside the mesh. */
   readonly sender: ActorRef | undefined;
-  /** In an action: `kind:key` of the named agent or device that called it. */
+  /** In a named agent's action: the address (`kind:key`) of the named agent or device that called it. */
   readonly senderName?: string;
   /** The sender's sequence number. Together with `sender` it identifies the message. */
   readonly sequence: number;
   readonly priority: Priority;
   /**
-   * When it was created, ms of the mesh clock. Under load, an agent's `tell` without options carries its thread's last
-   * reading of the clock, which may be from before its turn.
+   * When the message was created, ms of the mesh clock. Under load, an agent's `tell` without options uses its thread's
+   * last reading of the clock, which may be from before the sending turn began.
    */
   readonly createdMs: number;
-  /** When it expires, ms of the mesh clock; Infinity when never. */
+  /** When the message expires, ms of the mesh clock; Infinity if it never does. */
   readonly deadlineMs: number;
   /**
    * True when the message was in the custody of a worker or process that died, whether or not its turn had begun. Its
    * external effects may have happened.
    */
   readonly redelivered: boolean;
-  /** Identifies the message in conflicts and traces: sender and sequence, or the operation's id. Another run may reuse it. */
+  /**
+   * Identifies the message in conflicts and traces: its sender and sequence number, or its operation's id. It may be
+   * reused after the mesh restarts, so use `originId` to deduplicate.
+   */
   readonly messageId: string;
   /** The current Lamport timestamp: greater than that of every message that led to this turn. */
   readonly lamport: number;
@@ -138,7 +142,7 @@ export interface Envelope {
 
 /** Metadata that an agent receives with the payload of a multi-agent operation. */
 export interface OperationEnvelope {
-  /** The same for all agents and for retries. */
+  /** The operation's id, which is the same for all agents and for retries. */
   readonly id: string;
   readonly verb: Verb;
   /** T, when agents should be READY, ms of the mesh clock; undefined means as soon as possible. */
@@ -163,7 +167,7 @@ export interface OperationEnvelope {
  */
 export interface ActorContext<Message = unknown, State = unknown> {
   readonly self: ActorRef<Message>;
-  /** `sector-7/cluster-4/agent-12` */
+  /** This agent's address, such as `sector-7/cluster-4/agent-12`. */
   readonly address: string;
   /** This agent's impedance class. */
   readonly impedanceClass: ImpedanceClass;
@@ -190,7 +194,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
    * handler failed, on an ask cycle (AskCycleError names its path), and when `options.signal` aborts.
    */
   ask<M, A>(target: Target<M, A>, message: M, options?: AskOptions): Promise<Answer<A>>;
-  /** Creates a child on the same shard, supervised by this actor. Throws SpawnLimitError. */
+  /** Creates a child on the same worker, supervised by this actor. Throws SpawnLimitError if the worker has no room. */
   spawn<S, M, A>(behavior: Behavior<S, M, A>): ActorRef<M, A>;
   /**
    * Stops this actor after the current turn, or one of its children.
@@ -210,7 +214,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
   watch(actor: ActorRef): void;
   unwatch(actor: ActorRef): void;
   /**
-   * Puts the current message aside; bounded by the mailbox limit.
+   * Puts the current message aside until `unstashAll`. The mailbox limit also limits the stash.
    *
    * The message is not completed: it returns to the mailbox at a restart or after the worker's death. A message of an
    * operation cannot be stashed.
@@ -220,7 +224,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
   unstashAll(): void;
   /** Handles the next messages with another behavior over the same state, until a restart. */
   become(behavior: Pick<Behavior<State, Message>, "receive">): void;
-  /** The same with a behavior that declares other types. */
+  /** Like the other `become`, for a behavior that declares other state or message types. */
   become(behavior: Pick<Behavior<never, never>, "receive">): void;
   /**
    * Describes what the current turn is waiting for ("GPU memory"). `why` and `inspect` show the text until the turn
@@ -229,7 +233,7 @@ export interface ActorContext<Message = unknown, State = unknown> {
   waitsFor(
     what: string,
     options?: {
-      /** The turn waits in line for a limited resource, and is not reported as stalled until the next `waitsFor`. */
+      /** The turn is queued for a limited resource, so it is not reported as stalled until the next `waitsFor`. */
       readonly isQueued?: boolean;
     },
   ): void;

@@ -21,16 +21,16 @@ export const MAX_DETAILS_BYTES = 8192;
 
 /** Limits of one attempt to fit an error into its size. */
 interface Limits {
-  /** Characters of a message or a property. */
+  /** Maximum characters of a message or a property. */
   readonly text: number;
-  /** Lines of a stack below the message. */
+  /** Maximum lines of a stack below the message. */
   readonly frames: number;
   readonly properties: number;
-  /** Errors in all, with causes and aggregated ones. */
+  /** Maximum number of errors, including causes and aggregated errors. */
   readonly errors: number;
 }
 
-/** Tried in order, until the result fits. */
+/** Ever tighter limits. They are tried in order until the details fit. */
 const LIMITS: readonly Limits[] = [
   { text: 1000, frames: 30, properties: 12, errors: 10 },
   { text: 500, frames: 8, properties: 8, errors: 6 },
@@ -50,7 +50,7 @@ const OWN_FIELDS = new Set(["name", "message", "code", "stack", "cause", "errors
 const FIRST_FRAME = /\n\s+at /;
 const SURROGATE = /[\ud800-\udfff]/;
 
-/** Describes any thrown value in at most `maxBytes` of JSON (from 400 up). Never throws. */
+/** Describes any thrown value in at most `maxBytes` of JSON. `maxBytes` must be at least 400. Never throws. */
 export function describeError(thrown: unknown, maxBytes: number = MAX_DETAILS_BYTES): ErrorDetails {
   let details: ErrorDetails | undefined;
   for (const limits of LIMITS) {
@@ -106,7 +106,7 @@ export function reviveError(details: ErrorDetails, depth: number = 0): Error {
   return error;
 }
 
-/** Only names, messages and codes: stacks and properties show the server's files and addresses. */
+/** Keeps only names, messages and codes, because stacks and properties reveal the server's files and addresses. */
 export function withoutInternals(details: ErrorDetails): ErrorDetails {
   const { name, message, code, cause, errors } = details;
   return {
@@ -181,7 +181,7 @@ function propertiesOf(value: unknown, limits: Limits): Record<string, string | n
   let count = 0;
   for (const key of Object.keys(value)) {
     if (count === limits.properties) break;
-    // Not `toString` and its like either: the revived error has to stay printable.
+    // Also skip names such as `toString`, so that the revived error stays printable.
     if (OWN_FIELDS.has(key) || key in Error.prototype || key.length > MAX_NAME) continue;
     const each = read(value, key);
     if (!isCode(each) && typeof each !== "boolean") continue;
@@ -201,12 +201,12 @@ function isCode(value: unknown): value is string | number {
   return typeof value === "string" || Number.isFinite(value);
 }
 
-/** Getters and proxies may throw. */
+/** Reads a property of any value. Returns undefined if a getter or proxy throws. */
 function read(value: unknown, key: string): unknown {
   return attempt(() => (value as Record<string, unknown> | undefined)?.[key], undefined);
 }
 
-/** Also replaces half a surrogate pair, which UTF-8 cannot carry. */
+/** Shortens text to `length`. Also replaces half a surrogate pair, which UTF-8 cannot encode. */
 function cut(text: string, length: number): string {
   const short = text.length > length ? `${text.slice(0, length - 1)}…` : text;
   return SURROGATE.test(short) ? short.replaceAll(/\p{Surrogate}/gu, "\ufffd") : short;

@@ -48,7 +48,7 @@ export class PayloadTooLargeError extends MeshError {
  * refused with the code MESH_SPAWN_LIMIT, and the agent is not restarted.
  */
 export class SpawnLimitError extends MeshError {
-  /** Live children that the worker can have. */
+  /** Maximum number of live spawned children on the worker. */
   readonly limit: number;
 
   constructor(limit: number) {

@@ -60,7 +60,10 @@ export interface MeshMessage<Payload = unknown> {
   /** Complexity of the payload relative to a typical one, which weighs 1. */
   readonly payloadWeight: number;
   readonly requiresCapabilities: readonly string[];
-  /** By address. A target sees its own entry only; the whole plan is on the operation's result. */
+  /**
+   * How the send time was adjusted, by target address. A target sees only its own entry; the operation's result has
+   * all.
+   */
   readonly compensationApplied: Readonly<Record<string, Compensation>>;
   readonly verb: Verb;
   readonly payload: Payload;

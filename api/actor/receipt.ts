@@ -1,11 +1,14 @@
 /**
- * The status of a `tell` at its sender. `accepted` guarantees delivery (docs/fixed-reference.md);
- * `waiting` is backpressure: await the receipt before sending more. `dropped` is a dead letter, or a durable send whose
- * turn was rolled back.
+ * The status of a `tell` at its sender (docs/fixed-reference.md).
  *
- * `accepted` means written to a lane or to custody, and takes effect with the commit of the sender's cycle. Only
- * durable messages and those in a frozen file survive the process. The limits of `block` and `reject` are checked at
- * the sender, so messages already on their way can exceed them; a broadcast is not limited by the mailbox.
+ * - `accepted`: the mesh has the message and will deliver it. For an agent's send, this takes effect when the sender's
+ *   cycle commits. Only durable messages and those in a frozen file survive the process.
+ * - `waiting`: the receiver is behind. Await the receipt before sending more.
+ * - `dropped`: the message became a dead letter, or it was a durable send whose turn was rolled back.
+ * - `rejected`: the message was refused.
+ *
+ * The mailbox limits of the `block` and `reject` policies are checked at the sender, so messages already on their way
+ * can exceed them. A broadcast is not limited by the mailbox.
  */
 export type ReceiptStatus = "accepted" | "waiting" | "dropped" | "rejected";
 

@@ -5,7 +5,7 @@ import { InvalidOptionError, MeshError } from "./errors.ts";
 const BRAND = Symbol.for("mesh-30k.refusal");
 const MAX_CODE_LENGTH = 100;
 const MAX_MESSAGE_LENGTH = 1000;
-/** Limits on `data`: its size as JSON, bytes, and its levels. */
+/** Limits on a refusal's `data`: its size as JSON in bytes, and its levels of nesting. */
 const MAX_DATA_BYTES = 16 * 1024;
 const MAX_DATA_DEPTH = 64;
 
@@ -17,7 +17,7 @@ export interface RefusalReason {
 
 /** A refusal on its way to the caller. */
 export interface SentRefusal extends RefusalReason {
-  /** `data`, encoded. */
+  /** The refusal's `data`, encoded as JSON text. */
   readonly dataText?: string | undefined;
 }
 
@@ -71,7 +71,7 @@ export function reasonOf(
   { code, message, data }: RefusalReason & { readonly data?: unknown },
   maxBytes: number = Number.POSITIVE_INFINITY,
 ): SentRefusal {
-  // A character takes up to three bytes; the keys and headers take less than twenty characters do.
+  // Characters that fit into `maxBytes`, at up to three bytes each. Twenty are reserved for keys and headers.
   const room = Math.floor(maxBytes / 3) - MAX_CODE_LENGTH - 20;
   const text = String(message).slice(0, Math.min(MAX_MESSAGE_LENGTH, room));
   const dataText = data === undefined ? undefined : textOf(data, 3 * (room - text.length));
@@ -87,7 +87,7 @@ export function dataOf({ dataText }: SentRefusal): unknown {
   return dataText === undefined ? undefined : new ValueDecoder().decode(JSON.parse(dataText));
 }
 
-/** Undefined if it cannot be encoded within `maxBytes`. */
+/** Encodes `data` as JSON text; undefined if it cannot be encoded within `maxBytes`. */
 function textOf(data: unknown, maxBytes: number): string | undefined {
   try {
     const text = encodeValue(data, MAX_DATA_DEPTH);

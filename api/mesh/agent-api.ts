@@ -240,7 +240,7 @@ export interface HumanAgentOptions {
     readonly secret?: Secret;
     readonly headers?: Readonly<Record<string, Secret>>;
   };
-  /** Default `["human"]`. */
+  /** What these agents can do. Default `["human"]`. */
   readonly capabilities?: readonly string[];
 }
 
@@ -263,7 +263,7 @@ export interface HumanDecision {
   readonly by: string;
   /** The comment given with the decision; empty if there was none. */
   readonly comment: string;
-  /** ms since the epoch. */
+  /** When the person decided, ms since the epoch. */
   readonly decidedMs: number;
 }
 

@@ -43,13 +43,13 @@ export interface Cut {
    * Highest epoch of any thread. A mesh that starts from the mesh snapshot continues from it, so that ids stay unique.
    */
   readonly epoch: number;
-  /** The shapes (`mailbox/values/shapes.ts`) of all payloads in the mesh snapshot, by number. */
+  /** The lists of object keys that the payloads in this snapshot refer to by number (`mailbox/values/shapes.ts`). */
   readonly shapes: readonly Shape[];
   /** States of the agents that save them, by index. */
   readonly snapshots: readonly CutSnapshot[];
   /**
-   * The named agents in the store, in opaque chunks; absent without `kinds`. An agent's snapshot is newer, if there is
-   * one.
+   * The named agents in the store, in opaque chunks; absent without `kinds`. If an agent is also in `snapshots`, that
+   * state is the newer one.
    */
   readonly stored?: readonly Uint8Array[];
   /** Accepted, unfinished messages, in delivery order for each target. */
@@ -81,7 +81,7 @@ export interface LiveCut {
   readonly sectorsByNode?: SectorsByNode;
 }
 
-/** By node name. */
+/** The sectors that each node contributed to a mesh snapshot, by node name. */
 export type SectorsByNode = Readonly<Record<string, readonly number[]>>;
 
 /** Throws CutError unless each sector of the mesh snapshot comes from exactly one node. */
@@ -111,18 +111,18 @@ export interface CutMessage {
   readonly target: number;
   /** Index of the sender; −1 when it came from outside. */
   readonly sender: number;
-  /** 0 to 3. */
+  /** The message's priority, 0 to 3. */
   readonly priority: number;
-  /** With the sender it identifies the message. */
+  /** The sender's sequence number. Together with `sender` it identifies the message. */
   readonly sequence: number;
   readonly createdMs: number;
   /** TTL that was left when the mesh snapshot was taken, ms; Infinity if there is none. */
   readonly leftMs: number;
   /** Encoded bytes, a number, or no payload. */
   readonly payload: { readonly bytes: Uint8Array } | { readonly number: number } | undefined;
-  /** It has been in a dead worker's custody. */
+  /** The message was held by a worker that died, so it may already have been handled in part. */
   readonly redelivered: boolean;
-  /** Workers that died while it ran. */
+  /** Number of workers that died while handling this message. */
   readonly deaths: number;
   /** The message's origin id, if it was created on another node: see `mailbox/origin-id.ts`. */
   readonly firstName?: OriginId;
@@ -133,7 +133,7 @@ export interface CutMessage {
 /** A durable message that became a dead letter. */
 export interface CutDeadLetter
   extends Pick<CutMessage, "target" | "sender" | "priority" | "sequence" | "payload"> {
-  /** With `sequence` it names the letter in the journal. */
+  /** Together with `sequence`, identifies the dead letter in the journal. */
   readonly origin: number;
   readonly reason: DeadLetterReason;
   /** When it was dead-lettered, ms since the epoch. */
@@ -147,7 +147,7 @@ export interface CutOperation {
   readonly sector: number;
   /** T, ms of the mesh clock; 0 means as soon as possible. */
   readonly arrivalMs: number;
-  /** ms of the mesh clock; 0 for none. */
+  /** The operation's deadline, ms of the mesh clock; 0 for none. */
   readonly deadlineMs: number;
   readonly addressed: number;
   readonly done: number;
@@ -182,7 +182,7 @@ export interface CutGather {
   };
   /** For a priority-first cascade: the remaining classes. */
   readonly next?: CutClasses;
-  /** Agents that were selected and are in none of its shares, by reason; absent when there are none. */
+  /** Number of agents that were selected but not addressed, by reason; absent when there are none. */
   readonly leftOut?: Readonly<Record<string, number>>;
   /** The encoded payload and its metadata. */
   readonly payload: Uint8Array;
@@ -234,7 +234,9 @@ export interface CutCircuit {
   /** Address of the cluster or sector, or the orchestrator's. */
   readonly target: string;
   readonly reason: string;
-  /** Time that was left until its next probe, ms; 0 if it was on trial, which then starts over. */
+  /**
+   * Time that was left until the breaker's next probe, ms. It is 0 for a HALF_OPEN breaker, whose trial starts over.
+   */
   readonly probeInMs: number;
 }
 

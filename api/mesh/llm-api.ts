@@ -25,7 +25,10 @@ export interface LlmAgentOptions {
   /** Calls `/chat/completions` or `/responses`. Default "chat", unless the URL ends in `/responses`. */
   readonly api?: "chat" | "responses";
   readonly model: string;
-  /** Sent as a bearer token, and to a URL with `api-version` (Azure) also as `api-key`. No variable is read unasked. */
+  /**
+   * Sent as a bearer token, and to a URL with `api-version` (Azure) also as `api-key`. No environment variable is read
+   * unless you name it with `{ env }`.
+   */
   readonly apiKey?: Secret;
   readonly headers?: Readonly<Record<string, Secret>>;
   /** System prompt, sent before each prompt. */
@@ -38,32 +41,36 @@ export interface LlmAgentOptions {
    * is 512, or 16,384 once the model has used up the 512 by reasoning, or in a tool call or structured output.
    */
   readonly maxTokens?: number;
-  /** The name that is tried first for that parameter. Default `max_tokens`. */
+  /** The request field that is tried first for the limit on completion tokens. Default `max_tokens`. */
   readonly maxTokensField?: "max_tokens" | "max_completion_tokens";
   /** US dollars per million prompt (`input`) and completion (`output`) tokens. Default 0. */
   readonly price?: { readonly input: number; readonly output: number };
   /**
-   * Budgets for all agents together, per sector and per cluster. A call first reserves its
-   * maximum from all three, and the unused part is returned. A call waits up to `timeoutMs` for reservations of others;
-   * when the budget is spent it is CONFLICT (DATA_CONTRADICTION).
+   * Budgets for all agents together, per sector and per cluster. A call first reserves its maximum cost from all three,
+   * and the unused part is returned. If other calls have reserved the rest, a call waits up to `timeoutMs`. Once a
+   * budget is spent, an `llm` agent answers CONFLICT (DATA_CONTRADICTION), and `ctx.llm` rejects with MESH_LLM_BUDGET.
    *
    * With a `dataDir`, spending survives restarts; without one it counts for as long as any node runs.
-   * Each node takes what its calls need, or a sixteenth of the rest
-   * if that is more, and returns unused parts within 2 s. Without NATS a node has only what it took, and a lost node's
-   * share counts as spent.
+   *
+   * With several nodes, each reserves what its calls need, or a sixteenth of the remaining budget if that is more, and
+   * returns the unused part within 2 s. A disconnected node can spend only what it has reserved. A lost node's
+   * reservation counts as spent.
    */
   readonly budget?: {
     readonly mesh?: LlmLimit;
     readonly sector?: LlmLimit;
     readonly cluster?: LlmLimit;
-    /** Any label, such as "2030-01". A start with a new one counts from zero. */
+    /**
+     * A label for the budget period, such as "2030-01". Starting the mesh with a new label resets the spending to zero.
+     */
     readonly period?: string;
   };
   /** Time per prompt token relative to a completion token, 0 to 1. Default 0.05. */
   readonly promptCost?: number;
   /**
-   * How long one request may take once it has a slot, ms, 1 to 3,600,000. Default: 100 per token of its limit, at least
-   * 120,000. Without a limit it is an hour, and a stream also ends after five minutes of silence.
+   * Timeout of one request, not counting its wait for a connection, ms, 1 to 3,600,000. Default: 100 ms per token of
+   * `maxTokens`, but at least 120,000. Without `maxTokens` it is an hour, and a stream also ends after five minutes of
+   * silence.
    */
   readonly timeoutMs?: number;
   /** Attempts for a message without a deadline, 1 to 1,000. Rate limits do not count. Default 10. */
@@ -71,25 +78,28 @@ export interface LlmAgentOptions {
   /** Wait before the second attempt, ms; it doubles, with jitter, up to `maxBackoffMs`. Default 500 and 30,000. */
   readonly backoffMs?: number;
   readonly maxBackoffMs?: number;
-  /** Maximum size of a whole response stream, bytes, 1 to 64 MiB. Default: 4 MiB plus 2 KiB per token of the limit, or of 131,072. */
+  /**
+   * Maximum size of a whole response stream, bytes, 1 to 64 MiB. Default: 4 MiB plus 2 KiB per token of `maxTokens`,
+   * which counts as 131,072 if there is no limit.
+   */
   readonly maxResponseBytes?: number;
   /**
    * A ceiling on the requests in flight per thread, 1 to 10,000. Below it, and by default, the mesh finds the limit
    * that the endpoint allows (docs/many-agents.md). Calls that wait reserve no budget.
    */
   readonly connections?: number;
-  /** Default `["llm"]`. */
+  /** What these agents can do. Default `["llm"]`. */
   readonly capabilities?: readonly string[];
 }
 
 /** A message to a language model. Fields that are not listed here are sent to the endpoint as they are. */
 export interface LlmMessage {
-  /** Set either this or `messages`. */
+  /** The user's message. Set either this or `messages`. */
   readonly prompt?: string;
   readonly messages?: readonly LlmChatMessage[];
   readonly system?: string;
   readonly temperature?: number;
-  /** Also accepted as `max_tokens` or `max_completion_tokens`. */
+  /** Maximum completion tokens. Also accepted as `max_tokens` or `max_completion_tokens`. */
   readonly maxTokens?: number;
   /** Expected length of the answer, tokens. An operation's lead time grows with it. Default 100. */
   readonly expectedTokens?: number;
@@ -124,8 +134,8 @@ export interface LlmChoice {
   readonly reasoning?: string;
   readonly logprobs?: unknown;
   /**
-   * The assistant message to append to `messages`, with every field that the endpoint sent. Agents of the `llm` kind
-   * omit it if it has nothing but the fields above, and no tool calls.
+   * The assistant message to append to `messages`, with every field that the endpoint sent. An `llm` agent omits it if
+   * it has no tool calls and adds nothing to the fields above.
    */
   readonly message?: LlmChatMessage;
 }

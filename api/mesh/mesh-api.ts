@@ -79,17 +79,17 @@ export interface MeshStatus extends BacklogStatus {
   /** Mean impedance score, on a scale of 0 to 1,000. */
   readonly meanImpedance: number;
   readonly p95Impedance: number;
-  /** Since the mesh started. */
+  /** Number of heartbeats since the mesh started. */
   readonly heartbeats: number;
   readonly messages: {
-    /** Put on a lane or into custody, mesh-wide. An answer counts only while it waits for the disk or for capacity. */
+    /** Messages sent in the whole mesh. An answer is counted only if it has to wait for the disk or for capacity. */
     readonly sent: number;
-    /** Taken into custody. */
+    /** Messages that the receiver's worker has taken into custody. */
     readonly accepted: number;
     readonly handled: number;
     readonly expired: number;
     readonly deadLettered: number;
-    /** In custody now. */
+    /** Messages that are accepted and not finished yet. */
     readonly inFlight: number;
     /** Delivered again after the death of a worker. */
     readonly redelivered: number;
@@ -99,7 +99,9 @@ export interface MeshStatus extends BacklogStatus {
     /** Frames rejected as malformed. */
     readonly corrupt: number;
   };
-  /** accepted − handled − expired − dead-lettered − in flight: 0, always. */
+  /**
+   * Messages that are unaccounted for: accepted − handled − expired − dead-lettered − in flight. Always 0.
+   */
   readonly lost: number;
   readonly restarts: { readonly agents: number; readonly workers: number };
   /** This node's workers; those of other nodes are in `nodes`. */
@@ -123,13 +125,18 @@ export interface MeshStatus extends BacklogStatus {
   readonly droppedLogLines?: number;
   /** Open threats and the responses in force; absent if no threat has been detected. */
   readonly threats?: ThreatStatus;
-  /** Agents behind these breakers count as active but get little or no traffic; absent when all are CLOSED. */
+  /**
+   * Number of circuit breakers that are not CLOSED, by level; absent if there are none. Agents behind them count as
+   * active, but get little or no traffic.
+   */
   readonly openCircuits?: OpenCircuits;
-  /** Agents for which those circuits refuse traffic; they still count as active. Absent when there are none. */
+  /**
+   * Number of agents for which circuit breakers refuse traffic; absent if there are none. They still count as active.
+   */
   readonly isolatedAgents?: number;
   /**
-   * Agents that are stopped because their snapshots could not be restored, and the first few; absent when there are
-   * none.
+   * Agents that are stopped because their snapshots could not be restored: their number, and the first few addresses.
+   * Absent when there are none.
    */
   readonly unrestored?: { readonly count: number; readonly addresses: readonly string[] };
   /** What is frozen, the mesh or parts of it; absent when nothing is. */
@@ -138,9 +145,9 @@ export interface MeshStatus extends BacklogStatus {
   readonly nodes?: NodesStatus;
 }
 
-/** One shard as the watchdog sees it. */
+/** The status of one worker thread, as the watchdog sees it. */
 export interface WorkerStatus {
-  /** `worker-1`, … */
+  /** The worker's name, such as `worker-1`. */
   readonly name: string;
   readonly state:
     | "starting"
@@ -164,7 +171,7 @@ export interface Inspection {
   readonly worker: string;
   readonly impedance: AgentImpedance;
   readonly restarts: number;
-  /** Incarnations so far. */
+  /** Number of incarnations of the agent so far. Each restart begins a new one. */
   readonly generation: number;
   readonly handled: number;
   readonly failed: number;
@@ -179,16 +186,19 @@ export interface Inspection {
   readonly queue: { readonly depth: number; readonly bytes: number };
   /** Last failures and what the supervisor decided, newest first; bounded. */
   readonly incidents: readonly Incident[];
-  /** The agent's state as its shard printed it, or why it is unavailable (its shard is blocked). */
+  /**
+   * The agent's state, printed by its worker, or why the state is unavailable, for example because the worker is
+   * blocked.
+   */
   readonly state: { readonly value: string } | { readonly unavailable: string };
   /** The clock of the external system behind the agent, once it has been measured. */
   readonly clock?: RemoteClockReading;
   readonly cluster?: ClusterSummary;
   readonly sector?: SectorSummary;
-  /** The lead of its cluster; `coordinator` is that of its sector. */
+  /** The lead of the agent's cluster; `coordinator` is the coordinator of its sector. */
   readonly lead?: LeadReport;
   readonly coordinator?: CoordinatorReport;
-  /** Only for a named agent. */
+  /** The details of a named agent; absent for other agents. */
   readonly named?: NamedInspection;
 }
 
@@ -206,11 +216,11 @@ export type DeadLetterReason =
   | "circuit-open"
   /** A `volatile` message whose worker died. */
   | "volatile"
-  /** Its sender is revoked, or does not run on the thread that sent it (see {@link MeshOptions.trust}). */
+  /** The message's sender is revoked, or does not run on the thread that sent it (see {@link MeshOptions.trust}). */
   | "untrusted"
-  /** It was for an agent whose keys are revoked. */
+  /** The message was for an agent whose keys are revoked. */
   | "revoked"
-  /** Its agent called `refuse`, and there was no caller to tell. */
+  /** The receiving agent called `refuse`, and no caller was waiting for an answer. */
   | "refused";
 
 export interface DeadLetter {
@@ -227,12 +237,12 @@ export interface DeadLetter {
   readonly message: unknown;
   /** Present when the message was durable: the letter is stored, and is listed again after a restart, with a new id. */
   readonly durable?: true;
-  /** The id of the failed run that a replay continues. */
+  /** If a workflow failed: the id of its run, which a replay of this letter continues. */
   readonly run?: string;
 }
 
 export interface DeadLetters {
-  /** Newest first. */
+  /** Lists the dead letters, newest first. */
   list(options?: {
     readonly reason?: DeadLetterReason;
     readonly target?: string;
@@ -255,8 +265,8 @@ export interface DeadLetters {
    */
   replay(id: number, node?: string): Promise<boolean>;
   /**
-   * Replays the letters that `list` has for a filter, oldest first, and at most `limit` (default: all). `remaining`
-   * counts those that stay in the list. Rejects with InvalidOptionError, or as `replay` does.
+   * Replays the dead letters that match a filter, oldest first, and at most `limit` (default: all). `remaining` counts
+   * the letters that stay in the list. Rejects with InvalidOptionError, or as `replay` does.
    */
   replayAll(filter?: {
     readonly reason?: DeadLetterReason;
@@ -276,7 +286,7 @@ export interface AgentFilter {
   readonly within?: string;
   /** Slowest first, by latency plus queued work plus processing time. */
   readonly slow?: boolean;
-  /** Default 100. */
+  /** Maximum number of agents listed. Default 100. */
   readonly limit?: number;
 }
 
@@ -291,15 +301,15 @@ export interface MeshEvents {
   state: MeshStatus["state"];
   frozen: Frozen;
   thawed: ThawResult;
-  /** On several nodes: this node cannot serve, or with undefined, it can again. */
+  /** Only with several nodes: this node cannot serve. It is emitted with undefined when the node can serve again. */
   outage: NodeOutage | undefined;
   /** A circuit breaker has become OPEN, HALF_OPEN or CLOSED. */
   circuit: CircuitEvent;
   /** `mesh.restart`, or the `restart` command, has restarted agents. A restart after a failure is an `incident`. */
   restart: { readonly address: string; readonly restarted: number };
   /**
-   * In a mesh with remote kinds: an operation that was started on this node has been aborted before its T. Emitted once
-   * all devices that had got it have confirmed the abort, and after 2 s at the latest.
+   * Only with remote kinds: an operation that was started on this node has been aborted before its T. Emitted once all
+   * devices that had received the operation have confirmed the abort, and after 2 s at the latest.
    */
   aborted: {
     readonly operationId: string;
@@ -307,7 +317,9 @@ export interface MeshEvents {
     readonly arrivalMs: number;
     /** What the operation's call was rejected with. */
     readonly reason: unknown;
-    /** The devices that have not confirmed it, as `kind:key`. They act at T unless they reconnect before. */
+    /**
+     * The devices that have not confirmed the abort, as `kind:key`. They act at T unless they reconnect before then.
+     */
     readonly unreached: readonly string[];
     /** False if a sector did not answer, so that its devices are missing from `unreached`. */
     readonly isComplete: boolean;
@@ -334,13 +346,13 @@ export interface Mesh extends AsyncDisposable {
   readonly topology: Topology;
   /** The data directory; undefined if nothing is persisted. */
   readonly dataDir: string | undefined;
-  /** Its agent modules, as URLs. */
+  /** The mesh's agent modules, as URLs. */
   readonly modules: readonly string[];
   /** The options that the modules were configured with. */
   readonly agentOptions: unknown;
-  /** Its named agents; absent without `kinds` and `remoteKinds`. */
+  /** Tools for the mesh's named agents; absent without `kinds` and `remoteKinds`. */
   readonly named?: NamedAgents | undefined;
-  /** Its remote kinds with their join tokens, and the keys of its devices; absent without `remoteKinds`. */
+  /** The mesh's remote kinds with their join tokens, and the keys of its devices; absent without `remoteKinds`. */
   readonly devices?: Devices | undefined;
   /** The mesh-wide status, on any node. With `node`, only this node's counts, for callers that sum over nodes. */
   status(of?: "mesh" | "node"): MeshStatus;
@@ -387,13 +399,16 @@ export interface Mesh extends AsyncDisposable {
   readonly failures: FailureReport;
   /** Security threats and the responses to them. */
   readonly threats: Threats;
-  /** Tells every agent of the selection down the tree, one frame a sector, and gathers their outcomes. */
+  /** Sends a message to every selected agent, with one copy per sector between threads, and gathers their outcomes. */
   broadcast(message: unknown, options?: BroadcastOptions): Promise<BroadcastResult>;
   /** Refs of the agents that a selection matches: `sector-7`, `sector-7/cluster-4`, a class or a capability. */
   select(selection: string): readonly ActorRef[];
   ref(address: string): ActorRef;
   address(ref: ActorRef): string;
-  /** For `kind:key`, reads an unloaded agent from the store. UnknownActorError if it does not exist. */
+  /**
+   * Describes the agent, cluster or sector at an address. A named agent (`kind:key`) that is unloaded is read from the
+   * store. Rejects with UnknownActorError if there is no such agent.
+   */
   inspect(address: string): Promise<Inspection>;
   /** What an agent is processing and what blocks it: its message, pending asks, and a blocked worker's stack. */
   why(address: string): Promise<Why>;
@@ -490,24 +505,30 @@ export interface Mesh extends AsyncDisposable {
   liveCut(): Promise<LiveCut>;
   on<E extends keyof MeshEvents>(event: E, listener: (detail: MeshEvents[E]) => void): () => void;
   /**
-   * Drains within `deadlineMs` (default 10,000), then stops in reverse order of start. Rejects, after it has stopped,
-   * when the disk did not take the latest changes (MESH_JOURNAL_DISK) or entries of the conflict log
-   * (MESH_CONFLICT_LOG), and when a node could not hand its sectors or its journal to the others (MESH_HANDOVER).
+   * Stops the mesh. It first lets agents finish their messages for up to `deadlineMs` (default 10,000), and then stops
+   * them in reverse order of start.
+   *
+   * Rejects, after it has stopped, if the latest changes (MESH_JOURNAL_DISK) or entries of the conflict log
+   * (MESH_CONFLICT_LOG) could not be written, or if a node could not hand its sectors or its journal to the others
+   * (MESH_HANDOVER).
    *
    * From the call on, outside tells are `rejected` and asks reject with MeshStoppedError. `stopped` hooks get 2 s. At
-   * the deadline running turns are cut off and sends that wait for space are `dropped`. A journaled operation that is
+   * the deadline, running turns are cut off and sends that wait for space are `dropped`. A journaled operation that is
    * cut off rejects with MESH_STOPPED and continues at the next start.
    */
   stop(options?: { readonly deadlineMs?: number }): Promise<void>;
 }
 
 export interface BroadcastOptions extends SendOptions {
-  /** Default: all agents. */
+  /** The agents to send to: an address, an impedance class or a capability. Default: all agents. */
   readonly select?: string;
   /** An agent that has not answered by then counts as TRANSIT, ms. Default 5,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
-  /** As in `all`. `failed` counts conflicts and refusals. The agents of other nodes are counted a sector at a time. */
+  /**
+   * Called with the progress, as for `mesh.all`. `failed` counts conflicts and refusals. The agents of other nodes are
+   * counted a sector at a time.
+   */
   readonly onProgress?: (progress: AllProgress) => void;
 }
 
@@ -521,26 +542,22 @@ export interface BroadcastResult {
   readonly transit: number;
   /** Agents in `transit` whose handler refused the message. */
   readonly refused: number;
-  /** Those agents, with their reasons. */
+  /** The agents that refused, with their reasons. */
   readonly refusals: readonly RefusalReport[];
-  /** Selected and not sent to. */
+  /** Number of agents that were selected but not sent to. */
   readonly skipped: number;
-  /** The same by reason. */
+  /** Number of skipped agents by reason. */
   readonly skippedBy: SkipCounts;
   readonly elapsedMs: number;
 }
 
 /** Mailbox limits and overflow policies (docs/fixed-reference.md). */
 export interface MailboxOptions {
-  /** Messages waiting at one agent. Default 1,024. */
+  /** Maximum messages waiting at one agent. Default 1,024. */
   readonly maxMessages?: number;
-  /**
-   * Bytes waiting at one agent. Default 1 MiB.
-   *
-   * Each message counts with a header of 64 bytes.
-   */
+  /** Maximum bytes waiting at one agent, including a header of 64 bytes for each message. Default 1 MiB. */
   readonly maxBytes?: number;
-  /** By priority 0…3. Default: drop-oldest, block, block, block. */
+  /** What happens at a full mailbox, for each priority from 0 to 3. Default: drop-oldest, block, block, block. */
   readonly overflow?: readonly [OverflowPolicy, OverflowPolicy, OverflowPolicy, OverflowPolicy];
 }
 
@@ -562,8 +579,8 @@ export interface MeshOptions {
   /** Kinds of named agents that join from outside with `joinMesh`, by name: `{ lamp: { joinToken } }`. */
   readonly remoteKinds?: Readonly<Record<string, RemoteKindOptions>> | undefined;
   /**
-   * Named agents that can be in memory at once, 1 to 1,000,000; the mesh adds some rows because names spread unevenly.
-   * When they are all in use, the least recently used agent is unloaded. Default 30,000.
+   * Maximum named agents in memory at once, 1 to 1,000,000. The mesh allows somewhat more, because names spread
+   * unevenly over sectors. At the limit, the least recently used agent is unloaded. Default 30,000.
    */
   readonly maxActive?: number;
   /**
@@ -573,14 +590,19 @@ export interface MeshOptions {
   readonly llm?: LlmAgentOptions | undefined;
   /** Passed to the `configure(options)` export of `kinds`, and of each module without options of its own. Must be cloneable. */
   readonly agentOptions?: unknown;
-  /** Default: that of `from`, or else 100 sectors of 10 clusters of 30 agents. */
+  /**
+   * The layout of the fixed agents. Default: that of `from`, or else 100 sectors of 10 clusters of 30 agents. A mesh
+   * with only named agents takes no topology: set `maxActive` instead.
+   */
   readonly topology?: TopologyOptions;
   /**
    * A mesh snapshot to start from, such as one from `readCut`. Restores its states, messages and learned timings. The
    * topology must match; the number of workers may differ.
    */
   readonly from?: Cut;
-  /** Threads that run agents. Default: one per core. */
+  /**
+   * Number of threads that run agents, 1 to 254, and at most one per sector. Default: one per core, within that limit.
+   */
   readonly workers?: number;
   readonly mailbox?: MailboxOptions;
   /**
@@ -590,34 +612,41 @@ export interface MeshOptions {
    * default is `exact`.
    */
   readonly values?: ValueMode;
-  /** Encoded bytes of one message. Default 64 KiB, or up to 260,992 with `llm` agents (docs/language-models.md). */
+  /**
+   * Maximum encoded size of one message, bytes. Default 64 KiB, or up to 260,992 with `llm` agents
+   * (docs/language-models.md).
+   */
   readonly maxPayloadBytes?: number;
-  /** Shared memory for each worker's unfinished messages and snapshots. Default 64 MiB. */
+  /** Shared memory for each worker's unfinished messages and snapshots, bytes. Default 64 MiB. */
   readonly custodyBytes?: number;
   /**
-   * Total of the messages that may wait beyond their mailboxes, bytes. Default 4 GiB on disk with a `dataDir` (at most
-   * 24 GiB), otherwise 256 MiB of memory (at most 1.5 GiB). Past it, messages for agents that are behind are refused.
+   * Maximum total size of the messages that wait because their mailboxes are full, bytes. Default 4 GiB on disk with a
+   * `dataDir` (at most 24 GiB), otherwise 256 MiB of memory (at most 1.5 GiB). Beyond it, messages for agents that are
+   * behind are refused.
    */
   readonly overflowBytes?: number;
-  /** Deliveries of one message to dying workers before it is quarantined as poison. Default 3. */
+  /**
+   * A message is set aside as a `poison` dead letter after this many workers have died while handling it. Default 3.
+   */
   readonly maxDeliveries?: number;
   /** Heartbeat period, ms. Default 5,000. */
   readonly heartbeatMs?: number;
   /** A turn that has not yielded for this long is reported and its worker replaced, ms. Default 2,000. */
   readonly watchdogMs?: number;
   readonly supervision?: SupervisionOptions;
-  /** Default "arrival". */
+  /** The method that predicts how long each agent needs to be READY. Default "arrival". */
   readonly predictor?: PredictorKind;
   /** Whether an agent that ends is started again. Default "transient": after a failure, not after `ctx.stop()`. */
   readonly restart?: RestartType;
   /**
-   * Directory for the conflict log, frozen files and the journal; created if missing. Without it nothing is written to
-   * disk, and a bounded amount of this data is kept in memory.
+   * Directory for the journal, the store of named agents, the conflict log and frozen files; created if missing.
+   * Without it nothing is written to disk, and a limited amount of this data is kept in memory.
    */
   readonly dataDir?: string;
   /**
-   * A PostgreSQL database for a conflict log that several nodes share, instead of one in each data directory:
-   * `postgres://user@host/database`. The start rejects with MESH_STORE if it is unreachable.
+   * A PostgreSQL database, such as `postgres://user@host/database`. It keeps the named agents and the conflict log,
+   * instead of SQLite in the data directory. With `nodes`, a new mesh also keeps its leases and journal copies there.
+   * The start rejects with MESH_STORE if the database is unreachable.
    */
   readonly store?: string | StoreOptions;
   /**
@@ -625,7 +654,10 @@ export interface MeshOptions {
    * states and messages.
    */
   readonly fresh?: boolean;
-  /** How long a start waits for another process to release `dataDir`, before MESH_DATA_IN_USE, ms. Default 0; under pm2, 60,000. */
+  /**
+   * How long a start waits for another process to release `dataDir` before it fails with MESH_DATA_IN_USE, ms. Default
+   * 0; under pm2, 60,000.
+   */
   readonly dataWaitMs?: number;
   /**
    * Whether a mesh with a `dataDir` listens there on a socket that only its owner can open, through which `mesh-30k`
@@ -641,8 +673,11 @@ export interface MeshOptions {
    */
   readonly trust?: TrustLevel;
   /**
-   * Runs the mesh across several processes, on one or more machines, over a NATS server with JetStream. Each node runs
-   * some sectors and takes over those of a node that dies. All nodes must have the same topology and agents.
+   * Runs the mesh across several processes, on one or more machines. NATS carries their messages, and PostgreSQL
+   * (`store`) or else JetStream keeps what they share. Each node runs some sectors and takes over those of a node that
+   * dies. All nodes must have the same topology and fixed agents (docs/multi-node.md).
+   *
+   * Named agents on several nodes require both `store` and `dataDir`.
    */
   readonly nodes?: NodeOptions;
   /** `pino` level. Default "info"; "silent" for none. */

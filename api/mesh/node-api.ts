@@ -8,7 +8,10 @@ import type { MeshStatus, WorkerStatus } from "./mesh-api.ts";
 import type { AvoidedRoute } from "./operation-api.ts";
 import type { ToldTasks } from "./task-api.ts";
 
-/** Options for joining other nodes through a NATS server with JetStream. */
+/**
+ * Options for joining other nodes through a NATS server. The server needs JetStream unless PostgreSQL is the shared
+ * store.
+ */
 export interface NodeOptions {
   /**
    * URL of a server, `nats://host:4222` or `tls://…`, or of several servers in one NATS cluster. In a cluster of three
@@ -21,10 +24,12 @@ export interface NodeOptions {
   /** Name of the mesh; nodes with the same value run one mesh. Default "mesh". */
   readonly mesh?: string;
   /**
-   * A node that is silent for this long is declared dead, and other nodes take its sectors, ms. Default 2,000.
+   * Duration of this node's lease, ms. If the node is silent for longer, it is declared dead and other nodes take its
+   * sectors. Default 2,000.
    *
-   * A lease is renewed four times in this period. A node is declared dead after 1.25 of its own leases, or 2.25 if the
-   * observer could not write in the meantime. Nodes may use different values, so it can be changed one node at a time.
+   * The lease is renewed four times in this period. A node is declared dead after 1.25 times its own `leaseMs`, or 2.25
+   * times if the observing node could not write to the shared store in the meantime. Nodes may use different values, so
+   * the value can be changed one node at a time.
    */
   readonly leaseMs?: number;
   /** Number of nodes expected at startup. Until they have joined, each takes only its share of sectors. Default 1. */
@@ -46,8 +51,9 @@ export interface NodeOptions {
    */
   readonly secret?: string;
   /**
-   * Where leases, the shared configuration and journal copies are kept. Default: where the mesh has them; for a new
-   * one, PostgreSQL if there is a `store`. Set it to move a mesh, with all nodes stopped.
+   * Where leases, the shared configuration and journal copies are kept. Default: wherever the existing mesh keeps them.
+   * A new mesh uses PostgreSQL if there is a `store`, and otherwise JetStream. To move a mesh, stop all its nodes and
+   * set this option.
    */
   readonly sharedStore?: SharedStoreKind;
   /** Path of a `.creds` file. Alternatives: `user` and `password`, or `token`. */
@@ -80,17 +86,17 @@ export interface NodeStatus {
   /** True for the local node. */
   readonly here: boolean;
   readonly state: "alive" | "draining";
-  /** Sectors that it runs. */
+  /** Number of sectors that the node runs. */
   readonly sectors: number;
-  /** It holds the orchestrator role, and makes mesh-wide decisions such as the operating mode. */
+  /** The node holds the orchestrator role, and makes mesh-wide decisions such as the operating mode. */
   readonly orchestrator: boolean;
-  /** How long it has been silent, ms; absent while it reports every second. */
+  /** How long the node has been silent, ms; absent while it reports every second. */
   readonly silentMs?: number;
-  /** Its workers; absent until it has reported them, and for this node (see `MeshStatus.workers`). */
+  /** The node's workers; absent until it has reported them, and for the local node (see `MeshStatus.workers`). */
   readonly workers?: readonly WorkerStatus[];
-  /** One-way latency to it, ms; absent for this node, and until measured. */
+  /** One-way latency to the node, ms; absent for the local node, and until measured. */
   readonly latencyMs?: number;
-  /** Its clock minus this node's, ms, accurate to within `clockBoundMs`. */
+  /** The node's clock minus the local node's, ms, accurate to within `clockBoundMs`. */
   readonly clockOffsetMs?: number;
   readonly clockBoundMs?: number;
 }
@@ -117,7 +123,7 @@ export interface NodesStatus {
   /** Whether the NATS server is reachable. If no node reaches it, each keeps running its own sectors. */
   readonly connected: boolean;
   readonly sharedStore?: SharedStoreKind;
-  /** Sorted by name. */
+  /** The live nodes, sorted by name. */
   readonly nodes: readonly NodeStatus[];
   /** Nodes that were declared dead within the last hour and have not returned. Other nodes run their sectors. */
   readonly lost: readonly { readonly name: string; readonly sinceMs: number }[];
@@ -131,15 +137,15 @@ export interface NodesStatus {
    * agents start with new states.
    */
   readonly copied?: boolean;
-  /** Absent while this node can serve. */
+  /** Why this node cannot serve; absent while it can. */
   readonly outage?: NodeOutage;
 }
 
 /** Why a node cannot serve. */
 export interface NodeOutage {
-  /** What it cannot reach: the shared store, or NATS while other nodes can. */
+  /** What the node cannot reach: the shared store, or NATS while other nodes can. */
   readonly of: "store" | "nats";
-  /** Other nodes seem able to serve. They take its sectors, and it sends its clients away. */
+  /** Only this node seems affected. The other nodes take its sectors, and it disconnects its clients. */
   readonly isLocal: boolean;
 }
 
@@ -183,7 +189,7 @@ export interface PausedPart extends Pick<Frozen, "sinceMs" | "agents"> {
 /** A sector to which agents were added, or from which some were removed. */
 export interface SectorPopulation {
   readonly subject: string;
-  /** Bitmap of the occupied places, least significant bit first, in base64url. */
+  /** Bitmap of the positions in the sector that have an agent, least significant bit first, in base64url. */
   readonly seats: string;
 }
 
@@ -211,7 +217,7 @@ export interface SharedConfig {
   readonly avoided: readonly AvoidedRoute[];
   /** Parts that are isolated for a threat, enforced by the node that runs their sector. */
   readonly isolated: readonly IsolatedPart[];
-  /** Parts that are frozen separately, enforced in the same way. */
+  /** Parts that are frozen separately from the whole mesh, enforced by the node that runs their sector. */
   readonly paused: readonly PausedPart[];
   /** Sectors whose occupied places differ from the initial topology; absent in records of earlier versions. */
   readonly seats?: readonly SectorPopulation[];
@@ -219,7 +225,7 @@ export interface SharedConfig {
   readonly changes: readonly unknown[];
   /** Name of the mesh snapshot that the mesh started from; null if there was none. */
   readonly cut: string | null;
-  /** Null until the first node has written it. */
+  /** The mesh's topology; null until the first node has written it. */
   readonly size: MeshShape | null;
   /** Key revocations and renewals, with their times; absent before the first. */
   readonly keyOrders?: readonly KeyOrder[];
@@ -227,13 +233,13 @@ export interface SharedConfig {
   readonly budgets?: Readonly<Record<string, unknown>>;
   /** By node: the kinds that it can run. Nodes of version 0.1.0 write none. */
   readonly code?: Readonly<Record<string, NodeCode>>;
-  /** The keeper of each journal replica on the server, by replica name; absent before the first. */
+  /** The node that is responsible for each journal copy on the server, by the copy's name; absent before the first. */
   readonly journals?: Readonly<Record<string, JournalKeeper>>;
 }
 
 /** The kinds of one node. */
 export interface NodeCode {
-  /** The node's key when it wrote this. */
+  /** The node's key (name and incarnation) when it published these kinds. */
   readonly key: string;
   /** By kind: its version, its actions, and its index fields, each after a `#`. */
   readonly kinds: Readonly<Record<string, readonly [version: number, ...actions: string[]]>>;
@@ -243,7 +249,7 @@ export interface NodeCode {
 export interface JournalKeeper {
   readonly node: string;
   readonly incarnation: string;
-  /** The keeper took the journal over from a lost node. */
+  /** This node took the journal over from a lost node, instead of having written it. */
   readonly isHeir: boolean;
 }
 
@@ -292,7 +298,7 @@ export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
   require(sector: number, feature: string): void;
   /** Identifies this node to the others. It changes at each start, and after the node was declared dead. */
   readonly key: string;
-  /** The other live nodes, as the links know them, by name. */
+  /** By name: the key of each other live node. */
   readonly others: ReadonlyMap<string, string>;
   /** Whether this node has the orchestrator's role. */
   readonly isLeader: boolean;
@@ -309,7 +315,7 @@ export interface JoinedNode extends Pick<Nodes, "status" | "hostOf"> {
   ): Promise<SharedConfig>;
   /** Resolves when every sector is run by some node. */
   join(signal?: AbortSignal): Promise<void>;
-  /** Hands its sectors over to other nodes, if there are any, within about `drainMs`. */
+  /** Hands this node's sectors over to other nodes, if there are any, within about `drainMs`. */
   leave(drainMs: number): Promise<void>;
   /** Call before the workers stop. Sectors that are still here continue on other nodes as after a crash. */
   abandonMoves(): void;

@@ -15,14 +15,14 @@ export type * from "../operation/prediction.ts";
 /** One coordinated action of many agents. */
 export interface Operation<Payload = unknown> {
   readonly payload: Payload;
-  /** Default "sync". */
+  /** What the message asks the agents to do. Default "sync". */
   readonly verb?: Verb;
   /**
-   * Default "earliest-quorum".
+   * T, the moment by which the agents should be READY. Default "earliest-quorum".
    *
-   * An agent whose send time would be before the start of the operation is skipped, unless it has been measured fewer
-   * than three times and is not a person. The operation rejects with MESH_NOBODY_IN_TIME when all are skipped or T has
-   * passed, and with MESH_NOBODY when no agent can be reached.
+   * An agent that would have had to be sent to before the operation started is skipped, unless it has been measured
+   * fewer than three times and is not a person. The operation rejects with MESH_NOBODY_IN_TIME when all are skipped or
+   * T has passed, and with MESH_NOBODY when no agent can be reached.
    */
   readonly at?: ArrivalTime;
   /** Probability with which each agent should be READY by T, 0.5 to 0.999. Default 0.95. */
@@ -37,7 +37,7 @@ export interface Operation<Payload = unknown> {
    * durable sends.
    */
   readonly hold?: boolean;
-  /** Default 1. */
+  /** The message's priority, from 0 (background) to 3 (critical). Default 1. */
   readonly priority?: Priority;
   /**
    * No turn begins later than this after the start of the operation, ms. If T is later than that, nothing is sent
@@ -52,10 +52,10 @@ export interface Operation<Payload = unknown> {
    * Checked at selection and again by the sector, so an agent that has lost one in between is in CONFLICT.
    */
   readonly requiresCapabilities?: readonly string[];
-  /** Default: the message's own id. */
+  /** An id that groups related messages. Default: the message's own id. */
   readonly correlationId?: string;
   readonly causationId?: string;
-  /** Default 1. */
+  /** The outcome that the sender expects, as shown in the message. Default 1 (READY). */
   readonly trinaryExpectation?: Trinary;
   /**
    * Whether a second attempt may run while the first is in progress (hedging). Default: depends on the verb.
@@ -70,7 +70,10 @@ export interface Operation<Payload = unknown> {
 export interface GatherOptions {
   /** `all`, an address, an impedance class or a capability. Default: all. */
   readonly select?: string;
-  /** READY within this time of T counts, ms. Default 500; the reports of devices get 1 ms more for every eight. */
+  /**
+   * An agent counts if it is READY within this time of T, ms. Default 500. Devices get an extra 1 ms per eight devices
+   * to report.
+   */
   readonly windowMs?: number;
   /** Share of the agents that must be READY, 0 to 1. Default 0.95. */
   readonly quorum?: number;
@@ -79,9 +82,11 @@ export interface GatherOptions {
    * leaves time for the slowest agent. Default "addressed".
    */
   readonly quorumOf?: QuorumOf;
-  /** Share that may be in CONFLICT. Default 0.05. */
+  /** Maximum share of the agents that may be in CONFLICT, 0 to 1. Default 0.05. */
   readonly maxConflictRate?: number;
-  /** Share that may be in TRANSIT before RETRY becomes WAIT. Default 0.1. */
+  /**
+   * Maximum share of the agents in TRANSIT for which the quorum decision is RETRY. Above it, it is WAIT. Default 0.1.
+   */
   readonly maxTransitRate?: number;
   /**
    * Timeout, ms from now; for priority-first, per class from the start of its phase. Default: until T plus the window,
@@ -106,7 +111,10 @@ export interface GatherOptions {
    * Answers are compared by value, whatever the order of their keys. One nested over 200 levels deep is not compared.
    */
   readonly oneTruth?: boolean;
-  /** If this callback throws, the operation still runs to its end and then rejects with that error. */
+  /**
+   * Called as the operation progresses. If it throws, the operation still runs to its end and then rejects with that
+   * error.
+   */
   readonly onProgress?: (progress: OperationProgress) => void;
 }
 
@@ -134,7 +142,7 @@ export interface AgentOutcome {
   readonly failed: boolean;
   /** The handler called `refuse`; the state is 0. */
   readonly refusal?: RefusalReason;
-  /** With `answers: true`. */
+  /** The agent's answer; only with `answers: true`. */
   readonly value?: unknown;
 }
 
@@ -167,21 +175,24 @@ export interface GatherResult {
   readonly failed: number;
   /** Agents whose handler called `refuse`. */
   readonly refused: number;
-  /** Those agents; after the first 10,000 without their messages. */
+  /** The agents that refused. After the first 10,000, their messages are omitted. */
   readonly refusals: readonly RefusalReport[];
-  /** Selected and not sent to. */
+  /** Number of agents that were selected but not sent to. */
   readonly skipped: number;
-  /** The same by reason; `outcomes()` names the agents. */
+  /** Number of skipped agents by reason; `outcomes()` names the agents. */
   readonly skippedBy: SkipCounts;
   /** Agents that are known to have acted ÷ selected, 0 to 1. Without `hold`, an agent has acted when it is READY. */
   readonly coverage: number;
   /** READY ÷ addressed. */
   readonly responseRate: number;
-  /** For priority-first: achieved if every class met its quorum, else the decision for the first that missed. */
+  /**
+   * Whether the quorum was achieved, and if not, what to do. For priority-first: achieved if every class met its
+   * quorum, else the decision for the first class that missed.
+   */
   readonly quorum: QuorumDecision;
-  /** READY − T. */
+  /** How far from T the agents became READY. */
   readonly arrival: ErrorSummary;
-  /** Acting − T, with READY-hold. */
+  /** How far from T the agents acted, with `hold`. */
   readonly acting: ErrorSummary;
   /** Actual − planned send time: the delay that the runtime adds. */
   readonly release: ErrorSummary;
@@ -227,7 +238,10 @@ export interface CascadeOptions extends Omit<GatherOptions, "quorum"> {
    *   CLASS_F_HUMAN are timed like class C and come last, with .85.
    */
   readonly strategy?: CascadeStrategy;
-  /** Default: that of the strategy; wave 0.95, parallel 0.90. For priority-first it is that of each class. */
+  /**
+   * Share of the agents that must be READY. Default 0.95 for wave and 0.90 for parallel. For priority-first it applies
+   * to each class, and defaults to that class's own quorum.
+   */
   readonly quorum?: number;
   /**
    * For priority-first: the time that selected people (class F) have to answer, ms. They are asked immediately and the
@@ -274,13 +288,13 @@ export interface ForecastOptions {
   readonly quorumOf?: QuorumOf;
   /** READY within this time of T counts for the quorum, ms. Default 500. */
   readonly windowMs?: number;
-  /** How many of the skipped are listed. Default 100. */
+  /** Maximum number of skipped agents that are listed. Default 100. */
   readonly limit?: number;
 }
 
 /** Selects a sample of agents to ask. */
 export interface AskSelection {
-  /** As for `select`. */
+  /** The agents to sample from: an address, an impedance class or a capability. */
   readonly select?: string;
   readonly capability?: string;
   /** Size of the random sample. Default 100. */

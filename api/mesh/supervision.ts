@@ -1,9 +1,12 @@
-/** The options of supervision. */
+/** Options that say how failed agents are restarted. */
 
 /** Which children restart when one fails: that child, all children, or that child and those started after it. */
 export type RestartStrategy = "one-for-one" | "one-for-all" | "rest-for-one";
 
-/** Always restarted; restarted only after a failure; never restarted. */
+/**
+ * When an agent that ends is restarted: always (`permanent`), only after a failure (`transient`), or never
+ * (`temporary`).
+ */
 export type RestartType = "permanent" | "transient" | "temporary";
 
 /** The restart limit: at most `maxRestarts` (0–1,000) restarts of one child within `withinMs` (above 0). */

@@ -18,11 +18,11 @@ export interface ClassRecord {
   readonly agentClass: ImpedanceClass;
   /** Agents of the class that are up and have the capability in the registry. */
   readonly agents: number;
-  /** Tasks that they have finished since the mesh started. */
+  /** Number of tasks that these agents have finished since the mesh started. */
   readonly finished: number;
   /** Mean duration of the finished tasks, ms; absent if there are none. */
   readonly meanMs?: number;
-  /** Their open tasks that are overdue. */
+  /** Number of open tasks of these agents that are overdue. */
   readonly overdue: number;
 }
 
@@ -47,7 +47,7 @@ export interface Reassignment {
   readonly to?: string;
   /** The outcome: READY, CONFLICT or TRANSIT; absent if the task did not end within the timeout. */
   readonly state?: 1 | 0 | -1;
-  /** Since it was reassigned, ms. */
+  /** Time since the task was reassigned, ms. */
   readonly elapsedMs: number;
 }
 
@@ -63,7 +63,7 @@ export interface TaskForecast {
   /** Agents with the capability; `available` counts those that are up and not routed around. */
   readonly agents: number;
   readonly available: number;
-  /** Their unfinished messages; `queuedMs` is the total predicted time for those messages. */
+  /** Number of unfinished messages of these agents; `queuedMs` is the total predicted time for those messages. */
   readonly queued: number;
   readonly queuedMs: number;
   /** The agent predicted to finish first, with its p50 and p95 times; absent if no agent is available. */
@@ -94,7 +94,7 @@ export interface Tasks {
     readonly all: TaskForecast;
     readonly byCapability: Readonly<Record<string, TaskForecast>>;
   };
-  /** The oldest first. */
+  /** Lists the open tasks, oldest first. */
   list(): readonly OpenTask[];
   /** Classes that do not finish their tasks, where another class has the same capability. */
   misassigned(): readonly Misassignment[];

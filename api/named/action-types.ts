@@ -8,7 +8,7 @@
 import type { ArgumentsOf } from "./handle.ts";
 import type { CronOptions, Declarations, KindContext, Schedule } from "./kind-context.ts";
 
-/** Any arguments, if the action's own are unknown. */
+/** The arguments of the action `Name`; any arguments if their types are unknown. */
 type ArgumentsAt<Actions, Name> = Name extends keyof Actions
   ? ArgumentsOf<Actions[Name]> extends infer Args extends unknown[]
     ? [Args, never[]] extends [never[], Args]
@@ -41,8 +41,8 @@ export interface CheckedMethods<Name, Actions> {
 type Checked = keyof CheckedMethods<never, never>;
 
 /**
- * The {@link KindContext} of an action inside `defineKind`. If the constraint of `Own` was needed too early, the
- * compiler takes `Actions` as unknown.
+ * The {@link KindContext} of an action inside `defineKind`. If the compiler has to resolve the constraint of `Own`
+ * before it has seen all actions, their arguments are not checked.
  */
 export interface CheckedContext<State, Name, Own, Declared extends Declarations>
   extends Omit<KindContext<State, Name, Declared>, "schedule"> {

@@ -9,8 +9,8 @@ import type { IndexFields, Where } from "./queries.ts";
 /** Options of `all`. */
 export interface AllOptions<Fields = IndexFields> {
   /**
-   * Selects the active and stored agents that `find` matches. Without a T they are called in batches, and by default each
-   * call gets 30 s. With one, they are loaded as with `stored`.
+   * Selects the agents whose index fields match, as `find` does, including unloaded ones. Without `at`, they are called
+   * in batches, and by default each call gets 30 s. With `at`, they are loaded first, as with `stored`.
    */
   readonly where?: Where<Fields>;
   /** T, the moment at which the agents run the action. Default "now": each as soon as it can. */
@@ -24,17 +24,19 @@ export interface AllOptions<Fields = IndexFields> {
   readonly quorum?: number;
   /** The agents that `quorum` is a share of: those that were not skipped ("addressed", the default), or all. */
   readonly quorumOf?: QuorumOf;
-  /** With a T: how long after it agents may begin and results are awaited, ms. Default 5,000. */
+  /**
+   * Only with `at`: for how long after T agents may still begin the action and results are awaited, ms. Default 5,000.
+   */
   readonly windowMs?: number;
   /** Time for the whole operation, ms. Default: until T plus the window; without a T 30,000, or ten minutes with a model. */
   readonly timeoutMs?: number;
   /** Probability with which each agent should be ready by T, 0.5 to 0.999. Default 0.95. */
   readonly readyBy?: number;
-  /** Default 1. At T the action runs before the agent's waiting calls. */
+  /** The calls' priority, from 0 to 3. Default 1. At T the action runs before the agent's waiting calls. */
   readonly priority?: Priority;
   /** Rejects the call with the signal's reason. No agent then begins the action. Without a T, running ones are aborted. */
   readonly signal?: AbortSignal;
-  /** Not in a client: calls as this user. Agents whose `allow` refuses are in no count. */
+  /** Server only: calls as this user. Agents whose `allow` refuses the user are left out of all counts. */
   readonly user?: unknown;
   /**
    * Only for `mesh.all`: called four times a second once the agents are selected, and with the result's counts at the
@@ -44,7 +46,10 @@ export interface AllOptions<Fields = IndexFields> {
   readonly forecast?: false;
 }
 
-/** How far a call of many agents has come. The others are still working, or were skipped. */
+/**
+ * The progress of a call of many agents. Selected agents that are neither ready nor failed are still working, or were
+ * skipped.
+ */
 export interface AllProgress {
   readonly selected: number;
   /** Agents that have finished. With a T, an agent of `all` finishes at T. */
@@ -66,9 +71,13 @@ export type AllSkipReason = SkipReason | "unloaded" | "overrun";
 
 /** What became of the action at one agent. */
 export type AllOutcome<Value> =
-  /** The action is committed. `lateMs` is its end − T; absent if the mesh cannot know when a device acted. */
+  /**
+   * The action is committed. `lateMs` is how long after T it ended; absent if the mesh cannot know when a device acted.
+   */
   | { readonly status: "ready"; readonly value: Value; readonly lateMs?: number }
-  /** It threw and was rolled back. `code` is the error's code, or else its name. `data` is that of a refusal. */
+  /**
+   * The action threw and was rolled back. `code` is the error's code, or else its name. `data` is set for a refusal.
+   */
   | {
       readonly status: "failed";
       readonly error: { readonly code: string; readonly message: string; readonly data?: unknown };
@@ -95,7 +104,7 @@ export interface AllResult<Value> {
   readonly transit: number;
   readonly skipped: number;
   readonly skippedBy: Readonly<Partial<Record<AllSkipReason, number>>>;
-  /** For `trace`; undefined if nothing was sent. */
+  /** The operation's id, for the `trace` command; undefined if nothing was sent. */
   readonly operationId: string | undefined;
   /** T, ms since the epoch by the wall clock; undefined without one. */
   readonly arrivalMs: number | undefined;
@@ -109,8 +118,11 @@ export interface KindDelegateOptions {
   /** The call rejects with MESH_TIMEOUT after this time, ms. Default 30,000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
-  /** Default 1. */
+  /** The call's priority, from 0 to 3. Default 1. */
   readonly priority?: Priority;
-  /** The action is safe to run at two agents: a slow attempt is hedged, and the first result counts. Default false. */
+  /**
+   * The action is safe to run at two agents. If the first is slow, a second is tried, and the first result counts.
+   * Default false.
+   */
   readonly idempotent?: boolean;
 }

@@ -6,9 +6,11 @@ import { dataOf, RefusalError, type SentRefusal } from "../actor/refusal.ts";
 import type { Answer } from "../actor/result.ts";
 
 /**
- * `[name, action, ...args]`. Without an action, it wakes the agent to run a scheduled call. With only a kind in place
- * of the name, it is for whichever agent of that kind has the row that it is sent to. A number in place of the
- * action is a verb of `named/calls/protocol.ts`.
+ * A call of a named agent as a message: `[name, action, ...args]`.
+ *
+ * - Without an action, it wakes the agent to run a scheduled call.
+ * - With only a kind as its name, it is for whichever agent of that kind is in the registry row that it is sent to.
+ * - A number in place of the action is an internal request, listed in `named/calls/protocol.ts`.
  */
 export type Call = readonly [name: string, action?: string | number, ...args: unknown[]];
 
@@ -44,23 +46,26 @@ export interface ErrorReply {
   readonly refusal?: SentRefusal;
 }
 
-/** The events that an answer follows. Its reply has these fields. */
+/** Fields of a reply that say which events the agent emitted before it, so that a client can keep both in order. */
 export interface EventPlace {
-  /** That of the agent's last event. */
+  /** The position of the agent's last event. */
   readonly position: number;
-  /** That of its last volatile event, which has no position of its own. Absent if there has been none. */
+  /** The serial number of the agent's last volatile event, which has no position. Absent if there has been none. */
   readonly serial?: number;
 }
 
 /** Stands for a reply that does not fit a message, and has to be fetched from its worker. */
 export interface LargeReply {
-  /** Its id there. */
+  /** The id under which the worker keeps the reply. */
   readonly large: string;
-  /** Bytes. */
+  /** The reply's size, bytes. */
   readonly length: number;
 }
 
-/** What the action threw. A refusal is a RefusalError again, so an agent that does not catch it passes it on. */
+/**
+ * Rebuilds the error that an action threw. A refusal becomes a RefusalError, so a calling agent that does not catch it
+ * refuses too.
+ */
 export function errorIn({ error, refusal }: ErrorReply): Error & { readonly code?: unknown } {
   const revived = reviveError(JSON.parse(error));
   if (refusal === undefined) return revived;

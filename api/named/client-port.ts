@@ -23,13 +23,13 @@ export interface CallTicket {
 export interface CallOrigin {
   /** Becomes `ctx.caller.user`. If the field is present, even as undefined, the kind's `allow` decides. */
   readonly user?: unknown;
-  /** Stands for a `user` that is present but undefined. */
+  /** True if the call is made for an anonymous user. It replaces a `user` field that is present but undefined. */
   readonly isAnonymous?: true | undefined;
-  /** With an idempotency key: limits the results that the agent stores for `owner` in a day. */
+  /** For a call with an idempotency key: limits the bytes of results that the agent stores for `owner` in a day. */
   readonly quota?: { readonly owner: string; readonly maxBytes: number } | undefined;
   /** Becomes `ctx.caller.address`. */
   readonly address?: string | undefined;
-  /** With it, a repeated call takes effect once and returns its first result. Not for streams and `all`. */
+  /** With a ticket, a resent call takes effect once and returns its first result. Not for streams and `all`. */
   readonly ticket?: CallTicket | undefined;
   /** Set by the mesh: the id under which the store has the call's arguments, which are too large for a message. */
   readonly storedArguments?: string | undefined;
@@ -37,22 +37,25 @@ export interface CallOrigin {
 
 /** On whose behalf `all` or `find` runs. */
 export interface GroupOrigin extends CallOrigin {
-  /** The server's own rule: whether the user may call `action` of this agent, or without one see it as a match. */
+  /**
+   * The server's own access rule. With `action`: whether the user may call that action of the agent with this key.
+   * Without: whether the user may see the agent as a match of a query.
+   */
   readonly admits?: ((key: string, action?: string) => boolean | Promise<boolean>) | undefined;
 }
 
 /** A committed event. All subscribers on one node get the same object. */
 export interface AgentEvent {
-  /** `kind:key` */
+  /** The address of the agent that emitted the event, `kind:key`. */
   readonly agent: string;
   /** Grows with each event of the agent, not always by 1. */
   readonly position: number;
   readonly name: string;
-  /** Shared, so it must not be changed. */
+  /** The event's value. All subscribers on this node share it, so it must not be changed. */
   readonly value: unknown;
   /** When handlers are to run, ms since the epoch by the mesh's wall clock. */
   readonly atMs: number | undefined;
-  /** It may be dropped, and has the position of the event before it. */
+  /** A volatile event may be dropped, and has the same position as the event before it. */
   readonly isVolatile: boolean;
 }
 
@@ -68,11 +71,14 @@ export interface EventListener {
 
 /** Opens a subscription, or resumes it on any node. */
 export interface ListenRequest {
-  /** Unique, and not guessable by others; at most 96 characters. `onSubscribe` runs only if the agent does not have it. */
+  /**
+   * The subscription's id: unique, not guessable by others, and at most 96 characters. `onSubscribe` runs only if the
+   * agent has no subscription with this id.
+   */
   readonly id: string;
   /** As in {@link CallOrigin}. */
   readonly user?: unknown;
-  /** Ends the subscription first if the agent has it, so that `onSubscribe` decides again. */
+  /** If the agent already has this subscription, ends it first, so that `onSubscribe` decides again. */
   readonly restarts?: boolean | undefined;
   /** To resume: the last position that the subscriber has seen. */
   readonly after?: number | undefined;
@@ -90,21 +96,21 @@ export interface Listening {
 
 /** On whose behalf a read is watched. */
 export interface WatchOrigin extends CallOrigin {
-  /** Calls with a ticket of this session resolve only when the watch shows them. */
+  /** A client's session. Its calls resolve only once the watch shows their changes. */
   readonly session?: string | undefined;
 }
 
 /** A result of a watched read. Watchers on one node that share an evaluation get the same object. */
 export interface WatchedResult {
-  /** Shared, so it must not be changed. */
+  /** The result. Several watchers may share it, so it must not be changed. */
   readonly value: unknown;
-  /** The edits that make it of an earlier result, or of none. Equal arguments give the same array. */
+  /** The edits that turn `earlier`, or no value, into this result. The same `earlier` gives the same array. */
   editsSince(earlier: WatchedResult | undefined): readonly Edit[];
 }
 
 /** Receives the results of one watch. Its methods must not throw, and are not called before `watch` has returned. */
 export interface WatchListener {
-  /** The latest result, or why there is none for now. */
+  /** Called with the latest result, or with the error that currently prevents one. */
   onResult(result: WatchedResult | Error): void;
   /** The kind's `allow` has ended the watch, or its query names an unknown field. */
   onEnd(error: Error): void;
@@ -116,7 +122,7 @@ export interface ClientPort {
   readonly log: Log;
   /** Each server adds itself while it serves clients, so that metrics count its connections. */
   readonly servers: Set<{ readonly connections: number }>;
-  /** Returns what the method of a handle does: a promise, or for a generator action a stream. */
+  /** Calls an action. Returns what a handle's method would: a promise, or a stream for a generator action. */
   call(
     kind: string,
     key: string,

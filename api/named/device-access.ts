@@ -4,9 +4,9 @@ import type { DeviceClock, DeviceHub } from "./devices.ts";
 
 /** The enrolled key of a device. */
 export interface DeviceKey {
-  /** `kind:key` */
+  /** The device's address, `kind:key`. */
   readonly address: string;
-  /** Ed25519, as hex. */
+  /** The device's Ed25519 public key, as hex. */
   readonly publicKey: string;
   /** When this key was enrolled, ms since the epoch. */
   readonly enrolledMs: number;
@@ -18,7 +18,7 @@ export interface DeviceKey {
 export interface DeviceKeyQuery {
   /** The last address of the previous page. */
   readonly after?: string | undefined;
-  /** Default 100. */
+  /** Maximum keys on the page. Default 100. */
   readonly limit?: number | undefined;
 }
 
@@ -28,9 +28,9 @@ export interface DeviceKeyQuery {
  * can reject with MESH_STORE.
  */
 export interface DeviceKeys {
-  /** Undefined if the device has not enrolled. */
+  /** The key of a device; undefined if the device has not enrolled. */
   get(address: string): Promise<DeviceKey | undefined>;
-  /** In the store's order of addresses. */
+  /** Lists one page of a kind's keys, in the store's order of addresses. */
   list(kind: string, query?: DeviceKeyQuery): Promise<readonly DeviceKey[]>;
   /** Enrolled devices by kind, revoked ones included. */
   counts(): Promise<Record<string, number>>;
@@ -64,11 +64,11 @@ export interface DeviceTags {
 /** An ordered connection to a device, which may be lost at any time. */
 export interface DeviceTransport {
   send(text: string): void;
-  /** Ends the connection after what was sent. `code` is that of the reason. */
+  /** Ends the connection once everything sent so far has gone out. `code` is the WebSocket close code for `reason`. */
   close(code: number, reason: CloseReason): void;
-  /** Sent, but not yet taken by the network. */
+  /** Bytes that were sent but that the network has not accepted yet. */
   readonly bufferedBytes: number;
-  /** All bytes so far, if a frame can arrive in parts. */
+  /** Total bytes received so far; only for a transport on which a frame can arrive in parts. */
   readonly receivedBytes?: number;
   /** Stops and resumes reading from the device. Frames that still arrive are handled. */
   pause(): void;
@@ -91,7 +91,9 @@ export interface DeviceEndpointStatus {
   readonly maxConnections: number;
   /** Agents that have joined on them. */
   readonly agents: number;
-  /** The learned time that a message to all takes for each connection, ms. The earliest T allows for it. */
+  /**
+   * The measured time per connection for sending one message to all devices, ms. The earliest possible T allows for it.
+   */
   readonly frameMs: number;
   /** Since the start: refused agents and connections that the mesh closed, by reason. */
   readonly refusals: Readonly<Partial<Record<CloseReason, number>>>;
@@ -100,7 +102,7 @@ export interface DeviceEndpointStatus {
 /** An agent that is connected to this node and sends heartbeats. */
 export interface OnlineDevice {
   readonly address: string;
-  /** One way, ms. */
+  /** One-way latency to the device, ms. */
   readonly latencyMs: number;
   readonly clock: DeviceClock | undefined;
 }
@@ -109,13 +111,13 @@ export interface OnlineDevice {
 export interface MqttDeviceStatus {
   readonly address: string;
   readonly isOnline: boolean;
-  /** One way, ms. Undefined unless it is online and has replied to this node. */
+  /** One-way latency, ms. Undefined unless the device is online and has replied to this node. */
   readonly latencyMs: number | undefined;
 }
 
 /** Speaks the join protocol over any transport. */
 export interface DeviceEndpoint {
-  /** The connection may be closed at once, if the mesh is full or stopping. */
+  /** Accepts a connection. It may be closed at once, if the mesh is full or stopping. */
   open(transport: DeviceTransport): DeviceConnection;
   status(): DeviceEndpointStatus;
   online(): Iterable<OnlineDevice>;

@@ -12,15 +12,15 @@ export interface RemoteKindOptions {
    */
   readonly joinToken?: string | undefined;
   /**
-   * The capabilities that its devices may claim. By default any that no other agent's module or kind lists. On several
-   * nodes only listed ones are granted.
+   * The capabilities that devices of this kind may claim. By default, any that no other agent's module or kind lists.
+   * With several nodes, only the listed ones are granted.
    */
   readonly capabilities?: readonly string[] | undefined;
-  /** The kinds that its devices may call. By default those of the `kinds` module, and no remote kind. */
+  /** The kinds that these devices may call. By default, all kinds of the `kinds` module, and no remote kind. */
   readonly calls?: readonly string[] | undefined;
   /** How long an offline device stays listed, and a message without a deadline waits for it, ms. Default 600,000. */
   readonly idleMs?: number | undefined;
-  /** Devices that may enrol their keys. Default 100,000. */
+  /** Maximum number of devices that may enrol their keys. Default 100,000. */
   readonly maxDevices?: number | undefined;
   /**
    * Actions that are not sent again if the device or the mesh restarts before the device has reported. The call then
@@ -33,8 +33,8 @@ export interface RemoteKindOptions {
    */
   readonly impedanceClass?: ImpedanceClass | undefined;
   /**
-   * A kind of the `kinds` module. Its agent with the device's key gets one-way calls of `online()`, `offline()` and,
-   * from MQTT, `report(value)`, if it has those actions.
+   * The name of a kind in the `kinds` module that mirrors these devices. Its agent with the same key as a device gets
+   * one-way calls of `online()`, `offline()` and, from MQTT, `report(value)`, if it has those actions.
    */
   readonly twin?: string | undefined;
   /** Its devices are reached through an MQTT broker, instead of the join protocol. Requires the package `mqtt`. */
@@ -77,15 +77,18 @@ export interface Delivery {
   readonly act: boolean;
   /** T, ms; absent if the device acts at once. */
   readonly atMs?: number | undefined;
-  /** When the device begins to prepare, ms; absent for at once. Only a session that `schedules` gets one. */
+  /** When the device should begin to prepare, ms; absent for at once. Set only if the session has `schedules`. */
   readonly prepareAtMs?: number | undefined;
   /** The device begins nothing after this time, ms. */
   readonly untilMs?: number | undefined;
-  /** It begins when the earlier messages have ended, except timed and urgent ones. Only for a session that `queues`. */
+  /**
+   * The device starts this message only when earlier ones have ended, not counting timed and urgent ones. Set only if
+   * the session has `queues`.
+   */
   readonly queued?: boolean | undefined;
-  /** It is an operation's, so other devices may be about to get it too. */
+  /** The message belongs to an operation, so other devices may be about to get it too. */
   readonly isShared?: boolean | undefined;
-  /** It has priority 3, and begins even if the device is busy. */
+  /** The message has priority 3, and the device starts it even if it is busy. */
   readonly urgent?: boolean | undefined;
 }
 
@@ -110,15 +113,21 @@ export interface DeviceClock {
 
 /** The transport's side of one joined agent. It need not keep messages: the mesh sends them again after each attach. */
 export interface DeviceSession {
-  /** The device obeys `prepareAtMs`, so it gets a timed message at once. Otherwise it gets it when it should prepare. */
+  /**
+   * The device waits for `prepareAtMs` itself, so it is sent a timed message at once. Otherwise the mesh holds the
+   * message until the device should prepare.
+   */
   readonly schedules?: boolean | undefined;
   /** The device obeys `queued`, so it gets one-way calls before it has finished the earlier ones. */
   readonly queues?: boolean | undefined;
-  /** Differs once the device has restarted, and so has forgotten the ids of its messages. */
+  /** Identifies the device's process. It changes when the device restarts, and so forgets the ids of its messages. */
   readonly instance?: string | undefined;
   /** Throws if the message cannot be encoded, which fails that message. */
   deliver(delivery: Delivery): void;
-  /** The device must not act on this message. Call the link's `cancelled` once it is known to have got this. */
+  /**
+   * Tells the device not to act on this message. Call the link's `cancelled` once the device is known to have been
+   * told.
+   */
   cancel(id: string): void;
   /** Another session has attached under this name, and this one's link is detached. */
   replaced(): void;
@@ -129,9 +138,12 @@ export interface DeviceSession {
 export interface DeviceCallOptions {
   readonly timeoutMs?: number | undefined;
   readonly oneWay?: boolean | undefined;
-  /** Its session need only be unique to the device. */
+  /** Identifies the call if it is resent. The ticket's session need only be unique within the device. */
   readonly ticket?: CallTicket | undefined;
-  /** For a call by a handler: whether that is still running. A deadlock then rejects with MESH_ASK_CYCLE. */
+  /**
+   * For a call made by one of the device's handlers: whether that handler is still running. If it is, a call that would
+   * deadlock rejects with MESH_ASK_CYCLE.
+   */
   readonly isHandlerWaiting?: (() => boolean) | undefined;
 }
 
@@ -168,11 +180,12 @@ export interface DeviceHub {
   readonly kinds: ReadonlyMap<string, RemoteKind>;
   /** A device that misses three heartbeats of this period is offline, ms. */
   readonly heartbeatMs: number;
-  /** The devices' heartbeats that this node's workers have applied to rows. */
+  /** Number of device heartbeats that this node's workers have processed. */
   readonly heartbeats: number;
   /**
-   * Resolves when `kind:key` is active. Rejects with MESH_UNKNOWN_KIND, with InvalidOptionError for a key or capability,
-   * and with MESH_DEVICE_UNAVAILABLE if it may succeed later.
+   * Attaches a device, and resolves when the agent `kind:key` is active. Rejects with MESH_UNKNOWN_KIND, with
+   * InvalidOptionError for an invalid key or capability, and with MESH_DEVICE_UNAVAILABLE if a later attempt may
+   * succeed.
    */
   attach(
     kind: string,

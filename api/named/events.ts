@@ -34,13 +34,16 @@ export interface SubscribeOptions {
   readonly onGap?: () => unknown;
   /** Called when the subscription has ended without `close`, because the agent was destroyed or has refused the user. */
   readonly onError?: (error: Error) => unknown;
-  /** Only in the mesh's own process: subscribes as this user, as the option `user` of `get` does. */
+  /** Server only: subscribes as this user, as the option `user` of `get` does. */
   readonly user?: unknown;
 }
 
 /** An open subscription to the events of one agent. */
 export interface Subscription {
-  /** Resolves when `onUnsubscribe` has run, or the agent proved unreachable. Handlers get the events up to then. */
+  /**
+   * Ends the subscription. Resolves when `onUnsubscribe` has run, or the agent proved unreachable. The handlers get all
+   * events up to then.
+   */
   close(): Promise<void>;
 }
 

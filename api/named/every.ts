@@ -3,11 +3,11 @@ import type { AllOptions, AllResult } from "./all.ts";
 import type { ArgumentsOf, KindAt, KindName, ResultOf, Returned, UntypedKinds } from "./handle.ts";
 import type { Kind } from "./kind.ts";
 
-/** Ticks that agents have missed. They are not made up for. */
+/** Ticks that agents have missed. Missed ticks are not run later. */
 export interface Overrun {
-  /** The number of the first such tick. Tick n is due n periods after the start. */
+  /** The number of the first missed tick. Tick n is due n periods after the start. */
   readonly tick: number;
-  /** Consecutive ticks; more than 1 if the main thread was blocked. */
+  /** Number of consecutive missed ticks; more than 1 if the main thread was blocked. */
   readonly ticks: number;
   /** The keys of the agents that had not finished an earlier tick; undefined if the ticks were sent to no agent. */
   readonly keys: readonly string[] | undefined;
@@ -20,9 +20,12 @@ export interface EveryOptions<Value = unknown>
   readonly windowMs?: number;
   /** Stops the ticks, as {@link Ticker.stop} does. */
   readonly signal?: AbortSignal;
-  /** Gets each tick's result and number. A tick that waits for a slow agent ends after later ones. Default: failed actions are logged. */
+  /**
+   * Called with each tick's result and number. A tick that waits for a slow agent may be reported after later ticks. By
+   * default, failed actions are logged.
+   */
   readonly onTick?: (result: AllResult<Value>, tick: number) => void;
-  /** Default: logged, at most once in ten seconds. */
+  /** Called when agents miss ticks. By default that is logged, at most once in ten seconds. */
   readonly onOverrun?: (overrun: Overrun) => void;
   /** Gets the error of a tick that could not be sent, such as MESH_FROZEN. Default: logged. */
   readonly onError?: (error: unknown, tick: number) => void;
@@ -39,7 +42,7 @@ export interface Ticker extends AsyncDisposable {
   stop(): Promise<void>;
 }
 
-/** A handle whose methods start a tick. A generator action cannot be one. */
+/** A handle whose methods each start running an action periodically. Generator actions are not supported. */
 export type EveryHandle<Of extends Kind> = {
   readonly [Name in keyof Of["actions"]]: Returned<
     ResultOf<Of["actions"][Name]>

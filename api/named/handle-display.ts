@@ -47,7 +47,10 @@ export function displayAs<Handle extends object>(
   });
 }
 
-/** The class of handles that have none of their own. A plain object would be stored as `{}` without a check. */
+/**
+ * The class of handles that have no class of their own. As a plain object, a handle in a state would silently be stored
+ * as `{}`.
+ */
 export class AnonymousHandle {}
 
 /** Whether a value is a handle of `get`, `all` or `delegate`. */

@@ -8,44 +8,57 @@ import type { SchemaInput } from "./standard-schema.ts";
 /** Options of `get`; they apply to every call through the handle. */
 export interface CallOptions {
   /**
-   * The call rejects with MESH_TIMEOUT after this time, ms; its action may still have run. Default 30,000, or at
-   * least 600,000 in a mesh with `llm`. For a stream it applies to each value. In a run, the default covers only the
-   * wait for the action to begin, and a given time cancels it.
+   * The call rejects with MESH_TIMEOUT after this time, ms; its action may still have run. Default 30,000, or at least
+   * 600,000 in a mesh with `llm`. For a stream it applies to each value.
+   *
+   * For a call that a workflow awaits, the default covers only the wait for the called action to begin. An explicit
+   * timeout also cancels that action (docs/workflows.md).
    */
   readonly timeoutMs?: number;
   /** Rejects the call with the signal's reason. A waiting call is dropped; a running action's `ctx.signal` aborts, and a run is cancelled. */
   readonly signal?: AbortSignal;
-  /** Default 1. */
+  /** The call's priority, from 0 (background) to 3 (critical). Default 1. */
   readonly priority?: Priority;
-  /** A stream that is not read for this long is cancelled, ms, up to an hour. Default 60,000; with `llm`, as `timeoutMs`. */
+  /**
+   * A stream that is not read for this long is cancelled, ms, up to an hour. Default 60,000; in a mesh with `llm`, the
+   * same default as for `timeoutMs`.
+   */
   readonly streamIdleMs?: number;
   /**
-   * Text of up to 512 bytes. For at least 24 hours, a call of the same agent and action with the same key returns the
-   * first result, and runs nothing. A call that threw runs again, and skips what is final in its history. Other arguments give MESH_KEY_REUSED.
+   * Makes a call safe to repeat: text of up to 512 bytes. For at least 24 hours, another call of the same agent and
+   * action with the same key returns the first result, and runs nothing. If its arguments differ, it rejects with
+   * MESH_KEY_REUSED.
+   *
+   * If the first call threw, the action runs again, and skips the steps that are final in its history
+   * (docs/workflows.md).
    */
   readonly idempotencyKey?: string;
   /** With false, a call of an agent that does not exist rejects with MESH_NOT_FOUND. Default true. */
   readonly create?: boolean;
   /**
-   * Not in a client: calls as this user, who becomes `ctx.caller.user`, must pass the kind's `allow`, and has separate
-   * idempotency keys. If the field is present but undefined, the rule is asked about an anonymous user.
+   * Server only: calls as this user. The user becomes `ctx.caller.user`, must pass the kind's `allow`, and has separate
+   * idempotency keys. If the field is present but undefined, `allow` is asked about an anonymous user.
    */
   readonly user?: unknown;
   readonly oneWay?: false;
 }
 
-/** Options of `get` for calls that do not wait for their action. An error of the action makes a dead letter. */
+/**
+ * Options of `get` for calls that do not wait for their action. If the action throws, the call becomes a dead letter.
+ */
 export interface OneWayOptions {
   readonly oneWay: true;
   /** With false, a call of an agent that does not exist is a dead letter. Default true. */
   readonly create?: boolean;
-  /** As for other calls: a repeated call runs nothing. */
+  /** A repeated call with the same key runs nothing; see {@link CallOptions.idempotencyKey}. */
   readonly idempotencyKey?: string;
-  /** As for other calls. A call that `allow` refuses is dropped. */
+  /** Calls as this user; see {@link CallOptions.user}. A call that `allow` refuses is dropped. */
   readonly user?: unknown;
-  /** Until the call is accepted: rejects it with the signal's reason, and its action does not run. */
+  /**
+   * If it aborts before the call is accepted, the call rejects with the signal's reason and its action does not run.
+   */
   readonly signal?: AbortSignal;
-  /** Default 1. */
+  /** The call's priority, from 0 (background) to 3 (critical). Default 1. */
   readonly priority?: Priority;
 }
 
@@ -78,7 +91,10 @@ type AnyGenerator<Value = unknown, Last = unknown> =
   | AsyncGenerator<Value, Last, never>
   | Generator<Value, Last, never>;
 
-/** What a call returns for an action's result: a stream for a generator, else a promise. Without types, either. */
+/**
+ * What a call returns for an action's result: a stream for a generator, else a promise. An untyped result can be used
+ * as either.
+ */
 export type Returned<Result> = 0 extends 1 & Result
   ? Promise<Result> & AsyncIterable<Result>
   : [Result] extends [never]
@@ -87,7 +103,9 @@ export type Returned<Result> = 0 extends 1 & Result
       ? AsyncGenerator<Value, Last, void>
       : Promise<Result>;
 
-/** A handle whose calls go to a group of agents, which a generator action cannot. `Form` chooses their result. */
+/**
+ * A handle whose calls go to a group of agents. Generator actions are not supported. `Form` selects the result's type.
+ */
 export type GroupHandle<Of extends Kind, Form extends "all" | "forecast" | "one"> = {
   readonly [Name in keyof Of["actions"]]: Returned<ResultOf<Of["actions"][Name]>> extends Promise<
     infer Value
@@ -143,15 +161,18 @@ export interface NamedAccess<Kinds = UntypedKinds> {
     options?: CallOptions,
   ): AgentHandle<KindAt<Kinds, Name>>;
   /**
-   * The active and stored agents whose index fields match, as of every call that has been answered. Reading it rejects
-   * with MESH_NO_INDEX, MESH_INDEX_INCOMPLETE, MESH_SECTOR_SILENT, MESH_STORE or InvalidOptionError.
+   * Finds the active and stored agents whose index fields match. The result reflects every call that has been answered.
+   * Iterating over it rejects with MESH_NO_INDEX, MESH_INDEX_INCOMPLETE, MESH_SECTOR_SILENT, MESH_STORE or
+   * InvalidOptionError.
    */
   find<Name extends KindName<Kinds>>(
     kind: Name,
     where?: Where<FieldsOf<Kinds[Name]>>,
     options?: FindOptions<FieldsOf<Kinds[Name]>>,
   ): AsyncGenerator<Match<FieldsOf<Kinds[Name]>>, void, void>;
-  /** A handle whose calls predict their outcome and run no action. They reject with MESH_NOBODY without an agent. */
+  /**
+   * A handle whose calls predict their outcome and run no action. They reject with MESH_NOBODY if no agent is selected.
+   */
   all<Name extends KindName<Kinds>>(
     kind: Name,
     options: AllForecastOptions<FieldsOf<Kinds[Name]>>,

@@ -34,11 +34,11 @@ type Registered = Register extends { kinds: infer Kinds } ? Kinds : Record<never
 // biome-ignore lint/suspicious/noExplicitAny: actions without that declaration must be able to use it
 export type User = Register extends { user: infer Declared } ? Declared : any;
 
-/** The origin of a call. */
+/** Who made the current call: `ctx.caller`. */
 export interface CallOrigin {
-  /** Only for a client, and for a handle with the option `user`. */
+  /** The calling user. Set only for a call from a client, or through a handle with the option `user`. */
   readonly user: User;
-  /** Only for an agent or a device. */
+  /** The caller's address. Set only for a call from an agent or a device. */
   readonly address?: string | undefined;
   /** The subscriber's id, in `onSubscribe` and `onUnsubscribe`. */
   readonly subscription?: string | undefined;
@@ -46,7 +46,10 @@ export interface CallOrigin {
 
 /** Options of `ctx.emit`. */
 export interface EmitOptions {
-  /** The subscribers that get the event: by id, or by a predicate. Without the field, all do; if it is undefined, none. */
+  /**
+   * The subscribers that get the event: by id, or by a predicate. If the field is omitted, all subscribers get it. If
+   * it is present but undefined, none does.
+   */
   readonly to?:
     | undefined
     | string
@@ -80,9 +83,9 @@ export interface ScheduledCall {
   readonly id: number;
   readonly action: string;
   readonly args: readonly unknown[];
-  /** When it runs next, ms since the epoch. */
+  /** When the call runs next, ms since the epoch. */
   readonly dueMs: number;
-  /** Only for a call of `every`. */
+  /** The period, ms; only for a call scheduled with `every`. */
   readonly everyMs?: number;
   /** Only for a call of `cron`: its expression and time zone. */
   readonly cron?: string;
@@ -107,25 +110,31 @@ export interface Schedule<Name = string> {
    * 16 s, and then becomes a dead letter.
    */
   after(delayMs: number, action: Name, ...args: unknown[]): number;
-  /** Like `after`, when the wall clock shows a date, or ms since the epoch. */
+  /** Like `after`, but runs the action when the wall clock reaches `time`: a Date, or ms since the epoch. */
   at(time: Date | number, action: Name, ...args: unknown[]): number;
-  /** Runs the action every `periodMs` (≥ 1), skipping missed periods. Repeating the same call adds no second one. */
+  /**
+   * Runs the action every `periodMs` (≥ 1), skipping missed periods. Scheduling the same call again does not add a
+   * second one.
+   */
   every(periodMs: number, action: Name, ...args: unknown[]): number;
   /**
    * Like `every`, at the times of a cron expression, with an optional first field for seconds. Throws InvalidOptionError
    * for an invalid expression or time zone, and if no date matches.
    */
   cron(expression: string, action: Name, options?: CronOptions): number;
-  /** Cancels one call by its id, or all calls of an action, even one that has been renamed. Returns how many. */
+  /**
+   * Cancels one scheduled call by its id, or all scheduled calls of an action, even of one that has since been renamed.
+   * Returns the number cancelled.
+   */
   cancel(idOrAction: number | Name | (string & Record<never, never>)): number;
   /** The scheduled calls, earliest first. */
   list(): ScheduledCall[];
 }
 
 /**
- * What an action gets. An action is a transaction: its changes to `state`, `tables` and `schedule`, `destroy`, its one-way calls
- * and its tells all take effect when it returns, and none does if it throws. Using those after the action has ended
- * throws MESH_ACTION_ENDED.
+ * The `ctx` of an action. An action is a transaction. Its changes to `state`, `tables` and `schedule`, its `destroy`,
+ * its one-way calls and its tells all take effect when it returns, and none does if it throws. Using any of those after
+ * the action has ended throws MESH_ACTION_ENDED.
  */
 export interface KindContext<
   State = unknown,
@@ -137,29 +146,36 @@ export interface KindContext<
   > {
   readonly kind: string;
   readonly key: string;
-  /** `kind:key` */
+  /** This agent's address, `kind:key`. */
   readonly address: string;
   /**
-   * Change it, or assign a new one, which is copied. Saved as `structuredClone` copies it, up to 16 MiB
-   * (MESH_STATE_TOO_LARGE). A handle or an instance with private fields in it fails the action (MESH_UNSUPPORTED_VALUE).
+   * The agent's state. Change it in place, or assign a new value, which is copied. It may hold whatever
+   * `structuredClone` can copy, up to 16 MiB (MESH_STATE_TOO_LARGE). If it holds an agent handle or an instance with
+   * private fields, the action fails with MESH_UNSUPPORTED_VALUE.
    */
   state: State;
   /**
-   * Assign any data to show it to reads and watches while the action runs. It is copied and frozen, is never stored, and
-   * becomes undefined with the action's commit or rollback. A function in it throws MESH_UNSUPPORTED_VALUE.
+   * Assign any data here to show it to reads and watches while the action runs. The data is copied and frozen, is never
+   * stored, and becomes undefined when the action commits or rolls back. A function in it throws
+   * MESH_UNSUPPORTED_VALUE.
    */
   // biome-ignore lint/suspicious/noExplicitAny: each action of a kind may show another type
   progress: any;
   readonly schedule: Schedule<Name>;
   readonly tables: TablesOf<Declared["tables"]>;
   readonly caller: CallOrigin;
-  /** For resources such as sockets. It begins empty at each load, and is neither stored nor rolled back. */
+  /**
+   * In-memory data for resources such as sockets. It is empty each time the agent is loaded, and is neither stored nor
+   * rolled back.
+   */
   // biome-ignore lint/suspicious/noExplicitAny: it holds whatever `onLoad` puts there
   local: Record<string, any>;
   /**
-   * Runs `run`, and stores its result before it resolves to a copy. The call is then a run: it outlives its caller, and
-   * after a crash or an error a finished step returns that result without running. Rejects with the last error,
-   * MESH_CANCELLED or MESH_STEP_LIMIT.
+   * Runs the function `run` as a step, stores its result, and resolves to a copy of that result. When the action runs
+   * again after a crash or an error, a finished step returns its stored result without running. A call with a step is a
+   * workflow, and continues even if its caller goes away (docs/workflows.md).
+   *
+   * Rejects with the error of the last attempt, MESH_CANCELLED or MESH_STEP_LIMIT.
    */
   step<Result>(
     name: string,
@@ -170,7 +186,10 @@ export interface KindContext<
   emit(...event: EmitArguments<Declared["events"]>): void;
   /** The mesh's language model. Throws MESH_NO_LLM if it has none. Model calls are not rolled back. */
   readonly llm: Llm;
-  /** A handle whose calls belong to this action's transaction: each is delivered once, or not at all if it throws. */
+  /**
+   * A handle for one-way calls that belong to this action's transaction. Each is delivered once, or not at all if this
+   * action throws.
+   */
   get<Of extends Kind>(kind: Of, key: string, options: OneWayOptions): OneWayHandle<Of, void>;
   get<Of extends KindName<Registered>>(
     kind: Of,
@@ -178,7 +197,7 @@ export interface KindContext<
     options: OneWayOptions,
   ): OneWayHandle<KindAt<Registered, Of>, void>;
   /**
-   * A handle of another agent. Its calls leave at once and are not rolled back with this action. A call that would
+   * A handle of another agent. Its calls are sent at once and are not rolled back with this action. A call that would
    * deadlock rejects with MESH_ASK_CYCLE.
    */
   get<Of extends Kind>(kind: Of, key: string, options?: CallOptions): AgentHandle<Of>;
@@ -187,7 +206,9 @@ export interface KindContext<
     key: string,
     options?: CallOptions,
   ): AgentHandle<KindAt<Registered, Of>>;
-  /** As `mesh.all`, without this agent. Its calls leave at once and are not rolled back with this action. */
+  /**
+   * Like `mesh.all`, but leaves out this agent. The calls are sent at once and are not rolled back with this action.
+   */
   all<Of extends Kind>(kind: Of, options?: AllOptions): GroupHandle<Of, "all">;
   all<Of extends KindName<Registered>>(
     kind: Of,
@@ -206,8 +227,9 @@ export interface KindContext<
   /** Sends to an agent of the fixed topology when the action returns; durably by default if there is a `dataDir`. */
   tell<M>(target: Target<M>, message: M, options?: TellOptions): void;
   /**
-   * Resolves after `delayMs`, or at once if that is negative; rejects at the call's deadline, or if its run is cancelled.
-   * Other calls to this agent wait meanwhile. A run stores the sleep's end, and is unloaded during a long one.
+   * Resolves after `delayMs`, or at once if that is negative. Rejects at the call's deadline, or if the call's run is
+   * cancelled. Other calls to this agent wait meanwhile, except reads and cancellations. A workflow stores the time at
+   * which the sleep ends, and is unloaded during a long sleep.
    */
   sleep(delayMs: number): Promise<void>;
   /** Deletes the state, the tables and the schedule when the action returns. The next call creates the agent again. */
@@ -223,25 +245,26 @@ export interface ReadContext<State = unknown, Tables = unknown>
   readonly tables: ReadonlyTablesOf<Tables>;
 }
 
-/** What a kind's `allow` gets. Its state cannot be changed. */
+/** The `ctx` of a kind's `allow`. The state cannot be changed through it. */
 export interface RuleContext<State = unknown>
   extends Pick<
     ReadContext<State>,
     "kind" | "key" | "address" | "state" | "caller" | "clock" | "log"
   > {}
 
-/** What a user wants of an agent. A subscription and a match of `find` have neither field. */
+/** The request that `allow` decides on. For a subscription, and for a match of `find`, both fields are absent. */
 export interface AccessRequest {
   readonly action?: string | undefined;
-  /** As the user sent them: an `input` schema has not checked them yet. */
+  /** The arguments as the user sent them, before any `input` schema has checked them. */
   readonly args?: readonly unknown[] | undefined;
 }
 
 /** What `onLoad` gets. */
 export interface LoadContext<State = unknown, Tables = unknown> extends ReadContext<State, Tables> {
   /**
-   * Queues a call of one of the agent's own actions, also later, from a listener. A crash loses it. Returns false if it
-   * was refused, or the agent has been unloaded.
+   * Queues a call of one of the agent's own actions. It may be used after `onLoad` has returned, for example in a
+   * socket's listener. The queued call is lost in a crash. Returns false if the call was refused, or the agent has been
+   * unloaded.
    */
   send(action: string, ...args: unknown[]): boolean;
 }

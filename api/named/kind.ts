@@ -14,7 +14,7 @@ import type { SchemaOutput } from "./standard-schema.ts";
 /** Identifies a kind even when its module has imported another copy of this package. */
 const BRAND = Symbol.for("mesh-30k.kind");
 const HOOKS = ["allow", "index", "onLoad", "onUnload", "onSubscribe", "onUnsubscribe"] as const;
-/** The name of a table or an event. The runtime's own begin with `#`. */
+/** A valid name of a table or an event. Names that begin with `#` are reserved for the runtime. */
 const DECLARED_NAME = /^(?!#|__proto__$)\P{C}{1,64}$/u;
 const FIELDS: readonly string[] = [
   "state",
@@ -43,15 +43,22 @@ export interface Kind<
   readonly state: (key: string) => State;
   readonly actions: Actions;
   /**
-   * Decides each request of a user, from the state that its action would see. Anything but `true` refuses it with
-   * MESH_FORBIDDEN. It is asked again for each subscribed user when the state changes. Calls without a user are not asked.
+   * Decides whether a user may make a request, from the state that the requested action would see. Any result but
+   * `true` refuses the request with MESH_FORBIDDEN. It is called again for each subscribed user when the state changes.
+   * It is not called for calls without a user.
    */
   allow?(ctx: NoInfer<RuleContext<State>>, request: AccessRequest): boolean;
   /** The ordered maps that each agent has, by name; each made by `table()`. */
   readonly tables?: Tables;
-  /** The fields by which `find` and `where` select agents. It must depend only on the state. If it throws, the action fails. */
+  /**
+   * Returns the fields by which `find` and `where` select agents. It must depend only on the state. If it throws, the
+   * action that changed the state fails.
+   */
   index?(state: NoInfer<State>): Fields;
-  /** Runs before the first action after each load, to fill `ctx.local`. If it throws or takes 30 s, that call fails. */
+  /**
+   * Runs before the first action after each load, to fill `ctx.local`. If it throws or takes over 30 s, the call that
+   * loaded the agent fails.
+   */
   onLoad?(ctx: NoInfer<LoadContext<State, Tables>>): unknown;
   /** Runs when the agent is unloaded, restarted or moved, or the mesh stops; not after a crash. */
   onUnload?(ctx: NoInfer<ReadContext<State, Tables>>): unknown;
@@ -64,10 +71,12 @@ export interface Kind<
   /** An agent without calls for this long is saved and unloaded, ms. Default 60,000; Infinity for never. */
   readonly idleMs?: number;
   /**
-   * The longest that a one-way or scheduled action may run, ms; Infinity for no limit. Then its signal aborts and an
-   * incident names it, and 2 s later it is rolled back. A direct call gets at least its `timeoutMs`. The default is
-   * 300,000, counted from the end of the action's last `ctx.sleep`, call or model request. A run stores a deadline
-   * that is given here.
+   * The longest that a one-way or scheduled action may run, ms; Infinity for no limit. At the deadline the action's
+   * signal aborts and an incident is recorded, and 2 s later the action is rolled back. A direct call gets at least its
+   * `timeoutMs`.
+   *
+   * The default is 300,000, counted from the end of the action's last `ctx.sleep`, call or model request. For a
+   * workflow, a deadline that is set here is stored with the run, and cancels it with MESH_DEADLINE.
    */
   readonly deadlineMs?: number;
   /** The version of the state's layout, from 1. Default 1. */
@@ -99,7 +108,9 @@ export interface ValidatedAction<State, Name, Schema> {
  */
 export interface PreparedAction<State, Name> {
   prepare(ctx: KindContext<State, Name>, ...args: never[]): unknown;
-  /** Annotate `prepared`; it is checked against the result of `prepare`. */
+  /**
+   * Runs at T with the result of `prepare`. Give `prepared` a type annotation, which is checked against that result.
+   */
   act(ctx: KindContext<State, Name>, prepared: never): unknown;
 }
 
@@ -116,7 +127,10 @@ export type ActionsOf<State, Schemas, Name, Actions, Declared extends Declaratio
     | CheckedFunction<State, Name, Actions, Declared>
     | {
         readonly input?: Schemas[Each];
-        /** Once `input` and `allow` admit its call, that cancels the agent's open or retrying run. It then runs in its turn. */
+        /**
+         * With true, a call of this action cancels the agent's open or retrying run, provided that the call passes
+         * `input` and `allow`. The action itself then runs in its turn, like any other.
+         */
         readonly interrupts?: boolean;
         run: CheckedFunction<
           State,

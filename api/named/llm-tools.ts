@@ -8,7 +8,7 @@ import type { SchemaOutput, StandardSchema } from "./standard-schema.ts";
 export interface ToolCallContext {
   /** The model's id for the call. */
   readonly id: string;
-  /** Aborts when the request is cancelled. Pass it on to `fetch` and `ctx.get`. */
+  /** Aborts when the model request is cancelled. Pass it on to `fetch` and `ctx.get`. */
   readonly signal: AbortSignal;
 }
 
@@ -36,7 +36,7 @@ export interface ActionTool extends ToolDescription {
   readonly kind: Kind;
   readonly action: string;
   readonly key: string | ((input: never) => string);
-  /** Replaces the action's own schema. */
+  /** A schema for the model's arguments that replaces the action's own. */
   readonly input?: unknown;
 }
 
@@ -46,7 +46,7 @@ export interface ActionToolOptions<Input> extends ToolDescription {
   readonly key: string | ((input: Input) => string);
 }
 
-/** The arguments of an action after its own schema, if it has one. */
+/** The type of an action's argument as its `input` schema produces it; unknown if it has no schema. */
 export type ActionInput<Action> = Action extends { readonly input: infer Schema }
   ? SchemaOutput<Schema>
   : unknown;
@@ -72,7 +72,7 @@ export function actionTool<Of extends Kind, Name extends keyof Of["actions"] & s
   kind: Of,
   action: Name,
   options: ActionToolOptions<NoInfer<Input>> & {
-    /** For an action without a schema of its own. */
+    /** A schema for the model's arguments, for an action that has none of its own. */
     readonly input: StandardSchema<unknown, Input> &
       StandardSchema<unknown, ArgumentsOf<Of["actions"][Name]>[0]>;
   },

@@ -15,20 +15,28 @@ export interface LlmRequest<Schemas = Record<string, unknown>, Output = undefine
   /** The conversation so far, such as the `messages` of an earlier result. */
   readonly messages?: readonly LlmChatMessage[];
   readonly system?: string;
-  /** Limit on each of the model's answers. Default: that of the mesh's `llm` option. */
+  /** Maximum tokens in each of the model's answers. Default: `maxTokens` of the mesh's `llm` option. */
   readonly maxTokens?: number;
   /** The model's calls of these tools are run, and it is asked again with their results. */
   readonly tools?: LlmTools<Schemas>;
-  /** The most model calls, 1 to 1,000. Without a final answer by then, MESH_LLM_STEP_LIMIT. Default 10. */
+  /**
+   * Maximum model calls, 1 to 1,000. If none gives a final answer, the request rejects with MESH_LLM_STEP_LIMIT.
+   * Default 10.
+   */
   readonly maxSteps?: number;
-  /** Asks for JSON that fits this Standard Schema. An answer that does not fit goes back to the model, as a step. */
+  /**
+   * Asks for JSON that fits this Standard Schema. An answer that does not fit is sent back to the model, and the new
+   * attempt counts toward `maxSteps`.
+   */
   readonly output?: StandardSchema<unknown, Output>;
   /** Cancels the request, as `ctx.signal` does. */
   readonly signal?: AbortSignal;
   readonly [field: string]: unknown;
 }
 
-/** The outcome of a request. Tokens and cost are the sums of all steps; the rest is of the last answer. */
+/**
+ * The outcome of a request. Tokens and cost are summed over all model calls; the other fields describe the last answer.
+ */
 export interface LlmResult<Output = undefined> {
   readonly text: string;
   /** The finish reason: `stop`, or `length` if a limit on tokens cut the text off. */
@@ -54,7 +62,7 @@ export type LlmEvent =
       readonly type: "tool-call";
       readonly id: string;
       readonly name: string;
-      /** As the model wrote it, before validation; undefined if that is not JSON. */
+      /** The tool's arguments as the model wrote them, before validation; undefined if they are not JSON. */
       readonly input: unknown;
     }
   | {
@@ -64,7 +72,7 @@ export type LlmEvent =
       readonly content: string;
       readonly isError: boolean;
     }
-  /** Only in a run, after the replay of an answer that was interrupted: drop its text so far, because it begins again. */
+  /** Only in a workflow that resumes: the answer so far was interrupted and begins again, so discard its text. */
   | { readonly type: "restart" }
   /** The answer so far has reached `maxTokens`, a budget's limit or the model's own, and ends here. */
   | { readonly type: "cut-off"; readonly completionTokens: number }
@@ -74,7 +82,7 @@ export type LlmEvent =
 /** A request in progress. It starts when it is first read, and leaving the loop cancels it. `yield*` gives the result. */
 export interface LlmStream<Output = undefined>
   extends AsyncGenerator<LlmEvent, LlmResult<Output>, void> {
-  /** Throws MESH_LLM_UNFINISHED until the stream has been read to its end. */
+  /** The final result. Reading it throws MESH_LLM_UNFINISHED until the stream has been read to its end. */
   readonly result: LlmResult<Output>;
 }
 
@@ -88,7 +96,10 @@ export interface Llm {
   complete<Schemas, Output = undefined>(
     request: string | LlmRequest<Schemas, Output>,
   ): Promise<LlmResult<Output>>;
-  /** The same, with the text and tool calls as they happen. An answer that breaks off throws MESH_REMOTE_BROKEN. */
+  /**
+   * Like `complete`, but yields the text and tool calls as they happen. An answer that breaks off throws
+   * MESH_REMOTE_BROKEN.
+   */
   stream<Schemas, Output = undefined>(
     request: string | LlmRequest<Schemas, Output>,
   ): LlmStream<Output>;

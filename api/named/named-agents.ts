@@ -9,15 +9,15 @@ import type { AgentTransfer } from "./transfer.ts";
 
 /** What a thread that does not load the kinds' module knows of an action. */
 export interface ActionOutline {
-  /** It is a generator. */
+  /** The action is a generator, so a call returns a stream. */
   readonly stream: boolean;
-  /** It has an `input` schema. */
+  /** The action has an `input` schema. */
   readonly validated: boolean;
-  /** It has `prepare` and `act`. */
+  /** The action has `prepare` and `act`. */
   readonly prepares?: true;
-  /** It is a `read` action. */
+  /** The action is a `read` action. */
   readonly reads?: true;
-  /** It has `interrupts`. */
+  /** The action has `interrupts`, so calling it cancels the agent's run. */
   readonly interrupts?: true;
 }
 
@@ -26,21 +26,21 @@ export interface KindOutline {
   readonly name: string;
   readonly version: number;
   readonly actions: Readonly<Record<string, ActionOutline>>;
-  /** If it has an `index`: the fields of a new agent, as far as they are known without a key. */
+  /** If the kind has an `index`: the names of a new agent's index fields, as far as they are known without a key. */
   readonly index?: readonly string[];
-  /** The names of its tables, if it has any. */
+  /** The names of the kind's tables, if it has any. */
   readonly tables?: readonly string[];
-  /** It has `allow`. */
+  /** The kind has an `allow` rule. */
   readonly hasRule?: true;
-  /** It has `onUnload`. */
+  /** The kind has an `onUnload` hook. */
   readonly unloads?: true;
-  /** The names of its events, if it has any. */
+  /** The names of the kind's events, if it has any. */
   readonly events?: readonly string[];
   /** The default timeout of calls, ms, if it is longer than usual because actions may wait for a language model. */
   readonly timeoutMs?: number;
-  /** Its agents join from outside. They take any action, so `actions` is empty. */
+  /** The kind's agents are devices that join from outside. They accept any action, so `actions` is empty. */
   readonly remote?: true;
-  /** The class that a remote kind names. */
+  /** For a remote kind: its `impedanceClass` option. */
   readonly impedanceClass?: ImpedanceClass;
 }
 
@@ -50,7 +50,7 @@ export interface KindCounts {
   readonly active: number;
   /** Only for a remote kind: the agents that are listed on this node, and offline. */
   readonly offline?: number;
-  /** In the store. A new agent gets there when it is unloaded, or by `flush`. */
+  /** Agents in the store. A new agent is written there when it is unloaded, or by `flush`. */
   readonly stored: number;
 }
 
@@ -60,16 +60,19 @@ export interface ActionActivity {
   readonly calls: number;
   /** Calls that threw, timed out while they ran, or whose agent could not be loaded. */
   readonly errors: number;
-  /** Those of the errors that were refusals. Absent for none. */
+  /** How many of the errors were refusals. Absent if none was. */
   readonly refusals?: number;
-  /** Its runs that have ended as failed. Absent for none. */
+  /** Number of this action's runs that have ended as failed. Absent if none has. */
   readonly failedRuns?: number;
-  /** The latest error, while recent errors other than refusals outnumber the other calls by five. */
+  /** The latest error. Present only while recent errors, not counting refusals, outnumber the other calls by five. */
   readonly failing?: { readonly agent: string; readonly error: string };
-  /** Of a sample of the calls, including what they await, ms. Both are absent until one has ended. */
+  /**
+   * Mean and maximum duration of a sample of the calls, including what they await, ms. Absent until a sampled call has
+   * ended.
+   */
   readonly meanMs?: number;
   readonly maxMs?: number;
-  /** That sample as a histogram: `below` has the number of calls up to each bound. */
+  /** The sampled durations as a histogram: `below[i]` is the number of calls that took up to `boundsMs[i]`. */
   readonly durations?: {
     readonly boundsMs: readonly number[];
     readonly below: readonly number[];
@@ -97,23 +100,23 @@ export interface RankingQuery {
   readonly by: "calls" | "size";
   /** Default: all kinds. */
   readonly kind?: string | undefined;
-  /** Default 20, and at most 1,000. */
+  /** Maximum agents listed, up to 1,000. Default 20. */
   readonly limit?: number | undefined;
 }
 
 /** An agent of a ranking. */
 export interface RankedAgent {
   readonly name: string;
-  /** Since it was loaded. Both are absent unless it is active on this node. */
+  /** The agent's calls and errors since it was loaded. Both are absent unless it is active on this node. */
   readonly calls?: number;
   readonly errors?: number;
-  /** Its stored state, schedule and rows. Only in a ranking by size. */
+  /** The size of the agent's stored state, schedule and table rows. Only in a ranking by size. */
   readonly bytes?: number;
 }
 
 /** What the store has of a named agent. */
 export interface StoredFacts {
-  /** The version of the kind that wrote it. */
+  /** The `version` of the kind that wrote the stored state. */
   readonly version: number;
   /** Grows with every change. */
   readonly revision: number;
@@ -125,7 +128,7 @@ export interface StoredFacts {
 /** What a named agent has besides its state. Each list has at most 10 items, and is absent if empty. */
 export interface AgentDetails {
   readonly fields?: Match["fields"];
-  /** The rows with the highest keys, printed. */
+  /** For each table: the rows with the highest keys, as text. */
   readonly tables?: readonly {
     readonly name: string;
     readonly rows: readonly (readonly [key: string, value: string])[];
@@ -139,7 +142,7 @@ export interface AgentDetails {
     readonly args: string;
   }[];
   readonly steps?: readonly RunningStep[];
-  /** Its `ctx.progress`, printed. */
+  /** The agent's `ctx.progress`, as text. */
   readonly progress?: string;
 }
 
@@ -147,7 +150,7 @@ export interface AgentDetails {
 export interface NamedInspection extends AgentDetails {
   readonly kind: string;
   readonly key: string;
-  /** False if it is only stored. It then has no counters or measurements, and counts as offline. */
+  /** False if the agent is only in the store. It then has no counters or measurements, and counts as offline. */
   readonly active: boolean;
   /** Present if the state was read from the store. */
   readonly stored?: StoredFacts;
@@ -157,7 +160,7 @@ export interface NamedInspection extends AgentDetails {
 export interface StoredQuery {
   /** The last name of the previous page. */
   readonly after?: string | undefined;
-  /** Default 100. */
+  /** Maximum names on the page. Default 100. */
   readonly limit?: number | undefined;
 }
 
@@ -175,15 +178,20 @@ export interface NamedAgents extends NamedAccess, AgentTransfer {
     args?: readonly unknown[],
     options?: CallOptions | OneWayOptions,
   ): Promise<unknown>;
-  /** The row that the agent has now, which is a ref; −1 if it is not active on this node. */
+  /**
+   * The agent's current row in the registry, which can be used as an `ActorRef`; −1 if it is not active on this node.
+   */
   rowOf(name: string): number;
   /** The name of the agent in a row; undefined if there is none. */
   nameOf(row: number): string | undefined;
   /** Names of a kind's stored agents, in the store's order. */
   stored(kind: string, query?: StoredQuery): Promise<readonly string[]>;
-  /** By kind, including stored kinds that the module no longer exports. */
+  /** Counts the agents by kind, including stored kinds that the module no longer exports. */
   counts(): Promise<Record<string, KindCounts>>;
-  /** In the order of `kinds`. Never rejects: a worker that does not answer counts with its previous figures. */
+  /**
+   * The activity of each kind, in the order of `kinds`. Never rejects: a worker that does not answer counts with its
+   * previous figures.
+   */
   activity(): Promise<KindActivity[]>;
   /**
    * The busiest or the largest agents. Sizes take a scan of the store, whose result is reused for 30 s. Rejects with

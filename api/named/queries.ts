@@ -37,13 +37,13 @@ export type FieldsOf<Of> = Of extends { index?(state: never): infer Fields }
 export interface FindOptions<Fields = IndexFields> {
   /** Sorts by this field, and then by key. Without it the order is unspecified. */
   readonly orderBy?: keyof Fields & string;
-  /** Sorts downwards. */
+  /** Sorts in descending order. */
   readonly reverse?: boolean;
   /** The cursor for paging, with `orderBy`: continues after this match, the last one of the previous page. */
   readonly after?: Match<Fields> | undefined;
-  /** Not in a client: matches only the agents whose `allow` admits this user. */
+  /** Server only: matches only the agents whose `allow` admits this user. */
   readonly user?: unknown;
-  /** Most matches. Default: all. */
+  /** Maximum number of matches. Default: all. */
   readonly limit?: number;
   /** The longest wait for the index to be complete, ms. Default 30,000. */
   readonly timeoutMs?: number;

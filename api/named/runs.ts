@@ -11,18 +11,21 @@ export type RunEntryType =
 
 /** A run that has not ended, or whose history is kept for another attempt. */
 export interface RunSummary {
-  /** `kind:key` */
+  /** The address of the run's agent, `kind:key`. */
   readonly agent: string;
   readonly id: string;
   readonly action: string;
-  /** A `retrying` run waits for its scheduled call. A `failed` one waits for a replay, or a repeat of its key. */
+  /**
+   * A `retrying` run waits for its scheduled retry. A `failed` one waits for a replay, or for a call with the same
+   * idempotency key.
+   */
   readonly status: "open" | "retrying" | "failed" | "cancelled";
-  /** ms since the epoch. */
+  /** When the run started, ms since the epoch. */
   readonly startedMs: number;
-  /** Attempts that have ended with an error, and a summary of the last one. */
+  /** Number of attempts that have ended with an error. `error` is a summary of the last error. */
   readonly failures: number;
   readonly error?: string;
-  /** It has been cancelled, and has not finished compensating. */
+  /** The run has been cancelled, and has not finished undoing its earlier steps. */
   readonly isCancelled?: true;
   /** Set while an open run is suspended: when it continues at the latest, ms since the epoch. */
   readonly wakeMs?: number;
@@ -35,34 +38,34 @@ export interface RunEntry {
   readonly type: RunEntryType;
   /** A step's or tool's name, `kind:key.action`, or the action that has cancelled the run. */
   readonly name: string;
-  /** 0, or the number of steps and tools that it is inside of. */
+  /** Number of steps and tools that this entry is nested in; 0 at the top level. */
   readonly depth: number;
-  /** What a step has passed to other systems. */
+  /** A step's `id`, which its function can pass to other systems as an idempotency key. */
   readonly id?: string;
-  /** ms since the epoch; without `endedMs` it is in progress, or was cut off. */
+  /** When the entry began, ms since the epoch. Without `endedMs` it is in progress, or was cut off. */
   readonly startedMs: number;
   readonly endedMs?: number;
   readonly attempts: number;
-  /** Its result, printed, or a summary of its latest error. */
+  /** The entry's result as text. `error` is a summary of its latest error. */
   readonly result?: string;
   readonly error?: string;
-  /** The next attempt gets this outcome again. Otherwise it runs again. */
+  /** Whether the run's next attempt reuses this outcome. If false, the entry runs again. */
   readonly isKept: boolean;
 }
 
 /** A run with its history. */
 export interface RunDetails extends RunSummary {
-  /** Its arguments, printed. */
+  /** The run's arguments, as text. */
   readonly args: string;
-  /** The agent that called it, if one did. */
+  /** The agent that started the run, if an agent did. */
   readonly caller?: string;
   /** The `ctx.progress` of an open run, printed. */
   readonly progress?: string;
-  /** In the order in which they began: the last 1,000. */
+  /** The last 1,000 entries of the history, in the order in which they began. */
   readonly history: readonly RunEntry[];
-  /** The number of earlier entries. */
+  /** The number of earlier entries that `history` leaves out. */
   readonly omitted: number;
-  /** When it was read, ms since the epoch. */
+  /** When these details were read, ms since the epoch. */
   readonly shownMs: number;
 }
 
@@ -71,18 +74,18 @@ export interface RunQuery {
   /** A kind, or one agent as `kind:key`. Default: all. */
   readonly agent?: string | undefined;
   readonly status?: RunSummary["status"] | undefined;
-  /** Default 100. */
+  /** Maximum runs listed. Default 100. */
   readonly limit?: number | undefined;
 }
 
 /** The runs of all nodes. Methods reject with MESH_STORE, MESH_SECTOR_SILENT, and for an unknown id MESH_RUN_NOT_FOUND. */
 export interface Runs {
-  /** By kind and key. Rejects with InvalidOptionError or MESH_UNKNOWN_KIND. */
+  /** Lists runs, sorted by kind and key. Rejects with InvalidOptionError or MESH_UNKNOWN_KIND. */
   list(query?: RunQuery): Promise<RunSummary[]>;
   show(agent: string, id: string): Promise<RunDetails>;
   /**
-   * Cancels a run, so that its `catch` can compensate, and resolves when the agent has been told. A run that has
-   * failed again after its cancellation is deleted instead.
+   * Cancels a run, so that its `catch` can undo earlier steps, and resolves when the agent has been told. A run that
+   * was already cancelled and has failed since is deleted instead.
    */
   cancel(agent: string, id: string): Promise<void>;
   /** Starts another attempt of a run that is not open, and resolves when the agent has been told. */

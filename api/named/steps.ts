@@ -1,10 +1,15 @@
 /** What the function of a step gets. */
 export interface StepContext {
-  /** The same on every attempt, and when the call runs again. Pass it to the other system as an idempotency key. */
+  /**
+   * The step's id, which is the same on every attempt and when the action runs again. Pass it to external systems as an
+   * idempotency key.
+   */
   readonly id: string;
   /** Aborts at `timeoutMs`, when its run is cancelled, and when the attempt is over. */
   readonly signal: AbortSignal;
-  /** From 1. After a crash, the count continues from the last back-off of a second or more. */
+  /**
+   * The number of this attempt, from 1. After a crash, the count continues from the last back-off of a second or more.
+   */
   readonly attempt: number;
 }
 
@@ -12,15 +17,21 @@ export interface StepContext {
 export interface StepOptions {
   /** How often the function may run before the step fails with its last error. Default 1. */
   readonly attempts?: number;
-  /** The wait after the first failure, ms. It doubles up to `maxBackoffMs`, less up to half as jitter. Default 200. */
+  /**
+   * The wait after the first failure, ms. It doubles after each failure, up to `maxBackoffMs`. Jitter shortens each
+   * wait by up to half. Default 200.
+   */
   readonly backoffMs?: number;
-  /** Default 30,000, or `backoffMs` if that is more. */
+  /** The longest wait between attempts, ms. Default 30,000, or `backoffMs` if that is more. */
   readonly maxBackoffMs?: number;
   /** An attempt fails with MESH_STEP_TIMEOUT after this time, ms. Default: only the action's deadline. */
   readonly timeoutMs?: number;
   /** Whether an error is worth another attempt. Default: every error is. */
   readonly retryIf?: (error: unknown) => boolean;
-  /** With false, a cancellation or deadline waits until the step has ended, and hits what the run awaits next. Default true. */
+  /**
+   * With false, a cancellation or deadline does not interrupt this step, and instead rejects whatever the run awaits
+   * next. Default true.
+   */
   readonly cancellable?: boolean;
 }
 

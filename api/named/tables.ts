@@ -26,11 +26,13 @@ export interface TableListOptions<Key = TableKey> {
   readonly to?: Key | undefined;
   /** Lists the same range from its highest key down. */
   readonly reverse?: boolean | undefined;
-  /** Most rows. Default: all. */
+  /** Maximum number of rows. Default: all. */
   readonly limit?: number | undefined;
 }
 
-/** The reading half of a {@link Table}. Values are copies. Both methods reject with MESH_STORE if the store fails. */
+/**
+ * The read-only methods of a {@link Table}. Values are copies. Both methods reject with MESH_STORE if the store fails.
+ */
 export interface ReadonlyTable<Key = TableKey, Value = unknown> {
   get(key: Key): Promise<Value | undefined>;
   /** Rows in the order of their keys. Rejects with MESH_TABLE_LIMIT if they exceed 64 MiB. */
@@ -51,7 +53,7 @@ export type TablesOf<Declared> = {
     : never;
 };
 
-/** The same in a `read` action. */
+/** `ctx.tables` in a `read` action, where the tables are read-only. */
 export type ReadonlyTablesOf<Declared> = {
   readonly [Name in keyof Declared]: Declared[Name] extends TableType<infer Key, infer Value>
     ? ReadonlyTable<Key, Value>

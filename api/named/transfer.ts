@@ -15,13 +15,13 @@ export interface TransferCounts {
 
 /** How far an export has come. */
 export interface ExportProgress extends TransferCounts {
-  /** Exported agents that have open or failed runs. An export has no runs. */
+  /** Number of exported agents that have open or failed runs. Those runs are not exported. */
   readonly withRuns: number;
 }
 
 /** Options of `mesh.named.export`. */
 export interface ExportOptions extends SelectionOptions {
-  /** Called after each page of agents, and so at the end. */
+  /** Called after each page of agents, including the last. */
   readonly onProgress?: ((progress: ExportProgress) => void) | undefined;
 }
 
@@ -34,8 +34,8 @@ export interface DestroyOptions extends SelectionOptions {
 }
 
 /**
- * What an import reads: the path or URL of a file, a stream of its text, or any other iterable of whole lines. A line
- * may also be an object, whose values need no tags.
+ * What an import reads: the path or URL of a file, a stream of its text, or any other iterable of whole lines. An item
+ * may also be an object instead of a line of JSON. Its values, such as dates and maps, then need no special encoding.
  */
 export type ImportSource =
   | string
@@ -45,9 +45,12 @@ export type ImportSource =
 
 /** Options of `mesh.named.import`. */
 export interface ImportOptions {
-  /** Replaces the state, rows and schedule of agents that exist, unless one has changed since its line's `revision`. */
+  /**
+   * Replaces the state, table rows and schedule of agents that already exist, unless an agent has changed since the
+   * `revision` in its line.
+   */
   readonly replace?: boolean | undefined;
-  /** With `replace`: replaces those too. */
+  /** With `replace`: also replaces agents that have changed since the `revision` in their line. */
   readonly force?: boolean | undefined;
   /** Imports the agents as this kind. They must all be of one kind. */
   readonly as?: string | undefined;
@@ -62,7 +65,7 @@ export interface ImportOptions {
 
 /** The result of an import. */
 export interface ImportResult extends TransferCounts {
-  /** Those of the agents that existed. */
+  /** Number of imported agents that already existed and were replaced. */
   readonly replaced: number;
 }
 
@@ -72,9 +75,9 @@ export interface ImportResult extends TransferCounts {
  */
 export interface AgentTransfer {
   /**
-   * The selected agents, by default all, as lines of JSON that end in a newline. Each agent is as of one commit, no
-   * earlier than the start of the iteration. Rejects with MESH_UNKNOWN_KIND, MESH_NOT_FOUND, MESH_STATE_UNREADABLE or
-   * the store's error.
+   * Exports the selected agents, by default all, as lines of JSON that end in a newline. Each agent is exported as of
+   * one commit, no earlier than the start of the iteration. Rejects with MESH_UNKNOWN_KIND, MESH_NOT_FOUND,
+   * MESH_STATE_UNREADABLE or the store's error.
    */
   export(selection?: string, options?: ExportOptions): AsyncIterable<string>;
   /**
@@ -88,8 +91,8 @@ export interface AgentTransfer {
    */
   destroy(selection: string, options?: DestroyOptions): Promise<number>;
   /**
-   * Rewrites this node's journal and SQLite file, so that they have nothing that was deleted or overwritten. Agents
-   * that have to be loaded wait meanwhile. Rejects with MESH_STORE_FULL or MESH_JOURNAL_DISK if the disk is full.
+   * Rewrites this node's journal and SQLite file, so that no deleted or overwritten data remains in them. Calls that
+   * have to load an agent wait meanwhile. Rejects with MESH_STORE_FULL or MESH_JOURNAL_DISK if the disk is full.
    */
   compact(): Promise<void>;
 }

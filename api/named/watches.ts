@@ -7,36 +7,36 @@ import type { FieldsOf, FindOptions, IndexFields, Match, Where } from "./queries
 
 /** The result of a `read` action or a query, kept up to date. It is a Svelte store. */
 export interface Watch<Value = unknown> extends AsyncDisposable {
-  /** The latest result. It is frozen, and the parts that a change leaves alone keep their identity. */
+  /** The latest result. It is frozen. Parts that did not change are the same objects as in the previous result. */
   readonly value: Value;
   /** Set while the read fails, and after MESH_FORBIDDEN, which closes the watch. `value` is then the last result. */
   readonly error: (Error & { readonly code?: string }) | undefined;
-  /** While it is "offline", `value` may be out of date. */
+  /** The state of the watch. While it is "offline", `value` may be out of date. */
   readonly status: "live" | "offline" | "closed";
   /** Calls `listener` now, and at each change of `value` or `error`. Returns a function that stops that. */
   subscribe(listener: (value: Value, error: Watch["error"]) => unknown): () => void;
-  /** No listener is called after it. */
+  /** Ends the watch. No listener is called afterwards. */
   close(): Promise<void>;
 }
 
 /** Options of `watch`. */
 export interface WatchOptions {
-  /** The time for the first value, ms. Default: that of a call. */
+  /** How long to wait for the first value, ms. Default: the default timeout of a call. */
   readonly timeoutMs?: number;
-  /** Closes the watch, or before its first value rejects with the signal's reason. */
+  /** Closes the watch. If there is no value yet, the call that opens the watch rejects with the signal's reason. */
   readonly signal?: AbortSignal;
   /** Resolves even if the first read fails or is late, with `error` set and no `value` yet. Default false. */
   readonly allowError?: boolean;
   /** Called when `status` changes. */
   readonly onStatus?: (status: Watch["status"]) => unknown;
-  /** Only in the mesh's own process: watches as this user, as the option `user` of `get` does. */
+  /** Server only: watches as this user, as the option `user` of `get` does. */
   readonly user?: unknown;
 }
 
-/** What a watched query shows of its matches. */
+/** The order and the page of matches that a watched query shows. */
 export interface ListOptions<Fields = IndexFields>
   extends Pick<FindOptions<Fields>, "orderBy" | "reverse" | "after"> {
-  /** Most matches, up to 1,000. Default 100. */
+  /** Maximum number of matches, up to 1,000. Default 100. */
   readonly limit?: number;
 }
 
@@ -77,7 +77,7 @@ export interface WatchAccess<Kinds = UntypedKinds> {
     key: string,
     options?: WatchOptions & { readonly allowError?: false },
   ): WatchHandle<KindAt<Kinds, Name>>;
-  /** The same for a watch that may have no value yet. */
+  /** With `allowError`, the watch may have no value yet, so its value may be undefined. */
   watch<Name extends KindName<Kinds>>(
     kind: Name,
     key: string,
@@ -96,7 +96,7 @@ export interface WatchAccess<Kinds = UntypedKinds> {
     where?: Where<FieldsOf<KindAt<Kinds, Name>>>,
     options?: WatchFindOptions<FieldsOf<KindAt<Kinds, Name>>> & { readonly allowError?: false },
   ): Promise<Watch<MatchesOf<KindAt<Kinds, Name>>>>;
-  /** The same for a watch that may have no value yet. */
+  /** With `allowError`, the watch may have no matches yet, so its value may be undefined. */
   watchFind<Name extends KindName<Kinds>>(
     kind: Name,
     where: Where<FieldsOf<KindAt<Kinds, Name>>> | undefined,

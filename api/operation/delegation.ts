@@ -5,9 +5,11 @@ import type { Answer } from "../actor/result.ts";
 /**
  * Options of `mesh.delegate`.
  *
- * Up to three agents are tried: the next one when an agent cannot take the task, fails, or answers CAPABILITY_MISMATCH.
- * With `idempotent`, one of the three competes once the first is later than its predicted 95th percentile and another
- * agent has fewer tasks. The loser is not aborted.
+ * Up to three agents are tried. The next one gets the task when an agent cannot take it, fails, or answers
+ * CAPABILITY_MISMATCH.
+ *
+ * With `idempotent`, the task is also sent to a second agent once the first has exceeded its predicted 95th percentile,
+ * if another agent has fewer tasks. That counts as one of the three tries. The slower attempt is not aborted.
  */
 export interface DelegateOptions extends Omit<AskOptions, "timeoutMs"> {
   /** `best_available`, an impedance class, a capability, an address. Default best_available. */
@@ -15,7 +17,10 @@ export interface DelegateOptions extends Omit<AskOptions, "timeoutMs"> {
   /** Timeout, ms. Default 300,000. */
   readonly timeoutMs?: number;
   readonly requiresCapabilities?: readonly string[];
-  /** The task is safe to run twice: a slow attempt is hedged, and the first answer counts. Default false. */
+  /**
+   * The task is safe to run twice. If the first agent is slow, a second is tried, and the first answer counts. Default
+   * false.
+   */
   readonly idempotent?: boolean;
 }
 

@@ -6,7 +6,7 @@ export interface ErrorSummary {
   readonly p50: number;
   readonly p90: number;
   readonly p99: number;
-  /** Share within ± 50 ms, and within the window. */
+  /** Share of the agents within 50 ms of T. `withinWindow` is the share within the operation's window. */
   readonly within50: number;
   readonly withinWindow: number;
 }
@@ -60,7 +60,7 @@ export type AgentPlan =
       readonly status: "SKIP";
       readonly address: string;
       readonly reason: "insufficient_lead_time";
-      /** NaN when its sector did not report in time. */
+      /** The lead time that the agent would need, ms; NaN if its sector did not report in time. */
       readonly wouldNeedMs: number;
       readonly availableMs: number;
     }
@@ -74,7 +74,7 @@ export type AgentPlan =
 export interface Forecast {
   /** T. This and `earliestQuorumMs` are ms since the epoch by the wall clock, like a number in `at`. */
   readonly arrivalMs: number;
-  /** T − now. */
+  /** The time from now until T, ms. */
   readonly availableMs: number;
   readonly selected: number;
   /** `scheduled + skipped = selected`. */
@@ -88,8 +88,8 @@ export interface Forecast {
   /** Probability that the quorum is READY within the window. */
   readonly quorumProbability: number;
   /**
-   * The earliest T at which a quorum of the selected agents can be scheduled, ms of the mesh clock. People have their
-   * own deadlines, so they count only if no other agents are selected.
+   * The earliest T at which a quorum of the selected agents can be scheduled, ms since the epoch by the wall clock.
+   * People have their own deadlines, so they count only if no other agents are selected.
    */
   readonly earliestQuorumMs: number;
   /** Up to `limit` skipped agents with their reasons: unreachable ones first, then those that need longest. */

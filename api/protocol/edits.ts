@@ -8,7 +8,7 @@ export type Edit = readonly unknown[];
 /** The first element of an {@link Edit}. */
 export const EditType = { SET: 0, DELETE: 1, SPLICE: 2, APPEND: 3 } as const;
 
-/** Items that are passed to one call as arguments. */
+/** Maximum items that are spread into one call as arguments. */
 const CHUNK = 8192;
 
 /** The member of an object, list or Map. */
@@ -21,7 +21,9 @@ function put(parent: object, key: unknown, value: unknown): void {
   else Reflect.set(parent, key as string, value);
 }
 
-/** The value after the edits. It shares what they leave alone with `value`. `copies` gets the objects that are new. */
+/**
+ * Returns the value after the edits. Unchanged parts are shared with `value`. The new objects are added to `copies`.
+ */
 export function applyEdits(
   value: unknown,
   edits: readonly Edit[],

@@ -19,17 +19,20 @@ export const MAX_DEPTH = 64;
 export const MAX_CAPABILITIES = 64;
 /** Most tags of one agent. */
 export const MAX_TAGS = 16;
-/** Frames a second that a connection may send, and more for each joined agent. Twice as many may come at once. */
+/**
+ * Frames per second that a connection may send, plus `FRAMES_PER_AGENT` for each joined agent. A burst may be twice
+ * that.
+ */
 export const FRAMES_PER_SECOND = 2000;
 export const FRAMES_PER_AGENT = 20;
-/** This many bytes count as one more frame. */
+/** For that rate limit, each this many bytes of JSON count as one more frame. */
 export const JSON_BYTES_PER_FRAME = 1024;
 /** Largest frame from a device, bytes. */
 export const MAX_FRAME_BYTES = 262_144;
 
 /** A frame that carries a user's values. */
 interface WithValues {
-  /** Its values have tagged ones (`typed-json.ts`). */
+  /** The frame's values contain `{ $type, value }` objects for types that JSON lacks (`typed-json.ts`). */
   readonly typed?: boolean | undefined;
 }
 
@@ -85,13 +88,13 @@ export interface HelloFrame {
   readonly instance: string;
   /** The device obeys `prepareAt`, so it can be sent a timed message at once. */
   readonly schedules?: boolean | undefined;
-  /** It obeys `queued`, so it can be sent a message before it has finished the previous one. */
+  /** The device obeys `queued`, so it can be sent a message before it has finished the previous one. */
   readonly queues?: boolean | undefined;
-  /** It reads a message that has `agents`. */
+  /** The device understands a message that is addressed to several `agents`. */
   readonly groups?: boolean | undefined;
-  /** It reads tagged values. */
+  /** The device understands `{ $type, value }` objects for types that JSON lacks. */
   readonly types?: boolean | undefined;
-  /** It wants a frame every few seconds, and a `silenceMs` to match. */
+  /** The device wants a frame every few seconds, and a correspondingly short `silenceMs`. */
   readonly keepAlive?: boolean | undefined;
 }
 
@@ -106,7 +109,7 @@ export interface JoinFrame {
   readonly ticket?: string | undefined;
   readonly joinToken?: string | undefined;
   readonly capabilities?: readonly string[] | undefined;
-  /** Replace those of its earlier joins. */
+  /** The device's tags. They replace those of its earlier joins. */
   readonly tags?: Readonly<Record<string, string | number | boolean>> | undefined;
 }
 
@@ -223,7 +226,10 @@ export interface CloseFrame extends Refusal {
   readonly type: "close";
 }
 
-/** A clock stamp for later heartbeats to echo. With `reply`, the device sends one at once. */
+/**
+ * A ping whose id later heartbeats echo, to measure the device's clock. With `reply`, the device sends a heartbeat at
+ * once.
+ */
 export interface PingFrame {
   readonly type: "ping";
   readonly id: number;
@@ -245,7 +251,7 @@ export interface MessageFrame extends WithValues {
   readonly prepareAt?: number | undefined;
   readonly at?: number | undefined;
   readonly until?: number | undefined;
-  /** It begins when the earlier messages have ended, except those with `at` or `urgent`. */
+  /** The device starts this message only when earlier ones have ended, not counting those with `at` or `urgent`. */
   readonly queued?: boolean | undefined;
   readonly urgent?: boolean | undefined;
   /** The mesh has no time to read `ready` before T. A device that has nothing to prepare may leave it out. */

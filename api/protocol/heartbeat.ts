@@ -31,7 +31,7 @@ export interface HeartbeatStamps {
 /** One agent's profile. */
 export interface HeartbeatRecord {
   readonly agent: number;
-  /** Usual time to prepare a message; NaN if there has been none. */
+  /** The agent's usual time to prepare a message, ms; NaN if it has not prepared any. */
   readonly processingMs: number;
   readonly queueDepth: number;
 }

@@ -11,7 +11,7 @@ export class ValueProblem extends Error {
 
 const VIEW = /^((Big)?(Int|Uint)(8|16|32|64)|Uint8Clamped|Float(32|64))Array$|^DataView$/;
 const ERROR = /^(Eval|Range|Reference|Syntax|Type|URI|Aggregate)?Error$/;
-/** Bytes that are passed to one call as arguments. */
+/** Maximum bytes that are spread into one call as arguments. */
 const CHUNK = 8192;
 /** What an object adds to the size of a value, besides its members. */
 const OBJECT_SIZE = 2;
@@ -49,7 +49,7 @@ function tooDeep(maxDepth: number): ValueProblem {
 
 /** The JSON text of a value. Errors lose their stacks. Throws {@link ValueProblem}. */
 export function encodeValue(value: unknown, maxDepth: number): string {
-  // Most results and lists of arguments are like this.
+  // Fast path: most results and argument lists are a scalar or a flat list of scalars.
   if (isScalar(value) || (isDense(value) && value.every(isScalar))) return JSON.stringify(value);
   return JSON.stringify(new Encoder(maxDepth).value(value));
 }
@@ -144,7 +144,7 @@ class Encoder {
   }
 }
 
-/** Decodes one value, which may come from a stranger. */
+/** Decodes one value, which may come from an untrusted sender. */
 export class ValueDecoder {
   /** Members and characters so far. A shared object counts each time, because a receiver may copy it each time. */
   size = 0;
@@ -237,7 +237,7 @@ export class ValueDecoder {
     }
     if (ERROR.test(tag)) {
       const error = Object.setPrototypeOf(new Error(), globals[tag].prototype);
-      // It would point at the decoder.
+      // Drop the stack, which would point at this decoder.
       delete error.stack;
       return withPairs(error, items, ["name", "message", "cause", "errors"]);
     }

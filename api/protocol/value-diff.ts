@@ -3,12 +3,12 @@ import { type Edit, EditType, memberOf } from "./edits.ts";
 import { encodeValue } from "./json-values.ts";
 
 const { SET, DELETE, SPLICE, APPEND } = EditType;
-/** Comparisons for each item of a list that may go into finding where the others have moved. */
+/** Budget of comparisons, per item of a list, for finding where items have moved. */
 const SEARCHES_AN_ITEM = 4;
-/** When those are used up, the search still looks this far. */
+/** Once that budget is used up, the search still looks this many items ahead. */
 const MIN_LOOKAHEAD = 3;
 const MAX_LEAF_DEPTH = 512;
-/** A key that an object sorts by itself. */
+/** An integer key. Objects list such keys in numeric order, not in the order of insertion. */
 const INDEX = /^(0|[1-9]\d{0,8})$/;
 
 type Path = readonly unknown[];
@@ -16,14 +16,16 @@ type Path = readonly unknown[];
 const isObject = (value: unknown): value is object => typeof value === "object" && value !== null;
 const isPlain = (value: object): boolean => Object.getPrototypeOf(value) === Object.prototype;
 
-/** The edits that make `next` of `old`; none if the two are equal. They refer to parts of `next`. */
+/** The edits that turn `old` into `next`; none if the two are equal. The edits share objects with `next`. */
 export function diffValues(old: unknown, next: unknown): Edit[] {
   const edits: Edit[] = [];
   compare(old, next, [], edits);
   return edits;
 }
 
-/** Returns whether any part of `old` is kept. Otherwise one edit replaces it. */
+/**
+ * Appends the edits for one value. Returns whether any part of `old` is kept; if none is, a single edit replaces it.
+ */
 function compare(old: unknown, next: unknown, path: Path, edits: Edit[]): boolean {
   if (Object.is(old, next)) return true;
   if (typeof old === "string" && typeof next === "string" && hasGrown(old, next)) {
@@ -67,7 +69,8 @@ function compareKeyed(old: object, next: object, path: Path, edits: Edit[]): boo
   for (const key of keysOf(next)) {
     const value = memberOf(next, key);
     let isInPlace = has(old, key);
-    // A new key goes to the end, so all keys after it, or after one that has moved back, are added again.
+    // Keep the order of keys. A key that is set goes to the end, so every key that follows a new or moved key is
+    // deleted and set again.
     if (Object.is(keys[at], key) || isMap || !INDEX.test(key as string)) {
       while (at < keys.length && !Object.is(keys[at], key)) at++;
       if (at++ >= keys.length && isInPlace) {

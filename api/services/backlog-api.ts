@@ -1,18 +1,18 @@
-/** An agent whose messages wait, and of which none has finished for ten seconds, or for three of its usual turns. */
+/** An agent with waiting messages that has finished none for ten seconds, or for three times its usual turn. */
 export interface StalledAgent {
-  /** The agent, or the sector whose calls wait for a row. */
+  /** The agent's address, or that of a sector whose calls wait for room to load their named agents. */
   readonly address: string;
   /** Messages that wait. */
   readonly messages: number;
   /** Time without progress, ms. */
   readonly sinceMs: number;
-  /** The agents that it awaits, its own description (`ctx.waitsFor`), or what else is in its way. */
+  /** What blocks the agent: the agents that it awaits, its own description (`ctx.waitsFor`), or another cause. */
   readonly waitsFor: string;
 }
 
 /** The backlogs of this node. */
 export interface BacklogStatus {
-  /** The messages that wait beyond their mailboxes; absent when there are none. */
+  /** The messages that wait because their mailboxes are full; absent when there are none. */
   readonly overflow?: {
     readonly messages: number;
     readonly bytes: number;
@@ -21,6 +21,6 @@ export interface BacklogStatus {
     /** Messages for agents that are behind are being refused. */
     readonly isFull: boolean;
   };
-  /** Agents that make no progress, and the first ten; absent when there are none. */
+  /** Agents that make no progress: their number, and the first ten. Absent when there are none. */
   readonly stalled?: { readonly count: number; readonly agents: readonly StalledAgent[] };
 }

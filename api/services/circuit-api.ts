@@ -5,8 +5,8 @@ import type { CircuitBreakerMessage } from "../actor/message.ts";
 export type { CircuitLevel, CircuitState };
 
 /**
- * Thresholds and times of the circuit breakers. A threshold that is set opens a circuit by itself. A default one also
- * needs at least half of the region's recently used agents to be failing.
+ * Thresholds and times of the circuit breakers. A threshold that you set opens the breaker as soon as it is reached. A
+ * default threshold also requires that at least half of the recently used agents behind the breaker are failing.
  */
 export type BreakerOptions = Partial<BreakerSettings>;
 

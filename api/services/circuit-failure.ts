@@ -1,7 +1,7 @@
 /** A failure that counts against a circuit breaker: of one agent, of a cluster, or spreading from a sector. */
 export interface CircuitFailure {
   readonly of: "agent" | "cluster" | "sector";
-  /** Mesh-wide, zero-based index. */
+  /** The index of the agent, cluster or sector in the whole mesh, from 0. */
   readonly index: number;
   readonly reason: string;
   /** For an agent: the turns that it had completed when it failed. Defaults to its current count. */

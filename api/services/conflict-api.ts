@@ -119,7 +119,7 @@ export interface Conflicts {
 export interface QuarantinedItem {
   readonly conflictId: string;
   readonly atMs: number;
-  /** Serialized size. */
+  /** The size of the serialized data, bytes. */
   readonly bytes: number;
 }
 

@@ -73,7 +73,7 @@ export interface RecordedOperation extends OperationEntry {
 export interface LogExpectation {
   /** Key fingerprints, one of which must have signed the log. Default: the key stored next to the log. */
   readonly signers?: readonly string[];
-  /** A head that was noted earlier: the log has to contain it. */
+  /** The hash and position of the log's last entry at some earlier time. The log must still contain that entry. */
   readonly head?: ChainHead;
 }
 
@@ -86,8 +86,8 @@ export interface Verification {
   /** Fingerprint of the key that signed the last entry; absent for an in-memory log. */
   readonly signer?: string | undefined;
   /**
-   * Number of leading entries that were written unsigned. Changes to them are detected only if they were made after the
-   * log was first signed.
+   * Number of entries at the start of the log that were written unsigned. Changes to them are detected only if they
+   * were made after the log was first signed.
    */
   readonly takenOver?: number | undefined;
   /** The chain of each node; absent for a single-node log. */

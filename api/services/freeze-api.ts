@@ -57,7 +57,7 @@ export interface Frozen {
   readonly sinceMs: number;
   /** Agents that get no turns. */
   readonly agents: number;
-  /** Workers that have not paused yet; each pauses at its next boundary. */
+  /** Workers that have not paused yet; each pauses when its current turn yields. */
   readonly late: readonly LateWorker[];
   readonly file?: string;
 }
@@ -68,7 +68,7 @@ export interface LateWorker {
   readonly worker: string;
   /** The agent that is blocking it, if known. */
   readonly address?: string;
-  /** Time since it last reached a boundary, ms. */
+  /** How long the worker has been running without a point at which it could pause, ms. */
   readonly sinceMs: number;
 }
 

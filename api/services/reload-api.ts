@@ -6,7 +6,7 @@ export interface ReloadOptions {
 
 /** The result of reloading one module. */
 export interface ReloadResult {
-  /** Its URL. */
+  /** The module's URL. */
   readonly module: string;
   /**
    * `reloaded`: the agents run the new version with their states. `refused`: the new version could not be loaded, and

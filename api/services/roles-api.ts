@@ -1,6 +1,6 @@
 /** The lead of a cluster. */
 export interface LeadReport {
-  /** `sector-1/cluster-2` */
+  /** The cluster's address, such as `sector-1/cluster-2`. */
   readonly cluster: string;
   /** Address of the agent that holds the role; undefined when none of the cluster's agents can. */
   readonly heldBy: string | undefined;
@@ -14,9 +14,9 @@ export interface LeadReport {
 
 /** The coordinator of a sector. */
 export interface CoordinatorReport {
-  /** `sector-1` */
+  /** The sector's address, such as `sector-1`. */
   readonly sector: string;
-  /** `worker-1`, or `main` while no worker can. */
+  /** The thread that holds the role, such as `worker-1`, or `main` while no worker can. */
   readonly heldBy: string;
   readonly term: number;
   /** The worker that runs the sector's agents. */

@@ -2,7 +2,7 @@
 
 /** The capacity of the mesh and how much of it is used. */
 export interface ScaleStatus {
-  /** Places for agents, filled or not. */
+  /** Maximum number of agents that the topology has room for. */
   readonly places: number;
   /** Agents that exist, including those outside the routing pool. */
   readonly agents: number;
@@ -10,7 +10,7 @@ export interface ScaleStatus {
   readonly vacant: number;
   /** Agents that traffic is routed around because they are not stable yet, were held back, or are leaving. */
   readonly outside: number;
-  /** Some of those, at most 100. */
+  /** The addresses of up to 100 of the agents that traffic is routed around. */
   readonly outsiders: readonly string[];
   /** The change in progress; absent if there is none. */
   readonly under?: ScaleProgress;
@@ -53,7 +53,7 @@ export interface ShrinkOptions extends ScaleOptions {
 
 /** A cluster that agents are added to or removed from. */
 export interface ScaledCluster {
-  /** `sector-7/cluster-11` */
+  /** The cluster's address, such as `sector-7/cluster-11`. */
   readonly cluster: string;
   readonly agents: number;
   /** The cluster was empty before an addition, or is empty after a removal. */
@@ -112,7 +112,7 @@ export interface ShrinkResult extends ScalePlan {
  * becomes the dead letter `unknown-actor`.
  */
 export interface Scale {
-  /** Read from shared memory. */
+  /** The mesh's capacity and current size, read from shared memory. */
   status(): ScaleStatus;
   /**
    * Adds `count` agents: first to clusters with free places, then to new clusters in the least loaded sectors. Traffic

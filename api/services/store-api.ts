@@ -1,8 +1,8 @@
 /**
- * A PostgreSQL database in which several nodes keep their conflict log.
+ * A PostgreSQL database for the named agents and the conflict log, which several nodes can share.
  *
- * Requires PostgreSQL 13 or later. Each node appends to its own hash chain, anchored by `conflicts-store.head` in its
- * data directory. Order across nodes is that of the database's counter.
+ * Requires PostgreSQL 13 or later. Each node appends conflicts to its own hash chain, anchored by
+ * `conflicts-store.head` in its data directory. Their order across nodes is that of the database's counter.
  *
  * - `recorded` follows a synchronous commit, which survives a power cut only if the server has `fsync` on. A commit
  *   whose acknowledgement was lost is not repeated.

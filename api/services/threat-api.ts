@@ -20,7 +20,7 @@ export type ThreatKind =
 
 /** A detected threat and the responses to it. */
 export interface Threat {
-  /** `threat-1`, … */
+  /** The threat's id, such as `threat-1`. */
   readonly id: string;
   readonly kind: ThreatKind;
   /** The source: an address, an operator and their location, or `mesh`. */

@@ -115,7 +115,7 @@ export interface OperationTrace {
 
 /** Options of `mesh.traces.operation`. */
 export interface OperationTraceOptions {
-  /** Paths at most, 1 to 10,000. Default 20. */
+  /** Maximum number of agent paths, 1 to 10,000. Default 20. */
   readonly limit?: number;
   /** Only agents under this address. */
   readonly within?: string;

@@ -22,16 +22,16 @@ export type Refusal =
   | "source"
   /** The batch is from an older incarnation than one already seen. */
   | "epoch"
-  /** No session has its number, or the session is another thread's or incarnation's. */
+  /** The batch names an unknown signing session, or one that belongs to another thread or incarnation. */
   | "unknown-key"
   /** The session's certificates are invalid. */
   | "certificate"
   /** The session has ended, or has not begun. */
   | "expired"
-  /** Its sequence number was already seen. */
+  /** The batch's sequence number was already seen. */
   | "replay"
   | "signature"
-  /** Its frames were moved in the ring after it was copied. */
+  /** The batch's frames were moved in the lane's ring buffer after the batch was copied. */
   | "moved"
   /** A frame's sender does not run on the thread that signed it. */
   | "not-delegated"
@@ -43,7 +43,7 @@ export type Refusal =
 /** What was signed, verified and refused since the mesh started. */
 export interface TrustStatus {
   readonly level: TrustLevel;
-  /** Hexadecimal. */
+  /** The mesh's id, in hexadecimal. */
   readonly meshId: string;
   /** Fingerprint of the root key. */
   readonly root: string;
@@ -73,7 +73,7 @@ export interface ReadToken {
   readonly capabilities: readonly string[];
   /** Valid targets: `all`, an address, or the first and last of a range of agents. */
   readonly audience: string;
-  /** ms since the epoch. */
+  /** When the token becomes valid, ms since the epoch. `notAfterMs` is when it expires. */
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
   /** The issuer (`root` or a sector) and the agents that delegated it; only for a valid token. */

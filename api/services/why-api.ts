@@ -9,9 +9,9 @@ export interface Why {
   /** For an agent whose device is offline: its last heartbeat, ms since the epoch. */
   readonly lastHeardMs?: number;
   readonly worker: string;
-  /** False when its thread did not answer: it is blocked, or being replaced. */
+  /** False if the agent's worker did not answer, because it is blocked or being replaced. */
   readonly workerAnswers: boolean;
-  /** A named agent that is stored and not active. */
+  /** True for a named agent that is in the store and not in memory. */
   readonly unloaded?: true;
   /** The turn in progress; absent when the agent is idle. */
   readonly current?: {
