@@ -228,8 +228,8 @@ export interface KindContext<
   tell<M>(target: Target<M>, message: M, options?: TellOptions): void;
   /**
    * Resolves after `delayMs`, or at once if that is negative. Rejects at the call's deadline, or if the call's run is
-   * cancelled. Other calls to this agent wait meanwhile, except reads and cancellations. A workflow stores the time at
-   * which the sleep ends, and is unloaded during a long sleep.
+   * cancelled. Other calls to this agent wait meanwhile, except reads, subscriptions and cancellations. A workflow
+   * stores the time at which the sleep ends, and is unloaded during a long sleep.
    */
   sleep(delayMs: number): Promise<void>;
   /** Deletes the state, the tables and the schedule when the action returns. The next call creates the agent again. */

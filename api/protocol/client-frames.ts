@@ -7,9 +7,9 @@ export const CLIENT_PROTOCOL_VERSION = 1;
 export const CLIENT_PATH = "/mesh";
 /** The key of the global symbol under which the served `client.js` leaves the URL of its mesh. */
 export const SERVED_URL = "mesh-30k.url";
-/** Levels of nesting in a value from a client. */
+/** Maximum levels of nesting in a value from a client. */
 export const MAX_CLIENT_DEPTH = 128;
-/** Values that a stream may produce before its reader asks for them. It is also the default. */
+/** The default and the maximum number of values that a stream may produce before its reader asks for them. */
 export const MAX_READ_AHEAD = 32;
 
 /** A value in the encoding of json-values.ts. */
@@ -28,7 +28,10 @@ export type ClientCallFrame = readonly [
   settled: number,
 ];
 
-/** Starts work that only this server can resume. `all` ignores the key, and `find` also the action. */
+/**
+ * Starts a stream, a device call, `all` or `find`, which only the same server can resume. `all` ignores the key, and
+ * `find` also ignores the action.
+ */
 export type StreamFrame = readonly [
   type: "stream" | "device" | "all" | "find",
   id: number,
@@ -91,7 +94,7 @@ export type RequestFrame =
   | readonly [type: "resume", id: number, consumed: number, received: number]
   | readonly [type: "cancel", id: number];
 
-/** Carries the text of a long frame from `offset` on. The server answers `next`. */
+/** One part of a frame that is too long to send whole: its text from `offset` on. The server answers `next`. */
 export type ClientPartFrame = readonly [
   type: "part",
   offset: number,
@@ -106,7 +109,7 @@ export type ClientFrame =
   | RequestFrame
   | readonly [type: "ping", sentMs: number];
 
-/** What an authenticated client is told. */
+/** The limits and features that the server tells an authenticated client. */
 export interface ClientWelcome {
   readonly maxMessageBytes: number;
   readonly maxCalls: number;
@@ -116,7 +119,7 @@ export interface ClientWelcome {
   readonly watchesQueries?: true;
   /** Absent if the server needs each frame whole. */
   readonly readsParts?: true;
-  /** The default timeout of a call. */
+  /** The default timeout of a call, ms. */
   readonly timeoutMs: number;
   /** The generator actions, as `kind:action`. */
   readonly streams: readonly string[];
@@ -127,7 +130,7 @@ export interface ClientWelcome {
 /** An error, and whether the same request may succeed later. */
 export interface ClientError extends WireError {
   readonly retry?: boolean | undefined;
-  /** Of a refusal. In a frame it is encoded like any value. */
+  /** The `data` of a refusal. In a frame it is encoded like any other value. */
   readonly data?: unknown;
 }
 
@@ -139,7 +142,10 @@ export type AnswerFrame =
   | readonly [type: "subscribed", id: number, position: number, channel: number]
   | readonly [type: "gap", id: number, position: number];
 
-/** It names a channel, which is a small number, instead of an id, so that most subscribers get the same bytes. */
+/**
+ * An event. It names a channel (a small number) instead of the subscription's id, so that most subscribers get the same
+ * bytes.
+ */
 export type EventFrame = readonly [
   type: "event",
   channel: number,

@@ -50,7 +50,7 @@ export interface JoinPorts
   readonly maxPayloadBytes: number;
   /** The PostgreSQL database, if the mesh has one. */
   readonly store: StorePlan | undefined;
-  /** Undefined if messages are not signed. */
+  /** The keys with which this node signs and verifies messages; undefined if messages are not signed. */
   readonly trust: NodeTrust | undefined;
 }
 

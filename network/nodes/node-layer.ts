@@ -45,7 +45,7 @@ export interface NodeLayerPorts
   > {
   readonly options: NodeOptions;
   readonly local: LocalServices;
-  /** Only with named agents. */
+  /** The main thread's access to named agents; undefined in a mesh without them. */
   readonly named?: NamedClient | undefined;
   /** Only with remote kinds: makes the hub that relays devices to the nodes of their sectors. */
   readonly openRelay?:

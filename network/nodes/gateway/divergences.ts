@@ -7,7 +7,7 @@ import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import { readHead } from "../../../named/state/record.ts";
 import type { ConflictReporter } from "../../../supervisors/conflicts/conflict-reporter.ts";
 
-/** See {@link divergences}. */
+/** Compares an agent's state on this node with the encoded state from another node; see {@link divergences}. */
 export type CompareDiverged = (agent: number, state: Uint8Array) => Promise<void>;
 
 /**

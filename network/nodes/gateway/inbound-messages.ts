@@ -23,7 +23,7 @@ interface ArrivalPorts {
   readonly deadLetterRouter: DeadLetterRouter;
   readonly map: SectorMap;
   readonly lanes: LaneQueue;
-  /** Undefined without a journal. */
+  /** Accepts the durable messages among the inbound ones; undefined without a journal. */
   readonly durable: InboundDurable | undefined;
   readonly owed: PendingAcks;
   /** Calls back once the server's copy of the journal has everything that is on this node's disk now. */

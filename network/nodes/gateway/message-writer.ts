@@ -19,7 +19,7 @@ import { CARRIED, MAX_MESSAGE_BYTES } from "../transport/node-message.ts";
 /** Flags of a message without payload bytes. */
 const EMPTY = FrameFlag.NOTHING | FrameFlag.NUMBER;
 
-/** See {@link messageWriter}. */
+/** Appends a message in main's custody to a block for another node; see {@link messageWriter}. */
 export type WriteMessage = (
   block: MessageBlock,
   id: number,

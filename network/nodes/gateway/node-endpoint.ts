@@ -37,7 +37,7 @@ export interface NodeEndpointPorts extends NodeGatewayParts {
   readonly agentStore?: SharedStore | undefined;
   /** Called when agents on other nodes join or leave the mesh. */
   readonly onPopulation: () => void;
-  /** Undefined without a data directory. */
+  /** This node's journal; undefined without a data directory. */
   readonly journal?: RunningJournal | undefined;
   /** The cut that the threads start from, if any. */
   readonly from?: Cut | undefined;
@@ -160,7 +160,7 @@ export class NodeEndpoint {
     return index < 0 ? -1 : sectorOf(this.topology, index);
   }
 
-  /** See {@link SectorMigration.takeOver}. */
+  /** Starts a sector's agents on this node, and sends them their parts of running operations. */
   async takeOver(...args: Parameters<SectorMigration["takeOver"]>): Promise<void> {
     const [sector] = args;
     this.#now();
@@ -216,14 +216,14 @@ export class NodeEndpoint {
     this.#thread.nudge();
   }
 
-  /** See {@link NodeGateway.withhold}. */
+  /** Holds back this node's durable messages until its journal is replicated again, because it was declared dead. */
   withhold(): void {
     this.#now();
     this.gateway.withhold();
     this.#thread.nudge();
   }
 
-  /** See {@link NodeGateway.discard}. */
+  /** Drops these durable messages without delivering them. */
   discard(messages: readonly CutMessage[]): void {
     this.#now();
     this.gateway.discard(messages);

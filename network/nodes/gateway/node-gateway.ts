@@ -127,7 +127,7 @@ export class NodeGateway implements Gateway {
   readonly #lanes: LaneQueue;
   readonly inbound: InboundMessages;
   readonly departures: OutboundOverflow;
-  /** Undefined without a journal. */
+  /** Accepts and deduplicates durable messages from other nodes; undefined without a journal. */
   readonly durable: InboundDurable | undefined;
 
   constructor(parts: NodeGatewayParts, map: SectorMap, rows: RemoteRows, ports: GatewayPorts) {
@@ -463,7 +463,7 @@ export class NodeGateway implements Gateway {
     return true;
   }
 
-  /** See {@link InboundDurable.disown}. */
+  /** Gives up these durable messages, which a successor node finishes, unless they were already delivered here. */
   disown(messages: readonly UnfinishedMessage[]): void {
     this.durable?.disown(messages);
     for (const [id, { slot, name, isTaken }] of [...this.#held]) {

@@ -4,7 +4,7 @@ import { coordinatorOf } from "../../../coordination/topology/topology.ts";
 
 /** The host of a sector. `node` is the link key of another node. */
 export interface SectorHost {
-  /** Undefined if the sector is local or has no known host. */
+  /** The key of the node that runs the sector; undefined if the sector is local or has no known host. */
   readonly node: string | undefined;
   /** The epoch of the sector's lease, which grows each time the sector gets another host. */
   readonly epoch: number;

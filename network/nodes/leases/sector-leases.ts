@@ -38,7 +38,7 @@ export interface LeaseOptions extends Pick<NodeOptions, "expected" | "patienceMs
   readonly sectors: number;
   /** Lease duration, ms. A node that has not renewed within it may be declared dead. */
   readonly leaseMs: number;
-  /** Undefined in a mesh without named agents. */
+  /** Which code features each node has; undefined in a mesh without named agents. */
   readonly code?: CodeView | undefined;
 }
 

@@ -8,7 +8,7 @@ const TOGETHER_MS = 10;
 /** Read attempts, because compaction may delete a segment during a read. */
 const TRIES = 3;
 
-/** See {@link localFinished}. */
+/** Lists the durable messages that a sector has finished; see {@link localFinished}. */
 export type FinishedOfSector = (sector: number) => Promise<MessageNames>;
 
 /**

@@ -60,7 +60,7 @@ export class SectorStates {
   readonly #ports: SectorStatesPorts;
   readonly #handoff: HandoffState;
   readonly #orphans: OrphanedJournals;
-  /** Undefined without a data directory. */
+  /** This node's journal and its replication; undefined without a data directory. */
   readonly journal: LocalJournal | undefined;
   /** By sector: states that this node has released and no node has started from yet. */
   readonly #left = new Map<number, DiskSector>();

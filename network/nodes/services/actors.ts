@@ -66,7 +66,7 @@ export function distributedActors(
     return node === undefined ? undefined : { node, address };
   }
 
-  /** Undefined unless the target is a child on another node. */
+  /** Splits an address such as `two/spawned-3`; undefined unless the target is a child on another node. */
   function remoteChild(target: unknown): RemoteActor | undefined {
     const match = typeof target === "string" ? REMOTE_CHILD.exec(target) : null;
     if (match === null || match[1] === nodes.name) return undefined;

@@ -83,7 +83,7 @@ export class NatsMessaging implements Messaging {
   readonly #listedServers: number;
   readonly #name: string;
   readonly #log: Log;
-  /** Undefined if frames use core NATS. */
+  /** The settings of the JetStream stream that carries frames; undefined if frames use core NATS. */
   readonly #frames: { readonly node: string; readonly replicas: number } | undefined;
   readonly #gcTrigger = new MinorGcTrigger();
   #listener: ((isConnected: boolean) => void) | undefined;
