@@ -239,6 +239,8 @@ export interface DeadLetter {
   readonly durable?: true;
   /** If a workflow failed: the id of its run, which a replay of this letter continues. */
   readonly run?: string;
+  /** Present when the call's arguments are in the store instead of `message`. A replay reads them from there. */
+  readonly hasLargeArguments?: true;
 }
 
 export interface DeadLetters {

@@ -141,7 +141,8 @@ export function runAdmin(parts: RunAdminParts): Runs {
       const { progress }: AgentDetails = record.status === "open" ? await parts.details(agent) : {};
       return {
         ...summaryOf(agent, record),
-        args: printed(call.args, TEXT),
+        // One line, because it is part of a title.
+        args: printed(call.args, TEXT).replace(/\n\s*/g, " "),
         ...(address !== undefined && { caller: address }),
         ...(progress !== undefined && { progress }),
         history: entries.slice(-MAX_SHOWN).map((entry) => entryOf(entry, depthOf(entry))),

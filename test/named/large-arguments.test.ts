@@ -241,3 +241,17 @@ test("a download stops when its call is aborted, and the agent's next long resul
   // The film has 20 MiB as base64, of which the sockets' buffers hold less than 12.
   expect(received).toBeLessThan(15 * MIB);
 }, 60_000);
+
+test("operators see that a dead letter has large arguments, and a run's on one line", async () => {
+  const mesh = await start();
+  await mesh.get("folder", "a").setOpen(false);
+  for (const bytes of [bytesOf(1), PHOTO])
+    await mesh.get("folder", "a", { oneWay: true }).put("x", bytes);
+  await mesh.get("folder", "b", { oneWay: true }).slowly("x", PHOTO, "c");
+  await mesh.advance(100);
+  const letters = mesh.deadLetters.list();
+  expect(letters.map(({ hasLargeArguments }) => hasLargeArguments)).toEqual([true, undefined]);
+  const [{ id }] = await mesh.named.runs.list();
+  const { args } = await mesh.named.runs.show("folder:b", id);
+  expect(args).toContain("[ 'x', Uint8Array(600000) [ ");
+});

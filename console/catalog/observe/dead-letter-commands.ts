@@ -114,7 +114,10 @@ function renderOutcome(outcome: Outcome, style: Style): string {
       TARGET: ({ target }) => target,
       FROM: ({ sender }) => sender ?? "outside",
       PRIORITY: { right: ({ priority }) => String(priority) },
-      MESSAGE: ({ message }) => (message === undefined ? "–" : escapeControls(briefly(message))),
+      MESSAGE: ({ message, hasLargeArguments }) => {
+        const text = message === undefined ? "–" : escapeControls(briefly(message));
+        return hasLargeArguments ? `${text} with large arguments` : text;
+      },
     });
     return renderSilence(page, outcome, style);
   }
