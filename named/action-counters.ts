@@ -4,13 +4,13 @@ import { isRefusal } from "../api/actor/refusal.ts";
 
 /** An action is timed at most once in this time, ms. The calls in between read no clock and allocate nothing. */
 const SAMPLE_MS = 10;
-/** Devices take any action, so their counters are limited in number and in the length of a name. */
+/** A device accepts any action name, so the number of its counters and the length of their names are limited. */
 const [MAX_DEVICE_ACTIONS, MAX_NAME_LENGTH] = [32, 64];
 const OTHER_ACTIONS = "(other)";
 
 /** Upper bounds of the buckets of durations, ms. */
 export const DURATION_BOUNDS_MS: readonly number[] = [1, 5, 25, 100, 500, 2500, 10_000, 60_000];
-/** This many successful calls make up for any number of earlier failures. */
+/** Cap on `excessFailures`, so that this many successful calls make up for any number of earlier failures. */
 const MAX_EXCESS_FAILURES = 20;
 /** An action that has not failed for this long is no longer failing, ms. */
 const FORGET_MS = 86_400_000;
@@ -25,14 +25,14 @@ export interface ActionReport {
   readonly timed: number;
   readonly totalMs: number;
   readonly maxMs: number;
-  /** The timed calls up to each of {@link DURATION_BOUNDS_MS}. */
+  /** For each limit in {@link DURATION_BOUNDS_MS}, the number of timed calls that took at most that long. */
   readonly below: readonly number[];
-  /** By how many its recent failures outnumber its other calls. */
+  /** The number of recent failures minus the calls without a failure since then; 0 if the action is healthy. */
   readonly excessFailures: number;
   readonly lastFailure: ActionFailure | undefined;
 }
 
-/** An error that is no refusal. `atMs` is in ms of the mesh clock. */
+/** An error of an action, other than a deliberate refusal. `atMs` is in ms of the mesh clock. */
 export interface ActionFailure {
   readonly agent: string;
   readonly error: string;
@@ -51,7 +51,10 @@ export class ActionCounters {
   readonly #below = DURATION_BOUNDS_MS.map(() => 0);
   #nextSampleMs = Number.NEGATIVE_INFINITY;
   #lastFailure: ActionFailure | undefined;
-  /** As of the last failure. Successes are subtracted later, so that they cost nothing. */
+  /**
+   * The excess of failures at the time of the last failure. Later successes are subtracted on reading, so they cost
+   * nothing.
+   */
   #excessFailures = 0;
   #otherCalls = 0;
 

@@ -24,7 +24,7 @@ const MAX_COPIED_BYTES = 16 * 1024;
 /** What `inspect` prints for an agent whose state is still in the store. */
 export const NOT_LOADED = "(not loaded)";
 
-/** What others need of a transaction whose action awaits something. */
+/** The fields that other modules read from a transaction whose action is awaiting a promise. */
 interface Awaiting {
   readonly isOver: boolean;
   readonly cell: { readonly alive: boolean };
@@ -43,30 +43,37 @@ export class Activation {
   readonly row: number;
   readonly name: string;
   readonly key: string;
-  /** `hashOf(name)`, as a signed word. */
+  /** `hashOf(name)`, as a signed 32-bit integer. */
   readonly hash: number;
-  /** Undefined if the module no longer exports it; the agent is then only saved and unloaded. */
+  /** Undefined if the kinds' module no longer exports the kind; the agent is then only saved and unloaded. */
   readonly kind: KindEntry | undefined;
   readonly #codec: StateCodec;
   readonly #parts: ActivationParts;
-  /** The fields below are valid. Until then the agent's latest record is its snapshot, or else in the store. */
+  /**
+   * True once the fields below are valid. Until then the agent's latest record is its snapshot, or else in the store.
+   */
   isLoaded = false;
-  /** The record as of the last action, with its body; undefined for an agent that is new or destroyed. */
+  /** The whole record after the last action; undefined for an agent that is new or destroyed. */
   record: Buffer | undefined = undefined;
-  /** What the row's snapshot is or would be: `record`, or its header if the body is in the store. */
+  /** The bytes to use as the agent's snapshot: `record`, or only the record's header if the store has the rest. */
   snapshot: Buffer | undefined = undefined;
   revision = 0;
-  /** The revision whose state the store has, in the kind's version; −1 if it is not known. */
+  /** The revision that the store has in the kind's current version; −1 if that is not known. */
   storedRevision = -1;
-  /** The committed state, if it is large and has been used. A patched {@link record} always has it. */
+  /**
+   * The committed state with change tracking, if the state is large and has been used. Always set if {@link record} has
+   * patches.
+   */
   tracked: TrackedState | undefined = undefined;
-  /** Undefined if it has never had a row in any table. */
+  /** The agent's unsaved changes to table rows. Undefined if the agent has never had a row in any table. */
   rows: PendingRows | undefined = undefined;
-  /** The JSON of its committed index fields, if it is known. */
+  /** The JSON of the agent's committed index fields; undefined if it has not been computed. */
   fields: string | undefined = undefined;
-  /** Belongs to the `ListHost`: what its kind's watched queries have seen of it. */
+  /** Private data of the `ListHost`: what the watched queries of this kind last saw of this agent. */
   listing: object | undefined = undefined;
-  /** What three of the runtime's tables hold, once it has been needed. */
+  /**
+   * In-memory copies of the agent's internal tables of subscribers, tickets and runs. Each is loaded when first needed.
+   */
   subscribers: Subscribers | undefined = undefined;
   tickets: TicketBook | undefined = undefined;
   runs: KeptRuns | undefined = undefined;
@@ -74,32 +81,35 @@ export class Activation {
   longSchedule: ScheduleTable | undefined = undefined;
   /** When its earliest scheduled call is due, ms since the epoch. */
   dueMs: number = Number.POSITIVE_INFINITY;
-  /** The next action commits `record` even if it changes nothing, as for a first state that could not be made again. */
+  /**
+   * Makes the next action commit `record` even if nothing changed, for example a first state that `state()` would not
+   * reproduce.
+   */
   mustCommit = false;
-  /** `record` was migrated and is not committed yet, so nothing may show it. */
+  /** `record` was migrated to a newer version and is not committed yet, so no read or watch may expose it. */
   isMigrated = false;
   /** An action has succeeded, but nothing was committed or stored: the agent is stored when it is unloaded. */
   isUnsaved = false;
-  /** The cycle that last gave the journal its snapshot. */
+  /** The number of the cycle that last wrote this agent's snapshot to the journal. */
   writtenIn = 0;
   /** When a call last began or ended, ms of the mesh clock. */
   usedMs: number;
-  /** When it got its row, ms of the mesh clock; 0 if that was before this worker started. */
+  /** When the agent got its row, ms of the mesh clock; 0 if that was before this worker started. */
   boundMs = 0;
-  /** Above 0, it is not unloaded. */
+  /** The number of tasks that need the agent in memory. While it is above 0, the agent is not unloaded. */
   pins = 0;
-  /** It is unloaded once it is saved, unless a call comes first. */
+  /** The agent will be unloaded as soon as it is saved, unless a call comes first. */
   isLeaving = false;
-  /** The result of a `prepare`, which may refer to the live state, waits for its `act`. */
+  /** A `prepare` has finished and its `act` has not run yet. The prepared result may refer to the live state. */
   isPrepared = false;
   /** The timer for `dueMs`; 0 for none. */
   timer: TimerId = 0;
-  /** When it was last sent a wake call that it has not handled yet, ms; 0 for never. */
+  /** When the agent was sent a call to run its due schedule, ms; 0 if no such call is pending. */
   wokenMs = 0;
   /** The transaction of its latest scheduled call or run. */
   scheduledRun: { readonly isOver: boolean } | undefined = undefined;
   awaiting: Awaiting | undefined = undefined;
-  /** False if it is known to have no step rows of release 0.2.0. */
+  /** False if the agent is known to have no stored steps in the format of release 0.2.0. */
   mayHaveSteps = true;
   #local: Record<string, unknown> | undefined = undefined;
   #state: unknown = UNDECODED;
@@ -123,12 +133,12 @@ export class Activation {
     parts.memory.noteAgent();
   }
 
-  /** False for an agent that has only been read, which has no record after a restart either. */
+  /** Whether the agent was destroyed. An agent that has only been read has no record either, but its revision is 0. */
   get isDestroyed(): boolean {
     return this.record === undefined && this.revision > 0;
   }
 
-  /** `ctx.local` */
+  /** The object behind `ctx.local`, created on first use. */
   get local(): Record<string, unknown> {
     this.#local ??= {};
     return this.#local;
@@ -138,13 +148,19 @@ export class Activation {
     this.#local = local;
   }
 
-  /** Whether a call has created it. One that failed leaves a `record`, but has not. */
+  /**
+   * Whether a successful call has created the agent. A failed first call leaves a `record`, but does not create the
+   * agent.
+   */
   get exists(): boolean {
     if (this.record === undefined || this.isAbsent) return false;
     return this.snapshot === undefined ? this.isUnsaved : !readHead(this.snapshot).isDestroyed;
   }
 
-  /** Whether it has a record only to keep runs: a first one that has failed, or one that has destroyed it. */
+  /**
+   * Whether the agent does not exist, and has a record only to store runs: a failed first run, or a run that destroyed
+   * it.
+   */
   get isAbsent(): boolean {
     if (this.rows === undefined || this.record === undefined || !this.hasSchedule) return false;
     return this.schedule.absentAt === this.revision;
@@ -168,13 +184,19 @@ export class Activation {
     return this.#codec.decode(record.subarray(stateAt(record)));
   }
 
-  /** Whether its state is better copied and compared than decoded and encoded. Needs a `record`. */
+  /**
+   * Whether the state is so large that copying and comparing it is cheaper than decoding and encoding it. Needs a
+   * `record`.
+   */
   get isLarge(): boolean {
     const record = this.record as Buffer;
     return record.length - stateAt(record) > TRACKED_FROM_BYTES;
   }
 
-  /** {@link tracked}, made if the state is large. One that has to be committed has no revision yet. Needs a `record`. */
+  /**
+   * Returns {@link tracked}, and creates it first if the state is large. A state with `mustCommit` is not tracked,
+   * because it has no revision yet. Needs a `record`.
+   */
   track(): TrackedState | undefined {
     if (this.tracked !== undefined || this.mustCommit || !this.isLarge) return this.tracked;
     const { record, revision, storedRevision } = this;
@@ -194,8 +216,9 @@ export class Activation {
   }
 
   /**
-   * Replaces the live state by an equal one, so that the references that a finished action has kept change nothing.
-   * `isPending` if its commit has to wait, so that {@link record} does not have it yet.
+   * Replaces the live state with an equal copy, so that a finished action cannot change it through references that it
+   * kept. Pass `isPending` if the action's commit has to wait, so that {@link record} does not contain the new state
+   * yet.
    */
   detachState(isPending: boolean): void {
     const state = this.#state;
@@ -218,17 +241,17 @@ export class Activation {
     return this.#schedule;
   }
 
-  /** Cheaper than a look at {@link schedule}. Needs a `record`. */
+  /** Whether the record has a schedule. Cheaper than decoding {@link schedule}. Needs a `record`. */
   get hasSchedule(): boolean {
     return hasSchedule(this.record as Buffer);
   }
 
-  /** What the record has of {@link schedule}. */
+  /** The encoded {@link schedule}, as the record contains it. */
   get scheduleBytes(): Uint8Array {
     return scheduleIn(this.record as Buffer);
   }
 
-  /** Keeps what must outlive a restart of the agent, until its record is loaded again. */
+  /** Copies from the previous activation the fields that must survive a restart of the agent. */
   continueFrom({ dueMs, timer, pins, boundMs }: Activation): void {
     Object.assign(this, { dueMs, timer, pins, boundMs });
   }

@@ -18,7 +18,10 @@ export function nameTurn(span: Span, name: string, action: string): void {
   span.updateName(`${kindOfName(name)}.${action}`).setAttributes(attributesOf(name, action));
 }
 
-/** Makes a call from outside the mesh in a span, if there is an active one. It fails if the answer is an error. */
+/**
+ * Makes a call from outside the mesh in a child span, if a span is active. The span is marked failed if the answer is
+ * an error.
+ */
 export function inCallSpan(
   telemetry: Telemetry,
   message: Call,

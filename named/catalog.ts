@@ -29,29 +29,34 @@ export interface Phases {
 /** A kind with its name and defaults. */
 export interface KindEntry {
   readonly name: string;
-  /** Position in the outline. */
+  /** The kind's position in the list of all kinds. */
   readonly index: number;
   readonly definition: Kind;
   readonly version: number;
   readonly idleMs: number;
   readonly deadlineMs: number;
-  /** Every action as a plain call, in which a generator throws and `{ prepare, act }` runs both. */
+  /**
+   * Every action as a plain function. For a generator the function rejects; for `{ prepare, act }` it runs both halves.
+   */
   readonly actions: ReadonlyMap<string, ActionFunction>;
-  /** Every action as the kind has it. */
+  /** Every action exactly as it was passed to `defineKind`. */
   readonly sources: ReadonlyMap<string, object>;
   readonly counters: Map<string, ActionCounters>;
   readonly streams: ReadonlyMap<string, ActionFunction>;
-  /** Undefined if it has no `read` action. They take a `ReadContext`. */
+  /** The `read` actions, which take a `ReadContext`; undefined if the kind has none. */
   readonly reads: ReadonlyMap<string, ActionFunction> | undefined;
   /** The actions that cancel an open run, each with a function that throws for an invalid input; undefined if there is none. */
   readonly interrupts: ReadonlyMap<string, (input: unknown) => unknown> | undefined;
-  /** It has `onLoad` or `onUnload`. */
+  /** Whether the kind has `onLoad` or `onUnload`. */
   readonly hasLoadHooks: boolean;
   readonly phases: ReadonlyMap<string, Phases>;
   readonly outline: KindOutline;
   readonly fields: KindIndex | undefined;
   readonly remote?: RemoteKindSettings;
-  /** The encoded result of an earlier `state()`. A new state that equals it can be made again, and needs no write. */
+  /**
+   * The encoded result of an earlier call of `state()`. A new agent's state that equals it is reproducible, and need
+   * not be stored.
+   */
   readonly usualState: Uint8Array | undefined;
 }
 
@@ -209,7 +214,7 @@ function phasesOf(label: string, prepare: ActionFunction, act: ActionFunction): 
 function sampleState({ state }: Kind, codec: StateCodec): Uint8Array | undefined {
   // A function that takes the key is not called with an invented one.
   if (state.length > 0) return undefined;
-  // The first call of an agent reports an error.
+  // Ignore an error from `state()` here: the first call to an agent reports it.
   return attempt(() => codec.copyOf((state as () => unknown)(), "state"));
 }
 

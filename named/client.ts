@@ -66,11 +66,14 @@ import { WatchHub } from "./watches/watch-hub.ts";
 
 /** Time that a worker gets to write its agents to the store, ms. */
 const FLUSH_MS = 60_000;
-/** Time that it gets to describe one, ms. */
+/** Time that a worker gets to describe one agent, ms. */
 const DETAILS_MS = 2000;
-/** Cycles that main runs at most to read the answers that precede a batch of events. */
+/** Maximum cycles that main runs to read the answers that were sent before a batch of events. */
 const MAX_DRAINS = 8;
-/** Longest wait of a stop for large arguments, ms. Its deadline may be infinite, which a timer cannot be. */
+/**
+ * Longest time that a stop waits for large arguments to be stored, ms. A stop's deadline may be infinite, but a timer
+ * cannot be.
+ */
 const MAX_HELD_MS = 86_400_000;
 
 /** The dependencies of {@link NamedClient}. */
@@ -89,7 +92,7 @@ export interface NamedClientOptions {
   readonly soon?: ((run: () => void) => void) | undefined;
 }
 
-/** Named agents from outside the mesh. Usable once a worker has started, which publishes the kinds. */
+/** The main thread's interface to named agents. Usable once a worker has started, because workers publish the kinds. */
 export class NamedClient implements NamedAgents {
   readonly table: NameTable;
   readonly store: AgentStore;
@@ -222,7 +225,7 @@ export class NamedClient implements NamedAgents {
     return this.#stubs.get(this.#caller, kind, key, options, origin);
   }
 
-  /** Calls a method whose name comes from outside, so that only an action can be meant. */
+  /** Calls `action` on a handle. The name is untrusted, so it is checked to be an action and not some other method. */
   #invoke(kind: string, handle: object, action: string, args: readonly unknown[]): unknown {
     const outline = this.#outlineOf(kind);
     const isAction =
@@ -267,7 +270,7 @@ export class NamedClient implements NamedAgents {
     return this.#localWatches.find(kind, where, options) as Promise<never>;
   }
 
-  /** Carries out a worker's `ctx.all` or `ctx.delegate`, or passes on its events. */
+  /** Carries out a worker's request to main, such as `ctx.all`, `ctx.delegate` or the delivery of events. */
   async serve(request: ClientRequest): Promise<unknown> {
     if (request.type === "missing feature") return this.#onFeature(request);
     if (request.type === "group") return this.#serveGroup(request);
@@ -275,7 +278,8 @@ export class NamedClient implements NamedAgents {
       return this.#parts.fetchResult(request.target, request.reply);
     if (request.type === "arguments") return this.#argumentStore.serve(request);
     if (request.type === "deliver") this.#readAnswers();
-    // Notices may have waited at their worker throughout a takeover.
+    // A takeover may have happened while the notices waited at their worker, so confirm from the time of the oldest
+    // notice.
     const oldest =
       request.type === "deliver" ? request.notices.find(({ madeMs }) => madeMs) : undefined;
     if (request.type !== "restarted")
@@ -283,7 +287,10 @@ export class NamedClient implements NamedAgents {
     return request.type === "confirm" ? undefined : this.events.relay.serve(request);
   }
 
-  /** Events come through a port, and may have overtaken the worker's earlier answers on its lanes. */
+  /**
+   * Reads pending answers from the lanes. Events come through a message port, and may have overtaken the worker's
+   * earlier answers.
+   */
   #readAnswers(): void {
     const { thread, dispatcher, isRunning } = this.#parts.main;
     if (!isRunning || thread.view.lanes.empty) return;
@@ -323,7 +330,7 @@ export class NamedClient implements NamedAgents {
     return this.#invoke(outline.name, handle, action, args);
   }
 
-  /** Of an active agent. Empty if its worker does not answer. */
+  /** Asks an active agent's worker for details about the agent. Empty if the worker does not answer. */
   async details(name: string): Promise<AgentDetails> {
     const { requests, thread } = this.#parts.main;
     const target = coordinatorOfName(thread.view.topology, name);
@@ -417,7 +424,7 @@ export class NamedClient implements NamedAgents {
     });
   }
 
-  /** By worker, a coordinator that runs on it. */
+  /** For each worker, one coordinator that runs on it. Requests for the worker are addressed to that coordinator. */
   #workerTargets(): Map<number, number> {
     const { plan, view } = this.#parts.main.thread;
     const { topology, placement } = view;
@@ -446,7 +453,10 @@ export class NamedClient implements NamedAgents {
   }
 }
 
-/** T may be far away, so a takeover counts from the start of a call, but the time to confirm only from its result. */
+/**
+ * Makes a group call return only once no takeover can undo it. A takeover at any time since the call's start counts,
+ * but the timeout for confirming starts only with the result, because T may be far away.
+ */
 function confirmedGroupCalls({ confirm }: Replication, run: RunGroupCall): RunGroupCall {
   const confirmResult = (result: unknown): Promise<unknown> =>
     confirm(Promise.resolve(result), CALL_TIMEOUT_MS);

@@ -40,14 +40,17 @@ export interface SectorRows {
   /** Calls that wait for a free row: by name, oldest first. The coordinator's queue depth counts them. */
   readonly waiting: Map<string, MessageEntry[]>;
   /**
-   * Free rows for the agents in `awaited`, at most `reserveSize`. Otherwise a burst of callers could fill the sector,
-   * and all wait for agents that find no row. Those in `asked` may take half.
+   * Free rows kept for the agents in `awaited`, at most `reserveSize`. Without them, calling agents could fill the
+   * sector and all wait for agents that get no row. The agents in `asked` may use half of the reserve.
    */
   readonly reserve: number[];
   readonly reserveSize: number;
-  /** The waiting names that another agent awaits. */
+  /** The names in `waiting` whose answer another agent awaits. */
   readonly awaited: Set<string>;
-  /** Those that a caller outside the mesh awaits, which need not wait behind a flood of one-way calls. */
+  /**
+   * The names in `waiting` whose answer a caller outside the mesh awaits. They get rows before agents with only one-way
+   * calls.
+   */
   readonly asked: Set<string>;
 }
 
@@ -57,9 +60,14 @@ export interface DirectoryParts extends ActivationParts {
   readonly catalog: Catalog;
   readonly table: NameTable;
   readonly profiles: Profiles;
-  /** Offers a call that may not have to wait for its busy agent; true if it needs no turn. */
+  /**
+   * Tries to handle a call without queueing it behind the agent's current turn. Returns true if the call needs no turn.
+   */
   readonly offer: (slot: number, activation: Activation) => boolean;
-  /** Whether a call that closes a cycle of waits is answered anyway, or another call of the cycle times out. */
+  /**
+   * Whether a call that closes a cycle of waiting agents is no deadlock: it will be answered anyway, or another call in
+   * the cycle times out.
+   */
   readonly mayCloseCycle: (slot: number, activation: Activation) => boolean;
   /** Called when an activation has lost its row, or is replaced. */
   readonly onEnd: (activation: Activation) => void;
@@ -78,9 +86,12 @@ export class Directory {
   readonly #bytes: Buffer;
   readonly #rows = new Map<string, number>();
   readonly #activations = new Map<number, Activation>();
-  /** The same by row: a lookup in a large Map misses the CPU's cache twice. */
+  /** `#activations` as an array indexed by row, because a lookup in a large Map misses the CPU's cache twice. */
   readonly #byRow: (Activation | undefined)[];
-  /** A shortcut for most calls. Of agents with the same hash it has only one. */
+  /**
+   * Activations by a quick hash of the name, so most calls need no string. If hashes collide, only one of the agents is
+   * here.
+   */
   readonly #byQuickHash = new Map<number, Activation>();
   readonly #sectors = new Map<number, SectorRows>();
   /** Calls from other workers that overtook the command to open their sector. */
@@ -150,14 +161,14 @@ export class Directory {
         free.push(row);
         continue;
       }
-      // A row that only a refused call has used stays out of its kind's list.
+      // An agent whose only call was refused is bound without a kind, so that its kind does not list it.
       const isListed = wasActive || this.#thread.checkpoints.has(row) || table.kindOf(row) >= 0;
       table.bind(row, name, (isListed ? catalog.find(kindOfName(name))?.index : undefined) ?? -1);
       if (registry.state[row] === VACANT_SLOT || registry.state[row] === STOPPED)
         registry.state[row] = NOT_STARTED;
       this.begin(row);
     }
-    // A single sector has no rows beyond `maxActive`, so a small one keeps none back.
+    // A mesh with one sector has no rows beyond `maxActive`, so round down: a small sector then has no reserve.
     const reserveSize = (topology.sectors > 1 ? Math.ceil : Math.floor)(
       (to - from) * RESERVE_SHARE,
     );
@@ -175,7 +186,7 @@ export class Directory {
     this.#deliverEarly();
   }
 
-  /** The agents in the rows [from, to) that their kinds list. */
+  /** The agents in the rows [from, to), except those that the name table does not list under a kind. */
   namesIn(from: number, to: number): NamedRow[] {
     const names: NamedRow[] = [];
     for (let row = from; row < to; row++) {
@@ -195,7 +206,7 @@ export class Directory {
     for (const slot of this.#early.splice(0)) this.#thread.inbox.deliver(slot);
   }
 
-  /** Routes calls that have waited here again. Those after one in the overflow must not overtake it. */
+  /** Routes waiting calls again, in order: calls behind one that is in the overflow must not overtake it. */
   #redeliver(entries: readonly MessageEntry[]): void {
     const { inbox } = this.#thread;
     const overflowed = entries.findIndex(isOverflowed);
@@ -216,7 +227,7 @@ export class Directory {
     this.#deliverEarly();
   }
 
-  /** Addresses a call in a row to its sector's coordinator again. */
+  /** Readdresses a call from its agent's row back to the sector's coordinator. */
   toCoordinator(slot: number): void {
     const { custody, topology } = this.#thread.view;
     const row = custody.targetOf(slot);
@@ -264,7 +275,10 @@ export class Directory {
     }
   }
 
-  /** Takes a message whose target has no incarnation. False if it is no call of a kind that this thread has. */
+  /**
+   * Routes a message whose target has no running incarnation to the named agent that it calls. Returns false if the
+   * message is not a call that this thread can route.
+   */
   route(slot: number): boolean {
     const { words } = this.#thread.view.custody;
     const at = slot + SLOT_FRAME;
@@ -277,7 +291,7 @@ export class Directory {
       activation = this.find(name);
       if (activation === undefined) return this.#routeToNew(slot, name);
     }
-    // Only if the row's agent has left with its sector, which `close` is about to follow.
+    // This happens only if the agent has left with its sector, and `close` has not been called yet.
     if (Frame.target(words, at) === activation.row) return false;
     this.#deliver(slot, activation);
     return true;
@@ -289,7 +303,7 @@ export class Directory {
     const rows = this.#sectors.get(sector);
     const isName =
       name.includes(":") && name.isWellFormed() && Buffer.byteLength(name) <= MAX_NAME_BYTES;
-    // On several nodes, another may have the kind.
+    // On several nodes, another node may have a kind that this one lacks.
     const mayExist =
       this.#thread.plan.hasNodes || this.#parts.catalog.find(kindOfName(name)) !== undefined;
     if (!this.#isHere(sector) || !isName || !mayExist) return false;
@@ -345,7 +359,7 @@ export class Directory {
   #activate(name: string, free: number[]): Activation {
     const { table, catalog, profiles } = this.#parts;
     const row = free.pop() as number;
-    // Before the name is visible to `kindLister`.
+    // Read the clock before the name becomes visible to `kindLister`, which compares the two times.
     const boundMs = this.#thread.ports.clock.nowMs();
     this.#rows.set(name, row);
     table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
@@ -375,7 +389,7 @@ export class Directory {
     const closesCycle = asker >= 0 && view.waits.findCycle(asker, row) !== undefined;
     if (closesCycle && !this.#parts.mayCloseCycle(slot, activation))
       this.#refuseCycle(slot, { asker, target: row, edge: Frame.hash(words, at) - 1 });
-    // A caller that waits need not do so behind a flood of one-way calls to other agents.
+    // An awaited call runs ahead of a flood of one-way calls to other agents.
     const isHurried = runQueue.isFlooded && Frame.kind(words, at) === FrameKind.ASK;
     inbox.deliver(slot);
     if (isHurried) runQueue.hurry(row);
@@ -420,7 +434,8 @@ export class Directory {
     if (edge < 0 || Frame.kind(words, at) !== FrameKind.ASK) return -1;
     const asker = Frame.source(words, at);
     if (!waits.retarget(asker, edge, previous, target)) return -1;
-    // For `why`. The asker's thread may be ending the wait at this moment.
+    // Update what the `why` command shows. Compare first, because the asker's thread may be ending the wait at this
+    // moment.
     Atomics.compareExchange(this.#thread.view.registry.waitsOn, asker, previous, target);
     return asker;
   }
@@ -460,10 +475,13 @@ export class Directory {
     this.#parts.onEnd(activation);
   }
 
-  /** Gives a sector's free rows to the calls that have waited longest, those of other agents first and one-way calls last. */
+  /**
+   * Gives a sector's free rows to waiting calls, oldest first: calls awaited by agents, then by outside callers, then
+   * one-way calls.
+   */
   admit(rows: SectorRows): void {
     if (this.#thread.lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
-    // The last states of a sector that is leaving may have been read already.
+    // Activate nothing in a sector that is moving away: its final states may have been read already.
     if (!this.#isHere(rows.sector)) return;
     const { free, reserve, reserveSize, awaited, asked, waiting } = rows;
     for (const name of awaited) {

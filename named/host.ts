@@ -34,7 +34,10 @@ import {
   type WorkerComponents,
 } from "./worker-components.ts";
 
-/** The behavior of named rows, and the last of a mesh's behaviors. A shard calls `attach` before any agent starts. */
+/**
+ * The behavior of the rows that named agents use, always last in a mesh's behaviors. A worker calls `attach` before any
+ * agent starts.
+ */
 export interface NamedBehavior extends Behavior {
   attach(parts: ThreadParts): void;
 }
@@ -54,7 +57,7 @@ export class NamedHost implements NamedRouter {
     this.behavior = {
       init: ({ self }) => this.#init(self),
       restore: (snapshot, { self }) => this.#restore(self, snapshot as Uint8Array),
-      // The context of a topology agent is its cell.
+      // The `ctx` that the runtime passes to a behavior is really the agent's `AgentCell`.
       receive: (state, message, ctx) =>
         this.#runner.receive(state as Activation, message, ctx as AgentCell) as undefined,
       act: (state, message, ctx) =>
@@ -70,7 +73,8 @@ export class NamedHost implements NamedRouter {
     const { thread, directory } = this.#parts;
     const { plan, view } = thread;
     const { topology } = view;
-    // Only now: a module that is loaded with it must have `snapshot`, which here comes with a turn's commit.
+    // Set this only now. At load time, `onFailure: "restore"` requires a `snapshot` function, but named agents supply
+    // their snapshots with each commit.
     Object.assign(this.behavior, { onFailure: "restore" } as const);
     this.#directory = directory;
     this.#runner = new ActionRunner(this.#parts);
@@ -83,9 +87,10 @@ export class NamedHost implements NamedRouter {
     this.#begin(Array.from(directory.sectors, ({ sector }) => sector));
   }
 
-  /** `sectors` have just been opened. */
+  /** Starts the background work for sectors that have just been opened on this worker. */
   #begin(sectors: readonly number[]): void {
-    // A hub that misses this finds out when it renews its watches.
+    // Tell the hubs that these sectors have lost their watches. A hub that misses this finds out when it renews its
+    // watches.
     if (
       sectors.length > 0 &&
       this.#parts.catalog.entries.some(({ reads, fields }) => reads ?? fields)
@@ -160,9 +165,9 @@ export class NamedHost implements NamedRouter {
     return indexes.get(request.kind)?.sync(request) ?? { isComplete: true, checked: 0 };
   }
 
-  /** Stores the agents that may have runs, or have had some, with the histories of the open ones so far. */
+  /** Writes to the store every agent that has or may have had runs, including the histories of open runs so far. */
   async #syncRuns({ sector, waitMs }: SyncIndexRequest): Promise<IndexProgress> {
-    // What an agent has had before it came to this worker is not known.
+    // Include agents that were active before this worker started: whether they had runs is not known.
     const agents = [...this.#directory.activations].filter(
       ({ runs, rows, isLoaded, boundMs }) => runs ?? (!isLoaded || (rows && boundMs === 0)),
     );

@@ -5,7 +5,7 @@ import type { MainParts } from "./main.ts";
 
 /** Time that a worker gets to report, ms. */
 const REPORT_MS = 800;
-/** An action is failing once its recent failures outnumber its other calls by this many. */
+/** An action is reported as failing once its recent failures outnumber its other calls by this many. */
 const FAILING_FROM = 5;
 
 /** A worker's actions that have been called, by the index of their kind. */
@@ -13,7 +13,10 @@ export interface WorkerReport {
   readonly kinds: readonly (readonly ActionReport[])[];
 }
 
-/** `targets` has an address on each worker, by worker. The other maps have the counts by kind. */
+/**
+ * Collects the activity of each kind. `targets` maps each worker to a coordinator on it. `subscribers` and `watches`
+ * are counts by kind.
+ */
 export type ReadActivity = (
   targets: ReadonlyMap<number, number>,
   subscribers: ReadonlyMap<string, number>,
@@ -22,7 +25,7 @@ export type ReadActivity = (
 
 /** Adds up the counters of this node's workers. */
 export function activityReader({ main, table, kinds: outline }: MainParts): ReadActivity {
-  /** A worker that is blocked counts with its latest report. */
+  /** Each worker's latest report, which is used again if the worker is blocked and does not answer. */
   const latest = new Map<number, WorkerReport>();
 
   function backlogsOf(kinds: number): Float64Array {

@@ -6,7 +6,9 @@ export interface LinkedSignal {
   cancel(reason?: unknown): void;
 }
 
-/** A signal that aborts with the first of `sources`, or by `cancel`. `AbortSignal.any` leaks on Node 20. */
+/**
+ * A signal that aborts when any of `sources` does, or when `cancel` is called. `AbortSignal.any` would leak on Node 20.
+ */
 export function linked(sources: readonly (AbortSignal | undefined)[]): LinkedSignal {
   const controller = new AbortController();
   const onAbort = ({ target }: Event): void => controller.abort((target as AbortSignal).reason);

@@ -18,8 +18,12 @@ export interface AnswerParts {
 }
 
 /**
- * Withholds an answer that has reached main until it is whole and `confirmed`, its caller's watches show the call, and
- * the agent's earlier answers and events have been handed over. Undefined if there is nothing to wait for.
+ * Holds back an answer that has reached main until all of these are true:
+ * - a large result has been fetched, and `confirmed` has resolved;
+ * - the caller's watches show the call's changes;
+ * - the agent's earlier answers and events have been delivered.
+ *
+ * Returns undefined if there is nothing to wait for.
  */
 export function completeAnswer(
   parts: AnswerParts,

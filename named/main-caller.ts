@@ -14,7 +14,10 @@ import { type AnswerParts, completeAnswer } from "./main-answers.ts";
 
 /** On several nodes, a result is withheld until it would survive the loss of this node. */
 export interface Replication {
-  /** Resolves with `result` once that is so for work that began at `sinceMs`. Rejects after `timeoutMs`. */
+  /**
+   * Resolves with `result` once work that began at `sinceMs` would survive the loss of this node. Rejects after
+   * `timeoutMs`.
+   */
   confirm<T>(result: Promise<T>, timeoutMs: number, sinceMs?: number): Promise<T>;
   /** Whether `confirm` would pass at once for work that began at `sinceMs`. */
   isConfirmed(sinceMs: number): boolean;
@@ -49,7 +52,7 @@ export class MainCaller implements Caller {
     return this.#parts.largeArguments.send(this.#askAgent, target, call, options);
   }
 
-  /** Apart from {@link ask}, where its closure would cost every call an allocation. */
+  /** A separate method, because this closure inside {@link ask} would cost every call an allocation. */
   #askInSpan(
     telemetry: Telemetry,
     target: number,
@@ -69,7 +72,10 @@ export class MainCaller implements Caller {
     return main.ingress.ask(target, call, options) as Promise<Answer>;
   };
 
-  /** An answer takes its place among its agent's answers and events when it arrives, and not when it is confirmed. */
+  /**
+   * Asks on a mesh of several nodes. The answer is ordered among its agent's answers and events when it arrives, not
+   * when it is confirmed.
+   */
   #askReplicated(
     replication: Replication,
     target: number,
@@ -89,7 +95,10 @@ export class MainCaller implements Caller {
     });
   }
 
-  /** On a single node the handle calls this, which saves each call a promise. Otherwise `ask` has done it. */
+  /**
+   * On a single node the handle calls this, which saves each call a promise. On several nodes, `ask` has already
+   * completed the answer.
+   */
   complete(answer: Answer, call: Call): Promise<Answer> | undefined {
     const { answers, replication } = this.#parts;
     return replication === undefined ? completeAnswer(answers, answer, call) : undefined;
@@ -114,7 +123,9 @@ export class MainCaller implements Caller {
   }
 }
 
-/** For the runtime's own calls, whose answers need no place in the order of an agent's answers and events. */
+/**
+ * An `ask` for the runtime's own calls, whose answers need not be ordered with the agent's other answers and events.
+ */
 export function unorderedAsk(main: NamedMain, replication: Replication | undefined): Caller["ask"] {
   return function ask(target, call, options) {
     const answer = main.ingress.ask(target, call, options) as Promise<Answer>;

@@ -17,17 +17,19 @@ export type ClientRequest =
   | FeatureRequest
   | FetchRequest;
 
-/** Every request. */
+/** Any request from a worker to main. */
 export type MainRequest = ClientRequest | StoreRequest | DeviceRequest | ClassWarning;
 
-/** Who answers them. */
+/** The components on main that answer workers' requests. */
 export interface MainServers {
   readonly store: StoreAccess;
   client(request: ClientRequest): Promise<unknown>;
   devices(request: DeviceRequest): unknown;
 }
 
-/** Main's end. Rejects with the error of the server that a request is for. */
+/**
+ * Makes the function that passes each request of a worker to its component, and rejects with that component's error.
+ */
 export function mainServer(servers: MainServers): (request: unknown) => Promise<unknown> {
   const warn = classWarner();
   return async (given) => {

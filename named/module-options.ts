@@ -1,4 +1,7 @@
-/** What main needs to know of the module of named rows, without loading the workers' code. */
+/**
+ * The options and memory size of the built-in module that runs named agents. Main imports this without loading the
+ * workers' code.
+ */
 import { nameTableBytes } from "../actors/thread/name-table.ts";
 import type { Behavior } from "../api/actor/behavior.ts";
 import type { Topology } from "../coordination/topology/topology.ts";

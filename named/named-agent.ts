@@ -1,4 +1,7 @@
-/** The built-in agent module of named rows. It loads the user's kinds, so the journal never sees their file name. */
+/**
+ * The built-in agent module that runs named agents. It imports the user's kinds itself, so the journal never records
+ * their file name.
+ */
 
 import type { Behavior } from "../api/actor/behavior.ts";
 import { MeshError } from "../api/actor/errors.ts";
@@ -16,7 +19,8 @@ let importedModel: ModelCode | undefined;
 
 /** Imports the kinds, and the model's client if there is a model; only workers do. */
 export async function configure(options: unknown): Promise<void> {
-  // Seen by `createMesh`, whichever copy of the package the module imports.
+  // Marks this thread as a worker. The mark is global, so `createMesh` sees it even if the kinds import another copy of
+  // the package.
   Reflect.set(globalThis, Symbol.for("mesh-30k.worker"), true);
   const { kinds, llm, agentOptions } = options as NamedModuleOptions;
   if (llm !== undefined) importedModel = await import("./llm/thread-model.ts");
@@ -24,7 +28,10 @@ export async function configure(options: unknown): Promise<void> {
   await configureKinds(imported, agentOptions);
 }
 
-/** Gives `agentOptions`, if there are any, to the `configure` export of the kinds. Rejects with MESH_KINDS_MODULE. */
+/**
+ * Passes `agentOptions`, if given, to the function `configure` that the kinds' module exports. Rejects with
+ * MESH_KINDS_MODULE.
+ */
 export async function configureKinds(kinds: object | undefined, options: unknown): Promise<void> {
   const { configure: own } = Object(kinds);
   try {

@@ -1,8 +1,8 @@
 import type { SchemaIssue } from "../api/named/standard-schema.ts";
 
-/** Issues of one validation that its error lists. */
+/** Maximum validation issues that an error's message lists. */
 const LISTED_ISSUES = 5;
-/** Issues that its `data` has, and the characters of each one's message. */
+/** Maximum validation issues in an error's `data`, and maximum characters of each issue's message. */
 const SENT_ISSUES = 50;
 const MESSAGE_LENGTH = 200;
 

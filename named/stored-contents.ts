@@ -10,10 +10,13 @@ import { KEEP_ROWS } from "./stores/row-writes.ts";
 import type { StoredAgent } from "./stores/store.ts";
 import type { WorkerParts } from "./worker-parts.ts";
 
-/** Agents without fields that a thread logs. A wrong `index` fails for all of them. */
+/** Maximum failures of `index` that a thread logs, because a faulty `index` fails for every agent. */
 const LOGGED_FAILURES = 10;
 
-/** An agent that has a record, with its whole state, row writes and index fields. Rejects with the store's error. */
+/**
+ * Completes an agent for the store: adds its whole state, its row writes and its index fields. The agent must have a
+ * record. Rejects with the store's error.
+ */
 export type ContentsOf = (agent: StoredAgent, kind: KindEntry | undefined) => Promise<StoredAgent>;
 
 /** What {@link storedContents} needs. */
@@ -21,7 +24,10 @@ export interface ContentsParts extends Pick<WorkerParts, "store" | "codec"> {
   readonly thread: { readonly ports: { readonly log: Log } };
 }
 
-/** Derives from a record what the store keeps apart from it. Index fields thus always come from the running code. */
+/**
+ * Derives from a record the data that the store keeps separately: rows and index fields. Index fields thus always come
+ * from the running code.
+ */
 export function storedContents(parts: ContentsParts): ContentsOf {
   const { codec, thread } = parts;
   let failures = 0;
@@ -47,7 +53,7 @@ export function storedContents(parts: ContentsParts): ContentsOf {
     try {
       whole = complete();
     } catch {
-      // The agent's next load reports what is missing.
+      // The record cannot be completed, so store it as it is. The agent's next load reports what is missing.
       return agent;
     }
     const rows = rowsIn(whole);
@@ -56,7 +62,8 @@ export function storedContents(parts: ContentsParts): ContentsOf {
     const schedule = rows && hasSchedule(whole) && codec.decode(scheduleIn(whole));
     const { hasRuns, absentAt } = (schedule || {}) as Partial<ScheduleTable>;
     if (absentAt === revision) {
-      // It keeps the signature, by which a start sees that the index is complete.
+      // Keep the signature even for an agent that does not exist: at start-up, the signatures are counted to see if the
+      // index is complete.
       const signed = kind?.fields && { [SIGNATURE]: kind.fields.signature };
       fields = JSON.stringify({ ...signed, [RUNS_FIELD]: false });
     } else if (hasRuns)

@@ -10,24 +10,28 @@ import { CALL_TIMEOUT_MS } from "../calls/calls.ts";
 import { fittingNames } from "../calls/name-batches.ts";
 import type { NamedMain } from "../main.ts";
 
-/** Keys in one request to a worker, which decodes their states in one go. */
+/** Maximum keys in one request to a worker, which decodes all their states without a pause. */
 const WORKER_BATCH = 256;
-/** Open calls of the server's own `allow`, which may query a database. */
+/** Maximum concurrent calls of the server's own `allow` hook, which may query a database. */
 const HOOK_BATCH = 32;
 
-/** With `mayDefer`, a worker may answer {@link DEFERRED}. */
+/** An access check for a batch of keys. With `mayDefer`, a worker may answer {@link DEFERRED} for a key. */
 export interface AccessQuestion extends CheckAccessRequest {
   readonly mayDefer?: boolean;
   /** The id of the request's arguments, if the store has them. */
   readonly storedArguments?: string | undefined;
 }
 
-/** The verdict on an agent whose committed state refuses, but whose open run may have changed that. Its call decides. */
+/**
+ * The verdict when the rule refuses an agent's committed state, but an open run may have changed that state. The rule
+ * is then checked again when the call itself runs.
+ */
 export const DEFERRED = "?";
 
 /**
- * The keys that pass the kind's rule and `origin.admits`. Without an action, each has the JSON of the index fields of the
- * state that passed, if the kind has a rule. Rejects with MESH_SECTOR_SILENT, MESH_REQUEST and what `admits` throws.
+ * Returns the keys that pass both the kind's `allow` rule and `origin.admits`. If the request has no action and the
+ * kind has a rule, each key maps to the JSON of the index fields of the state that was checked. Rejects with
+ * MESH_SECTOR_SILENT, MESH_REQUEST and what `admits` throws.
  */
 export async function allowedKeys(
   main: NamedMain,

@@ -1,7 +1,10 @@
 import { describeError, summaryOf } from "../../api/actor/error-details.ts";
 import type { Clock, Log } from "../../api/actor/ports.ts";
 
-/** In each window, an error is logged once for each topic, and for this many topics. */
+/**
+ * In each time window, at most one error is logged per topic (kind, action and error code), for at most `MAX_TOPICS`
+ * topics.
+ */
 const WINDOW_MS = 10_000;
 const MAX_TOPICS = 20;
 
@@ -16,7 +19,9 @@ export class ErrorLog {
     this.#ports = ports;
   }
 
-  /** Logs a warning with the error's stack. `omitted` in it counts the errors since the last entry. */
+  /**
+   * Logs a warning with the error's stack. Its field `omitted` counts the errors skipped since the previous warning.
+   */
   add(text: string, kind: string | undefined, key: unknown, action: unknown, error: unknown): void {
     const nowMs = this.#ports.clock.nowMs();
     if (nowMs >= this.#windowEndMs) {

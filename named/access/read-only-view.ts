@@ -8,7 +8,10 @@ const isPrimitive = (value: unknown): boolean => typeof value !== "object" || va
 
 const unfrozen = (object: object): object => (Array.isArray(object) ? [...object] : { ...object });
 
-/** Shows a live state without letting it be changed. It costs what is read, where a frozen copy would cost the whole. */
+/**
+ * Gives read-only access to a live state through proxies. Only the parts that are read cost time, whereas a frozen copy
+ * would process the whole state.
+ */
 export class ReadOnlyView implements ProxyHandler<object> {
   readonly #codec: StateCodec;
   #views: Map<object, unknown> | undefined;
@@ -17,7 +20,10 @@ export class ReadOnlyView implements ProxyHandler<object> {
     this.#codec = codec;
   }
 
-  /** A change of the result throws, or for a Map, Set, Date or buffer is discarded. */
+  /**
+   * Returns a read-only view of `value`. Changing the view throws; a Map, Set, Date or buffer is copied, so a change is
+   * discarded.
+   */
   of(value: unknown): unknown {
     if (isPrimitive(value)) return value;
     const object = value as object;
@@ -47,7 +53,7 @@ export class ReadOnlyView implements ProxyHandler<object> {
     const value: unknown = target[key as keyof object];
     if (isPrimitive(value)) return value;
     const own = Object.getOwnPropertyDescriptor(target, key);
-    // The same holds for a single member that was defined as constant.
+    // A proxy must also return the original value of a property that is neither writable nor configurable.
     return own?.configurable === false && own.writable === false ? value : this.of(value);
   }
 

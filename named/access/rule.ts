@@ -1,4 +1,4 @@
-/** A kind's `allow`. Every way to an agent ends in {@link RuleScope.allows}. */
+/** Evaluates a kind's `allow` rule. Every access check of an agent ends in {@link RuleScope.allows}. */
 
 import { namedLog } from "../../actors/cell.ts";
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
@@ -18,7 +18,7 @@ import { ReadOnlyView } from "./read-only-view.ts";
 
 type Parts = Pick<WorkerParts, "thread" | "codec">;
 
-/** The request of a subscription, and of a match of `find`. */
+/** The request that `allow` gets for a subscription or for a match of `find`, neither of which has an action. */
 export const NO_ACTION: AccessRequest = Object.freeze({});
 
 const errorLogs = new WeakMap<NamedThread, ErrorLog>();
@@ -50,7 +50,10 @@ export class RuleScope implements RuleContext {
     this.state = state;
   }
 
-  /** For the holder of the agent's turn: the state that its action would see, or has made. Needs a `record`. */
+  /**
+   * A scope over the agent's live state, including uncommitted changes. Use it only during the agent's turn, and only
+   * if the activation has a `record`.
+   */
   static live({ thread, codec }: Parts, activation: Activation): RuleScope {
     return new RuleScope(thread, activation, new ReadOnlyView(codec).of(activation.state));
   }
@@ -76,7 +79,9 @@ export class RuleScope implements RuleContext {
     return namedLog(this.#thread.ports.log, this.address);
   }
 
-  /** Whether the rule returns `true` for this user. What it throws is logged, and refuses. */
+  /**
+   * Whether the rule returns `true` for this user. If the rule throws, the error is logged and the request is refused.
+   */
   allows(user: unknown, request: AccessRequest): boolean {
     this.caller = { user };
     try {
@@ -93,8 +98,8 @@ export class RuleScope implements RuleContext {
 }
 
 /**
- * Whether a loaded agent takes a call, a stream or a subscription. `call` has no header. Unless the caller has the
- * agent's turn, it must pass the `committed` state, because a running action may have changed the live state.
+ * Whether a loaded agent's rule allows a call, a stream or a subscription. Pass `call` without its header. Outside the
+ * agent's turn, also pass the `committed` state, because a running action may have changed the live state.
  */
 export function admits(
   parts: Parts,

@@ -9,7 +9,7 @@ import { digestOf } from "../users.ts";
 import { type EncodingThread, largeArgumentsOf, withStoredArguments } from "./argument-size.ts";
 import type { ArgumentWriter } from "./argument-store.ts";
 
-/** Limit on the arguments that one thread is writing to the store, bytes. */
+/** Maximum bytes of arguments that one thread is writing to the store at a time. */
 const MAX_UNSTORED_BYTES = 512 * 1024 * 1024;
 
 type WaitOptions = Pick<AskOptions, "timeoutMs" | "signal">;
@@ -29,10 +29,13 @@ export interface ArgumentSenderParts {
   newId(): string;
 }
 
-/** Sends one thread's calls. One with large arguments leaves when the store has them, and only the calls of its own agent wait for that. */
+/**
+ * Sends one thread's calls. A call with large arguments is sent once the store has saved them. Later calls to the same
+ * agent wait behind that call; calls to other agents do not.
+ */
 export class ArgumentSender {
   readonly #parts: ArgumentSenderParts;
-  /** By agent: resolves when its latest call that had to wait has left. */
+  /** By target agent: a promise that resolves when the latest waiting call to that agent has been sent. */
   readonly #lines = new Map<string, Promise<unknown>>();
   #unstoredBytes = 0;
   #isClosed = false;
@@ -60,20 +63,20 @@ export class ArgumentSender {
   }
 
   /**
-   * From now on, a call that would have to wait here rejects with MESH_STOPPED. Resolves when those that already wait have
-   * left; undefined if there are none.
+   * From now on, a call that would have to wait here rejects with MESH_STOPPED. Resolves when the calls that already
+   * wait have been sent. Returns undefined if no call waits.
    */
   close(): Promise<unknown> | undefined {
     this.#isClosed = true;
     return this.#lines.size > 0 ? Promise.all(this.#lines.values()) : undefined;
   }
 
-  /** Whether calls of this call's agent wait here. */
+  /** Whether earlier calls to the same agent as `call` are waiting here. */
   isHolding(call: Call): boolean {
     return this.#lines.size > 0 && this.#lines.has(agentOf(call));
   }
 
-  /** Calls `then` once the calls so far of this call's agent have left. */
+  /** Calls `then` once all earlier calls to the same agent as `call` have been sent. */
   afterHeld(call: Call, then: () => void): void {
     if (this.isHolding(call)) void this.#lines.get(agentOf(call))?.then(then);
     else then();
@@ -126,7 +129,8 @@ export class ArgumentSender {
       isTaken = isOneWay;
       return await sent;
     } catch (error) {
-      // After any other error, a one-way call may still run.
+      // Only these errors prove that the call was not sent. After any other, a one-way call may still run and need its
+      // arguments.
       if (error instanceof UndeliverableError || error === options.signal?.reason) isTaken = false;
       throw error;
     } finally {
@@ -135,7 +139,7 @@ export class ArgumentSender {
     }
   }
 
-  /** Resolves with the options that have what is left of the timeout. */
+  /** Waits for `ready`, and resolves with `options` whose timeout is reduced by the time waited. */
   async #wait<Options extends WaitOptions>(
     agent: string,
     ready: Promise<unknown>,

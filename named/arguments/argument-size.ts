@@ -8,7 +8,7 @@ import { callOf, fieldsOf, headerOf, withoutHeader } from "../calls/call-header.
 import { ENVELOPE_BYTES } from "../calls/large-results.ts";
 import { MAX_STATE_BYTES } from "../state/record.ts";
 
-/** The most that a number, or the header of any other value, takes in a message, bytes. */
+/** Maximum encoded bytes of a number, or of the header of any other value. */
 const VALUE_BYTES = 16;
 /** A deeper value may be circular, and is measured by encoding it. */
 const MAX_ESTIMATED_DEPTH = 16;
@@ -16,7 +16,10 @@ const MAX_ESTIMATED_DEPTH = 16;
 /** What these functions need of a thread. */
 export type EncodingThread = Pick<ThreadContext, "codec" | "plan" | "view">;
 
-/** Whether a value's encoding has at most `maxBytes`. Most values need not be encoded for that. Throws UnsupportedValueError. */
+/**
+ * Whether a value's encoding has at most `maxBytes`. An estimate decides most values without encoding. Throws
+ * UnsupportedValueError.
+ */
 export function fitsInto({ codec }: EncodingThread, value: unknown, maxBytes: number): boolean {
   return roomAfter(value, maxBytes, 0) >= 0 || codec.encode(value, "message") <= maxBytes;
 }
@@ -27,7 +30,7 @@ export function encodeArguments(
   args: readonly unknown[],
 ): Uint8Array {
   const length = codec.encodeKeyed(args, "arguments");
-  // A node of an earlier release would run the action without them.
+  // A node of an earlier release does not load stored arguments, and would run the action without any.
   if (view.names?.peersTakeLargeValues === false)
     throw new PayloadTooLargeError(length, plan.maxPayloadBytes);
   if (length <= MAX_STATE_BYTES + ENVELOPE_BYTES)
@@ -40,7 +43,7 @@ export function encodeArguments(
 export function largeArgumentsOf(thread: EncodingThread, call: Call): Uint8Array | undefined {
   const { plan, view } = thread;
   if (fitsInto(thread, call, plan.maxPayloadBytes)) return undefined;
-  // A device's call has to fit a message, and sending it reports that.
+  // A device cannot load stored arguments. Its call is sent as it is, and sending reports that it is too large.
   const kind = kindOfName(agentOf(call));
   if (view.names?.outline.find(({ name }) => name === kind)?.remote) return undefined;
   return encodeArguments(thread, argumentsOf(withoutHeader(call)));
@@ -52,7 +55,10 @@ export function withStoredArguments(call: Call, id: string): Call {
   return callOf(agentOf(call), header, actionOf(withoutHeader(call)) as string, []);
 }
 
-/** What is left of `room` at least, bytes. Negative also if that cannot be told. */
+/**
+ * A lower estimate of the bytes left of `room` after encoding `value`. Negative if the value may not fit or cannot be
+ * estimated.
+ */
 function roomAfter(value: unknown, room: number, depth: number): number {
   let left = room - VALUE_BYTES;
   if (typeof value === "string") return left - 3 * value.length;

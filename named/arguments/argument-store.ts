@@ -13,24 +13,29 @@ import { RESERVED_PREFIX, type StoreAccess } from "../stores/store.ts";
 const KIND = `${RESERVED_PREFIX}calls.arguments`;
 const PART_BYTES = 512 * 1024;
 const HOUR_MS = 3_600_000;
-/** When the arguments of an awaited call on several nodes count as left behind by a crash, ms. */
+/**
+ * On several nodes: the age at which an awaited call's arguments count as left behind by a crash and are deleted, ms.
+ */
 const AWAITED_MS = 24 * HOUR_MS;
-/** The same for a one-way call, which may be a dead letter that waits for its replay, ms. */
+/**
+ * The age at which a one-way call's arguments are deleted, ms. It is long because the call may be a dead letter
+ * awaiting replay.
+ */
 const ONE_WAY_MS = 30 * 24 * HOUR_MS;
 const NAMES_PER_PAGE = 512;
 
 interface Description {
   readonly length: number;
-  /** ms since the epoch. */
+  /** When the arguments were stored, ms since the epoch. */
   readonly storedMs: number;
   readonly isOneWay: boolean;
 }
 
 /** Writes and deletes stored arguments. */
 export interface ArgumentWriter {
-  /** Resolves when they are on disk. Rejects with MESH_STORE. */
+  /** Stores arguments under `id`, and resolves when they are on disk. Rejects with MESH_STORE. */
   put(id: string, bytes: Uint8Array, isOneWay: boolean): Promise<void>;
-  /** Never rejects: what it cannot delete is deleted when it has expired. */
+  /** Deletes the arguments. Never rejects: if deleting fails, they are deleted when they expire. */
   remove(id: string): Promise<void>;
 }
 
@@ -70,7 +75,7 @@ export class ArgumentStore implements ArgumentWriter {
 
   async put(id: string, bytes: Uint8Array, isOneWay: boolean): Promise<void> {
     const description: Description = { length: bytes.length, storedMs: this.#wallMs(), isOneWay };
-    // First, so that a sweep finds the parts that a crash leaves.
+    // Write the description first, so that a sweep can find the parts that a crash leaves behind.
     await this.#swap(`${KIND}:${id}`, undefined, Buffer.from(JSON.stringify(description)));
     for (let at = 0; at < bytes.length; at += PART_BYTES)
       await this.#swap(
@@ -94,7 +99,7 @@ export class ArgumentStore implements ArgumentWriter {
     await Promise.all(this.#removals);
   }
 
-  /** Answers a worker. */
+  /** Carries out a worker's request to store or delete arguments. */
   serve({ id, bytes, isOneWay = false }: ArgumentRequest): Promise<void> {
     return bytes === undefined ? this.remove(id) : this.put(id, bytes, isOneWay);
   }
@@ -118,7 +123,8 @@ export class ArgumentStore implements ArgumentWriter {
 
   #hasExpired({ storedMs, isOneWay }: Description): boolean {
     const nowMs = this.#wallMs();
-    // After a long downtime, the journal's calls have to run first.
+    // Wait an hour after the start: after a long downtime, the calls in the journal must run before their arguments
+    // expire.
     if (isOneWay) return nowMs - storedMs > ONE_WAY_MS && nowMs - this.#startedMs > HOUR_MS;
     const { hasNodes } = this.#parts.main.thread.plan;
     return storedMs < (hasNodes ? nowMs - AWAITED_MS : this.#startedMs);
@@ -135,7 +141,10 @@ export class ArgumentStore implements ArgumentWriter {
     await this.#swap(`${KIND}:${id}`, description, undefined);
   }
 
-  /** One at a time, so that a burst of large calls puts at most one part ahead of another request. */
+  /**
+   * Writes or deletes one record. Writes run one at a time, so a burst of large calls delays other store requests by at
+   * most one part.
+   */
   async #swap(name: string, expected?: Uint8Array, record?: Uint8Array): Promise<void> {
     const swap = (): Promise<unknown> => this.#parts.store.swap([{ name, expected, record }]);
     await this.#writes.run(swap).catch(storeFailed);

@@ -12,7 +12,7 @@ import { committed, type NamedThread, thawed } from "../thread.ts";
 import { ArgumentSender } from "./argument-sender.ts";
 import { type ArgumentRequest, type ArgumentWriter, readArguments } from "./argument-store.ts";
 
-/** Large arguments that one worker reads at a time. */
+/** Maximum number of calls whose large arguments one worker reads from the store at a time. */
 const READS = 4;
 
 /** The dependencies of {@link WorkerArguments}. */
@@ -37,9 +37,9 @@ export class WorkerArguments implements ArgumentWriter {
   readonly #parts: WorkerArgumentParts;
   readonly #sender: ArgumentSender;
   readonly #reads = new Semaphore(READS);
-  /** By the header of a call that has been loaded. */
+  /** The encoded arguments of each loaded call, by the call's header object. */
   readonly #encoded = new WeakMap<object, Uint8Array>();
-  /** By an operation's payload, which all its agents share. */
+  /** The loaded call of each operation, by the operation's payload, which all its agents share. */
   readonly #operations = new WeakMap<Call, Promise<Call>>();
   readonly #releases = new Set<Promise<unknown>>();
 
@@ -54,7 +54,10 @@ export class WorkerArguments implements ArgumentWriter {
     return this.#sender.send((...message) => cell.ask(...message), target, call, options);
   }
 
-  /** The whole call for a message that has {@link storedArgumentsOf}. Rejects with MESH_STORE or MESH_ARGUMENTS_LOST. */
+  /**
+   * Reads a message's stored arguments, and returns the call with them appended. Rejects with MESH_STORE or
+   * MESH_ARGUMENTS_LOST.
+   */
   load(message: Call): Promise<Call> {
     if (message[1] !== Verb.LISTED) return this.#load(message);
     let loading = this.#operations.get(message);
@@ -85,7 +88,7 @@ export class WorkerArguments implements ArgumentWriter {
     this.#releases.add(release);
   }
 
-  /** Resolves when the releases so far have ended. */
+  /** Resolves when all deletions that {@link release} has started so far have ended. */
   async settled(): Promise<void> {
     await Promise.all(this.#releases);
   }
@@ -95,7 +98,7 @@ export class WorkerArguments implements ArgumentWriter {
   }
 
   async remove(id: string): Promise<void> {
-    // Only a stopping main fails, and they then expire.
+    // This fails only while main is stopping. The arguments are then deleted when they expire.
     await this.#parts.callMain({ type: "arguments", id }).catch(() => {});
   }
 

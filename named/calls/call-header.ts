@@ -15,26 +15,32 @@ export const NOT_FOUND = "MESH_NOT_FOUND";
 /** The long form of a {@link CallHeader}. */
 export interface HeaderFields extends CallOrigin {
   readonly idempotencyKey?: string | undefined;
-  /** The call must not create its agent. */
+  /** The call fails with MESH_NOT_FOUND instead of creating an agent that does not exist. */
   readonly mustExist?: boolean;
-  /** A run made the key. Its arguments may differ in a repeat, and a call that changes nothing is not remembered. */
+  /**
+   * A run generated the idempotency key. A repeat may then have other arguments, and the result of a call that changes
+   * nothing is not stored.
+   */
   readonly isRunCall?: boolean;
-  /** The call continues the stored run with this id, if that has had this many `failures`. */
+  /** The id of a stored run to continue. The call applies only if the run's count of failures equals `failures`. */
   readonly run?: string;
   readonly failures?: number;
-  /** The id of the run that awaits this call, or asks about its child: see `runs/child-protocol.ts`. */
+  /** The id of the parent run that awaits this call, or that asks about its child run: see `runs/child-protocol.ts`. */
   readonly parentRun?: string;
-  /** The parent's timeout, which the child's deadline does not cut short, ms. */
+  /** The timeout of the parent run's call, ms. The child's own deadline does not shorten it. */
   readonly timeoutMs?: number;
-  /** The parent has had no answer to an earlier copy, so a failed child gives its error instead of another attempt. */
+  /**
+   * The parent run is resending a call that got no answer. A child run that has failed then returns its error instead
+   * of retrying.
+   */
   readonly isJoin?: boolean;
   /** The agent has stored a run for an earlier copy of this call. If that run is gone, the call must not begin again. */
   readonly mustJoin?: boolean;
-  /** A child of the run `run` has ended. */
+  /** The call tells the run named in `run` that one of its child runs has ended. */
   readonly isChildNotice?: boolean;
 }
 
-/** Between agents it is just the caller's address, which keeps the call a small value. */
+/** A call's header. Between agents it is usually just the caller's address, which keeps the message small. */
 export type CallHeader = string | HeaderFields;
 
 /** The header in its long form. */
@@ -50,7 +56,9 @@ export function withKey(header: CallHeader | undefined, key: unknown): CallHeade
   return { ...fieldsOf(header), idempotencyKey: key };
 }
 
-/** The header for the option `user`. An idempotency key in it becomes that user's own. */
+/**
+ * Adds the option `user` to a header. An idempotency key in the header is scoped to that user, so users cannot collide.
+ */
 export function withUser(header: CallHeader | undefined, user: unknown): CallHeader {
   const fields: HeaderFields = { ...(header && fieldsOf(header)), ...userOf({ user }) };
   if (fields.idempotencyKey === undefined) return fields;

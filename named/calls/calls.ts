@@ -8,7 +8,7 @@ import * as Frame from "../../mailbox/frame-fields.ts";
 
 /** Default timeout of a call, ms. */
 export const CALL_TIMEOUT_MS = 30_000;
-/** A subscription has a user of up to 8 KiB. */
+/** Maximum size of a built-in call, bytes. The largest is a subscription, whose user has up to 8 KiB. */
 const MAX_BUILT_IN_BYTES = 10_240;
 /** Largest description of an error in a reply, bytes. */
 const MAX_ERROR_BYTES = 8192;
@@ -38,7 +38,10 @@ export function peekVerb(words: Int32Array, bytes: Uint8Array, word: number): nu
   return bytes[next] < 0x20 ? bytes[next] : -1;
 }
 
-/** Whether the frame at `word` may be a subscription or a cancellation: it is small, and has text that begins like theirs. */
+/**
+ * A quick test of whether the frame at `word` may be a built-in call, such as a subscription or a cancellation: the
+ * frame is small, and contains a string that begins with NUL, as the names of built-in actions do.
+ */
 export function mayBeBuiltIn(words: Int32Array, bytes: Uint8Array, word: number): boolean {
   const from = Frame.dataByte(word);
   const length = Frame.payload(words, word);
@@ -47,7 +50,10 @@ export function mayBeBuiltIn(words: Int32Array, bytes: Uint8Array, word: number)
   return false;
 }
 
-/** A hash of that name for {@link isNameAt} to confirm, without making a string; −1 unless it is short and ASCII. */
+/**
+ * A hash of the agent's name in the frame at `word`, computed without making a string. Confirm a match with {@link
+ * isNameAt}. Returns −1 unless the name is short and ASCII.
+ */
 export function peekHash(words: Int32Array, bytes: Uint8Array, word: number): number {
   const at = Frame.dataByte(word);
   const marker = bytes[at + 1];
@@ -64,7 +70,7 @@ export function peekHash(words: Int32Array, bytes: Uint8Array, word: number): nu
   return bits < 0x80 ? hash & 0x3fffffff : -1;
 }
 
-/** What {@link peekHash} gives for a call to this name, if it gives anything. */
+/** The hash that {@link peekHash} returns for a call to this name, if the name is short and ASCII. */
 export function quickHashOf(name: string): number {
   let hash = 0;
   for (let i = 0; i < name.length; i++) hash = (Math.imul(hash, 257) + name.charCodeAt(i)) | 0;
@@ -82,8 +88,8 @@ export function isNameAt(name: string, bytes: Uint8Array, word: number): boolean
 }
 
 /**
- * The reply for a result. Objects are wrapped, so that no result can be taken for an error. An agent that has
- * subscribers gives the `place` of its last events.
+ * The reply for a result. Objects are wrapped, so that no result can be mistaken for an error. An agent with
+ * subscribers adds `place`, the position of its latest event, so that the caller gets the events before the result.
  */
 export function resultReply(result: unknown, place?: EventPlace): unknown {
   if (place !== undefined) return { result, ...place };
@@ -97,7 +103,7 @@ export function errorReply(thrown: unknown, maxBytes: number): ErrorReply {
   return isRefusal(thrown) ? { error, refusal: reasonOf(thrown, room) } : { error };
 }
 
-/** An error of the runtime with the agent's name in place of the address of its row or sector. */
+/** Rewrites a runtime error's message to begin with the agent's name instead of the address of its row or sector. */
 export function withName(error: unknown, name: string): unknown {
   if (error instanceof MeshError)
     error.message = error.message.replace(/^sector-\d\S*/, () => name);

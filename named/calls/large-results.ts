@@ -11,13 +11,13 @@ import { SerialTasks } from "../../platform/promises.ts";
 import { MAX_STATE_BYTES } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 
-/** What a reply may have besides a result or a part, bytes. */
+/** Bytes reserved in a reply for everything other than the result or its part. */
 export const ENVELOPE_BYTES = 256;
-/** Limit on the results that a worker keeps, bytes. */
+/** Maximum bytes of results that one worker keeps for callers to fetch. */
 const MAX_KEPT_BYTES = 256 * 1024 * 1024;
 /** A result that is not asked for during one such period is dropped, ms. */
 const KEEP_MS = 30_000;
-/** Parts of one result that are asked for at a time, and how long each may take, ms. */
+/** How many parts of one result are requested at a time, and the timeout of each request in ms. */
 const [WINDOW, PART_MS] = [4, 10_000];
 
 /** Results of an operation are not wrapped, so a large one is an object with this key. */
@@ -37,7 +37,7 @@ interface KeptResult {
   isUsed: boolean;
 }
 
-/** The reply of an answer, if it stands for one that has to be fetched. */
+/** The {@link LargeReply} in an answer; undefined if the answer contains the result itself. */
 export function largeReplyOf(answer: Answer): LargeReply | undefined {
   const reply = answer.state === 1 ? (answer.value as Partial<LargeReply> | null) : undefined;
   return typeof reply === "object" && reply?.large !== undefined
@@ -45,14 +45,14 @@ export function largeReplyOf(answer: Answer): LargeReply | undefined {
     : undefined;
 }
 
-/** The reply that an agent's result in `all` stands for, if it has to be fetched. */
+/** The {@link LargeReply} in one agent's result of `all`; undefined if that is the result itself. */
 export function largeOutcomeOf(result: unknown): LargeReply | undefined {
   return typeof result === "object" && result !== null
     ? Reflect.get(result, LARGE_OUTCOME)
     : undefined;
 }
 
-/** For an action: the answer that a {@link LargeReply} from the coordinator `target` stands for. */
+/** On a worker: has main fetch a large result from the coordinator `target`, and returns it as an ordinary answer. */
 export async function fetchedAnswer(
   {
     callMain,
@@ -73,7 +73,7 @@ export function encodeResult({ codec }: Pick<ThreadContext, "codec">, value: unk
   throw new MeshError("MESH_PAYLOAD_TOO_LARGE", text);
 }
 
-/** The worker's end. */
+/** Keeps a worker's large results in memory, and serves their parts. */
 export class LargeResults {
   readonly #thread: ThreadContext;
   readonly #newId: () => string;
@@ -98,7 +98,7 @@ export class LargeResults {
     return { ...this.keep(encodeResult(this.#thread, reply)), ...place };
   }
 
-  /** The same for an agent's result in `all`: see {@link largeOutcomeOf}. */
+  /** Like {@link fit}, for one agent's result in `all`: see {@link largeOutcomeOf}. */
   fitOutcome(result: unknown): unknown {
     const { codec, plan, view } = this.#thread;
     const length = codec.encode(result, "answer");
@@ -110,7 +110,7 @@ export class LargeResults {
 
   /** Keeps a copy until it has been fetched. Throws MESH_BUSY. */
   keep(bytes: Uint8Array): LargeReply {
-    // Many pages that open at once read the same.
+    // Equal results share one copy, because many browser pages that open at once read the same value.
     if (this.#latest?.bytes.equals(bytes) !== true) {
       if (this.#bytes > MAX_KEPT_BYTES) {
         const text = `large results of ${MAX_KEPT_BYTES} bytes wait for their callers; retry later`;
@@ -127,7 +127,7 @@ export class LargeResults {
     return { large: kept.id, length: bytes.length };
   }
 
-  /** Has no `bytes` if the result is gone. */
+  /** Returns a byte range of a kept result. The reply has no `bytes` if the result has been dropped. */
   part({ id, from, to }: ResultPartRequest): { readonly bytes?: Uint8Array } {
     const kept = this.#kept.get(id);
     if (kept === undefined) return {};
@@ -157,13 +157,13 @@ export class LargeResults {
 /** Gets the encoded reply from the worker of the coordinator `target`. Rejects with MESH_CALL_UNCERTAIN. */
 export type FetchResult = (target: number, reply: LargeReply) => Promise<Uint8Array>;
 
-/** Main's end. */
+/** Makes the function with which main fetches large results from workers. */
 export function resultFetcher(
   requests: Pick<ControlSender, "ask">,
   maxPayloadBytes: number,
 ): FetchResult {
   const partBytes = maxPayloadBytes - ENVELOPE_BYTES;
-  /** By coordinator. Its fetches take turns, which limits the parts that are on their way. */
+  /** One queue per coordinator. Its fetches run one after another, which limits the parts in flight. */
   const queues = new Map<number, SerialTasks>();
 
   async function fetchParts(

@@ -2,7 +2,7 @@
 const REPLY_BYTES = 64;
 const ENTRY_BYTES = 12;
 
-/** How many of the first names fit in one request or reply; at least one, if there are any. */
+/** How many names from the start of the list fit in a message of `maxBytes`; at least one, unless the list is empty. */
 export function fittingNames(names: readonly string[], maxBytes: number): number {
   let bytes = REPLY_BYTES;
   for (const [i, name] of names.entries()) {

@@ -1,15 +1,18 @@
-/** Calls that the runtime makes of a named agent. They have a number where a user's call has the action's name. */
+/**
+ * Calls that the runtime makes to a named agent. They have a number, the verb, where a user's call has the action's
+ * name.
+ */
 import { HEADER_VERB } from "../../actors/thread/names.ts";
 
-/** The second element of such a call, with the elements that follow it. */
+/** The verbs. Each comment lists the elements that follow the verb in the call. */
 export const Verb = {
   /** `id, idleMs, action, ...args`: starts a stream, and replies with its first {@link StreamReply}. */
   OPEN: 1,
-  /** `id`: replies with the next one. */
+  /** `id`: replies with the stream's next {@link StreamReply}. */
   NEXT: 2,
   /** `id`: cancels a stream. */
   CLOSE: 3,
-  /** `id`: cancels a stream, unless its caller has come back since this was sent. */
+  /** `id`: cancels an idle stream, unless its caller has asked for another value since this was sent. */
   EXPIRE: 4,
   /** Loads the agent without creating it, and replies whether it exists. */
   LOAD: 5,
@@ -27,15 +30,20 @@ export const Verb = {
 /** How one step of a generator ended. */
 export const Step = { YIELDED: 0, RETURNED: 1, CANCELLED: 2 } as const;
 
-/** The reply to one step of a stream. A cancelled one has the value true if an `interrupts` action has cancelled it. */
+/**
+ * The reply to one step of a stream. For `CANCELLED`, the value is true if an `interrupts` action cancelled the stream.
+ */
 export type StreamReply = readonly [step: number, value?: unknown];
 
-/** Refusal of an operation by an agent that got its row after the selection: the selected one was unloaded. */
+/**
+ * The error code when an operation reaches an agent that was activated after the selection, so the selected activation
+ * was unloaded.
+ */
 export const UNLOADED = "MESH_UNLOADED";
 /** Refusal of an operation or a delegated task by an agent that has been destroyed. */
 export const DESTROYED = "MESH_DESTROYED";
 
 /** The built-in actions behind `mesh.restart`. Each takes a reset id, and returns whether it changed the agent. */
 export const RESET = "\0reset";
-/** See {@link RESET}. */
+/** The built-in action that undoes a {@link RESET}. */
 export const UNDO_RESET = "\0undo-reset";

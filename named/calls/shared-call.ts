@@ -5,7 +5,7 @@ import { Verb } from "./protocol.ts";
 /** An operation's payload, taken apart once for all agents of the thread. */
 export interface SharedCall {
   readonly payload: Call;
-  /** By sector: when its agents were listed, ms; undefined if they were not. */
+  /** By sector: when the operation listed the sector's agents, ms; undefined if the operation made no list. */
   readonly listedMs: readonly number[] | undefined;
   readonly header: CallHeader | undefined;
   /** The payload as a plain call. Its name may be just the kind. */
@@ -22,6 +22,7 @@ export function sharedCall(payload: Call): SharedCall {
   const header =
     typeof listedMs?.at(-1) === "number" ? undefined : (listedMs?.pop() as unknown as CallHeader);
   const call: Call = [agentOf(payload), action, ...args];
-  // A slice has the same kind of array whatever the arguments, so the code that the warm-up compiled stays valid.
+  // `argumentsOf` slices, which gives V8 the same array type for any arguments, so code optimized during warm-up stays
+  // valid.
   return { payload, listedMs, header, call, action, args: argumentsOf(call) };
 }

@@ -1,4 +1,4 @@
-/** The caller's end of a stream. */
+/** The caller's side of a stream: reads the values of a generator action. */
 
 import type { AskOptions } from "../../api/actor/context.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";

@@ -37,11 +37,14 @@ export type GetOptions = CallOptions | OneWayOptions;
 export interface Caller {
   ask(target: number, call: Call, options: AskOptions): Promise<Answer>;
   oneWay(target: number, call: Call, options: Omit<OneWayOptions, "oneWay">): unknown;
-  /** Called for an interrupting call that has just been sent, which must not wait for its agent's backlog to shrink. */
+  /** Called after an interrupting call was sent, so that the call is not held back by its agent's backlog. */
   expedite?(target: number, call: Call, priority: number | undefined): void;
   /** Whether the caller's own mesh has begun to stop. */
   isStopping?(): boolean;
-  /** Resolves with the whole answer when it is the caller's turn to get it; undefined if it can have it as it is. */
+  /**
+   * Fetches a large result and waits for earlier answers and events, if needed. Returns undefined if `answer` can be
+   * used at once.
+   */
   complete?(answer: Answer, call: Call): Promise<Answer> | undefined;
   /** An id that no other stream has. */
   newId(): string;
@@ -60,7 +63,7 @@ const OPTIONS: readonly string[] = [
   "user",
 ];
 
-/** Losses of a node that one repeatable call outlasts. */
+/** How often a call with an idempotency key or ticket is resent after its agent's node was lost. */
 const UNCERTAIN_RETRIES = 3;
 
 type StubOptions = StreamOptions & { readonly oneWay?: boolean; readonly hasOwnTimeout?: boolean };
@@ -121,7 +124,8 @@ class Stub {
       (stub) => (#name in stub ? stub.#name : name),
       toJSON && ((stub, args) => toJSON.apply(stub, args)),
     );
-    // A stream runs only when it is read.
+    // Keep a stream action named `toJSON` as it is: calling it by accident is harmless, because a stream runs only when
+    // read.
     if (toJSON !== undefined && actions.toJSON.stream)
       Object.defineProperty(AgentHandle.prototype, "toJSON", { value: toJSON });
     return AgentHandle;
@@ -134,7 +138,10 @@ class Stub {
     return mayRepeat ? this.#sendUntilCertain(call, UNCERTAIN_RETRIES) : this.#sendOnce(call);
   }
 
-  /** The agent's next node knows whether the call has run. */
+  /**
+   * Resends the call after MESH_CALL_UNCERTAIN. That is safe, because the agent's next node knows whether the call has
+   * run.
+   */
   #sendUntilCertain(call: Call, retries: number): unknown {
     const sent = this.#sendOnce(call);
     if (retries === 0 || !(sent instanceof Promise)) return sent;
@@ -156,7 +163,7 @@ class Stub {
     return this.#caller.ask(this.#target, call, this.#options).then(
       (answer) => this.#resultOf(answer, call),
       (error) => {
-        // An action's own errors are answers, so these are the runtime's.
+        // An action's own errors arrive as answers, so an error here comes from the runtime.
         const isEnded = error instanceof UndeliverableError || error instanceof AgentFailedError;
         const isCutOff = isEnded && this.#caller.isStopping?.() === true;
         throw isCutOff ? new MeshStoppedError() : withName(error, agentOf(call));
@@ -170,7 +177,7 @@ function valueIn(answer: Answer, call: Call): unknown {
   return typeof reply === "object" ? resultOf(answer, withoutHeader(call)) : reply;
 }
 
-/** An object with a method for any action: only a device knows its own. */
+/** An object with a method for every action name. Only the device knows which actions it really has. */
 export function anyActions(methodOf: (action: string) => unknown, target: object = {}): object {
   return new Proxy(target, {
     get: (plain, action) =>
@@ -180,7 +187,10 @@ export function anyActions(methodOf: (action: string) => unknown, target: object
   });
 }
 
-/** A reader of a stream may itself be waiting for the model, so it gets as long as a call. */
+/**
+ * A kind's `timeoutMs` is also its `streamIdleMs`, because the reader of a stream may itself be waiting for a slow
+ * model.
+ */
 function defaultsOf({ timeoutMs }: KindOutline): StubOptions {
   if (timeoutMs === undefined) return { timeoutMs: CALL_TIMEOUT_MS };
   return { timeoutMs, streamIdleMs: timeoutMs };
@@ -247,7 +257,7 @@ export class Stubs {
     const once = options?.idempotencyKey;
     if (once !== undefined && found.isRemote)
       throw new InvalidOptionError("idempotencyKey", once, "none: a device stores no results");
-    // Calls that version 0.1.0 could make must work on its nodes too.
+    // Nodes of release 0.1.0 do not understand headers, so omit the caller's address while such a node is in the mesh.
     const isPlain =
       origin !== undefined && this.#table.hasOldPeers && fieldsOf(origin).address !== undefined;
     let header = once !== undefined ? withKey(origin, once) : isPlain ? undefined : origin;

@@ -16,21 +16,24 @@ export interface OrderPorts {
 }
 
 interface HeldAnswer {
-  /** It follows the agent's events up to here. */
+  /** The answer is released only after the agent's events up to this position. */
   place: EventPlace | undefined;
-  /** Hands it to its caller; undefined until it is whole. */
+  /** Gives the answer to its caller; undefined while a large result is still being fetched. */
   release: (() => void) | undefined;
 }
 
-/** What waits for one agent. */
+/** The answers and notices of one agent that are held back. */
 interface Line {
   readonly answers: Fifo<HeldAnswer>;
   readonly notices: Fifo<Posted>;
-  /** Callers are getting their answers, which takes a few promise callbacks. */
+  /** True while released answers reach their callers, which takes a few promise callbacks. Events wait meanwhile. */
   isPaused: boolean;
 }
 
-/** An agent's answers and events travel separately. This hands them over in the order in which it produced them. */
+/**
+ * An agent's answers and events travel separately. This class delivers them in the order in which the agent produced
+ * them.
+ */
 export class AnswerOrder {
   readonly #ports: OrderPorts;
   readonly #lines = new Map<string, Line>();
@@ -40,7 +43,7 @@ export class AnswerOrder {
     this.#ports = ports;
   }
 
-  /** Whether an answer that is whole may be handed over without {@link hold}. */
+  /** Whether a complete answer may go to its caller at once, without {@link hold}. */
   mayPass(agent: string, place: EventPlace | undefined): boolean {
     if (this.#lines.size > 0 && this.#lines.has(agent)) return false;
     return !this.#ports.hub.isBehind(agent, place);
@@ -56,7 +59,7 @@ export class AnswerOrder {
     const held: HeldAnswer = { place, release: undefined };
     this.#lines.set(agent, line);
     line.answers.push(held);
-    // Its events may have been lost.
+    // Stop waiting for the preceding events after a while, because they may have been lost.
     const giveUp = (): void => {
       held.place = undefined;
       this.#advance(agent, line);
@@ -77,13 +80,15 @@ export class AnswerOrder {
     });
   }
 
-  /** Passes notices to the hub. Call it when the answers that arrived before them have been seen. */
+  /**
+   * Passes notices to the hub. Call it only after the answers that arrived before these notices have been processed.
+   */
   deliver(notices: readonly Posted[]): void {
     const lines = this.#lines;
     this.#ports.hub.deliver(notices.filter(({ agent }) => !lines.has(agent)));
     for (const posted of notices) {
       const line = lines.get(posted.agent);
-      // The hub repairs what is dropped.
+      // Over the limit, drop the notice: the hub detects the gap and resumes the subscription.
       if (line === undefined || this.#heldBytes > MAX_WAITING_BYTES) continue;
       line.notices.push(posted);
       this.#heldBytes += sizeOf(posted.agent, posted.notice);
@@ -94,12 +99,15 @@ export class AnswerOrder {
     }
   }
 
-  /** Hands over what has waited only for events, because the hub has closed. */
+  /** Releases the answers that were waiting only for events. Call it when the hub has closed. */
   flush(): void {
     for (const [agent, line] of this.#lines) this.#advance(agent, line);
   }
 
-  /** The next notice, with those that have no position of their own to wait for, such as the agent's end. */
+  /**
+   * Removes the next notice, and the notices right after it that are not events, such as the notice of the agent's
+   * destruction.
+   */
   #takeEvent({ notices }: Line): Posted[] {
     const taken: Posted[] = [];
     do taken.push(notices.shift() as Posted);

@@ -1,6 +1,7 @@
 /**
- * Subscribers are rows of their agent, so a subscription stores an agent that no call has created. Such a bare agent is
- * deleted with its last subscription. Its schedule has the revision up to which it is bare, so any other commit ends that.
+ * Subscribers are stored as table rows of their agent, so a subscription stores an agent that no call has created. Such
+ * an agent is called bare, and is deleted when its last subscription ends. Its schedule has `bareAt`, the revision at
+ * which it is bare, so any commit that does not update `bareAt` makes it an ordinary agent.
  */
 import type { StateCodec } from "../state/state-codec.ts";
 import { encodeScalar } from "../stores/ordered-keys.ts";

@@ -24,13 +24,13 @@ import {
 
 type Parts = Pick<WorkerParts, "thread" | "codec" | "store" | "callMain">;
 
-/** The row of the subscribers' table that has the position of the latest event. */
+/** The key of the row in the subscribers' table that stores the position (sequence number) of the latest event. */
 const POSITION = 0;
-/** Limits on one event with its recipients, which must fit a message between nodes, and on those of one action, bytes. */
+/** Maximum bytes of one event, which must fit a message between nodes, and of all events of one action. */
 const MAX_EVENT_BYTES = 256 * 1024;
 const MAX_ACTION_BYTES = 16 * 1024 * 1024;
 const BATCH_BYTES = 4 * 1024 * 1024;
-/** Recipients in one notice. */
+/** Maximum recipients in one notice. */
 const MAX_RECIPIENTS = 1000;
 const EMIT_OPTIONS: readonly string[] = ["to", "at", "volatile"];
 
@@ -50,7 +50,10 @@ export class EventHost {
     });
   }
 
-  /** Whether a loaded agent has subscribers that are not in memory yet. It has them exactly while its sweep is scheduled. */
+  /**
+   * Whether a loaded agent has stored subscribers that are not in memory yet. An agent has subscribers exactly while
+   * `SWEEP` is scheduled.
+   */
   needsLoad(activation: Activation): boolean {
     if (activation.subscribers !== undefined || !Number.isFinite(activation.dueMs)) return false;
     return activation.schedule.calls.some(({ action }) => action === SWEEP);
@@ -77,7 +80,7 @@ export class EventHost {
     return transaction.events;
   }
 
-  /** Adds or replaces a subscription, whose events follow `position`. */
+  /** Adds or replaces a subscription, which gets the events after `position`. */
   join(transaction: Transaction, subscriber: Subscriber, position: number): void {
     Object.assign(this.changesOf(transaction), { joining: subscriber, position });
     const table = new AgentTable(this.#parts, transaction, SUBSCRIBER_TABLE);
@@ -163,13 +166,16 @@ export class EventHost {
     this.#revokeForbidden(transaction);
   }
 
-  /** Ends, ahead of an action's events, the subscriptions that `allow` refuses now, in the state that it has made. */
+  /**
+   * Ends the subscriptions that `allow` refuses in the state that the action has produced, before the action's events
+   * are sent.
+   */
   #revokeForbidden(transaction: Transaction): void {
     const { activation, kind, events, volatile, action } = transaction;
     const { subscribers } = activation;
     const joining = events?.joining;
     if (kind.definition.allow === undefined || !(subscribers?.byId.size || joining)) return;
-    // Even in the same state, the rule may have another verdict by now.
+    // The rule may depend on the time, so check it before events and at sweeps even if the state is unchanged.
     const isDue = events?.events.length || volatile || (action === SWEEP && readsClock(kind));
     if (!isDue && !transaction.hasChangedState(this.#parts.codec)) return;
     const { users } = subscribers as Subscribers;
@@ -253,7 +259,7 @@ function addVolatile(transaction: Transaction, event: EventNotice): void {
   const { volatile } = transaction;
   volatile.bytes += sizeOf(activation.name, event);
   if (volatile.bytes > MAX_ACTION_BYTES) throw tooManyEvents(activation.name);
-  // From the clock, so that serials also grow when the agent is loaded again.
+  // Derive the serial from the clock, so that serials keep growing after the agent is unloaded and loaded again.
   const last = volatile.events.at(-1)?.serial ?? subscribersOf(transaction).serial;
   const serial = Math.max(last + 1, Math.floor(wallNowMs(cell.clock) * 1000));
   volatile.events.push({
@@ -298,14 +304,14 @@ function inGroups(ids: readonly string[]): string[][] {
   return Array.from({ length }, (_, i) => ids.slice(i * MAX_RECIPIENTS, (i + 1) * MAX_RECIPIENTS));
 }
 
-/** T, ms since the epoch; undefined for at once. */
+/** Parses the option `at` of `emit` into ms since the epoch; undefined means at once. */
 function dateOf(at: EmitOptions["at"], clock: Clock): number | undefined {
   if (at === undefined || at === "now") return undefined;
   try {
     const arrival = readArrivalTime(at, wallNowMs(clock));
     if (arrival.kind === "time") return arrival.atMs;
   } catch {
-    // Its message offers a quorum, which events do not have.
+    // Throw the error below instead: the parser's message mentions a quorum, which events do not have.
   }
   throw new InvalidOptionError(
     "emit: at",

@@ -8,17 +8,17 @@ import { type EventNotice, type Notice, REVOKED, type WatchNotice } from "./noti
 /** How long a caller waits for the notices of its call, which may be lost, ms. */
 export const NOTICE_WAIT_MS = 1000;
 
-/** One subscription at its hub. */
+/** One subscription, as seen by its hub: the main thread on which its subscriber listens. */
 export interface Member {
   readonly id: string;
   readonly origin: CallOrigin;
-  /** Undefined while it is detached, and once it has ended. */
+  /** Undefined while the subscriber is disconnected, and once the subscription has ended. */
   listener: EventListener | undefined;
-  /** The last position that it has passed. */
+  /** The position (sequence number) of the last event that this subscription has processed. */
   position: number | undefined;
-  /** It takes events only while it is `live` or `closing`. */
+  /** The subscription gets events only while it is `live` or `closing`. `behind` means that it has missed a notice. */
   state: "joining" | "live" | "behind" | "closing";
-  /** The hub's id when it last joined. */
+  /** The id that the hub had when the subscription last joined its agent. */
   hub: string;
 }
 
@@ -43,9 +43,9 @@ export class Feed {
   readonly members: Map<string, Member> = new Map();
   /** The highest position that any notice had. */
   position = 0;
-  /** The serial of the agent's last volatile event, as far as notices have told. */
+  /** The serial number of the agent's last volatile event, according to the notices received so far. */
   serial = 0;
-  /** Checks since the last notice. */
+  /** The number of the hub's periodic checks since the agent's last notice. */
   silentChecks = 0;
   readonly #ports: FeedPorts;
   readonly #waiting = new Set<{ isDone(): boolean; resolve(): void }>();
@@ -59,7 +59,8 @@ export class Feed {
     this.silentChecks = 0;
     if (notice.type === "destroyed") {
       const error = destroyed(this.agent);
-      // One that is still joining belongs to the agent's next life.
+      // A subscription that is still joining is kept: it will subscribe to the agent that is created next under this
+      // name.
       for (const member of this.members.values())
         if (member.state !== "joining") this.#ports.onEnded(this, member, error);
       return;
@@ -82,7 +83,7 @@ export class Feed {
     const member = this.members.get(id);
     if (member?.state !== "joining" && member?.state !== "behind") return;
     member.state = "live";
-    // It may answer an earlier request for the same id.
+    // The notice may answer an earlier request with the same id, so compare positions to detect skipped events.
     const skips = hasGap || position > (member.position ?? position);
     if (skips || member.position === undefined) member.position = position;
     if (skips) member.listener?.onGap(position);
@@ -118,7 +119,7 @@ export class Feed {
     this.#ports.onBehind(this, member);
   }
 
-  /** Whether the member has neither ended nor been resumed as another. */
+  /** Whether the member is still current: it has not ended, and no resumed subscription with its id has replaced it. */
   has(member: Member): boolean {
     return this.members.get(member.id) === member;
   }
@@ -144,7 +145,10 @@ export class Feed {
     });
   }
 
-  /** Ends the waits that are over, or with `isFinal` all. Call it after a batch of notices. */
+  /**
+   * Resolves the {@link until} calls whose condition is met, or all of them if `isFinal`. Call it after a batch of
+   * notices.
+   */
   settle(isFinal: boolean): void {
     for (const waiter of this.#waiting) if (isFinal || waiter.isDone()) waiter.resolve();
   }

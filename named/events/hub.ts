@@ -23,11 +23,11 @@ import {
 /** Heartbeats that an agent may miss before its subscriptions are renewed. */
 const MISSED_HEARTBEATS = 4;
 const RETRY = { firstMs: 100, mostMs: SWEEP_MS };
-/** Ended subscriptions whose reason is kept, for subscribers that were offline. */
+/** Maximum number of ended subscriptions whose error is kept, to report it to subscribers that were offline. */
 const MAX_ENDED = 100_000;
-/** Earlier ids of this hub that agents may still have. */
+/** Maximum number of this hub's earlier ids to remember. Agents may still have subscriptions under those ids. */
 const MAX_FORMER_IDS = 16;
-/** Errors that say nothing of whether the agent has run a call. */
+/** Error codes that mean the agent could not be reached, so the call may or may not have run. */
 const TRANSIENT: readonly unknown[] = [
   "MESH_TIMEOUT",
   "MESH_UNDELIVERABLE",
@@ -41,7 +41,10 @@ export interface HubPorts extends Pick<FeedPorts, "decode"> {
   readonly later: Scheduler;
   /** The id by which agents know this hub. */
   id(): string;
-  /** Agents that gave out a position from this one on cannot have been lost, so one that is missing was destroyed. */
+  /**
+   * An agent that has issued an event position of at least this value cannot have been lost in a restart. If it is
+   * missing, it was destroyed.
+   */
   readonly keptSince: number;
   /** Calls a built-in action. */
   call(
@@ -57,7 +60,7 @@ export class EventHub {
   readonly #ports: HubPorts;
   readonly #feedPorts: FeedPorts;
   readonly #feeds = new Map<string, Feed>();
-  /** By id. */
+  /** The errors with which subscriptions ended, by subscription id. */
   readonly #ended = new Map<string, Error>();
   #formerIds: readonly string[] = [];
   #isChecking = false;
@@ -95,7 +98,7 @@ export class EventHub {
       position = await this.#join(feed, member, false);
     } catch (error) {
       member.listener = undefined;
-      // It may have joined all the same, and its subscriber may try again.
+      // After a transient error the agent may have added the subscription anyway, and the subscriber may retry.
       if (isTransient(error)) this.#detach(feed, member, SWEEP_MS);
       else this.#fail(feed, member, error as Error);
       throw error;
@@ -144,7 +147,10 @@ export class EventHub {
     return false;
   }
 
-  /** Call when this node has rejoined under a new id. Agents send nothing to the former one, so all subscriptions resume. */
+  /**
+   * Call it when this node has rejoined the mesh under a new id. Agents send nothing to the former id, so all
+   * subscriptions resume.
+   */
   onRejoined(formerId: string): void {
     this.#formerIds = [formerId, ...this.#formerIds].slice(0, MAX_FORMER_IDS);
     for (const feed of this.#feeds.values())
@@ -221,7 +227,10 @@ export class EventHub {
       );
   }
 
-  /** Its request was made before this node rejoined, or the answer was lost. */
+  /**
+   * Whether a live subscription is registered under an earlier id of this hub: it joined before the node rejoined, or
+   * the answer was lost.
+   */
   #hasFormerId({ state, hub }: Member): boolean {
     return state === "live" && hub !== this.#ports.id();
   }
@@ -265,7 +274,9 @@ export function isTransient(error: unknown): boolean {
   return TRANSIENT.includes(Object(error).code) || isOutage(error);
 }
 
-/** Whether the error is about this agent, and not one that its hook has called. */
+/**
+ * Whether the error says that this agent does not exist, rather than another agent that one of its hooks has called.
+ */
 function isMissing({ agent }: Feed, error: unknown): boolean {
   return Object(error).code === NOT_FOUND && (error as Error).message.startsWith(`${agent} `);
 }

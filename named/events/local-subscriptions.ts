@@ -7,7 +7,7 @@ import { wallNowMs } from "../../platform/clock.ts";
 import { unknownEvent } from "../calls/stubs.ts";
 import type { MainParts } from "../main.ts";
 
-/** A wait for T reads the wall clock this often, because it may step, ms. */
+/** While an event waits for its time T, the wall clock is read this often, ms, because that clock may jump. */
 const CLOCK_CHECK_MS = 1000;
 
 type Handlers = Readonly<Record<string, ((value: unknown) => unknown) | undefined>>;
@@ -75,7 +75,9 @@ export class LocalSubscriptions {
     return subscription;
   }
 
-  /** Sends the end of every subscription, while the mesh still takes calls. No later run could resume them. */
+  /**
+   * Ends every subscription, because no later process could resume them. Call it while the mesh still accepts calls.
+   */
   closeAll(): void {
     for (const subscription of this.#open) void subscription.close();
   }

@@ -30,7 +30,7 @@ export interface MainEventParts extends MainParts {
   onWatchNotice(agent: string, notice: WatchNotice): void;
 }
 
-/** Assembles it. */
+/** Creates and connects the parts of {@link MainEvents}. */
 export function openEvents(parts: MainEventParts): MainEvents {
   const { main, ask, codec, later, soon, kinds, onWatchNotice } = parts;
   const { view, ports, plan } = main.thread;
@@ -38,7 +38,7 @@ export function openEvents(parts: MainEventParts): MainEvents {
   const relay = new EventRelay(`${plan.journal?.run} ${clock.nowMs()}`, clock, (notices) => {
     for (const { agent, notice } of notices) if (isForWatches(notice)) onWatchNotice(agent, notice);
     const rest = notices.filter(({ notice }) => !isForWatches(notice));
-    // Answers that have just arrived are earlier, and reach their callers through promises.
+    // Answers that have just arrived precede these events, so let their promise callbacks run first.
     if (rest.length > 0) soon(() => order.deliver(rest));
   });
   const hub: EventHub = new EventHub({

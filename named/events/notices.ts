@@ -1,24 +1,26 @@
 /**
- * What agents and hubs say to each other. A hub is the main thread of one run of one node, where subscribers listen.
- * Hubs call agents; agents send notices after their commit. Notices keep their order but may be lost, which a hub sees
- * from the positions of events.
+ * The messages between agents and hubs. A hub is the main thread of one incarnation of a node, where subscribers
+ * listen. Hubs call agents; agents send notices to hubs after each commit. Notices keep their order but may be lost. A
+ * hub detects a loss from the positions (sequence numbers) of events.
  */
 
 /** Built-in action: takes a {@link JoinRequest}, and returns the position after which the subscriber gets events. */
 export const SUBSCRIBE = "\0subscribe";
-/** Built-in action: takes a subscription's id, and its hub or null for any. */
+/**
+ * Built-in action that ends a subscription. It takes the subscription's id, and the id of its hub or null for any hub.
+ */
 export const UNSUBSCRIBE = "\0unsubscribe";
 /** Built-in scheduled action: ends the subscriptions of hubs that are gone, and sends the others a heartbeat. */
 export const SWEEP = "\0sweep";
 /**
- * The name of an event that ends the subscriptions in its `to`. It has a position like any other, so a hub that has lost
- * it passes on no later event.
+ * The name of an internal event that ends the subscriptions listed in its `to`. It has a position like any other event,
+ * so a hub that has missed it sees a gap and delivers no later event to those subscriptions.
  */
 export const REVOKED = "\0revoked";
 /** The period of {@link SWEEP}, ms. */
 export const SWEEP_MS = 10_000;
 
-/** The first position of a bare agent is a multiple of this. */
+/** The first event position of a bare agent, which only its subscribers have stored, is a multiple of this. */
 const BARE_STEP = 1024;
 
 /** Opens or resumes a subscription. */
@@ -26,28 +28,41 @@ export interface JoinRequest {
   readonly id: string;
   readonly hub: string;
   readonly after: number | undefined;
-  /** The hub asks, not the subscriber, so it must not take the subscription from another hub. */
+  /**
+   * True if the hub resumes after a missed notice. Unlike a subscriber's own request, that must not take the
+   * subscription from another hub.
+   */
   readonly isRepair: boolean;
-  /** The same for a hub that has rejoined: it may take the subscription only from these, its earlier ids. */
+  /**
+   * The earlier ids of a hub whose node has rejoined. The hub may take over the subscription only from one of these.
+   */
   readonly formerHubs?: readonly string[];
 }
 
-/** An event. Those of one agent have consecutive positions, except that a volatile one has that of the event before it. */
+/**
+ * An event. An agent's events have consecutive positions, except that a volatile event repeats the position of the
+ * event before it.
+ */
 export interface EventNotice {
   readonly type: "event" | "volatile";
   readonly position: number;
   readonly name: string;
   readonly value: Uint8Array;
   readonly atMs: number | undefined;
-  /** The subscriptions that get it; undefined for all. */
+  /** The ids of the subscriptions that get the event; undefined for all. */
   readonly to: readonly string[] | undefined;
-  /** It is sent again, for this subscription. */
+  /** Set if the event is resent: the id of the one subscription that missed it. */
   readonly replayFor?: string;
-  /** Only for a volatile one: see `EventPlace`. */
+  /** The serial number of a volatile event: see `EventPlace`. */
   readonly serial?: number;
 }
 
-/** A watched agent has committed; a worker has changes for a hub's lists; or these sectors have a new worker, which knows no watches. */
+/**
+ * A notice for watches.
+ * - `changed`: a watched agent has committed.
+ * - `lists changed`: a worker has changes for the hub's watched queries.
+ * - `restarted`: these sectors have a new worker, which knows no watches.
+ */
 export type WatchNotice =
   | { readonly type: "changed" }
   | { readonly type: "lists changed"; readonly link: number }
@@ -77,7 +92,10 @@ export interface Posted {
   readonly agent: string;
   readonly hub: string;
   readonly notice: Notice;
-  /** When its action committed, in ms of the sender's clock. A takeover since then has undone that action. */
+  /**
+   * When the notice's action committed, in ms of the sender's clock. If a takeover has happened since, that action was
+   * undone.
+   */
   readonly madeMs?: number;
 }
 
@@ -105,7 +123,10 @@ export function isEvent(notice: Notice): notice is EventNotice {
   return notice.type === "event" || notice.type === "volatile";
 }
 
-/** The position at which an agent's first subscription begins, from `least` on. */
+/**
+ * The position at which an agent's first subscription begins: at least `least`, and a multiple of `BARE_STEP` exactly
+ * if the agent is bare.
+ */
 export function firstPosition(least: number, isBare: boolean): number {
   if (isBare) return Math.ceil(least / BARE_STEP) * BARE_STEP;
   return isBarePosition(least) ? least + 1 : least;

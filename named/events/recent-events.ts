@@ -1,6 +1,6 @@
 import { type EventNotice, sizeOf } from "./notices.ts";
 
-/** Limits on what is kept: events of one agent, and bytes of one agent and of all. */
+/** Limits on the events kept in memory: their number per agent, their bytes per agent, and their bytes per thread. */
 const AGENT_EVENTS = 4096;
 const AGENT_BYTES = 2 * 1024 * 1024;
 const THREAD_BYTES = 32 * 1024 * 1024;

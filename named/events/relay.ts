@@ -5,16 +5,16 @@ import type { EventRequest, Posted } from "./notices.ts";
 
 /** How long the subscribers of a hub that has ended get to resume elsewhere, ms. */
 const GRACE_MS = 8000;
-/** Fits one message between nodes, bytes. */
+/** Maximum bytes of a batch of notices, so that it fits one message between nodes. */
 const BATCH_BYTES = 256 * 1024;
-/** Hubs that have ended and are remembered. */
+/** Maximum number of ended hubs to remember. */
 const MAX_ENDED = 1000;
 
-/** The hubs of a mesh. */
+/** Access to the hubs of a mesh. A hub is a node's main thread, where subscribers listen. */
 export interface HubNetwork {
-  /** The ids of those that run, this node's first. */
+  /** The ids of the running hubs, this node's first. */
   hubs(): readonly string[];
-  /** Reaches {@link EventRelay.deliver} on another node. */
+  /** Sends notices to {@link EventRelay.deliver} on another node. */
   send(hub: string, notices: readonly Posted[]): Promise<unknown>;
 }
 
@@ -25,12 +25,12 @@ export class EventRelay {
   readonly #clock: Clock;
   readonly #startedMs: number;
   readonly #queues = new Map<string, NoticeQueue>();
-  /** When a hub was first missed, ms. */
+  /** By hub id: when the hub was first found missing, ms. */
   readonly #missedMs = new Map<string, number>();
   #network: HubNetwork;
   #isAlone = true;
 
-  /** `id` names this run of the mesh, unless it joins other nodes. */
+  /** `id` is the hub's id until {@link join} is called. It differs for each start of the mesh. */
   constructor(id: string, clock: Clock, deliver: (notices: readonly Posted[]) => void) {
     this.deliver = deliver;
     this.#clock = clock;
@@ -43,13 +43,13 @@ export class EventRelay {
     return this.#network.hubs()[0];
   }
 
-  /** Makes this one of several nodes. */
+  /** Connects the relay to the hubs of the other nodes. */
   join(network: HubNetwork): void {
     this.#network = network;
     this.#isAlone = false;
   }
 
-  /** Answers a worker. */
+  /** Routes a worker's notices to their hubs, or returns which of the given hubs are gone. */
   serve(request: Exclude<EventRequest, { type: "confirm" }>): readonly string[] | undefined {
     const live = this.#network.hubs();
     for (const hub of this.#queues.keys()) if (!live.includes(hub)) this.#queues.delete(hub);

@@ -5,7 +5,7 @@ import { MAX_DEPTH } from "../../mailbox/values/value-modes.ts";
 import { hasUser } from "../users.ts";
 import type { EventNotice, Notice, Posted } from "./notices.ts";
 
-/** The table that has the subscribers by id. */
+/** The agent's internal table that stores its subscribers by id. */
 export const SUBSCRIBER_TABLE = "#subscribers";
 
 /** A subscription as its agent stores it. */
@@ -14,7 +14,7 @@ export interface Subscriber {
   readonly user?: unknown;
   readonly isAnonymous?: true | undefined;
   readonly hub: string;
-  /** The agent's position when it began. */
+  /** The position (sequence number) of the agent's latest event when the subscription began. */
   readonly since: number;
 }
 
@@ -27,26 +27,29 @@ interface SubscribedUser {
 /** The committed subscriptions of a loaded agent: a copy in memory of its table. */
 export class Subscribers {
   readonly byId: Map<string, Subscriber> = new Map();
-  /** The number of subscriptions at each hub. */
+  /** The number of subscriptions at each hub. A hub is a node's main thread, where subscribers listen. */
   readonly hubs: Map<string, number> = new Map();
   /** The position of the latest event. */
   position = 0;
-  /** The notices of a commit, until its snapshot is taken. */
+  /** The notices of a commit, which wait here until the commit's snapshot has been taken. */
   unsent: Posted[] = [];
-  /** The subscriptions that the kind's `allow` has ended, until their hubs unsubscribe them. */
+  /** The ids of subscriptions that the kind's `allow` has ended. They stay here until their hubs unsubscribe them. */
   readonly revoked: Set<string> = new Set();
-  /** The serial of the latest volatile event; 0 if there has been none since the load. */
+  /** The serial number of the latest volatile event; 0 if there has been none since the agent was loaded. */
   serial = 0;
-  /** The revision up to which only its subscribers have stored the agent: see `bare-agents.ts`. */
+  /**
+   * The revision at which the agent is stored only because it has subscribers, and no call has created it: see
+   * `bare-agents.ts`.
+   */
   bareAt: number | undefined;
   #byUser: Map<string, SubscribedUser> | undefined;
 
-  /** The latest events, if there are subscribers. */
+  /** The position and serial number of the latest events; undefined if there are no subscribers. */
   get place(): EventPlace | undefined {
     return this.placeAfter({});
   }
 
-  /** The same once a transaction has committed. */
+  /** What {@link place} will be once a transaction with these events has committed. */
   placeAfter({
     events,
     volatile,
@@ -61,7 +64,10 @@ export class Subscribers {
     return serial === 0 ? { position } : { position, serial };
   }
 
-  /** The users of the subscriptions that are not revoked. Only a kind with `allow` pays for this grouping. */
+  /**
+   * The subscriptions that are not revoked, grouped by user. The grouping is built on first use, which only a kind with
+   * `allow` makes.
+   */
   get users(): Iterable<SubscribedUser> {
     if (this.#byUser === undefined) {
       this.#byUser = new Map();
@@ -80,7 +86,7 @@ export class Subscribers {
   #group(subscriber: Subscriber, isMember: boolean): void {
     if (this.#byUser === undefined || !hasUser(subscriber)) return;
     const { id, user } = subscriber;
-    // JSON cannot hold every user, such as one with a cycle.
+    // A user that cannot be encoded, such as one with a cycle, gets a separate group under the subscription's id.
     const key = attempt(() => encodeValue(user, MAX_DEPTH)) ?? id;
     const group = this.#byUser.get(key) ?? { user, ids: new Set() };
     if (isMember) group.ids.add(id);
@@ -109,21 +115,30 @@ export class Subscribers {
   }
 }
 
-/** What one transaction does to {@link Subscribers}. */
+/** The changes that one transaction makes to {@link Subscribers} when it commits. */
 export interface EventChanges {
-  /** Callers wait until their hub has the events up to here. */
+  /**
+   * The position of the transaction's last event. The caller gets its result only after its hub has the events up to
+   * here.
+   */
   position: number;
   joining?: Subscriber;
   leaving?: Subscriber;
-  /** For single hubs. They precede the events. */
+  /** Notices that each go to one hub only. They are sent before the events. */
   readonly notices: [hub: string, notice: Notice][];
   events: EventNotice[];
   eventBytes: number;
-  /** Events for all, while there is no subscriber. One may come before the action ends. */
+  /**
+   * Events emitted while the agent has no subscriber. They are kept because a subscriber may join before the action
+   * ends.
+   */
   unheard?: EventNotice[];
 }
 
-/** The volatile events of one transaction. The `position` of each is the number of its other events before it. */
+/**
+ * The volatile events of one transaction. The `position` of each counts the transaction's non-volatile events before
+ * it.
+ */
 export interface VolatileEvents {
   readonly events: EventNotice[];
   bytes: number;

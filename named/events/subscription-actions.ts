@@ -18,12 +18,12 @@ import {
   UNSUBSCRIBE,
 } from "./notices.ts";
 
-/** Subscriptions of one agent, and the size of a subscriber's user, bytes. */
+/** Maximum subscriptions of one agent, and maximum encoded bytes of a subscriber's user. */
 const MAX_SUBSCRIBERS = 100_000;
 const MAX_USER_BYTES = 8192;
-/** Subscriptions that one sweep ends, within the limit on an action's sends. */
+/** Maximum subscriptions that one sweep ends, to stay within the limit on an action's sends. */
 const SWEPT_AT_ONCE = 1000;
-/** The id of the scheduled sweep. Those of the user's calls begin at 1. */
+/** The id of the scheduled sweep. The ids of the user's scheduled calls begin at 1. */
 const SWEEP_ID = -1;
 
 type Parts = Pick<WorkerParts, "thread" | "codec" | "callMain"> & {
@@ -48,14 +48,20 @@ export class SubscriptionActions {
     return action === SWEEP ? (ctx) => this.#sweep(ctx, transaction) : undefined;
   }
 
-  /** Whether a subscription can begin while the action of `during` awaits: no hook has to take its turn. */
+  /**
+   * Whether a subscription can begin while the given transaction's action is awaiting. It cannot if `onSubscribe` has
+   * to run, which needs a turn.
+   */
   mayJoin({ activation, kind, action }: Transaction, { id }: JoinRequest): boolean {
     const hasHook =
       kind.definition.onSubscribe !== undefined && !activation.subscribers?.byId.has(id);
     return !hasHook && kind.actions.has(action);
   }
 
-  /** Begins such a subscription, which gets the action's events. Rejects with MESH_ACTION_ENDED if the action ends first. */
+  /**
+   * Begins a subscription while the action of `during` is awaiting. The subscriber gets that action's events. Rejects
+   * with MESH_ACTION_ENDED if the action ends first.
+   */
   async joinDuring(
     during: Transaction,
     header: CallHeader | undefined,
@@ -92,7 +98,8 @@ export class SubscriptionActions {
     const { id, hub, after, isRepair, formerHubs } = request;
     const { byId, position, revoked, serial } = subscribersOf(transaction);
     const known = byId.get(id);
-    // Its user may be allowed again, but must not get the events of the time between.
+    // Refuse to resume a revoked subscription. Its user may be allowed again, but must not get the events from while
+    // access was denied.
     if (revoked.has(id)) throw forbidden(activation.name);
     const isElsewhere = known !== undefined && known.hub !== hub;
     if (isElsewhere && (isRepair || formerHubs?.includes(known.hub) === false))
@@ -107,7 +114,7 @@ export class SubscriptionActions {
       const text = `${activation.name} takes ${MAX_SUBSCRIBERS} subscribers, with users of ${MAX_USER_BYTES} bytes; it has ${byId.size}, and this user has ${bytes.length}`;
       throw new MeshError("MESH_SUBSCRIBER_LIMIT", text);
     }
-    // A resumed subscription takes the user of its new login too, whose rights may differ.
+    // A resumed subscription gets the user of the new login, whose rights may differ from the old one's.
     const subscriber = { id, hub, user: codec.decode(bytes), ...(isAnonymous && { isAnonymous }) };
     const { notices } = this.#events.changesOf(transaction);
     if (known !== undefined) {
@@ -122,7 +129,8 @@ export class SubscriptionActions {
       for (const event of missed ?? []) notices.push([hub, { ...event, replayFor: id }]);
       return from;
     }
-    // From the clock, so that positions also grow across a destruction, or a restart without a data directory.
+    // Derive positions from the clock, so that they keep growing after the agent is destroyed, or after a restart
+    // without a data directory.
     const least = Math.max(position, Math.floor(wallNowMs(cell.clock) * 1000));
     const isBare = transaction.action === SUBSCRIBE && !activation.exists;
     const since = byId.size > 0 ? position : firstPosition(least, isBare);
@@ -148,7 +156,7 @@ export class SubscriptionActions {
     if (byId.size === 1) this.#scheduleSweep(transaction, undefined);
     if (skipsHook === true) return position;
     transaction.header = { user: known.user };
-    // A hook that throws must not keep the subscription for ever.
+    // If the hook throws, unsubscribe again without it, so that the subscription does not stay forever.
     transaction.fallback = [ctx.address, UNSUBSCRIBE, id, hub, true];
     await transaction.kind.definition.onUnsubscribe?.(ctx as never);
     return position;
@@ -173,7 +181,7 @@ export class SubscriptionActions {
     if (orphans.length > SWEPT_AT_ONCE) this.#scheduleSweep(transaction, 0);
   }
 
-  /** Undefined cancels the sweep. */
+  /** Schedules the periodic sweep to begin after `delayMs`, or cancels it if `delayMs` is undefined. */
   #scheduleSweep(transaction: Transaction, delayMs: number | undefined): void {
     const { schedule, cell } = transaction;
     const rest = { ...schedule, calls: schedule.calls.filter(({ id }) => id !== SWEEP_ID) };

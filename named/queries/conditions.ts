@@ -12,13 +12,16 @@ const OPERATORS = "in, gt, gte, lt, lte";
 
 type Interval = readonly [from: ByteString, to: ByteString];
 
-/** The values that one field may have: intervals in ascending order, without their ends. */
+/** The values that one field may have, as ascending intervals. Each includes `from` and excludes `to`. */
 export interface Condition {
   readonly field: string;
   readonly intervals: readonly Interval[];
 }
 
-/** Throws InvalidOptionError. An undefined value is an error, because ignoring it would select more agents. */
+/**
+ * Parses a query's `where`. Throws InvalidOptionError, also for an undefined value, because ignoring that would select
+ * more agents.
+ */
 export function parseWhere(where: unknown): Condition[] {
   if (!isPlainObject(where) || Object.keys(where).length > MAX_CONDITIONS)
     throw new InvalidOptionError(
@@ -87,7 +90,7 @@ export function rangesOf(
 }
 
 function intervalOf(label: string, operator: string, value: ByteString): Interval {
-  // The first byte is the type.
+  // A comparison matches only values of the operand's type, which is the first byte of the encoding.
   const [lowest, end] = [value[0], String.fromCharCode(value.charCodeAt(0) + 1)];
   if (operator === "gt") return [value + HIGHEST, end];
   if (operator === "gte") return [value, end];

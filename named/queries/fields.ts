@@ -12,9 +12,15 @@ const MAX_FIELDS = 16;
 const MAX_TEXT_BYTES = 1024;
 const FIELD_NAME = /^(?!#|__proto__$)\P{C}{1,64}$/u;
 
-/** A field that every indexed agent has. Its value identifies the `index` function that made the others. */
+/**
+ * An internal field that every indexed agent has. Its value is a hash of the `index` function that computed the other
+ * fields.
+ */
 export const SIGNATURE = "#";
-/** A field that the stored agents with runs have, of any kind. It is false for one that does not exist. */
+/**
+ * An internal field of every stored agent that has runs, whatever its kind. It is false if the agent is stored only for
+ * its runs.
+ */
 export const RUNS_FIELD = "#runs";
 
 /** Fields by name. */
@@ -25,11 +31,13 @@ export interface KindIndex {
   readonly signature: string;
   /** The JSON of a state's fields. Throws what `index` throws, and as {@link encodeFields} does. */
   encode(state: unknown): string;
-  /** The fields in such JSON, with the mesh's own. Those that were encoded last need no parsing. */
+  /**
+   * Parses the result of `encode`, including the internal fields. The latest result is cached, and is not parsed again.
+   */
   parse(json: string): Fields;
 }
 
-/** Undefined for a kind without `index`. */
+/** Wraps a kind's `index` function; undefined if the kind has none. */
 export function kindIndexOf(name: string, { index, version = 1 }: Kind): KindIndex | undefined {
   if (index === undefined) return undefined;
   const signature = createHash("sha256").update(`${version} ${index}`).digest("base64").slice(0, 8);
@@ -47,7 +55,9 @@ export function kindIndexOf(name: string, { index, version = 1 }: Kind): KindInd
   };
 }
 
-/** The kind under which the store has a kind's fields. A device's tags are a record of the mesh. */
+/**
+ * The kind name under which the store indexes a kind's fields. The tags of devices are indexed under a reserved name.
+ */
 export function indexedKind({ name, remote }: Pick<KindOutline, "name" | "remote">): string {
   return remote === true ? `${RESERVED_PREFIX}tags.${name}` : name;
 }
@@ -72,7 +82,7 @@ export function decodeFields(json: string): Fields {
   return fields;
 }
 
-/** Whether stored fields are those of an agent that does not exist, and only keeps runs. */
+/** Whether stored fields belong to an agent that does not exist, and is stored only for its runs. */
 export function isAbsentIn(json: string): boolean {
   return json.includes(RUNS_FIELD) && JSON.parse(json)[RUNS_FIELD] === false;
 }
@@ -87,7 +97,10 @@ export function checkedField(label: string, name: unknown): string {
   );
 }
 
-/** A value as the index has it, with U+FFFD for half a character, which `slice` can leave. Throws InvalidOptionError. */
+/**
+ * Converts a value to its indexed form. A lone surrogate, which `slice` can leave, becomes U+FFFD. Throws
+ * InvalidOptionError.
+ */
 export function scalarOf(label: string, given: unknown): Scalar {
   const value = given instanceof Date ? given.getTime() : given;
   if (value === null || typeof value === "boolean" || Number.isFinite(value))

@@ -16,7 +16,7 @@ import { anyValueOf, meets, parseWhere, rangesOf } from "./conditions.ts";
 import { checkedField, decodeFields, indexedKind, scalarOf } from "./fields.ts";
 import { type Found, inOrder, positionOf, type Query, scanIndex } from "./index-scan.ts";
 
-/** The longest that one request waits for a build, and the time that it gets beyond that, ms. */
+/** How long a worker waits for an index build before it reports progress, and the timeout of that request, ms. */
 const WAIT_MS = 500;
 const ANSWER_MS = 5000;
 
@@ -77,7 +77,10 @@ export async function* findAgents(
   if (count === 0) await checkFields(parts, outline, used);
 }
 
-/** The matches that a user may see, with the fields of the state that the rule has seen: the index may be older. */
+/**
+ * The matches that a user may see. Their fields come from the state that the `allow` rule checked, because the index
+ * may be older.
+ */
 export async function visibleMatches(
   main: NamedMain,
   outline: KindOutline,
@@ -125,7 +128,7 @@ export async function syncIndex(
           `the index of ${kind} cannot be written: ${progress.storeError}`,
         );
       if (progress !== undefined && (progress.isComplete || partial)) return;
-      // Rejects in an outage, which the worker would wait out.
+      // Probe the store, so that an outage rejects the query now. The worker would only keep waiting for the store.
       await store.names(kind, undefined, 1);
     } while (leftMs() > 0 && signal?.aborted !== true && main.isRunning);
     if (progress === undefined)
@@ -138,7 +141,8 @@ export async function syncIndex(
       `the index of ${kind} is not complete yet, after ${progress.checked} agents; retry, raise timeoutMs, or pass partial: true`,
     );
   };
-  // A worker answers for all its sectors, but the workers of other nodes are not known here.
+  // Ask each local worker once, for all its sectors. Sectors on other nodes are asked one by one, because their workers
+  // are not known here.
   const threads = Array.from(
     { length: view.topology.sectors },
     (_, sector) => view.placement[coordinatorOf(view.topology, sector)],
@@ -156,7 +160,10 @@ export function noIndex(kind: string): MeshError {
   return new MeshError("MESH_NO_INDEX", text);
 }
 
-/** A misspelt field would otherwise look like a query without matches. Rejects with InvalidOptionError. */
+/**
+ * Rejects with InvalidOptionError if the index lacks a field in `used`. A misspelt field would otherwise look like a
+ * query without matches.
+ */
 export async function checkFields(
   { store }: MainParts,
   { name, index = [] }: KindOutline,

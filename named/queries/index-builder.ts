@@ -20,7 +20,10 @@ export interface IndexBuilderParts extends Pick<WorkerParts, "thread" | "store" 
   readonly writeBehind: WriteBehind;
 }
 
-/** Gives the stored agents of one kind, in one worker's sectors, the fields of the kind's present `index`. */
+/**
+ * Brings the stored index fields of one kind up to date with the kind's current `index` function, for one worker's
+ * sectors.
+ */
 export class IndexBuilder {
   readonly #parts: IndexBuilderParts;
   readonly #kind: KindEntry;
@@ -106,11 +109,14 @@ export class IndexBuilder {
       if (this.#isStopped) return;
       if (outdated.length > 0) await store.reindex(outdated);
     }
-    // Last, so that a build that was interrupted begins again.
+    // Reindex the first page last: if the build is interrupted, the next sample is still outdated and starts it again.
     if (sample.length > 0) await store.reindex(sample);
   }
 
-  /** Those of this worker's agents whose stored fields are wrong, with the right ones. */
+  /**
+   * Of these agents, those on this worker whose stored index fields are outdated. Each is returned with its correct
+   * fields.
+   */
   async #outdated(names: readonly string[]): Promise<StoredAgent[]> {
     const { store, directory, contentsOf, thread } = this.#parts;
     const own = names.filter((name) =>

@@ -9,7 +9,10 @@ import { decodeFields, type Fields, isAbsentIn, SIGNATURE } from "./fields.ts";
 
 /** Entries in one request to the store. */
 const PAGE = 512;
-/** How far the entries of each field are counted, in rounds, until one has fewer. */
+/**
+ * Limits for counting each condition's index entries. They are tried in turn until some condition has fewer entries
+ * than the limit.
+ */
 const PROBES = [256, 8192, 262_144];
 /** Most entries that are sorted in memory. With more, the index of `orderBy` is scanned. */
 const MAX_SORTED = 8192;
@@ -20,7 +23,7 @@ export interface Query {
   readonly conditions: readonly Condition[];
   readonly orderBy: string | undefined;
   readonly reverse: boolean;
-  /** Only matches beyond this {@link positionOf}. Needs `orderBy`. */
+  /** Return only the matches after this {@link positionOf}. Requires `orderBy`. */
   readonly after: ByteString | undefined;
   readonly signal: AbortSignal | undefined;
 }
@@ -49,7 +52,7 @@ export async function* scanIndex(store: AgentStore, query: Query): AsyncGenerato
   yield inOrder(all, query);
 }
 
-/** A match's place in the order of a field, which it must have. */
+/** A sort key for a match: its value of the field `orderBy`, which it must have, followed by its key. */
 export function positionOf({ key, fields }: Found, orderBy: string): ByteString {
   return encodeScalar(fields[orderBy]) + utf8Of(key);
 }
@@ -65,7 +68,10 @@ export function inOrder(matches: Found[], { orderBy, reverse, after }: Query): F
     .map(([, found]) => found);
 }
 
-/** The condition with the fewest entries; undefined if all have very many, or `most`. */
+/**
+ * The condition with the fewest index entries; undefined if every condition reaches the largest of `PROBES` that is at
+ * most `most`.
+ */
 async function narrowest(
   store: AgentStore,
   { kind, conditions }: Query,

@@ -14,12 +14,12 @@ import { hasSchedule, readHead, scheduleIn } from "../state/record.ts";
 import { pause } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
-/** Delay of a reply that makes main ask again, ms. */
+/** Delay of the empty reply that makes main ask again, ms. */
 const AGAIN_MS = 100;
 
 /**
- * Checks as many keys as one reply can answer. That is none while the sector moves, or has to move because a state
- * needs newer code. Rejects with the store's error.
+ * Checks as many keys as fit in one reply. Checks none while the sector is moving, or has to move to a node with newer
+ * code. Rejects with the store's error.
  */
 export async function checkKeys(
   parts: Pick<WorkerParts, "thread" | "codec" | "catalog" | "store" | "directory" | "callMain">,
@@ -57,12 +57,12 @@ export async function checkKeys(
       return isOpen ? DEFERRED : null;
     } catch (error) {
       if (error instanceof NewerStateError) missing = error.feature;
-      // A state that cannot be read admits no user. A call of that agent reports why.
+      // Refuse access if the state cannot be read. A call to that agent reports the reason.
       return null;
     }
   };
   if (!directory.isOpen(sector)) return askAgain();
-  // The loaded agents first, because they may be unloaded while the store answers.
+  // Check the loaded agents first, because they may be unloaded while the store answers.
   const loaded = names.map((_, i) => verdictOf(i));
   const records = await recordsOf(
     parts,
@@ -77,14 +77,14 @@ export async function checkKeys(
   return { verdicts: verdicts.slice(0, fittingNames(texts, thread.plan.maxPayloadBytes)) };
 }
 
-/** An open run has a scheduled call that continues it. */
+/** Whether a stored agent may have an open run. Every open run has a scheduled call that continues it. */
 function mayHaveOpenRun({ codec }: Pick<WorkerParts, "codec">, record: Buffer): boolean {
   if (!hasSchedule(record)) return false;
   const { hasRuns, calls } = codec.decode(scheduleIn(record)) as ScheduleTable;
   return hasRuns === true && calls.length > 0;
 }
 
-/** The whole records of agents that are not loaded, by name. One that does not exist has none. */
+/** The whole records of agents that are not loaded, by name. Agents that do not exist are left out. */
 export async function recordsOf(
   parts: Pick<WorkerParts, "codec" | "store" | "directory">,
   names: readonly string[],

@@ -23,16 +23,22 @@ import type { Transaction } from "../transaction.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import { COMMIT_LOST, SnapshotContext } from "./snapshot-context.ts";
 
-/** Reads of one agent that are tracked at once. Further ones wait in its mailbox. */
+/** Maximum reads of one agent that run or are tracked at once. Further reads wait for a turn in the mailbox. */
 const MAX_READS = 1024;
-/** The call could not be answered during the action after all, and takes a turn. */
+/**
+ * Marks a call that could not be answered during the running action after all. It goes into the mailbox for a normal
+ * turn.
+ */
 const TOO_LATE = Symbol("too late");
 
 interface AgentReads {
-  /** The slots of reads that went into the mailbox. They may hold other messages by now. */
+  /** The slots of reads that went into the mailbox. A slot may have been reused for another message since. */
   readonly queued: Set<number>;
   running: number;
-  /** Subscriptions whose end waits in the mailbox. A call that resumes one must not pass that. */
+  /**
+   * The ids of subscriptions whose unsubscribe call waits in the mailbox. A call that resumes one of them must not
+   * overtake it.
+   */
   readonly leaving: Set<unknown>;
 }
 
@@ -47,8 +53,8 @@ type Parts = Pick<
 };
 
 /**
- * Answers `read` calls and subscriptions without a turn while an action of their agent awaits something. Otherwise they
- * take turns.
+ * Answers `read` calls and subscriptions without a turn while an action of their agent is awaiting a promise. At other
+ * times they go through the mailbox like any call.
  */
 export class ConcurrentReads {
   readonly #parts: Parts;
@@ -58,7 +64,7 @@ export class ConcurrentReads {
     this.#parts = parts;
   }
 
-  /** Takes charge of a call that has arrived; false if it is to go into the mailbox. */
+  /** Answers a newly arrived call at once if possible. Returns false if the call has to go into the mailbox. */
   take(slot: number, activation: Activation): boolean {
     const { mailboxes, turnRunner } = this.#parts.thread;
     if (mailboxes.depth[activation.row] === 0 && !turnRunner.isBusy(activation.row)) return false;
@@ -109,7 +115,10 @@ export class ConcurrentReads {
     return awaiting?.isOver === false && awaiting.cell.alive && running < MAX_READS;
   }
 
-  /** Undefined for a call that is sure to wait for its turn, and to interrupt nothing. */
+  /**
+   * Decodes the call in `slot`. Returns undefined, without decoding, if it cannot be a read, a built-in call or an
+   * interruption.
+   */
   #callIn(slot: number, { kind }: Activation): Call | undefined {
     const { view, payloadReader } = this.#parts.thread;
     const { words, bytes } = view.custody;
@@ -121,7 +130,7 @@ export class ConcurrentReads {
       const message = isWanted ? payloadReader.decodeSlot(slot) : undefined;
       return isCall(message) ? message : undefined;
     } catch {
-      // Its turn reports that.
+      // The message cannot be decoded. Its normal turn reports that.
       return undefined;
     }
   }
@@ -153,7 +162,7 @@ export class ConcurrentReads {
     const during = activation.awaiting as Transaction;
     let reply: unknown;
     reads.running++;
-    // Not within the cycle that is routing the call.
+    // Wait, so that the read does not run inside the cycle that is routing it.
     await thawed(thread);
     try {
       // A read that awaits nothing is answered at once, ahead of the next commit.

@@ -5,7 +5,10 @@ import type { Activation } from "../activation.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { Transaction } from "../transaction.ts";
 
-/** The progress that a worker keeps for suspended runs, and what each counts as at least, bytes. The oldest is dropped. */
+/**
+ * Maximum bytes of progress values that a worker keeps for suspended runs, and the minimum that each value counts as.
+ * Over the limit, the oldest value is dropped.
+ */
 const MAX_SUSPENDED_BYTES = 8 * 1024 * 1024;
 const MIN_SUSPENDED_BYTES = 256;
 
@@ -34,7 +37,7 @@ export class AgentProgress {
     this.#onChange = onChange;
   }
 
-  /** What the agent's running action or suspended run has assigned last. It is frozen. */
+  /** The last value that the agent's running action or suspended run assigned to `ctx.progress`. It is frozen. */
   of({ name, runs }: Pick<Activation, "name" | "runs">): unknown {
     const running = this.#running.get(name);
     if (running !== undefined) return running.value;
@@ -42,18 +45,24 @@ export class AgentProgress {
     return suspended?.runId === runs?.open?.id ? suspended?.value : undefined;
   }
 
-  /** The same for an operator, who needs no loaded agent. */
+  /** Like {@link of}, but by name, so that an operator can inspect an agent that is not loaded. */
   ofName(name: string): unknown {
     return (this.#running.get(name) ?? this.#suspended.get(name))?.value;
   }
 
-  /** What this attempt has assigned. A replay starts without the value that reads still get. */
+  /**
+   * The value that this transaction itself has assigned. A replayed run starts with none, although reads still get the
+   * earlier value.
+   */
   ownOf(transaction: Transaction): unknown {
     const running = this.#running.get(transaction.activation.name);
     return running?.transaction === transaction ? running.value : undefined;
   }
 
-  /** Shows a copy of `value` until the transaction commits or rolls back. Throws UnsupportedValueError. */
+  /**
+   * Publishes a copy of `value` to reads and watches until the transaction commits or rolls back. Throws
+   * UnsupportedValueError.
+   */
   set(transaction: Transaction, value: unknown): void {
     const { name } = transaction.activation;
     this.#running.set(name, { transaction, value: this.#frozenCopy(value, 0) });
@@ -62,7 +71,10 @@ export class AgentProgress {
     this.#onChange(name);
   }
 
-  /** Call it in the cycle of the transaction's commit or rollback, so that watches get both in one update. */
+  /**
+   * Clears a transaction's progress. Call it in the cycle of the commit or rollback, so that watches get both changes
+   * in one update.
+   */
   end(transaction: Transaction): void {
     const { name } = transaction.activation;
     if (this.#running.get(name)?.transaction !== transaction) return;
@@ -85,7 +97,10 @@ export class AgentProgress {
     }
   }
 
-  /** The agent has restarted or lost its row, so its action will neither commit nor roll back. */
+  /**
+   * Clears the progress of an agent that has restarted or lost its row, because its action will neither commit nor roll
+   * back.
+   */
   onEnd(activation: Activation): void {
     const transaction = this.#running.get(activation.name)?.transaction;
     if (transaction?.activation === activation) this.end(transaction);
@@ -102,7 +117,7 @@ export class AgentProgress {
     this.#suspended.delete(name);
   }
 
-  /** Not through the codec, which would copy a growing text at every assignment. */
+  /** A deep, frozen copy. It avoids the codec, which would copy a growing string at every assignment. */
   #frozenCopy(value: unknown, depth: number): unknown {
     if (typeof value === "function" || typeof value === "symbol")
       throw new UnsupportedValueError("progress", `has a ${typeof value}; assign only data`);

@@ -15,10 +15,10 @@ type Parts = Pick<WorkerParts, "thread" | "codec" | "store" | "progress">;
 /** V8's errors for a change of a frozen object. */
 const FROZEN = /read only property|not extensible|Cannot delete property/;
 
-/** A state may be any value, undefined included. */
+/** Marks a state that has not been read yet. Undefined cannot do that, because it is a valid state. */
 const UNREAD = Symbol("unread");
 
-/** Frozen states, so that a read costs what it touches. */
+/** The decoded, frozen state of each record, cached so that each read does not decode the whole state again. */
 const frozenStates = new WeakMap<Buffer, { readonly revision: number; readonly state: unknown }>();
 
 /** The `ctx` of a `read` action or a hook: what the agent has committed. */
@@ -50,7 +50,8 @@ export class CommittedContext implements ReadContext {
   get state(): unknown {
     if (this.#state === UNREAD) {
       this.#state = this.#committedState();
-      // With the state, or a read that awaits could miss both a draft and its committed result.
+      // Capture the progress together with the state. Otherwise a read that awaits could see the old state and the
+      // cleared progress.
       this.#progress = this.#parts.progress.of(this.#activation);
     }
     return this.#state;
@@ -68,7 +69,10 @@ export class CommittedContext implements ReadContext {
     throw readOnly(this.address, "assign ctx.progress");
   }
 
-  /** Undefined while no commit can come in between, because the read has the agent's turn. */
+  /**
+   * The snapshot from which tables are read. None is needed here: the read has the agent's turn, so nothing can commit
+   * meanwhile.
+   */
   protected get rows(): RowSnapshot | undefined {
     return undefined;
   }
@@ -115,7 +119,7 @@ export class CommittedContext implements ReadContext {
     const state = record
       ? this.#activation.committedState()
       : codec.clone(kind?.definition.state(key));
-    // A part that cannot be frozen must not be shared.
+    // Cache the state only if all of it could be frozen, because otherwise one read could change it for the others.
     if (freeze(state) && record && !this.#activation.tracked)
       frozenStates.set(record, { revision, state });
     return state;

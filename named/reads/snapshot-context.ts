@@ -31,8 +31,8 @@ export class SnapshotContext extends CommittedContext {
   }
 
   /**
-   * Runs a read. Returns its result, or if it awaits a promise of that or of {@link COMMIT_LOST}. Throws what the read
-   * throws, and rejects with MESH_TIMEOUT after `limitMs`.
+   * Runs a read, and returns its result. For an async read, returns a promise of the result or of {@link COMMIT_LOST}.
+   * Throws what the read throws, and rejects with MESH_TIMEOUT after `limitMs`.
    */
   static run(
     ctx: SnapshotContext,
@@ -54,7 +54,8 @@ export class SnapshotContext extends CommittedContext {
       new MeshError("MESH_TIMEOUT", `a read of ${this.address} took more than ${limitMs} ms`);
     const outcome = withDeadline(result, limitMs, late, this.#parts.thread.later);
     try {
-      // What the read has not looked at yet must not come from a later commit.
+      // Capture the state and tables now, so that the read cannot see a later commit when it looks at them after an
+      // await.
       void this.state;
       if (this.#activation.kind?.definition.tables !== undefined) void this.rows;
       const value = await outcome;

@@ -15,7 +15,7 @@ export function buffersIn(values: readonly unknown[]): Uint8Array[] {
   return buffers;
 }
 
-/** Makes the copies of those Buffers again. */
+/** Turns the plain Uint8Arrays that arrived in place of Buffers back into Buffers. */
 export function restoreBuffers(copies: readonly Uint8Array[]): void {
   for (const copy of copies) Object.setPrototypeOf(copy, Buffer.prototype);
 }

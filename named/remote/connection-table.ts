@@ -1,7 +1,7 @@
 import { nameTableBytes } from "../../actors/thread/name-table.ts";
 import type { Topology } from "../../coordination/topology/topology.ts";
 
-/** Words of a row's entry. */
+/** The offsets of the 32-bit words in a row's entry. */
 const CONNECTION = 0;
 const HASH = 1;
 const CAPABILITIES_LOW = 2;
@@ -15,9 +15,9 @@ const THREAD_BYTES = 16;
 
 /** An online device, as its row's entry describes it. */
 export interface Connection {
-  /** Above 0, and new each time that a device comes online. */
+  /** The number of the connection: above 0, and new each time that a device comes online. */
   readonly connection: number;
-  /** The hash of its name, as a signed word. */
+  /** The hash of the device's name, as a signed 32-bit integer. */
   readonly hash: number;
   /** See `DeviceSession.schedules`. */
   readonly schedules: boolean;
@@ -36,13 +36,16 @@ export function withConnectionTableBytes(topology: Topology, threads: number): n
 }
 
 /**
- * Which rows have an online device, in shared memory. Main writes the entries and the row's worker reads them, so a
- * replacement worker knows at once who is there. An entry counts only while its row has the agent with that hash.
+ * Records in shared memory which rows have an online device. Main writes the entries and the row's worker reads them,
+ * so a replacement worker knows at once which devices are online. An entry is valid only while its hash matches the
+ * row's agent.
  */
 export class ConnectionTable {
-  /** By thread: the heartbeats that it has applied to rows. Each worker writes its own. */
+  /** By thread: the number of heartbeats applied to rows. Each worker writes its own counter. */
   readonly heartbeats: Float64Array;
-  /** By thread, while the mesh stops: the messages that stay in the journal because their devices are offline. */
+  /**
+   * By thread, while the mesh stops: the number of messages that stay in the journal because their devices are offline.
+   */
   readonly deferred: Float64Array;
   readonly #words: Int32Array;
 

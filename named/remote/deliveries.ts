@@ -1,4 +1,4 @@
-/** Turns the message of a turn into what its device is sent. */
+/** Converts the message of a turn into a delivery, which is what the agent's device receives. */
 
 import { createHash } from "node:crypto";
 import { deadlineOf } from "../../actors/current-message.ts";
@@ -17,10 +17,13 @@ import { Verb } from "../calls/protocol.ts";
 
 /** Characters of an id (132 bits). */
 const ID_LENGTH = 22;
-/** A device may begin to act until this long after T, however short the window is, ms. */
+/** A device may always begin to act until this long after T, even if the operation's deadline is earlier, ms. */
 const LEEWAY_MS = 100;
 
-/** Whether a message names the agent or its kind. Its caller then expects the reply of a call. */
+/**
+ * Whether a message is a call addressed to this agent or its kind, rather than a raw message. The sender then expects a
+ * call's reply.
+ */
 export function isCallOf(message: unknown, { name, kind }: Activation): message is Call {
   if (!isCall(message) || ![kind?.name, name].includes(agentOf(message))) return false;
   const verb = actionOf(message);
@@ -49,7 +52,7 @@ export function slotDelivery(
     ...content,
     from: isOutside(topology, sender) ? undefined : addressIn(view, sender),
     urgent: Frame.priority(custody.words, at) === 3 || undefined,
-    // Like an action with `prepare` and `act`, a call runs both.
+    // A call makes the device both prepare and act, like a direct call of a `{ prepare, act }` action.
     act: content.action !== undefined,
     untilMs: Number.isFinite(deadlineMs) ? deadlineMs : undefined,
   };
@@ -68,7 +71,7 @@ export function operationDelivery(
   return { id, ...content, act, urgent, isShared: true, ...timesOf(part) };
 }
 
-/** The times of an operation's delivery. */
+/** When a device should act on an operation (`atMs`), and the latest time at which it may (`untilMs`). */
 export function timesOf(part: SectorOperation): Pick<Delivery, "atMs" | "untilMs"> {
   const { holds, arrivalMs, deadlineMs } = part;
   const atMs = holds && arrivalMs > 0 ? arrivalMs : undefined;
@@ -86,7 +89,10 @@ function contentOf(
   return { action: String(call[actionAt]), args: call.slice(actionAt + 1) };
 }
 
-/** Whether an operation was meant for the agent that had this row when its kind was listed. */
+/**
+ * Whether an operation was meant for an earlier agent in this row, because the current one got the row after the
+ * operation listed its agents.
+ */
 export function isForEarlierAgent(
   { boundMs }: Activation,
   call: Call,

@@ -30,13 +30,13 @@ export interface DeviceHostParts
   readonly shared: SharedArrayBuffer;
 }
 
-/** What a worker asks about joined agents. */
+/** A worker's interface to joined agents, which are the named agents that represent devices. */
 export interface DeviceHost {
-  /** An incarnation of any named agent begins. */
+  /** Call it when an incarnation of any named agent begins, to reset the row's device data. */
   begin(activation: Activation): void;
   /** The `receive` and `act` of a joined agent. */
   receive(activation: Activation, message: unknown, cell: AgentCell): unknown;
-  /** An agent keeps its row while its device is online, or has a cancellation to confirm. */
+  /** Whether the agent must keep its row: its device is online, or still has to confirm a cancellation. */
   isOnline(activation: Activation): boolean;
 }
 
@@ -90,7 +90,7 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
       unloader.makeRoom(full);
       directory.ensure(name);
     }
-    // The last changes may have gone to the previous worker.
+    // On the first poll, refresh every row, because the latest changes may have gone to the previous worker.
     const changed = isFirst ? Array.from(directory.activations, ({ row }) => row) : updates.changed;
     const returned = changed.filter((row) => refresh(row));
     restoreBuffers(updates.buffers);
@@ -119,7 +119,7 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
     }
   }
 
-  /** True if the row's device is online on a new connection. */
+  /** Updates a row from the connection table. Returns true if its device is online on a new connection. */
   function refresh(row: number): boolean {
     const activation = directory.at(row);
     if (activation?.kind?.outline.remote !== true) {
@@ -143,7 +143,7 @@ export function deviceHost(parts: DeviceHostParts): DeviceHost {
       const { registry } = thread.view;
       const classIndex = kind.remote?.classIndex ?? registry.class[row];
       if (classIndex !== registry.class[row]) seedProfile(registry, row, classIndex);
-      // It has nothing in the store.
+      // A device's agent has nothing in the store, so there is nothing to load.
       activation.isLoaded = true;
       rows.refresh(row);
     },

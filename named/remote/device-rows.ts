@@ -12,12 +12,17 @@ import { Beat } from "./heartbeat-ring.ts";
 const { ROW, LATENCY_MS, PROCESSING_MS, QUEUE_DEPTH, FLOATS } = Beat;
 const HAS_LATENCY = FLAG_LATENCY_MEASURED | FLAG_LATENCY_REPORTED;
 const HAS_PROCESSING = FLAG_PROCESSING_MEASURED;
-/** A longer time in a heartbeat is ignored, ms. */
+/** A latency or processing time above this in a heartbeat is ignored, ms. */
 const LONGEST_MS = 86_400_000;
-/** Weight of one heartbeat in a spread, and the first spread as a share of its time. */
+/**
+ * The weight of one heartbeat in the moving average of a time's spread, and the initial spread as a share of that time.
+ */
 const SPREAD_SHARE = 1 / 8;
 const FIRST_SPREAD = 0.15;
-/** Samples that the predictor is given from the first heartbeat: with fewer it would go by the row's class. */
+/**
+ * How many samples the predictor gets from the first heartbeat. With fewer, it would use the defaults of the row's
+ * class.
+ */
 const FIRST_SAMPLES = 3;
 
 /** Writes what is known of devices to their rows: presence, capabilities and heartbeats. */
@@ -25,9 +30,11 @@ export class DeviceRows {
   readonly #thread: NamedThread;
   readonly #names: NameTable;
   readonly #connections: ConnectionTable;
-  /** By row: the connection that it shows; 0 while its device is offline, and for any other agent. */
+  /**
+   * By row: the number of the device's connection as last applied; 0 while the device is offline, and for other agents.
+   */
   readonly #shown: Int32Array;
-  /** By row: 1 once it has shown a connection. */
+  /** By row: 1 once the device has been online. */
   readonly #wasOnline: Uint8Array;
 
   constructor(thread: NamedThread, names: NameTable, connections: ConnectionTable) {
@@ -47,22 +54,22 @@ export class DeviceRows {
     return this.#shown[row] !== 0;
   }
 
-  /** The connection that a row shows; 0 for none. */
+  /** The number of the connection of a row's device; 0 if it is offline. */
   connectionOf(row: number): number {
     return this.#shown[row];
   }
 
-  /** Whether the row's device is online, and can be sent a message before it should prepare. */
+  /** Whether the row's device is online, and accepts a timed message early, to prepare for it at a given time. */
   schedules(row: number): boolean {
     return this.isOnline(row) && this.#connections.schedules(row);
   }
 
-  /** Whether the row's device is online, and obeys `queued`. */
+  /** Whether the row's device is online, and runs deliveries marked `queued` in order, after its earlier ones. */
   queues(row: number): boolean {
     return this.isOnline(row) && this.#connections.queues(row);
   }
 
-  /** Differs after each restart of an online device; never 0. */
+  /** An id of the device's running program, which changes when the device restarts; never 0. */
   instanceOf(row: number): number {
     return this.#connections.instanceOf(row);
   }
@@ -72,7 +79,7 @@ export class DeviceRows {
     this.#connections.deferred[this.#thread.view.thread] = messages;
   }
 
-  /** Makes a device's row show its entry in the connection table. True if it showed another connection. */
+  /** Copies a device's entry from the connection table to its row. Returns true if the connection has changed. */
   refresh(row: number): boolean {
     const { view, context } = this.#thread;
     const connection = this.#connections.connectionOf(row, this.#names.hashAt(row));
@@ -93,7 +100,10 @@ export class DeviceRows {
     this.#shown[row] = this.#wasOnline[row] = 0;
   }
 
-  /** Applies `length` floats of heartbeats. Their times are estimates already, so they replace the row's. */
+  /**
+   * Applies the first `length` floats of a batch of heartbeats. Their times are already averaged, so they replace the
+   * row's values.
+   */
   absorb(batch: Float32Array, length: number): void {
     const { view, context } = this.#thread;
     const { registry } = view;
@@ -136,7 +146,10 @@ export class DeviceRows {
     this.#connections.heartbeats[view.thread] += applied;
   }
 
-  /** A device is READY for the mesh once its answer is back, so the delay is a whole round trip. */
+  /**
+   * Gives the predictor its first samples. The mesh counts a device as READY when its answer is back, so they include a
+   * whole round trip.
+   */
   #seedPredictor(row: number): void {
     const { arrivalPlanner, view } = this.#thread;
     if (arrivalPlanner.knows(row)) return;

@@ -21,13 +21,16 @@ import { OpenMessage, type OpenMessages } from "./open-messages.ts";
 import type { OperationDeliveries } from "./operation-deliveries.ts";
 import { isTopicLevel } from "./protocol.ts";
 
-/** Time for the report of an act that began at the last moment, ms. */
+/** Extra time after the deadline for a device to report an act that it began at the last moment, ms. */
 const REPORT_MS = 1000;
 /** A change of latency that is too small to matter, ms. */
 const NOISE_MS = 10;
-/** How often the mailboxes of busy devices are looked at, ms. A hook would cost every message of the mesh a test. */
+/**
+ * How often the mailboxes of busy devices are polled, ms. A hook on delivery would add a test to every message of the
+ * mesh.
+ */
 const WATCH_MS = 10;
-/** That interval is a millisecond longer for each this many busy devices, which limits its share of the thread. */
+/** The polling interval grows by 1 ms for each this many busy devices, which limits the time spent polling. */
 const WATCHED_PER_MS = 100;
 
 /** The dependencies of {@link DeviceTurns}. */
@@ -43,13 +46,13 @@ interface Wait {
   readonly activation: Activation;
   readonly cell: AgentCell;
   readonly slot: number;
-  /** The type word of its frame. */
+  /** The word of the message's frame that has its kind and flags. */
   readonly type: number;
   readonly message: OpenMessage;
   readonly part: SectorOperation | undefined;
-  /** Its caller expects the reply of a call. */
+  /** Whether the message is a call, whose sender expects a call's reply, rather than a raw message. */
   readonly isCalled: boolean;
-  /** It is the `act` turn of an operation. */
+  /** Whether this is the second turn of a timed operation, in which the device acts. */
   readonly isActing: boolean;
   end: TurnEnd | undefined;
   timer: TimerId;
@@ -58,22 +61,24 @@ interface Wait {
 }
 
 /**
- * Runs the turns of joined agents. A turn sends its message to the device and stays open until the device reports, so
- * the message stays in custody and the mailbox keeps the order. An operation that holds has two turns for one delivery:
- * the first ends with READY, and the second, at T, with the report of the act. The device may have it before either.
+ * Runs the turns of joined agents, which represent devices. A turn sends its message to the device and stays open until
+ * the device reports, so the message stays in custody and the mailbox keeps the order. An operation that waits for T
+ * ("holds") has two turns for one delivery: the first ends with READY, and the second, at T, with the report of the
+ * act. The device may get the delivery before either turn.
  *
- * An absent device and an error of its handler are no failures of the agent, so nothing here throws to the supervisor.
+ * An offline device and an error in its handler are not failures of the agent, so nothing here throws to the
+ * supervisor.
  */
 export class DeviceTurns implements TimerTarget {
   readonly #parts: DeviceTurnsParts;
   readonly #thread: NamedThread;
-  /** By row. */
+  /** The waiting turn of each row. */
   readonly #waits: (Wait | undefined)[];
   readonly #lookahead: Lookahead;
-  /** Rows whose online device a turn waits for. One whose turn has ended stays until the next look. */
+  /** Rows with a turn that waits for an online device. A row whose turn has ended is removed at the next poll. */
   #busy: number[] = [];
   readonly #isListed: Uint8Array;
-  /** The agents whose devices have messages ahead of their turns, by row. */
+  /** By row: the agents whose devices have been sent messages that are still waiting in the mailbox. */
   readonly #ahead = new Map<number, Activation>();
   #isWatching = false;
   #gateChanges = 0;
@@ -129,7 +134,7 @@ export class DeviceTurns implements TimerTarget {
     return this.#isOver(wait) ? this.#finish(wait) : this.#suspend(wait);
   }
 
-  /** The message of a turn. It is sent, unless the device has it or must not get it. */
+  /** Opens a turn's message and sends it, unless the device already has it, or it is invalid or must not run twice. */
   #open(
     { row, name, kind }: Activation,
     delivery: Delivery,
@@ -224,7 +229,10 @@ export class DeviceTurns implements TimerTarget {
     else if (depth !== wait.depth) this.#lookAhead(wait.activation);
   }
 
-  /** Returns a turn's message to the front of its queue, so that an urgent one has its turn. The device continues. */
+  /**
+   * Puts a turn's message back at the front of its queue, so that an urgent message gets a turn. The device keeps
+   * working on it.
+   */
   #interrupt({ activation, cell, slot, message, part, timer, end }: Wait): void {
     const { turnRunner, mailboxes, view, wheel } = this.#thread;
     const { row } = activation;
@@ -241,14 +249,17 @@ export class DeviceTurns implements TimerTarget {
     }
     turnRunner.cutOff(cell, false);
     end?.settleWith(() => undefined);
-    // A turn is otherwise cut off only with its incarnation.
+    // Reset the cell here, because `cutOff` is otherwise used only when the whole incarnation ends.
     cell.more.controller = undefined;
     cell.busy = false;
     view.registry.currentSinceMs[row] = 0;
     turnRunner.wake(row);
   }
 
-  /** Only a durable message still waits for an offline device, and the messages behind it cannot have a turn. */
+  /**
+   * Counts the messages that a stop leaves in the journal: durable ones that wait for an offline device, and those
+   * queued behind them.
+   */
   #countDeferred(): void {
     const { mailboxes, view } = this.#thread;
     let count = 0;
@@ -294,7 +305,10 @@ export class DeviceTurns implements TimerTarget {
       wait.timer = this.#thread.wheel.schedule(this.#dueMs(wait), this, row);
   }
 
-  /** The agent's incarnation has ended, and with it any turn. */
+  /**
+   * Drops a row's waiting turn and the messages sent ahead of their turns. Call it when the agent's incarnation has
+   * ended.
+   */
   abandon(row: number): void {
     const wait = this.#waits[row];
     if (wait !== undefined) this.#release(wait);
@@ -303,7 +317,7 @@ export class DeviceTurns implements TimerTarget {
     for (const message of messages.aheadOf(row).values()) messages.remove(row, message);
   }
 
-  /** The mesh drains, so messages no longer wait for devices that are offline. */
+  /** Call it when the mesh begins to stop. From then on, only durable messages wait for offline devices. */
   beginStop(): void {
     if (this.#isStopping) return;
     this.#isStopping = true;
@@ -332,7 +346,9 @@ export class DeviceTurns implements TimerTarget {
     return isCalled && part?.holds === false && !this.#thread.sectorCoordinator.isOpen(part);
   }
 
-  /** A durable message is not: it stays in the journal for the next start. */
+  /**
+   * Whether a stop gives up this message because its device is offline. A durable message stays in the journal instead.
+   */
   #isLeftBehind({ activation, part, type }: Wait): boolean {
     if (!this.#isStopping || this.#parts.rows.isOnline(activation.row)) return false;
     return part === undefined && (frameFlags(type) & FrameFlag.DURABLE) === 0;
@@ -341,12 +357,12 @@ export class DeviceTurns implements TimerTarget {
   /** The turn's outcome. Throws if it has run out of time. */
   #finish(wait: Wait): unknown {
     const { activation, cell, message, part, isActing } = wait;
-    // An act that has failed already is the outcome of the second turn.
+    // True if the device is READY and waits for T. If its act has already failed, the second turn reports that.
     const holds = part?.holds === true && !isActing && message.isReady;
     this.#release(wait);
-    // Without its send time, the delay is not learned.
-    // A gateway's agents prepare together, so one may be READY before its turn. A large operation does not time turns.
-    // With `skipReady`, the turn has waited for the act.
+    // Erase the send time if this delay would mislead the predictor. That is so if the agent was READY before its turn,
+    // as a gateway's agents can be because they prepare together (a large operation does not time turns, so it cannot
+    // tell). It is also so with `skipReady`, where the turn has waited for the act.
     const isUntimed =
       (wait.end === undefined && part?.has(OperationFlag.LARGE) !== true) ||
       (holds && message.hasActed && Number.isNaN(message.processingMs));
@@ -372,7 +388,10 @@ export class DeviceTurns implements TimerTarget {
     return this.#success(wait, message.value);
   }
 
-  /** An outage says nothing of the next delay. Nor does a time to prepare that allowed for congestion which is over. */
+  /**
+   * Whether a message's delay predicts later ones. It does not after a reconnect, or if its lead time allowed for
+   * congestion that has ended.
+   */
   #isTypical({ sends, latencyMs }: OpenMessage, row: number): boolean {
     const wasCongested = latencyMs > 2 * this.#thread.view.registry.latencyMs[row] + NOISE_MS;
     return sends <= 1 && !wasCongested && this.#parts.rows.isOnline(row);
@@ -380,10 +399,12 @@ export class DeviceTurns implements TimerTarget {
 
   #giveUp(wait: Wait): unknown {
     const { activation, cell, part, isCalled } = wait;
-    // A cascade is retried under the same id, and `OperationDeliveries` cancels what holds.
+    // Withdraw only untimed calls and plain messages. A cascade is retried under the same id, and `OperationDeliveries`
+    // cancels timed operations.
     if (part === undefined || (isCalled && !part.holds))
       this.#parts.messages.withdraw(activation, wait.message);
-    // A mistyped name must not count as an offline device for the whole of `idleMs`.
+    // Unload at once an agent whose device was never online, so that a mistyped name is not listed as offline for all
+    // of `idleMs`.
     if (!this.#parts.rows.wasOnline(activation.row)) activation.usedMs = Number.NEGATIVE_INFINITY;
     const signal = cell.extras?.controller?.signal;
     if (signal?.aborted === true) throw signal.reason;

@@ -10,14 +10,21 @@ import { isCallOf, slotDelivery } from "./deliveries.ts";
 import type { DeviceRows } from "./device-rows.ts";
 import type { OpenMessages } from "./open-messages.ts";
 
-/** The one-way calls that a device gets ahead of their turns, and their bytes. A client remembers 256 ids. */
+/**
+ * Maximum number and bytes of one-way calls that a device is sent ahead of their turns. A device's client remembers
+ * only 256 ids.
+ */
 const [MAX_AHEAD, MAX_AHEAD_BYTES] = [96, 256 * 1024];
-/** Entries of one priority that are looked at. Interrupted turns may have returned to the front. */
+/**
+ * How many mailbox entries of one priority are examined. The margin is for interrupted turns, which return to the
+ * front.
+ */
 const WINDOW = MAX_AHEAD + 32;
 
 /**
- * Cancels the messages that have left the mailbox without a turn, as an aborted or dropped one does. With the `cell`
- * of a waiting turn, sends the next ones. Returns whether the device has any that wait for their turns.
+ * Cancels messages that were sent ahead but have left the mailbox without a turn, because they were aborted or dropped.
+ * Given the `cell` of a waiting turn, also sends the next messages ahead. Returns whether the device still has any that
+ * wait for their turns.
  */
 export type Lookahead = (activation: Activation, cell: AgentCell | undefined) => boolean;
 
@@ -33,7 +40,10 @@ export function lookahead(
   const { mailboxes, inbox } = thread;
   const { overflow, routes } = thread.view;
 
-  /** With a `cell`, one-way calls come back from the overflow while custody has space. */
+  /**
+   * The first mailbox entries of one priority. Given a `cell`, one-way calls are loaded from the overflow while custody
+   * has space.
+   */
   function firstEntries(
     row: number,
     priority: number,
@@ -60,7 +70,7 @@ export function lookahead(
     return frameKind(overflow.typeOf(entry)) === FrameKind.TELL;
   }
 
-  /** Undefined for a message that must wait for its turn. */
+  /** The delivery for a one-way call that may be sent ahead; undefined for a message that must wait for its turn. */
   function oneWayCall(activation: Activation, entry: MessageEntry): Delivery | undefined {
     if (isOverflowed(entry) || !isTell(entry)) return undefined;
     try {
@@ -71,7 +81,7 @@ export function lookahead(
       const isAlone = delivery.urgent || messages.isAtMostOnce(activation.row, delivery);
       return isAlone ? undefined : delivery;
     } catch {
-      // Its turn makes it a dead letter.
+      // The message cannot be decoded. Its normal turn makes it a dead letter.
       return undefined;
     }
   }

@@ -7,11 +7,14 @@ import type { NamedThread } from "../thread.ts";
 import type { DeviceRows } from "./device-rows.ts";
 import type { Outgoing } from "./protocol.ts";
 
-/** Cancellations that are remembered for one device, in case it has not got them. */
+/** Maximum cancellations that are remembered for one device, to resend them after a reconnect. */
 const MAX_CANCELS = 256;
 /** A device with this many unfinished messages gets no more ahead of their turns. A client remembers 256 ids. */
 const MAX_ANNOUNCED = 128;
-/** Runs of a device's program that may begin one message. The message itself may be what ends them. */
+/**
+ * A message fails after its device has restarted this many times without finishing it, because the message may cause
+ * the crashes.
+ */
 const MAX_RUNS = 3;
 /** How long the cancellation of an untimed message waits for its device to return, ms. */
 const CANCEL_MS = 120_000;
@@ -19,29 +22,37 @@ const CANCEL_MS = 120_000;
 /** A message that a device has not finished, with what it has reported so far. */
 export class OpenMessage {
   delivery: Delivery;
-  /** The device's next open message. It has those of its next turns, and one for each operation that it holds. */
+  /**
+   * The next in the linked list of the device's open messages: those of its coming turns, and one for each timed
+   * operation.
+   */
   next: OpenMessage | undefined = undefined;
-  /** Its operation, if that holds. The message is then kept until the part closes. */
+  /**
+   * This sector's part of the message's operation, if the operation waits for T. The message is then kept until the
+   * part closes.
+   */
   part: SectorOperation | undefined = undefined;
   /** How long before T the device should prepare, ms; undefined once the message's turn has begun. */
   leadMs: number | undefined = undefined;
-  /** The latency that was taken off that lead time, ms. */
+  /** The network latency that was subtracted from `leadMs`, ms. */
   latencyMs = 0;
   /** The connection on which this delivery was last sent, and how often the message was sent. */
   connection = 0;
   sends = 0;
-  /** The latest time at which the device was ever told that it may act, ms. */
+  /** The latest deadline for acting that the device was ever sent for this message, ms. */
   toldUntilMs = 0;
-  /** The run of the device's program that it was last sent to, and the earlier runs that may have begun it. */
+  /**
+   * The instance of the device's program that last got the message, and how many earlier instances may have begun it.
+   */
   instance = 0;
   earlierRuns = 0;
-  /** Its rank in the mailbox, while the device has it ahead of its turn. */
+  /** The message's rank (arrival order) in the mailbox; set only while the device has it ahead of its turn. */
   rank: number | undefined = undefined;
-  /** A turn waits for it. */
+  /** Whether a turn is waiting for the device's report on this message. */
   hasTurn = false;
   isReady = false;
   hasActed = false;
-  /** That of the act, or else of READY. */
+  /** The value that the device reported when it acted, or else the value that it reported with READY. */
   value: unknown = undefined;
   processingMs: number = Number.NaN;
   actedMs: number = Number.NaN;
@@ -83,17 +94,18 @@ export class OpenMessage {
 }
 
 /**
- * A worker's unfinished messages to devices. They are sent again each time that their device comes online. None of this
- * has to survive the worker: its replacement runs the turns again, and a device repeats its reports for an id it knows.
+ * A worker's unfinished messages to devices. They are resent each time that their device comes online. None of this has
+ * to survive the worker: its replacement runs the turns again, and a device repeats its reports for a message id that
+ * it knows.
  */
 export class OpenMessages {
   readonly #rows: DeviceRows;
   readonly #thread: NamedThread;
   readonly #directory: Directory;
   readonly #send: (messages: Outgoing) => Promise<void>;
-  /** The oldest message of each row. An agent keeps its row while it has any. */
+  /** By row: the head of the linked list of open messages. An agent keeps its row while it has any. */
   readonly #open: (OpenMessage | undefined)[];
-  /** The T of each unconfirmed cancellation. By name and id. */
+  /** The T of each cancelled message whose device has not confirmed yet, by agent name and then message id. */
   readonly #cancels = new Map<string, Map<string, number>>();
   #outgoing: Outgoing = [];
   #isSending = false;
@@ -144,13 +156,13 @@ export class OpenMessages {
     let count = 0;
     for (let each = this.#open[row]; each !== undefined; each = each.next) count++;
     if (count >= MAX_ANNOUNCED) return;
-    // This message has the way to the device behind it by then.
+    // The lead time includes the trip to the device, which is already over when the device prepares, so subtract it.
     this.add(row, delivery, part, Math.max(leadMs / 2, leadMs - latencyMs)).latencyMs = latencyMs;
   }
 
   /**
-   * Opens a message, or updates the one with its id, and sends it unless the device has it. `leadMs` is undefined when
-   * its turn begins.
+   * Opens a message, or updates the open one with the same id, and sends it unless the device already has it. Pass
+   * `leadMs` only for a message that is sent ahead of its turn.
    */
   add(row: number, delivery: Delivery, part?: SectorOperation, leadMs?: number): OpenMessage {
     const message = this.find(row, delivery.id) ?? this.#append(row, new OpenMessage(delivery));
@@ -163,7 +175,7 @@ export class OpenMessages {
     return message;
   }
 
-  /** Gives a message the delivery that it should have, and sends that unless the device has it. */
+  /** Replaces a message's delivery, and sends the new one unless the device already has it. */
   update(row: number, message: OpenMessage, delivery: Delivery): void {
     if (delivery !== message.delivery) message.connection = 0;
     message.delivery = delivery;
@@ -194,7 +206,7 @@ export class OpenMessages {
     const { delivery } = message;
     const instance = this.#rows.instanceOf(row);
     const hasRestarted = message.instance !== 0 && message.instance !== instance;
-    // One at a time from here on, so that only the message that ends the program is counted.
+    // After a restart, send no message ahead of its turn, so that only the message that crashes the program is blamed.
     if (hasRestarted && message.rank !== undefined) return false;
     message.instance = instance;
     if (!hasRestarted || this.#thread.context.nowMs < (delivery.atMs ?? 0)) return true;
@@ -247,7 +259,10 @@ export class OpenMessages {
     if (this.#rows.connectionOf(row) !== 0) this.#queue(row, id);
   }
 
-  /** The device has got a cancellation. After T that proves nothing, because it may have acted first. */
+  /**
+   * Records that the device has confirmed a cancellation. A confirmation after T is ignored, because the device may
+   * have acted first.
+   */
   confirmCancel(name: string, id: string, nowMs: number): void {
     if (nowMs < (this.#cancels.get(name)?.get(id) ?? 0)) this.forgetCancel(name, id);
   }
@@ -266,7 +281,7 @@ export class OpenMessages {
     return this.#cancels.has(name);
   }
 
-  /** The device has come online. */
+  /** Resends a device's cancellations and open messages. Call it when the device has come online. */
   resend(row: number, name: string): void {
     const cancels = this.#cancels.get(name);
     if (this.#rows.connectionOf(row) !== 0)
@@ -275,7 +290,10 @@ export class OpenMessages {
       if (cancels?.has(message.delivery.id) !== true) this.#deliver(row, message);
   }
 
-  /** Makes the next deliveries wait if a crash could still give the message in `slot` another id. */
+  /**
+   * If a crash could still change the id of the message in `slot`, makes the next batch wait until the journal has made
+   * that id safe.
+   */
   noteSource(slot: number): void {
     this.#isUnsafe ||= this.#thread.journal?.origins.isUnsafe(slot) === true;
   }
@@ -288,7 +306,7 @@ export class OpenMessages {
     queueMicrotask(() => void this.#flush());
   }
 
-  /** One request at a time, so that batches grow when main is busy. */
+  /** Sends the queued messages to main, one request at a time, so that batches grow when main is busy. */
   async #flush(): Promise<void> {
     while (this.#outgoing.length > 0) {
       const messages = this.#outgoing;

@@ -20,22 +20,29 @@ import {
 } from "./deliveries.ts";
 import type { OpenMessages } from "./open-messages.ts";
 
-/** A cancellation is kept this long after its message has expired, for a device whose clock is slow, ms. */
+/** A cancellation is kept this long after its message has expired, in case the device's clock is slow, ms. */
 const CANCEL_MARGIN_MS = 1000;
 
-/** Share of a sector's rows that offline devices leave free, because an operation keeps them in theirs until T. */
+/**
+ * Share of a sector's rows that must stay free when offline devices are loaded, because an operation keeps them loaded
+ * until T.
+ */
 const FREE_SHARE = 1 / 16;
 
-/** What the devices of one part share. */
+/** The data that all devices share in one sector's part of an operation. */
 interface Shared {
   readonly id: string;
-  /** First for the agents that the payload does not name, then for those that it does. */
+  /**
+   * Two forms of the delivery: index 0 for agents that get the payload as a raw message, index 1 for those that get it
+   * as a call.
+   */
   readonly deliveries: Delivery[];
 }
 
 /**
- * The messages of operations to devices. A timed one is sent as soon as its agent is planned, so that the device acts
- * even if its link fails before T. From then on the device is told when T moves, and when it must not act after all.
+ * Sends the messages of operations to devices. A timed message is sent as soon as its agent is planned, so that the
+ * device acts even if its connection fails before T. Afterwards the device is told if T moves, or if the operation is
+ * cancelled.
  */
 export class OperationDeliveries implements DeviceOperations {
   readonly #thread: NamedThread;
@@ -43,7 +50,7 @@ export class OperationDeliveries implements DeviceOperations {
   readonly #messages: OpenMessages;
   readonly #shared = new WeakMap<SectorOperation, Shared>();
   readonly #startedMs: number;
-  /** The parts of one operation come together. */
+  /** Caches the latest operation's delivery id, because the parts of one operation arrive together. */
   #last = { operationId: "", id: "" };
 
   constructor(thread: NamedThread, directory: Directory, messages: OpenMessages) {
@@ -72,7 +79,7 @@ export class OperationDeliveries implements DeviceOperations {
     const { sectorCoordinator, view } = this.#thread;
     const payload = sectorCoordinator.payloadOf(part);
     const isCalled = isCallOf(payload, activation);
-    // The turn refuses it.
+    // The operation selected an earlier agent in this row, so send nothing. The agent's turn refuses it.
     if (isCalled && isForEarlierAgent(activation, payload, part)) return;
     const delivery = this.deliveryOf(part, payload, isCalled);
     const leadMs = part.arrivalMs - sendAtMs;
@@ -117,7 +124,7 @@ export class OperationDeliveries implements DeviceOperations {
     if (devices.length > 0) this.#end(part, devices, !this.#thread.sectorCoordinator.isOpen(part));
   }
 
-  /** Drops the devices' messages, and cancels those that must not be acted on. */
+  /** Drops the devices' open messages of an operation, and cancels those on which a device must not act. */
   #end(part: SectorOperation, devices: readonly Activation[], isWithdrawn: boolean): void {
     const { wheel, context } = this.#thread;
     const id = this.#sharedOf(part)?.id;
@@ -136,7 +143,7 @@ export class OperationDeliveries implements DeviceOperations {
         keptUntilMs = Math.max(keptUntilMs, toldUntilMs);
       }
       if (message?.part !== part) continue;
-      // A turn that still waits for the message removes it.
+      // If a turn still waits for the message, that turn removes it later.
       message.part = undefined;
       if (!message.hasTurn) this.#messages.remove(row, message);
     }
@@ -167,7 +174,7 @@ export class OperationDeliveries implements DeviceOperations {
     return pageOf({ agents, listedMs: context.nowMs }, from, plan.maxPayloadBytes);
   }
 
-  /** Undefined if the payload is corrupted or gone, which the agents' turns report. */
+  /** The shared data of a part. Undefined if its payload is corrupted or gone, which the agents' turns report. */
   #sharedOf(part: SectorOperation): Shared | undefined {
     let shared = this.#shared.get(part);
     if (shared !== undefined) return shared;

@@ -1,4 +1,4 @@
-/** What the hub on main and a worker tell each other about joined agents, in batches over the worker's RPC. */
+/** The batched messages about devices between a worker and the hub, which has the devices' connections on main. */
 import type { Delivery } from "../../api/named/devices.ts";
 
 /** What a worker knows of a remote kind. The join token stays on main. */
@@ -8,18 +8,24 @@ export interface RemoteKindSettings {
   readonly atMostOnce?: readonly string[] | undefined;
   /** The index of its impedance class. */
   readonly classIndex?: number | undefined;
-  /** Its actions become levels of MQTT topics. So do its keys, each as one level or as several. */
+  /** Set for MQTT devices, whose actions and keys become topic levels. Says whether a key is one level or several. */
   readonly keyLevels?: "one" | "several" | undefined;
-  /** Nothing announces its devices, so the hub is told of a message for one that is offline. */
+  /**
+   * The kind's devices do not announce themselves, so the hub is told about a message even if its device is offline.
+   */
   readonly joinsWhenCalled?: boolean | undefined;
 }
 
 // Batches are flat arrays, because copying an object between threads costs as much as a dozen numbers.
 
 /**
- * Four items for each message: its row, the connection that the row shows, the delivery or the id to cancel, and the
- * time to prepare, or 0. That time is the only part of an operation's delivery that its agents do not share.
- * The connection 0 comes with the name of a device that `joinsWhenCalled`.
+ * A flat list with four items for each message:
+ * 1. the row;
+ * 2. the number of the row's connection;
+ * 3. the delivery, or the id of a message to cancel;
+ * 4. the time to prepare, or 0. It is separate because all agents of an operation share the delivery.
+ *
+ * For an offline device of a kind with `joinsWhenCalled`, the connection is 0 and the third item is the device's name.
  */
 export type Outgoing = (number | Delivery | string)[];
 export const OUTGOING_ITEMS = 4;
@@ -28,13 +34,16 @@ export const OUTGOING_ITEMS = 4;
 export const ReportType = { READY: 0, ACTED: 1, FAILED: 2, CANCELLED: 3 } as const;
 
 /**
- * Six items for each report: its type, the row, the name's hash, the id (0 for that of the report before), the value or
- * error, and a time in ms.
+ * A flat list with six items for each report: its type, the row, the hash of the agent's name, the message's id (0
+ * repeats the previous report's id), the value or error, and a time in ms.
  */
 export type Reports = unknown[];
 export const REPORT_ITEMS = 6;
 
-/** A worker's request. A `poll` is answered with {@link Updates} once there are any, and confirms the previous ones. */
+/**
+ * A worker's request to the hub. A poll is answered as soon as there are {@link Updates}, and acknowledges the previous
+ * ones.
+ */
 export type DeviceRequest =
   | { readonly type: "poll devices"; readonly thread: number; readonly isFirst: boolean }
   | {
@@ -50,7 +59,7 @@ export interface Updates {
   /** Rows whose entry in the `ConnectionTable` has changed. */
   readonly changed: number[];
   readonly reports: Reports;
-  /** Those in the reports. */
+  /** The Buffers within `reports`, listed so that the worker can restore their class after the copy between threads. */
   readonly buffers: Uint8Array[];
   /** All capability names of the mesh, by bit. */
   readonly capabilities: readonly string[];

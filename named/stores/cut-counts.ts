@@ -17,7 +17,7 @@ export function countNamed(cut: Cut): Counts {
   }
 }
 
-/** Like {@link countNamed}, beside a running mesh. */
+/** Like {@link countNamed}, but yields to the event loop between batches, so that it does not block a running mesh. */
 export async function countNamedInSteps(cut: Cut): Promise<Counts> {
   for (const steps = countSteps(cut); ; await turnOfEventLoop()) {
     const { done, value } = steps.next();

@@ -24,9 +24,11 @@ import { readWrites } from "./row-writes.ts";
 import { bytesOf, textOf } from "./rows.ts";
 import type { StoreAccess, StoredAgent } from "./store.ts";
 
-/** The entries in chunks, which may end anywhere. Those of a large dump are read from a file at each access. */
+/**
+ * A dump's entries in chunks. An entry may span chunks. The chunks of a large dump are read from a file at each access.
+ */
 export type Dump = readonly Uint8Array[];
-/** A chunk, or where it was written. */
+/** A chunk of a dump, or the range of the file to which it was written. */
 export type DumpPart = Uint8Array | FileRange;
 
 /** The body of a large record. */
@@ -40,11 +42,11 @@ export interface StoredBody {
 export interface DumpBatch {
   readonly agents: StoredAgent[];
   readonly bodies: StoredBody[];
-  /** Agents of this or an earlier batch again, each with a page of its rows. No name occurs twice. */
+  /** Agents from this or an earlier batch, repeated with one page of their table rows each. No name occurs twice. */
   readonly pages: StoredAgent[];
 }
 
-/** The most that a dump keeps in memory if it has no file, or the disk is full, bytes. */
+/** Maximum bytes that a dump keeps in memory when it has no temporary file, or the disk is full. */
 const MAX_DUMP_BYTES: number = 1024 ** 3;
 const CHUNK_BYTES = 1024 * 1024;
 const Type = { AGENT: 1, BODY: 2, FIELDS: 3, ROWS: 4 } as const;
@@ -84,7 +86,7 @@ export class DumpWriter {
   #memoryBytes = 0;
   #fileBytes = 0;
 
-  /** `fd` is an empty file for all but the first chunks. */
+  /** `fd` is an empty file that receives the chunks once the first `IN_MEMORY_BYTES` are in memory. */
   constructor(fd?: number) {
     this.#fd = fd;
   }
@@ -119,7 +121,7 @@ export class DumpWriter {
     try {
       if (writeSync(this.#fd, bytes, 0, length, at) < length) return undefined;
     } catch {
-      // A backup to another disk has to work when this one is full.
+      // Keep the chunk in memory instead, because a backup to another disk must work even when this disk is full.
       return undefined;
     }
     this.#fileBytes += length;
@@ -201,7 +203,7 @@ function entryLength(bytes: Buffer): number {
   return HEADER_BYTES + bytes.readUInt16LE(NAME_BYTES_AT) + parts;
 }
 
-/** Adds an entry to a batch. `latest` is the agent before it. */
+/** Adds an entry to a batch. `latest` is the preceding agent, to which an entry of rows or fields belongs. */
 function readEntry(
   bytes: Buffer,
   { agents, bodies, pages }: DumpBatch,

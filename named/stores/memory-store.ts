@@ -12,16 +12,16 @@ import type { AgentSize, AgentStore, DueAgent, DueQuery, StoredAgent, Swap } fro
 
 /** Default capacity, bytes. */
 const MAX_BYTES = 1024 ** 3;
-/** Heap that an agent takes besides its bytes. */
+/** Estimated heap bytes of an agent, in addition to its record. */
 const AGENT_BYTES = 400;
-/** The same for a row, and the heap of index entries for each character of their fields. */
+/** Estimated heap bytes of a row in addition to its data, and of index entries per character of an agent's fields. */
 const ROW_BYTES = 100;
 const INDEX_BYTES_PER_CHARACTER = 10;
 
-/** Records up to this size are kept as strings, bytes. A typed array takes about 400 more. */
+/** Records up to this size are kept as strings, bytes, because a typed array costs about 400 bytes more. */
 const SMALL_BYTES = 256;
 
-/** An agent that has only a small record, as the keys of devices do. */
+/** A compact form for an agent with only a small record, such as a device's key. */
 class SmallAgent implements StoredAgent {
   readonly name: string;
   readonly hash: number;
@@ -48,17 +48,17 @@ class SmallAgent implements StoredAgent {
   }
 }
 
-/** The store of a mesh without a data directory. It lasts as long as the object, and has one writer, so no fence. */
+/** The in-memory store of a mesh without a data directory. It has only one writer, so it needs no fence. */
 export class MemoryStore implements AgentStore {
   readonly #kinds = new Map<string, Map<string, StoredAgent>>();
   readonly #scheduled = new Map<string, StoredAgent>();
-  /** By name and revision. */
+  /** The bodies of large records, by agent name and then revision. */
   readonly #bodies = new Map<string, Map<number, Uint8Array>>();
-  /** By name. */
+  /** The table rows of each agent, by agent name. */
   readonly #rows = new Map<string, SortedMap<ByteString>>();
-  /** The name of each entry. */
+  /** Maps each index entry to the name of its agent. */
   readonly #index = new SortedMap<string>();
-  /** Sorted views, dropped when they change. */
+  /** Cached sort orders, discarded when the agents change. */
   #dueOrder: StoredAgent[] | undefined;
   readonly #nameOrder = new Map<string, string[]>();
   readonly #maxBytes: number;
@@ -76,7 +76,7 @@ export class MemoryStore implements AgentStore {
     return loadUpTo(names, maxBytes, (name) => {
       const agent = this.#get(name);
       if (!(agent instanceof SmallAgent)) return agent;
-      // Getters are not copied to a worker.
+      // Return a plain object, because getters are lost in the copy to a worker.
       const { hash, revision, dueMs, record, profile } = agent;
       return { name, hash, revision, dueMs, record, profile };
     });
@@ -224,7 +224,7 @@ export class MemoryStore implements AgentStore {
   #put(given: StoredAgent): void {
     const { name, dueMs, profile } = given;
     this.#putContents(given);
-    // They may be views of a whole batch.
+    // Copy the bytes: they may be views that would keep a whole batch in memory.
     const record = given.record && new Uint8Array(given.record);
     const agent = {
       ...given,

@@ -1,7 +1,7 @@
-/** Bits of a filter: 1 MiB. With a million names, one new name in twenty is taken for a stored one. */
+/** Bits of a filter: 1 MiB. With a million names, about one new name in twenty is a false positive. */
 const BITS = 2 ** 23;
 
-/** Most names for which a filter is built. */
+/** Maximum number of stored names for which a filter is built. */
 export const MAX_FILTERED_NAMES = 2_000_000;
 
 /**

@@ -1,6 +1,6 @@
 /** Keys whose byte order is the order of their values, so that every store sorts them alike. */
 
-/** Bytes as a string with one character for each, which `<` compares and a Map can hold. */
+/** Bytes as a string with one character per byte, so that `<` compares them and they can be keys of a Map. */
 export type ByteString = string;
 
 /** The keys with `from` ≤ key < `to`: the first `limit`, or with `reverse` the last. */
@@ -27,7 +27,7 @@ export function utf8Of(text: string): ByteString {
   return PRINTABLE_ASCII.test(text) ? text : Buffer.from(text).toString("latin1");
 }
 
-/** The bytes as a parameter of a statement. */
+/** Converts the bytes to a Buffer, for a parameter of an SQL statement. */
 export function blobOf(bytes: ByteString): Buffer {
   return Buffer.from(bytes, "latin1");
 }
@@ -37,7 +37,7 @@ export function byteStringOf(blob: unknown): ByteString {
   return Buffer.from(blob as Uint8Array).toString("latin1");
 }
 
-/** Encodes a scalar. The order also holds if UTF-8 is appended. */
+/** Encodes a scalar so that byte order is value order. That order is kept if UTF-8 text is appended. */
 export function encodeScalar(value: Scalar): ByteString {
   if (value === null) return Type.NULL;
   if (typeof value === "boolean") return Type.BOOLEAN + Number(value);

@@ -1,7 +1,10 @@
-/** A batch of agents on its way to another thread, which copies three objects much faster than three for each agent. */
+/**
+ * Packs a batch of agents into a few flat arrays, which are copied to another thread much faster than objects for each
+ * agent.
+ */
 import type { StoredAgent } from "./store.ts";
 
-/** Numbers of one agent. A missing `dueMs` is NaN, and the length of missing bytes −1. */
+/** The offsets of one agent's values in `numbers`. A missing `dueMs` is NaN, and missing bytes have the length −1. */
 const HASH = 0;
 const REVISION = 1;
 const DUE_MS = 2;

@@ -1,10 +1,12 @@
 /** Loads of many agents whose records may not fit into memory together. */
 import type { StoreAccess, StoredAgent } from "./store.ts";
 
-/** The records that {@link loadEach} has in memory at a time, bytes. */
+/** Approximate maximum bytes of records that {@link loadEach} has in memory at a time. */
 const PART_BYTES = 4 * 1024 * 1024;
 
-/** Loads different agents in their order, a few MiB at a time. Rejects with the store's error. */
+/**
+ * Loads agents in the order of `names`, which must be distinct, a few MiB at a time. Rejects with the store's error.
+ */
 export async function* loadEach(
   store: Pick<StoreAccess, "load">,
   names: readonly string[],
