@@ -1,4 +1,4 @@
-/** What `inspect` shows of a named agent besides its state. It has to fit into one reply. */
+/** Collects what `inspect` shows of a named agent besides its state. The details must fit into one reply message. */
 
 import { printed } from "../../actors/inspection/printed.ts";
 import type { AgentDetails, KindOutline } from "../../api/named/named-agents.ts";
@@ -8,20 +8,23 @@ import { readSchedule } from "../schedules/schedule-rows.ts";
 import { NO_SCHEDULE } from "../schedules/schedule-table.ts";
 import { AgentTable, type TableParts } from "../tables/agent-table.ts";
 
-/** Items of each list, and characters of each value. */
+/** Maximum items shown of each list (`ITEMS`), and maximum characters shown of each value (`TEXT`). */
 const ITEMS = 10;
 const TEXT = 160;
-/** Characters of `ctx.progress`. */
+/** Maximum characters shown of `ctx.progress`. */
 const PROGRESS_TEXT = 1000;
 
-/** `ctx.progress` as an operator sees it. Of a long text that is the end, where it grows. */
+/** Formats `ctx.progress` for an operator. A long text is cut to its end, because new text is appended there. */
 export function printedProgress(progress: unknown): string {
   if (typeof progress !== "string") return printed(progress, PROGRESS_TEXT);
   if (progress.length <= PROGRESS_TEXT) return progress;
   return `…${progress.slice(1 - PROGRESS_TEXT).toWellFormed()}`;
 }
 
-/** Leaves out what the agent does not have, and what is in rows while the store fails. */
+/**
+ * The agent's indexed fields, tables, scheduled calls and running steps. Empty parts are left out, and so are parts
+ * that must be read from the store while the store is failing.
+ */
 export async function detailsOf(
   parts: TableParts,
   { tables: names = [] }: Pick<KindOutline, "tables">,

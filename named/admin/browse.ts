@@ -15,9 +15,9 @@ import { AgentTable } from "../tables/agent-table.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 
 const PAGE = 50;
-/** Characters that are shown of a value, and of a key or a row's preview. */
+/** Maximum characters shown of a value (`MAX_TEXT`), and of a key or a row's preview (`MAX_LABEL`). */
 const [MAX_TEXT, MAX_LABEL] = [2000, 200];
-/** Time that the agent's worker gets to store it, ms. */
+/** How long to wait for the agent's worker to write the agent to the store, ms. */
 const SAVE_MS = 5000;
 
 /** See `NamedAgents.browse`. */
@@ -58,7 +58,7 @@ export async function browse(
     table,
   );
   if (row !== undefined) {
-    // Not `get`, because a row's value may be undefined.
+    // Use `list` instead of `get`, which cannot tell a missing row from a row whose value is undefined.
     const [found] = await rows.list({ from: row, limit: 1 });
     if (found?.[0] !== row)
       throw new MeshError(NOT_FOUND, `${name} has no row ${JSON.stringify(row)} in ${table}`);

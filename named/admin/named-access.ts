@@ -15,8 +15,8 @@ import { outlineIn, unknownAction } from "../calls/stubs.ts";
 import { type NamedAdminParts, namedAdmin } from "./named-admin.ts";
 
 /**
- * `parts.rows` with names as addresses. A message to a name is `"action"` or `["action", ...args]`. A joined agent
- * takes any other value too.
+ * Wraps `parts.rows`, which addresses agents by registry row, so that it also accepts names (`kind:key`). A message to
+ * a name is `"action"` or `["action", ...args]`. An agent of a remote kind (a device) also accepts any other value.
  */
 export function withNames(parts: NamedAdminParts): ActorAccess {
   const { view, client, rows } = parts;

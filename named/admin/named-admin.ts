@@ -33,16 +33,16 @@ import { PendingRows } from "../tables/pending-rows.ts";
 import { MAX_RESETS } from "../turns/state-resets.ts";
 import { detailsOf } from "./agent-details.ts";
 
-/** Agents of a kind that are restarted at once. */
+/** How many agents of a kind are restarted concurrently. */
 const BATCH = 256;
 
 /** The dependencies of {@link namedAdmin}. */
 export interface NamedAdminParts {
   readonly view: ThreadView;
   readonly client: NamedClient;
-  /** Only in a mesh with remote kinds. */
+  /** Gives the clock of a device. Set only in a mesh with remote kinds. */
   readonly devices?: { clockOf(name: string): DeviceClock | undefined } | undefined;
-  /** The same actions by the addresses of rows. */
+  /** The same operator actions (`inspect`, `restart` and so on) for agents addressed by registry row, not by name. */
   readonly rows: ActorAccess;
   readonly status: StatusReader;
   incidentsOf(address: string): readonly Incident[];
@@ -59,7 +59,7 @@ export function namedAdmin(
 ): Pick<ActorAccess, "inspect" | "why" | "restart" | "kill"> {
   const { view, client, devices, rows, status, incidentsOf, assertNotFrozen } = parts;
   const codec = new StateCodec();
-  /** The agents of the latest resets, by reset id. */
+  /** For each recent reset, by its id: the names of the agents that it reset. `undo` needs them. */
   const resets = new Map<string, readonly string[]>();
 
   async function undo(address: string, resetId: string): Promise<RestartResult> {
@@ -75,7 +75,7 @@ export function namedAdmin(
     );
   }
 
-  /** The active agents of `kind:*`, or the one agent of a name. */
+  /** The names that `name` selects: all active agents of the kind for `kind:*`, or else that one agent. */
   async function selected(name: string): Promise<readonly string[]> {
     const { table, kinds } = client;
     const { name: kind } = outlineIn(kinds, kindOfName(name));
@@ -102,7 +102,10 @@ export function namedAdmin(
     return resultOf(answer, call) === true;
   }
 
-  /** The name that an address stands for; undefined outside the named rows. Throws for an unused row or a bad key. */
+  /**
+   * The name of the agent at an address, which is a name or a row's address. Undefined if the address is not that of a
+   * named agent. Throws for an unused row or an invalid key.
+   */
   function nameAt(address: string): string | undefined {
     if (isName(view, address)) {
       checkKey(keyOfName(address));
@@ -115,7 +118,10 @@ export function namedAdmin(
     throw new UnknownActorError(address, "an agent: this is an unused row for named agents");
   }
 
-  /** Undefined unless the agent had the same row before and after the look. */
+  /**
+   * Calls `look` with the address of the agent's row. Resolves to undefined if the agent is not active, or if its row
+   * changed during the call, because the result may then describe another agent.
+   */
   async function atRow<T>(name: string, look: (row: string) => Promise<T>): Promise<T | undefined> {
     const row = rowIn(view, name);
     if (row < 0) return undefined;
@@ -123,7 +129,7 @@ export function namedAdmin(
     return rowIn(view, name) === row ? found : undefined;
   }
 
-  /** An agent without a row has no measurements. */
+  /** The inspection of an agent that is not active. It has no measurements, so its figures are placeholders. */
   function unloaded(name: string): Inspection {
     const sector = sectorOfName(name, view.topology.sectors);
     const { from } = namedRowsOf(view.topology, sector);
@@ -192,7 +198,7 @@ export function namedAdmin(
     if (stored?.record === undefined) throw missing(name);
   }
 
-  /** Throws MESH_UNKNOWN_KIND. */
+  /** The error for a name that has no agent. Throws MESH_UNKNOWN_KIND if the name's kind does not exist either. */
   function missing(name: string): MeshError {
     const { remote } = outlineIn(client.kinds, kindOfName(name));
     if (keyOfName(name) === "*")
@@ -221,17 +227,18 @@ export function namedAdmin(
       const named = { kind: kindOfName(name), key: keyOfName(name), active: live !== undefined };
       const isLoaded =
         live !== undefined && !("value" in live.state && live.state.value === NOT_LOADED);
-      // While the store is down, the row still shows what the agent waits for.
+      // An active agent can be inspected while the store is down: only its state is reported as unavailable.
       const unread = (error: unknown): Partial<StoredView> => {
         if (live === undefined) throw error;
         return { state: { unavailable: thrownMessage(error, 500) } };
       };
       const stored = isLoaded ? undefined : await read(name).catch(unread);
       if (live === undefined && stored === undefined) throw missing(name);
-      // A suspended run has a scheduled call, and its worker keeps its progress.
+      // Ask the worker about a loaded agent, and also about an unloaded one with a scheduled call: that call may belong
+      // to a suspended run, whose progress the worker keeps.
       const asksWorker = isLoaded ? "value" in found.state : stored?.facts?.dueMs !== undefined;
       const details = { ...stored?.details, ...(asksWorker && (await client.details(name))) };
-      // Clusters and leads say nothing about an agent that takes any free row.
+      // Leave out the fields about the agent's position, which mean nothing for an agent that gets any free row.
       const { cluster, sector, lead, coordinator, ...own } = found;
       const clock = devices?.clockOf(name);
       return {

@@ -1,4 +1,4 @@
-/** Warns at a start about stored data that the code no longer covers, as after a rename. */
+/** Warns at start-up about stored agents and scheduled calls whose kind or action is no longer in the code. */
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { kindOfName } from "../../api/named/name.ts";
 import { namedRowsOf } from "../../coordination/topology/topology.ts";
@@ -8,11 +8,11 @@ import { readSchedule } from "../schedules/schedule-rows.ts";
 import { NO_SCHEDULE, type ScheduleTable } from "../schedules/schedule-table.ts";
 import { type DueAgent, RESERVED_PREFIX } from "../stores/store.ts";
 
-/** Agents whose schedules are checked, of those that are due first. */
+/** Maximum number of agents whose schedules are checked. The agents that are due first are checked first. */
 const MAX_SCHEDULES = 10_000;
 const PAGE = 128;
 
-/** Never rejects. It runs in the background, and ends with the mesh. */
+/** Logs the warnings. Runs in the background, ends when the mesh stops, and never rejects. */
 export async function warnOfOrphans(parts: MainParts): Promise<void> {
   const { log } = parts.main.thread.ports;
   try {
@@ -36,7 +36,7 @@ export async function warnOfOrphans(parts: MainParts): Promise<void> {
   }
 }
 
-/** The number of agents of each kind that is not exported. */
+/** For each kind that the module does not export, the number of its agents that still exist. */
 async function orphanedKinds({
   main,
   store,
@@ -45,7 +45,7 @@ async function orphanedKinds({
 }: MainParts): Promise<Map<string, number>> {
   const { plan, view } = main.thread;
   const counts = new Map<string, number>();
-  // After a crash, some agents are only in the journal, and so in rows.
+  // After a crash, some agents are in the journal but not yet in the store. Those were restored into registry rows.
   for (let sector = 0; plan.journal?.restored && sector < view.topology.sectors; sector++) {
     const { from, to } = namedRowsOf(view.topology, sector);
     for (let row = from; row < to; row++) {
@@ -60,7 +60,7 @@ async function orphanedKinds({
   return counts;
 }
 
-/** By `kind.action`: the agents that have scheduled an action that their kind lacks. */
+/** The scheduled actions that no longer exist, by `kind.action`, with the number of agents affected and one example. */
 async function orphanedActions(
   parts: MainParts,
 ): Promise<Map<string, { agents: number; example: string }>> {
@@ -88,7 +88,7 @@ async function scheduleIn(parts: MainParts, record: Uint8Array): Promise<Schedul
   try {
     return await readSchedule(parts, (await completed(parts, record))());
   } catch {
-    // It has been saved again meanwhile, or its next load reports why it cannot be read.
+    // Either the agent was saved again during the read, or it is unreadable and its next load will report why.
     return NO_SCHEDULE;
   }
 }

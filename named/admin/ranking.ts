@@ -7,12 +7,12 @@ import type { MainParts } from "../main.ts";
 import { type AgentSize, RESERVED_PREFIX } from "../stores/store.ts";
 
 const MAX_LIMIT = 1000;
-/** Agents that the store measures at a time. Other requests wait for one such page. */
+/** Agents whose sizes are read in one request to the store. Other requests to the store wait for that request. */
 const PAGE = 512;
 /** How long the sizes of a scan are reused, ms. */
 const REUSE_MS = 30_000;
 
-/** `NamedAgents.ranking`. `flush` writes this node's agents to the store. */
+/** Implements `NamedAgents.ranking`. `flush` writes this node's agents to the store. */
 export function agentRanking(
   { main, store, table, kinds }: MainParts,
   flush: () => Promise<void>,

@@ -18,7 +18,10 @@ import { KEEP_ROWS } from "../stores/row-writes.ts";
 import { PendingRows } from "../tables/pending-rows.ts";
 
 const STATUSES: readonly unknown[] = ["open", "retrying", "failed", "cancelled"];
-/** Agents in one request to the store, entries that are shown of one run, and characters of each value. */
+/**
+ * `PAGE`: agents in one request to the store. `MAX_SHOWN`: maximum history entries shown of one run. `TEXT`: maximum
+ * characters shown of each value.
+ */
 const PAGE = 64;
 const MAX_SHOWN = 1000;
 const TEXT = 200;
@@ -26,9 +29,9 @@ const TEXT = 200;
 /** The dependencies of {@link runAdmin}. */
 export interface RunAdminParts extends MainParts {
   readonly caller: Pick<Caller, "oneWay" | "expedite">;
-  /** Resolves when the store has the runs of every worker. */
+  /** Resolves when every worker has written its runs to the store. */
   sync(): Promise<void>;
-  /** What the worker of an active agent knows of it. */
+  /** Asks the agent's worker for the agent's details, such as the progress of its run. */
   details(agent: string): Promise<AgentDetails>;
 }
 
@@ -85,7 +88,7 @@ export function runAdmin(parts: RunAdminParts): Runs {
     const { type, name, id, startedMs, endedMs, attempts, order, error, bytes, value } = entry;
     const thrown = error && errors.decode(error);
     let result = bytes === undefined ? value : codec.decode(bytes);
-    // The reply of a call wraps its result.
+    // The stored reply of a call or read has its value in the field `result`.
     if (bytes !== undefined && (type === "call" || type === "read")) result = Object(result).result;
     const text =
       thrown instanceof Error ? `${thrown.name}: ${thrown.message}` : printed(thrown, TEXT);
@@ -130,18 +133,18 @@ export function runAdmin(parts: RunAdminParts): Runs {
 
     async show(agent: string, id: string): Promise<RunDetails> {
       const { record, call, entries: all } = await rowsOf(agent).load(await find(agent, id));
-      // It has ended meanwhile.
+      // The run ended between `find` and `load`.
       if (call === undefined) throw notFound(agent, id);
       const byPosition = new Map(all.map((entry) => [entry.position, entry]));
       const depthOf = ({ parent }: Entry): number =>
         byPosition.has(parent) ? 1 + depthOf(byPosition.get(parent) as Entry) : 0;
-      // The entries inside a model's answer are its events.
+      // Hide the children of a model request: they are only the events of its streamed answer.
       const entries = all.filter(({ parent }) => byPosition.get(parent)?.type !== "model");
       const { address } = fieldsOf(call.header);
       const { progress }: AgentDetails = record.status === "open" ? await parts.details(agent) : {};
       return {
         ...summaryOf(agent, record),
-        // One line, because it is part of a title.
+        // Print the arguments on one line, because they are shown in the run's title.
         args: printed(call.args, TEXT).replace(/\n\s*/g, " "),
         ...(address !== undefined && { caller: address }),
         ...(progress !== undefined && { progress }),
@@ -153,7 +156,8 @@ export function runAdmin(parts: RunAdminParts): Runs {
 
     async cancel(agent: string, id: string): Promise<void> {
       const record = await find(agent, id);
-      // It is compensating. By its turn it may have failed, and would then be deleted.
+      // The run is already cancelled and is compensating. Do not send a second cancel: the run may have failed by the
+      // time that cancel is handled, and cancelling a failed run deletes it.
       if (record.status === "open" && record.isCancelled) return;
       await send(agent, record, CANCEL);
     },

@@ -7,7 +7,7 @@ import { DESTROYED, UNLOADED } from "../calls/protocol.ts";
 import type { Outcomes } from "./all-result.ts";
 import type { GroupCall } from "./group-calls.ts";
 
-/** Runs a call of `all`, with reports if it asks for them. */
+/** Runs a call of `all`. If the call has an `onProgress` option, reports progress to that callback meanwhile. */
 export function runWithProgress(
   later: Scheduler,
   call: GroupCall,
@@ -25,7 +25,7 @@ export function runWithProgress(
   );
 }
 
-/** The counts of `selected` agents, of which those in `outcomes` have ended. */
+/** The progress of an `all` that has selected `selected` agents. `outcomes` has the agents that have finished. */
 export function countOutcomes(selected: number, outcomes: Outcomes): AllProgress {
   const counts = { selected, ready: 0, failed: 0 };
   for (const { status } of outcomes.values())
@@ -33,7 +33,7 @@ export function countOutcomes(selected: number, outcomes: Outcomes): AllProgress
   return counts;
 }
 
-/** The counts of an operation that gathers answers. */
+/** The progress of an `all` that was sent as one scatter-gather operation, from the answers gathered so far. */
 export function countGathered(gather: Gather): AllProgress {
   let selected = gather.selected + gather.leftOut;
   let failed = 0;

@@ -1,4 +1,6 @@
-/** Builds the result of `all`, by key, from that of its operation, which is by row. */
+/**
+ * Builds the result of `all`, which lists agents by key, from its operation's result, which lists them by registry row.
+ */
 
 import { inspect } from "node:util";
 import type { AgentValues } from "../../actors/operations/orchestrator/agent-values.ts";
@@ -21,7 +23,7 @@ import { largeOutcomeOf } from "../calls/large-results.ts";
 import { DESTROYED, UNLOADED } from "../calls/protocol.ts";
 import type { Roster } from "./roster.ts";
 
-/** Outcomes by key. */
+/** The outcome of each agent, by the agent's key. */
 export type Outcomes = Map<string, AllOutcome<unknown>>;
 
 const NO_AGENTS: QuorumDecision = Object.freeze({
@@ -33,10 +35,13 @@ const NO_AGENTS: QuorumDecision = Object.freeze({
   transitCount: 0,
 } as const);
 
-/** No result came in time, whether or not the action has begun. */
+/** The outcome of an agent that did not answer in time. Its action may or may not have begun. */
 export const TRANSIT: AllOutcome<never> = Object.freeze({ status: "transit" });
 
-/** The outcome for an error. The error itself is its hidden `cause`, from which a server decides what a client sees. */
+/**
+ * The outcome of an agent whose call failed. The original error is kept in the non-enumerable `error.cause`, which a
+ * server uses to decide how much of the error a client may see.
+ */
 export function failedOutcome(cause: unknown): AllOutcome<never> {
   const { code, name, message } = describeError(cause);
   const data = isRefusal(cause) ? cause.data : undefined;
@@ -44,15 +49,17 @@ export function failedOutcome(cause: unknown): AllOutcome<never> {
   return { status: "failed", error: Object.defineProperty(error, "cause", { value: cause }) };
 }
 
-/** The outcomes of the agents that an operation was for. Nothing is built for a ready agent until it is read. */
+/**
+ * The outcomes of the agents that an operation was sent to. The outcome of a ready agent is built only when it is read.
+ */
 export class RowOutcomes {
   readonly #roster: Roster;
   readonly #gather: Gather;
   readonly #values: AgentValues;
-  /** Of the agents that are not ready, by row; undefined for one that turned out to be destroyed. */
+  /** The outcomes of the agents that are not ready, by row. The value is undefined for an agent that was destroyed. */
   readonly #others = new Map<number, AllOutcome<unknown> | undefined>();
 
-  /** `gather` has ended, and has gathered answers. */
+  /** `gather` must be a finished operation that collected the agents' answers (`gather.values` is set). */
   constructor(roster: Roster, gather: Gather, skips: readonly Skip[]) {
     this.#roster = roster;
     this.#gather = gather;
@@ -71,7 +78,7 @@ export class RowOutcomes {
     return this.#roster.size - this.#others.size;
   }
 
-  /** The outcomes of the rest. */
+  /** The outcomes of the agents that are not ready; undefined for an agent that was destroyed. */
   get others(): Iterable<AllOutcome<unknown> | undefined> {
     return this.#others.values();
   }
@@ -81,15 +88,15 @@ export class RowOutcomes {
     const refusal = has(ProgressMap.FAILED) ? this.#gather.refusals.get(row) : undefined;
     const others = this.#others;
     if (refusal?.code === DESTROYED) others.set(row, undefined);
-    // An empty row counts as a stopped agent.
+    // The operation reports a row whose agent has been unloaded as a "stopped" agent.
     else if (refusal?.code === UNLOADED || reason === "stopped")
-      // An agent that has lost its row with its node must count against the quorum.
+      // If the agent lost its row because its node was lost, report TRANSIT, so that it counts against the quorum.
       others.set(row, share?.carried ? TRANSIT : { status: "skipped", reason: "unloaded" });
     else if (reason !== undefined) others.set(row, { status: "skipped", reason });
     else if (refusal?.dataText !== undefined)
       others.set(row, failedOutcome(errorIn(dataOf(refusal) as ErrorReply)));
     else if (refusal !== undefined) others.set(row, { status: "failed", error: refusal });
-    // A READY agent without a value is prepared, but has not finished the action.
+    // The agent has no result: it failed, or it has not finished the action (it may be READY, but only prepared).
     else if (!this.#values.has(row)) {
       const message = "the agent crashed or could not be given the call";
       others.set(
@@ -101,7 +108,7 @@ export class RowOutcomes {
     }
   }
 
-  /** Replaces the results that were too large for a message. One that cannot be fetched makes its agent failed. */
+  /** Fetches the results that were too large for a message. If a fetch fails, that agent's outcome becomes "failed". */
   async fetchLarge(fetch: (name: string, reply: LargeReply) => Promise<unknown>): Promise<void> {
     const fetches: Promise<unknown>[] = [];
     this.#roster.forEach((row, key) => {
@@ -131,7 +138,7 @@ export class RowOutcomes {
     for (const [sector, { rows, keys }] of this.#roster.sectors.entries()) {
       const share = shares.get(sector);
       const times = plan.arrivalMs > 0 ? share?.rows : undefined;
-      // Timing rows are by place among the agents addressed.
+      // `times` has one entry for each addressed agent, in row order, so `place` counts only the addressed agents.
       let place = 0;
       for (const [i, row] of rows.entries()) {
         const isAddressed = share?.addresses(row % share.agents) === true;
@@ -149,8 +156,8 @@ export class RowOutcomes {
 }
 
 /**
- * Counts the outcomes and decides the quorum. `unsent` has the agents that the operation was not for.
- * `rows` and `operation` are undefined if there was no agent to send to.
+ * Counts the outcomes and decides the quorum. `unsent` has the outcomes of the agents that the operation was not sent
+ * to. `rows` and `operation` are undefined if there was no agent to send to.
  */
 export function allResult(
   unsent: Outcomes,

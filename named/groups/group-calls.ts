@@ -1,4 +1,7 @@
-/** The handles of `all`, `every` and `delegate`, and the requests that their calls become. Only main can carry those out. */
+/**
+ * The handles of `all`, `every` and `delegate`, and the requests that their methods send. Only main runs those
+ * requests.
+ */
 
 import type { OnCounting } from "../../actors/operations/orchestrator/progress-reports.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
@@ -22,39 +25,47 @@ const OPTIONS: Readonly<Record<Verb, readonly string[]>> = {
 const BOOLEANS: readonly string[] = ["stored", "forecast", "idempotent"];
 const CALLBACKS: readonly string[] = ["onTick", "onOverrun", "onError", "onProgress"];
 
-/** What makes a call of `all` one tick of `every`. */
+/** The extra fields of a call of `all` that is one tick of `every`. */
 export interface TickCall {
   /** T, ms of the mesh clock. */
   readonly dueMs: number;
-  /** Whether the agent in a row has not finished an earlier tick, and is left out. */
+  /** Whether the agent in `row` is still running an earlier tick. Such an agent is left out of this tick. */
   isBehind(row: number): boolean;
-  /** Gets the keys of those agents, if there are any. */
+  /** Called with the keys of the agents that `isBehind` left out, if there are any. */
   onBehind(keys: readonly string[]): void;
-  /** Called when the tick is sent, with a test for the rows that have yet to finish it. */
+  /**
+   * Called when the tick is sent. `isPending` tells, then and later, whether a row's agent has yet to finish the tick.
+   */
   onScatter(isPending: (row: number) => boolean): void;
 }
 
-/** A call of all agents of a kind, or of the best one. */
+/** A call of every agent of a kind (`all`), or of the best agent of a kind (`delegate`). */
 export interface GroupCall {
   readonly verb: "all" | "delegate";
   readonly kind: string;
   readonly action: string;
   readonly args: readonly unknown[];
   readonly options: { readonly signal?: AbortSignal };
-  /** The calling agent. It is left out, because it cannot take a turn while it waits. */
+  /**
+   * The name of the calling agent. It is not called itself, because it cannot take a turn while it waits for the
+   * result.
+   */
   readonly caller?: string;
-  /** The user that calls. */
+  /** The user on whose behalf the call is made. */
   readonly origin?: GroupOrigin;
   readonly tick?: TickCall;
-  /** Set if the call has an `onProgress`. */
+  /** Called with a function that reads the current counts. Set only if the call has an `onProgress` option. */
   readonly onCounting?: OnCounting;
-  /** From a run: the idempotency key that each agent gets. */
+  /** Set if a run makes the call: the idempotency key that is sent to each agent. */
   readonly key?: string;
-  /** From a run that repeats an `all`: the keys that were selected the first time, whose agents are loaded if need be. */
+  /**
+   * Set if a run repeats an `all`: the agent keys that were selected the first time. Unloaded agents among them are
+   * loaded.
+   */
   readonly keys?: readonly string[];
-  /** From a run's `all`: the result is the keys of the selected agents, which are not called. */
+  /** Set by a run's `all`: resolve to the keys of the selected agents, without calling them. */
   readonly onlySelects?: boolean;
-  /** From a run's `delegate`: the result is the name of the best agent, which is not called. */
+  /** Set by a run's `delegate`: resolve to the name of the best agent, without calling it. */
   readonly onlyChooses?: boolean;
 }
 
@@ -97,7 +108,7 @@ export function groupHandle(
   }
   const { user: _, ...own } = Object.fromEntries(given);
   const origin = "user" in options && { origin: userOf({ user: options.user }) };
-  // With a T, the time after it is limited by `windowMs`.
+  // The kind's `timeoutMs` applies only to calls without a T. For a call with a T, `windowMs` limits the wait after T.
   const hasT = verb === "every" || (own.at ?? "now") !== "now";
   if (!hasT && timeoutMs !== undefined) own.timeoutMs ??= timeoutMs;
   const call = (action: string, args: unknown[]): unknown => {

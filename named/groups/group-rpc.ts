@@ -6,14 +6,17 @@ import type { GroupCall, TaskCall } from "./group-calls.ts";
 type Call = GroupCall | TaskCall;
 type Reply = { readonly value?: unknown; readonly error?: ErrorDetails };
 
-/** A call under an id, or without `call` the abort of the one with that id. */
+/** A worker's request to main. With `call`, it starts that call under `id`. Without `call`, it aborts the call `id`. */
 export interface GroupRequest {
   readonly type: "group";
   readonly id: string;
   readonly call?: Call;
 }
 
-/** The worker's end, over a function that calls {@link groupServer}. Rejects with the reason of an abort. */
+/**
+ * Runs a group call from a worker. `send` delivers a request to main's {@link groupServer}. Rejects with the call's
+ * error, or with the signal's reason if the call is aborted.
+ */
 export async function callMain(
   send: (request: GroupRequest) => Promise<unknown>,
   id: string,
@@ -43,7 +46,9 @@ export async function callMain(
   }
 }
 
-/** Main's end. It never rejects: an error is part of the reply. */
+/**
+ * Makes main's handler for the requests of {@link callMain}. The handler never rejects: it returns errors in the reply.
+ */
 export function groupServer(
   run: (call: Call) => Promise<unknown>,
 ): (request: GroupRequest) => Promise<Reply> {

@@ -37,15 +37,23 @@ import { callMatches } from "./matched-calls.ts";
 import { Roster } from "./roster.ts";
 
 const QUORUM = 0.95;
-/** Longer than for other operations: an agent that has not begun by its end never runs the action. */
+/**
+ * The default `windowMs` of `all`, ms. It is longer than that of other operations, because an agent that has not begun
+ * the action when the window ends never runs it.
+ */
 export const WINDOW_MS = 5000;
-/** With less time than this, a T could pass while its operation is planned, ms. */
+/**
+ * A tick with less time than this until its T runs at once, ms, because T could pass while the operation is planned.
+ */
 const MIN_LEAD_MS = 1;
-/** Names in one page of the store, which are also loaded together. */
+/** How many names are read from the store in one request, and how many agents are loaded concurrently. */
 const PAGE = 1000;
-/** The stored agents that a run's `delegate` loads if none is active. */
+/** How many stored agents a run's `delegate` loads as candidates if the kind has no active agent. */
 const CANDIDATES = 32;
-/** How long `stored` keeps a kind loaded if its caller dies, ms. */
+/**
+ * Duration of the lease that keeps a kind's agents loaded during an `all`, ms. It expires only if the caller dies or
+ * takes longer.
+ */
 const LEASE_MS = 120_000;
 
 const OFFLINE = Object.freeze({ status: "skipped", reason: "offline" } as const);
@@ -71,7 +79,7 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
     const { kind, caller, tick } = call;
     const options = call.options as AllOptions | AllForecastOptions;
     const startedMs = clock.nowMs();
-    // Checked now, so that a wrong option loads no agent and is reported for a kind without agents too.
+    // Check the options first, so that a wrong option loads no agent, and is reported even if the kind has no agents.
     checkAllOptions(options, startedMs);
     const hasT = tick !== undefined || (options.at ?? "now") !== "now";
     options.signal?.throwIfAborted();
@@ -90,7 +98,7 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
       return allResult(outcomes, undefined, undefined, thresholds, clock.nowMs() - startedMs);
     }
     const isMeant = (name: string): boolean => keys?.has(keyOfName(name)) !== false;
-    // Before the lease, so that agents of the kind can still give up their rows and their memory.
+    // Load before taking the lease, which would keep other agents of the kind from being unloaded to make room.
     if (loads && (keys !== undefined || isOneByOne)) {
       const active = isOneByOne ? await selections.roster(kind) : new Roster(kind, [], []);
       await loadAll(await inactiveOf(kind, active, keys), new Map(), options);
@@ -101,7 +109,8 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
     const outcomes: Outcomes = new Map();
     let scattered: Scattered;
     try {
-      // With the lease first, every agent is in this roster or already in the store.
+      // Take the lease before reading the store. No agent is unloaded after that, so each is in this roster or in the
+      // store.
       const fleet = isRemote
         ? await selections.devices(kind, (name) => hasT && isMeant(name))
         : undefined;
@@ -134,8 +143,10 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
   }
 
   /**
-   * The keys that `where` and the caller's permissions leave; undefined if the call is for all agents.
-   * With `deferred`, those that only their open run can judge are among them, and are added to it.
+   * The keys of the agents that match `where` and that the calling user may call; undefined if the call is for all
+   * agents.
+   * For some agents, only their open run can decide whether the user may call them. If `deferred` is given, their keys
+   * are included in the result and also added to `deferred`.
    */
   async function keysOf(call: GroupCall, deferred?: Set<string>): Promise<Set<string> | undefined> {
     const { kind, action, args, options, origin } = call;
@@ -146,7 +157,8 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
     if (where === undefined && !isRestricted && !call.onlySelects) return undefined;
     const keys = new Set<string>();
     if (where !== undefined) {
-      // As the user, or the filter would reveal fields that `find` does not show.
+      // Search as the calling user. Otherwise the filter would reveal the values of fields that `find` hides from that
+      // user.
       const matches = findAgents(parts, outline, where, signal ? { signal } : {}, origin);
       for await (const { key } of matches) keys.add(key);
     } else {
@@ -172,7 +184,10 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
     } while (page.length === PAGE);
   }
 
-  /** The stored agents, or those of `keys`, that are not active. Throws MESH_TOO_MANY_AGENTS if a sector has too few rows for its agents. */
+  /**
+   * The names of the agents to load: those with `keys`, or else all stored agents of the kind, without the active ones.
+   * Throws MESH_TOO_MANY_AGENTS if a sector has too few rows to keep all of them active.
+   */
   async function inactiveOf(
     kind: string,
     roster: Roster,
@@ -197,7 +212,10 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
     return inactive;
   }
 
-  /** Gives each agent the outcome that it has unless the operation reaches it. */
+  /**
+   * Loads the agents. Puts a provisional outcome for each into `outcomes` ("unloaded", or the error of its load), which
+   * applies if the operation does not reach that agent.
+   */
   async function loadAll(
     names: string[],
     outcomes: Outcomes,
@@ -247,7 +265,7 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
       roster.size === 0
         ? undefined
         : await main.ingress.scatterGather({ ...operation, payload }, gather).catch((error) => {
-            // A fleet that is offline is a result, as a part of it is.
+            // If every device is offline, return a normal result instead of an error, as when only some are offline.
             if (error?.skippedBy?.offline !== roster.size) throw error;
             return undefined;
           });
@@ -277,7 +295,7 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
   async function delegate(call: GroupCall): Promise<unknown> {
     const { kind, action, args, options, caller } = call;
     let roster = withoutCaller(await selections.roster(kind), caller);
-    // A restart unloads every agent, which must not become a run's outcome.
+    // After a restart no agent is active. Load some, or the run would store "no active agent" as this step's outcome.
     if (roster.size === 0 && call.onlyChooses) {
       await loadAll(
         [...(await parts.store.names(kind, undefined, CANDIDATES))],
@@ -320,13 +338,19 @@ export function checkAllOptions(options: Omit<AllOptions, "forecast">, nowMs: nu
   planGather(gather, QUORUM);
 }
 
-/** Whether an outcome comes from the action. Any other outcome could reveal an agent to a user that `allow` refuses. */
+/**
+ * Whether the outcome proves that the action ran, and so that `allow` admitted the user. Any other outcome must be
+ * hidden, because it could reveal an agent to a user whom `allow` refuses.
+ */
 function showsAdmission(outcome: AllOutcome<unknown> | undefined): boolean {
   if (outcome?.status === "failed") return !outcome.error.code.startsWith("MESH_");
   return outcome?.status === "ready";
 }
 
-/** The options of a tick. Its T is a delay, so that it does not follow the wall clock. A late tick runs at once. */
+/**
+ * The options of a tick that is due in `leftMs`. T is given as a delay, so that a change of the wall clock does not
+ * move it. A late tick runs at once.
+ */
 function dueIn(leftMs: number, options: AllOptions): AllOptions {
   if (leftMs >= MIN_LEAD_MS) return { ...options, at: `in ${leftMs.toFixed(3)}ms` };
   return { ...options, timeoutMs: options.windowMs ?? WINDOW_MS };
@@ -355,7 +379,7 @@ function withoutBehind(roster: Roster, tick: TickCall, outcomes: Outcomes): Rost
   return rest;
 }
 
-/** The options of `all` as those of a scatter-gather, which still lacks its payload and selection. */
+/** Converts the options of `all` to those of a scatter-gather. The caller adds the payload and the selection. */
 function settingsOf(options: Omit<AllOptions, "forecast">): [Operation, GatherOptions] {
   const { at = "now", readyBy = 0.95, priority = 1, quorum = QUORUM, quorumOf, signal } = options;
   const { windowMs = WINDOW_MS, timeoutMs = at === "now" ? CALL_TIMEOUT_MS : undefined } = options;

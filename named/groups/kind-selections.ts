@@ -15,15 +15,18 @@ import type { MainParts, NamedMain } from "../main.ts";
 import { type KindLister, kindLister, type Listed, type Listing } from "./listing.ts";
 import { Roster } from "./roster.ts";
 
-/** Time that a sector gets to list its agents, ms. */
+/** How long to wait for a sector to list its agents, ms. */
 const LIST_MS = 5000;
-/** Time that it gets to give rows to offline devices, ms. The operation can do without them. */
+/**
+ * How long to wait for a sector to give registry rows to offline devices, ms. After that, the operation continues
+ * without them.
+ */
 const LOAD_MS = 1000;
 
-/** The devices of a remote kind that have keys, by name. */
+/** The names of a remote kind's enrolled devices, which are the devices that have been given an access key. */
 export interface Enrolment {
   readonly valid: ReadonlySet<string>;
-  /** Revoked or forgotten. Their rows may outlast their keys. */
+  /** Devices that were revoked or forgotten. Such a device may still have a registry row for a while. */
   readonly removed: ReadonlySet<string>;
   /** Only for a kind with `mqtt`, whose devices enrol by a presence message. */
   readonly listMqtt?: () => MqttDeviceStatus[];
@@ -38,7 +41,7 @@ export interface EnrolmentSource {
 /** The enrolled devices of a kind. */
 export interface Fleet {
   readonly roster: Roster;
-  /** The names of those that have no row, and so are offline. */
+  /** The names of the enrolled devices that have no registry row, and so are offline. */
   readonly offline: readonly string[];
 }
 
@@ -47,11 +50,14 @@ export class KindSelections implements NamedSelections {
   readonly #main: NamedMain;
   readonly #list: KindLister;
   readonly #kinds: () => readonly KindOutline[];
-  /** By kind, its latest roster. Only the rows on other nodes are used. */
+  /** The latest roster of each kind. It is used only for sectors on other nodes; local sectors are read directly. */
   readonly #rosters = new Map<string, Roster>();
-  /** By remote kind, as of its latest selection. */
+  /** For each remote kind, its revoked or forgotten devices at the time the kind was last listed. */
   readonly #removed = new Map<string, ReadonlySet<string>>();
-  /** The devices without rows, as of a roster. An enrolment is a new object after each change. */
+  /**
+   * Caches the names of the devices without a row, and the roster they were computed from. Each change of an enrolment
+   * makes a new `Enrolment` object, which invalidates the entry.
+   */
   readonly #offline = new WeakMap<Enrolment, { roster: Roster; names: string[] }>();
   readonly #enrolments: EnrolmentSource | undefined;
 
@@ -105,8 +111,8 @@ export class KindSelections implements NamedSelections {
   }
 
   /**
-   * Lists a kind. With a `lease`, no agent of it is unloaded until the lease ends. Rejects with MESH_SECTOR_SILENT if
-   * a sector does not answer, because its agents could not even be counted.
+   * Lists the active agents of a kind. With a `lease`, no agent of the kind is unloaded until the lease ends. Rejects
+   * with MESH_SECTOR_SILENT if a sector does not answer, because the list would be incomplete.
    */
   async roster(kind: string, lease?: ListNamedRequest["lease"]): Promise<Roster> {
     const listings = await Promise.all(
@@ -129,8 +135,9 @@ export class KindSelections implements NamedSelections {
   }
 
   /**
-   * Lists a remote kind with all its enrolled devices. Offline ones that `needsRow` get one if their sector can spare
-   * it, so that they take part if they return. Rejects like {@link roster}, and with MESH_STORE.
+   * Lists a remote kind with all its enrolled devices. An offline device for which `needsRow` is true gets a registry
+   * row if its sector has one to spare, so that the device takes part if it reconnects. Rejects like {@link roster},
+   * and with MESH_STORE.
    */
   async devices(kind: string, needsRow: (name: string) => boolean): Promise<Fleet> {
     const enrolment = await this.#enrolments?.enrolmentOf(kind);
@@ -173,7 +180,10 @@ export class KindSelections implements NamedSelections {
     );
   }
 
-  /** The devices of a sector that may act on an aborted operation. Rejects with MESH_SECTOR_SILENT. */
+  /**
+   * The devices of a sector that the abort of an operation has not reached, so they may still act. Rejects with
+   * MESH_SECTOR_SILENT.
+   */
   async unreached(operationId: string, sector: number): Promise<string[]> {
     const { agents } = await this.#request({
       verb: "list-unreached",

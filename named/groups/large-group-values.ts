@@ -10,13 +10,18 @@ import { outlineIn } from "../calls/stubs.ts";
 import type { MainParts } from "../main.ts";
 import { type GroupCall, groupHeader, type TaskCall } from "./group-calls.ts";
 
-/** What an operation's payload has for each sector, and besides its call, bytes. */
+/**
+ * Bytes that an operation's payload needs besides the call: `SECTOR_BYTES` for each sector, and `PAYLOAD_BYTES` once.
+ */
 const SECTOR_BYTES = 9;
 const PAYLOAD_BYTES = 64;
 
 type RunGroup = (call: GroupCall | TaskCall) => Promise<unknown>;
 
-/** Makes `run` take large arguments: the store has one copy for all agents while the call lasts. */
+/**
+ * Wraps `run` so that it accepts arguments too large for a message. One copy of them is kept in the store during the
+ * call, and all agents read that copy.
+ */
 export function withLargeArguments(
   { main: { thread }, kinds }: MainParts,
   sender: ArgumentSender,
@@ -35,7 +40,7 @@ export function withLargeArguments(
   };
 }
 
-/** The value that a reply of `agent` stands for. Rejects with MESH_CALL_UNCERTAIN. */
+/** Fetches a result that was too large for `agent` to send in its reply. Rejects with MESH_CALL_UNCERTAIN. */
 export async function fetchValue(
   { main, codec, fetchResult }: MainParts,
   agent: string,

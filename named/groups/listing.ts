@@ -11,12 +11,12 @@ import { fittingNames } from "../calls/name-batches.ts";
 import type { NamedThread } from "../thread.ts";
 import { type SectorAgents, withoutAgents } from "./roster.ts";
 
-/** The agents of one kind in one sector, as a reply carries them. */
+/** The agents of one kind in one sector, in the form in which a worker sends them to main. */
 export interface Listing {
   readonly agents: readonly (readonly [row: number, name: string])[];
-  /** A time at which they all had these rows, ms of their own node's clock. */
+  /** A time at which every listed agent had its listed row, ms on the mesh clock of the node that runs the sector. */
   readonly listedMs: number;
-  /** The row to continue from, if a reply could not hold them all. */
+  /** The row at which the next page begins. Set only if the agents did not all fit into this reply. */
   readonly next?: number;
 }
 
@@ -26,10 +26,10 @@ export interface Listed {
   readonly listedMs: number;
 }
 
-/** Lists a sector. `kind` is an index in the outline. */
+/** Lists the active agents of one kind in a sector. `kind` is the kind's index in the module's list of kinds. */
 export type KindLister = (sector: number, kind: number) => Listed;
 
-/** What has been read of a sector's named rows. The arrays are by place among them. */
+/** A cache of a sector's rows for named agents. The arrays are indexed by the row's offset from the first such row. */
 interface KnownSector {
   readonly versions: Int32Array;
   readonly keys: (string | undefined)[];
@@ -72,7 +72,7 @@ export function kindLister(table: NameTable, topology: Topology, clock: Clock): 
       seen.keys.push(key);
     }
     const listedMs = clock.nowMs();
-    // A row that has changed hands meanwhile may have done so before that time.
+    // Drop rows that went to another agent during the scan: the agent that was seen may have left before `listedMs`.
     const agents = withoutAgents(seen, (row) => table.versionOf(row) !== versions[row - from]);
     byKind.set(kind, agents);
     return { agents, listedMs };
@@ -88,7 +88,10 @@ export function pageOf(whole: Listing, from: number, maxBytes: number): Listing 
   return { ...whole, agents: agents.slice(0, count), next: agents[count][0] };
 }
 
-/** A worker's answers to `list-named` requests, and the leases by which they keep a kind's agents loaded. */
+/**
+ * Answers `list-named` requests on a worker. A request can take a lease, which keeps the kind's agents loaded for a
+ * time.
+ */
 export class KindLeases {
   readonly #thread: NamedThread;
   readonly #list: KindLister;

@@ -1,4 +1,7 @@
-/** `all({ where })` without a T: plain calls, a limited number at a time, so the matches need not fit into memory. */
+/**
+ * Runs `all({ where })` without a T as ordinary calls, a limited number at a time, so that the matching agents need not
+ * all be in memory at once.
+ */
 
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { MeshError } from "../../api/actor/errors.ts";
@@ -48,7 +51,7 @@ export async function callMatches(
     } catch (thrown) {
       signal?.throwIfAborted();
       const { code, message } = Object(thrown);
-      // The agent's own MESH_DEADLINE, as opposed to the timeout of a call that its action made.
+      // This call itself timed out, so report TRANSIT. A timeout of a call that the action made is a failure instead.
       if (code === "MESH_TIMEOUT" && thrown instanceof MeshError) return TRANSIT;
       const isAbsent = code === NOT_FOUND && message.startsWith(`${name} `);
       const isRefused = code === FORBIDDEN && message === forbidden(name, action).message;

@@ -8,7 +8,9 @@ export interface SectorAgents {
 export class Roster {
   readonly kind: string;
   readonly sectors: readonly SectorAgents[];
-  /** By sector: a time at which its agents all had these rows, ms of their own node's clock. */
+  /**
+   * For each sector, a time at which every listed agent had its listed row, ms on the mesh clock of the sector's node.
+   */
   readonly listedMs: readonly number[];
   readonly size: number;
 
@@ -52,7 +54,9 @@ export class Roster {
     return names;
   }
 
-  /** The roster without the agents for which `isLeftOut` is true. It is asked once for each. */
+  /**
+   * A copy of the roster without the agents for which `isLeftOut` is true. `isLeftOut` is called once for each agent.
+   */
   without(isLeftOut: (row: number, key: string) => boolean): Roster {
     const sectors = this.sectors.map((agents) => withoutAgents(agents, isLeftOut));
     return new Roster(this.kind, sectors, this.listedMs);

@@ -9,10 +9,13 @@ import { type GroupCall, groupHandle, type TickCall } from "./group-calls.ts";
 import { checkAllOptions, WINDOW_MS } from "./group-runner.ts";
 
 const MAX_PERIOD_MS = 86_400_000;
-/** The longest time by which a tick is sent ahead, ms. An agent that becomes active after that joins the next tick. */
+/**
+ * The maximum time by which a tick is sent before its T, ms: for a plain action, and for one that prepares. An agent
+ * that becomes active after a tick was sent joins the next tick.
+ */
 const PLAIN_LEAD_MS = 250;
 const PREPARED_LEAD_MS = 30_000;
-/** Ticks that may wait for slow agents at once. At this limit, further ticks are overruns. */
+/** Maximum number of ticks that wait for slow agents at once. Further ticks are skipped and reported as overruns. */
 const MAX_OPEN = 32;
 /** The least time between two log lines about the same kind of problem, ms. */
 const LOG_EVERY_MS = 10_000;
@@ -23,12 +26,15 @@ type Run = (call: GroupCall) => Promise<unknown>;
 interface OpenTick {
   readonly dueMs: number;
   readonly controller: AbortController;
-  /** Whether the agent in a row has yet to finish it; undefined until it is sent. */
+  /** Whether the agent in a row has yet to finish this tick. Undefined until the tick is sent. */
   isPending: ((row: number) => boolean) | undefined;
   ended: Promise<void>;
 }
 
-/** The handle of `every`. Throws InvalidOptionError. Its methods throw MeshStoppedError, and for unusable arguments. */
+/**
+ * The handle of `every`. Throws InvalidOptionError for a bad period or option. The handle's methods throw if the mesh
+ * has stopped (MeshStoppedError), or if their arguments cannot be encoded.
+ */
 export function everyHandle(
   main: NamedMain,
   outline: KindOutline,
@@ -85,7 +91,7 @@ function startTicks(
     for (let tick = 1; !ticker.isStopped; tick++) {
       const dueMs = startMs + tick * periodMs;
       await sleep(dueMs - leadMs);
-      // Agents may use most of a period, so the previous tick gets until shortly before this one.
+      // An action may take most of a period, so wait for the previous tick until shortly before this tick is due.
       if (previous !== undefined && openTicks.has(previous))
         await sleep(dueMs - leadMs / 4, previous.ended);
       if (ticker.isStopped) return;
@@ -97,7 +103,7 @@ function startTicks(
     }
   }
 
-  /** Resolves at `untilMs`, when `sooner` does, or at a stop. */
+  /** Resolves at `untilMs`, or earlier if `sooner` resolves or the ticker is stopped. */
   function sleep(untilMs: number, sooner?: Promise<void>): Promise<void> {
     return new Promise((resolve) => {
       if (ticker.isStopped) return resolve();

@@ -1,4 +1,7 @@
-/** Calls with an `idempotencyKey`. Their results are rows of the agent, so they commit with the call and move with it. */
+/**
+ * Calls with an `idempotencyKey`. Each result is stored in a hidden table of the agent, so it commits together with the
+ * call, and moves with the agent to another node.
+ */
 
 import { createHash } from "node:crypto";
 import { MeshError } from "../../api/actor/errors.ts";
@@ -17,9 +20,9 @@ type Parts = Pick<WorkerParts, "thread" | "codec" | "store">;
 
 const TABLE = "#results";
 const DAY_MS = 86_400_000;
-/** Expired results that each new one deletes. */
+/** Maximum number of expired results that are deleted each time a new result is stored. */
 const PURGED = 8;
-/** What a stored result takes besides its value, bytes. */
+/** Bytes that a stored result counts against a user's quota in addition to its value. */
 const ROW_BYTES = 100;
 
 /** What a call with a key has returned. */
@@ -27,20 +30,24 @@ export interface StoredResult {
   /** A hash of the arguments. */
   readonly digest: string;
   readonly result: unknown;
-  /** It is that of a run that had caught its cancellation. */
+  /** The result comes from a run that was cancelled, and whose action caught the cancellation and returned. */
   readonly wasCancelled?: true;
 }
 
-/** The stored result of an action's key, the end of its row's key, and the rows that have expired. */
+/**
+ * Looks up an action's idempotency key. Returns the stored result, if any (`first`), the key of its table row without
+ * the day prefix (`row`), and the keys of some expired rows (`expired`).
+ */
 async function lookUp(
   table: AgentTable<string, StoredResult>,
   nowMs: number,
   action: string,
   key: string,
 ): Promise<{ first: StoredResult | undefined; row: string; expired: string[] }> {
-  // A row's key begins with its day, so the expired ones come first.
+  // A row's key is its day followed by this id, so expired rows sort first.
   const id = digestOf(JSON.stringify([action, key]));
-  // Tomorrow's too: the clock may have stepped back, or be that of another node.
+  // Look in tomorrow's rows too: the clock may have been set back, or a node whose clock is ahead may have written the
+  // row.
   const [expired, ...found] = await Promise.all([
     table.list({ to: dayOf(nowMs, -1), limit: PURGED }),
     ...[-1, 0, 1].map((offset) => table.get(dayOf(nowMs, offset) + id)),
@@ -49,7 +56,10 @@ async function lookUp(
   return { first, row: id, expired: expired.map(([old]) => old) };
 }
 
-/** Undefined unless a call with this key has finished. Rejects with MESH_STORE. */
+/**
+ * The stored result for an idempotency key; undefined unless a call with that key has finished. Rejects with
+ * MESH_STORE.
+ */
 export async function storedResultOf(
   parts: Parts,
   activation: Activation,
@@ -61,7 +71,10 @@ export async function storedResultOf(
   return first;
 }
 
-/** An action that returns the stored result of its key, or else runs and stores its own. Rejects with MESH_KEY_REUSED and MESH_CLIENT_LIMIT. */
+/**
+ * Wraps `action` so that it runs once for each idempotency key: a repeated call returns the stored result. The wrapper
+ * rejects with MESH_KEY_REUSED for other arguments, and with MESH_CLIENT_LIMIT if the user's quota is used up.
+ */
 export function onceByKey(
   parts: Parts,
   transaction: Transaction,
@@ -71,7 +84,8 @@ export function onceByKey(
   const { thread, codec } = parts;
   const scope = new ActionScope(thread, transaction);
   const table = new AgentTable<string, StoredResult>(parts, scope, TABLE);
-  // The bytes of each user's results of a day are a row of that day, and expire with them.
+  // The same table has one row for each user and day, with the bytes of that user's results. It expires with those
+  // results.
   const usage = new AgentTable<string, number>(parts, scope, TABLE);
   return async (ctx, ...args) => {
     const digest = isRunCall ? "" : argumentsDigest(codec, args);
@@ -83,7 +97,7 @@ export function onceByKey(
       idempotencyKey as string,
     );
     if (first !== undefined) {
-      // Release 0.2.0 hashed the fields in their order.
+      // Also accept the hash of release 0.2.0, which did not sort the fields of the arguments.
       const isSame =
         isRunCall ||
         first.digest === digest ||
@@ -96,7 +110,7 @@ export function onceByKey(
       throw new MeshError("MESH_RUN_NOT_FOUND", text);
     }
     const used = (quota && (await usage.get(dayOf(nowMs) + quota.owner))) ?? 0;
-    // A run that continues is not refused halfway.
+    // The quota applies only to new calls, so that a resumed run is not refused halfway.
     if (quota !== undefined && used >= quota.maxBytes && transaction.run === undefined) {
       const text = `limits.maxResultBytes: ${ctx.address} stores ${quota.maxBytes} bytes of results for one user's idempotency keys in a day; return less, or retry tomorrow (UTC)`;
       throw new MeshError("MESH_CLIENT_LIMIT", text);
@@ -106,7 +120,7 @@ export function onceByKey(
     transaction.isUnchangedCall = isRunCall === true && transaction.hasOnlyRead(codec);
     if (transaction.isUnchangedCall) return result;
     for (const old of expired) table.delete(old);
-    // From the day on which it ends: a run may take longer than its key is kept.
+    // Store the result under the day on which the call ends, because a run may take longer than results are kept.
     const cancelled = transaction.run?.isCancellationDelivered && { wasCancelled: true as const };
     table.set(dayOf(wallNowMs(ctx.clock)) + row, { digest, result, ...cancelled });
     if (quota !== undefined)
@@ -115,7 +129,7 @@ export function onceByKey(
   };
 }
 
-/** The error for a key that has come with other arguments before. */
+/** The error for an idempotency key that was already used with different arguments. */
 export function keyReused(action: string, name: string): MeshError {
   const text = `idempotencyKey: ${action} of ${name} has had this key with other arguments; use a new key for each request`;
   return new MeshError("MESH_KEY_REUSED", text);
@@ -126,7 +140,10 @@ export function argumentsDigest(codec: StateCodec, args: readonly unknown[]): st
   return digestOf(codec.copyOf(sorted(args, new Map()), "arguments"));
 }
 
-/** `copies` has the objects so far, which may recur. */
+/**
+ * A copy of `value` with its objects' fields sorted. `copies` has the objects already visited, for shared and circular
+ * references.
+ */
 function sorted(value: unknown, copies: Map<object, unknown>): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (copies.has(value)) return copies.get(value);

@@ -1,20 +1,22 @@
 import { MeshError } from "../../api/actor/errors.ts";
 import { type CallTicket, RESEND_WINDOW_MS } from "../../api/named/client-port.ts";
 
-/** Results that an agent keeps for one client. */
+/** Maximum number of results that an agent keeps for one client until the client acknowledges (settles) them. */
 const MAX_UNSETTLED = 65_536;
-/** The latest one-way calls of one client that an agent remembers, at least. */
+/** An agent remembers at least this many of one client's latest one-way calls, to recognize resends. */
 const KEPT_ONE_WAY = 4096;
-/** Ends the id of the session that has a client's one-way calls. */
+/** Suffix of the id of the separate session that has a client's one-way calls. */
 const ONE_WAY = " one-way";
-/** Expired rows that each call deletes. */
+/** Maximum number of expired rows that one call deletes. */
 const PURGED = 4;
-/** A row whose packed results have this many characters takes no more. It then remains a small value. */
+/**
+ * No more results are added to a row once its packed results have this many characters, so that the row stays small.
+ */
 export const MAX_PACKED_LENGTH = 360;
 
-/** A ticket as its agent gets it. */
+/** A ticket, with the time that the mesh adds before it passes the call to the agent. */
 export interface TimedTicket extends CallTicket {
-  /** When the mesh took this copy, ms since the epoch. */
+  /** When the mesh received this copy of the call from the client, ms since the epoch. */
   readonly sentMs?: number;
 }
 
@@ -22,51 +24,54 @@ export interface TimedTicket extends CallTicket {
 interface Entry {
   readonly row: number;
   readonly numbers: number[];
-  /** The highest of them. */
+  /** The highest of `numbers`. */
   last: number;
 }
 
 interface Session {
   readonly id: string;
-  /** By a call's number, the row of its result. */
+  /** For each call number, the table row that has the call's result. */
   readonly rows: Map<number, number>;
-  /** The oldest first. */
+  /** The session's rows, oldest first. */
   readonly entries: Entry[];
-  /** All results of the newest entry; empty if it takes no more. */
+  /** The packed results of the newest row; empty if no more results can be added to that row. */
   packed: string;
   settled: number;
   usedMs: number;
 }
 
-/** A row's change for one call. */
+/** The changes to the table that store one call's result. */
 export interface Booking {
   readonly row: number;
-  /** The packed results that the row has to keep. */
+  /** The packed results of earlier calls that `row` must keep alongside the new result. */
   readonly earlier: string;
   /** The rows to delete. */
   readonly expired: readonly number[];
-  /** {@link TicketBook.forgottenMs} without them. */
+  /** The value of {@link TicketBook.forgottenMs} once the `expired` rows are deleted. */
   readonly forgottenMs: number;
-  /** Updates the book, when the call commits. */
+  /** Updates the book. Call it when the call commits. */
   confirm(): void;
 }
 
 /**
- * Which row of an agent has the result of which client's call. A call takes a row that its client has settled, so a
- * client that awaits each call rewrites one row, which never has to reach the store. Each commit carries all such rows,
- * so the small results of concurrent calls share one.
+ * An in-memory index of the table in which an agent stores the results of clients' calls, to answer resends.
  *
- * A client settles a one-way call when it is accepted, before it has run, and a copy may overtake it. So these calls
- * have a separate session, which settles only what it has no room to remember.
+ * A client "settles" a call when it will no longer resend that call. A new call reuses the row of a settled call, so a
+ * client that awaits each call keeps rewriting one row, which never has to reach the store. Each commit includes all
+ * unsaved rows, so the small results of concurrent calls are packed into one row.
+ *
+ * A client settles a one-way call as soon as the mesh accepts it, before it has run, and a resend may arrive before the
+ * original. One-way calls therefore have a separate session, which settles a call only when it has no room to remember
+ * it.
  */
 export class TicketBook {
-  /** A one-way call that was sent before this may be the copy of one whose session is gone, ms since the epoch. */
+  /** A one-way call sent before this time may be a resend of a call that the book has forgotten, ms since the epoch. */
   forgottenMs = 0;
-  /** The least recently used first. */
+  /** The clients' sessions by id, least recently used first. */
   readonly #sessions = new Map<string, Session>();
   #lastRow = 0;
 
-  /** Notes a committed result. Add them in the order of their time, and those of one row together. */
+  /** Records a committed result. Add results in time order, and add the results of one row consecutively. */
   add(row: number, { session: id, number, settled }: CallTicket, atMs: number, packed = ""): void {
     const session: Session = this.#sessions.get(id) ?? {
       id,
@@ -97,7 +102,7 @@ export class TicketBook {
     );
   }
 
-  /** The ticket under which a one-way call is booked. */
+  /** Converts the ticket of a one-way call to a ticket in the client's separate session for one-way calls. */
   oneWay(ticket: CallTicket): CallTicket {
     const session = ticket.session + ONE_WAY;
     const own = this.#sessions.get(session);
@@ -106,12 +111,15 @@ export class TicketBook {
     return { ...ticket, session, settled };
   }
 
-  /** Whether the client has said since that it is done with this call. */
+  /** Whether a later call of the client has reported that the client no longer waits for this call. */
   isSettled({ session, number }: CallTicket): boolean {
     return number <= (this.#sessions.get(session)?.settled ?? 0);
   }
 
-  /** Picks the row for a new call. With its result `packed`, later calls may share the row. Throws MESH_CLIENT_LIMIT. */
+  /**
+   * Picks the row for a new call's result. If `packed` has the packed result, later calls may share that row. Throws
+   * MESH_CLIENT_LIMIT if the client has too many unsettled results.
+   */
   book(ticket: TimedTicket, packed: string, nowMs: number): Booking {
     const own = this.#sessions.get(ticket.session);
     const newest = own?.entries.at(-1) as Entry;
@@ -124,10 +132,12 @@ export class TicketBook {
       throw new MeshError("MESH_CLIENT_LIMIT", text);
     }
     let { forgottenMs } = this;
-    // The calls of a backlog age together, however long it has waited in a frozen mesh or a backup.
+    // Judge expiry by when the call was sent, not by the present time. Calls that waited in a frozen mesh or a backup
+    // then still find the results of their earlier copies.
     const sentMs = Math.min(ticket.sentMs ?? nowMs, nowMs);
     for (const session of this.#sessions.values()) {
-      // Copies are sent within one window. One-way calls have no deadline, so a second one lets them be late.
+      // A client resends only within one resend window. A one-way call has no deadline and may arrive late, so its
+      // session is kept for a second window.
       const lastCopyMs = session.usedMs + RESEND_WINDOW_MS;
       const isOneWay = session.id.endsWith(ONE_WAY);
       const isExpired = sentMs >= lastCopyMs + (isOneWay ? RESEND_WINDOW_MS : 0);

@@ -1,4 +1,7 @@
-/** Calls that a client may send again after a reconnect. Their results are rows of the agent until the client has them. */
+/**
+ * Calls that a client may resend after a reconnect. Each result is kept in a hidden table of the agent until the client
+ * has received it.
+ */
 
 import { isThenable } from "../../actors/turns/awaiting-turns.ts";
 import { MeshError } from "../../api/actor/errors.ts";
@@ -26,7 +29,10 @@ interface TicketRow extends CallTicket {
   readonly forgottenMs?: number;
 }
 
-/** `number:base64 `, or nothing for a large result. Text, because a flat row is encoded fastest. */
+/**
+ * Encodes a result as `number:base64 `, or returns "" if the result is too large to share a row. It is text because a
+ * row without nested values is the fastest to encode.
+ */
 function pack(codec: StateCodec, number: number, result: unknown): string {
   const length = codec.encode(result, "result");
   if (length > MAX_PACKED_LENGTH / 2) return "";
@@ -45,7 +51,10 @@ function resultIn(codec: StateCodec, row: TicketRow | undefined, number: number)
   return packed === undefined ? row?.result : codec.decode(Buffer.from(packed, "base64"));
 }
 
-/** Throws for a call that may be a copy, and whose row would be gone. A replayed dead letter has no `sentMs`. */
+/**
+ * Throws if the call may be a resend whose stored result has already been deleted, because running it could repeat it.
+ * A replayed dead letter has no `sentMs`, and is never refused.
+ */
 function refuseIfLate(book: TicketBook, ticket: TimedTicket, isOneWay: boolean): void {
   const { sentMs } = ticket;
   if (!isOneWay && book.isSettled(ticket))
@@ -79,7 +88,7 @@ export async function hasTicket(
   return book.rowOf(ticket) !== undefined;
 }
 
-/** An action that returns the stored result of `ticket`, or else runs and stores its own. */
+/** Wraps `action` so that it runs once for `ticket`: a resent call returns the stored result. */
 export function onceByTicket(
   parts: Pick<WorkerParts, "thread" | "codec" | "store">,
   transaction: Transaction,
@@ -105,7 +114,7 @@ export function onceByTicket(
     const { session, number, settled } = own;
     const store = (result: unknown): unknown => {
       if (isRefusal(result)) return result;
-      // A call that has only read may run again, and needs no write.
+      // A call that changed nothing is safe to run again, so its result is not stored.
       if (transaction.hasOnlyRead(parts.codec)) return result;
       const atMs = wallNowMs(ctx.clock);
       const kept = isOneWay ? undefined : result;

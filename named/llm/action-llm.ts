@@ -29,9 +29,9 @@ export function actionLlm(
     const request = (typeof given === "string" ? { prompt: given } : given) as Request;
     if (typeof request !== "object" || request === null)
       throw new InvalidOptionError("request", request, "a prompt, or an object with `prompt`");
-    // A stream is never repeated.
+    // A stream action (it has `transaction.signal`) is never replayed, so its model requests need no history.
     const steps = transaction.signal === undefined ? runOf(parts, transaction) : undefined;
-    // After an interruption the action's signal stays aborted, and a run may still compensate.
+    // After an interruption `ctx.signal` stays aborted. Ignore it then, so that a run can use the model to compensate.
     const outer = steps?.isRun && ctx.signal.aborted ? undefined : ctx.signal;
     const { signal, cancel } = linked([outer, transaction.ended, request.signal]);
     const call = {

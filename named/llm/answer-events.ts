@@ -2,13 +2,17 @@ import type { LlmEvent } from "../../api/named/llm.ts";
 import type { Entry } from "../runs/records.ts";
 import type { Run } from "../runs/run.ts";
 
-/** Names of the entries inside a model's entry: events before another operation began, and those after the last such. */
+/**
+ * Names of the child entries of a model request's history entry. `ACTED_ON` has events that the action received before
+ * it began another step or call. `REST` has the events after the last such step or call.
+ */
 const ACTED_ON = "events";
 const REST = "last events";
 
 /**
- * The events of one streamed answer in a run's history. They are entered only if the action awaits something else in the
- * middle of the answer, or the answer has no result. Otherwise the result's text stands for them.
+ * Records the events of one streamed answer in a run's history. The events are written only if the action awaits
+ * something else in the middle of the answer, or if the answer ends without a result. Otherwise a replay gets the
+ * result's whole text as one event.
  */
 export class AnswerEvents {
   readonly #run: Run;
@@ -21,11 +25,11 @@ export class AnswerEvents {
     this.#entry = entry;
   }
 
-  /** What earlier attempts have had of the answer, as far as this one has to follow them. */
+  /** The events that earlier attempts of the run received, and that this attempt must replay. */
   recorded(): LlmEvent[] {
     const run = this.#run;
     const parts = run.entriesIn(this.#entry.position);
-    // The answer begins again, and nothing has followed these.
+    // The answer did not finish and will be requested again. No step depended on its last events, so discard them.
     if (this.#entry.order === undefined)
       for (const part of parts) if (part.name === REST) run.note(part, false, []);
     return parts.flatMap((part) => (run.outcomeOf(part) ?? []) as LlmEvent[]);
@@ -37,7 +41,7 @@ export class AnswerEvents {
     this.#run.beforeOperation.add(this.#onOperation);
   }
 
-  /** Call it before the answer's outcome is entered. */
+  /** Ends the recording. Call this before the answer's outcome is written to the history. */
   end(hasResult: boolean): void {
     if (!hasResult || this.#run.entriesIn(this.#entry.position).length > 0) this.#write(REST);
     this.#run.beforeOperation.delete(this.#onOperation);

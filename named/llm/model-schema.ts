@@ -9,7 +9,9 @@ interface Describable {
   readonly jsonSchema?: { input(options: { readonly target: string }): JsonSchema };
 }
 
-/** JSON from the model after validation. `written` is what the schema was given. */
+/**
+ * The result of validating the model's JSON: the schema's output (`value`) and input (`written`), or else a `problem`.
+ */
 export type Checked =
   | { readonly value: unknown; readonly written: unknown; readonly problem?: undefined }
   | { readonly problem: string };
@@ -18,15 +20,16 @@ const NO_ARGUMENTS: JsonSchema = { type: "object", properties: {} };
 
 /** Describes a value to the model, and checks what the model wrote. */
 export class ModelSchema {
-  /** Always of an object, because endpoints take no other. */
+  /** The JSON Schema for the model. It always describes an object, because model endpoints accept no other type. */
   readonly json: JsonSchema;
   readonly #schema: StandardSchema | undefined;
   /** The value is not an object, so the model writes `{ value }`. */
   readonly #isWrapped: boolean;
 
   /**
-   * `given` replaces the description that `schema` gives of itself; `givenField` is its option. Throws
-   * InvalidOptionError if `schema` is no Standard Schema, or nothing describes it.
+   * `given` is an explicit JSON Schema, used instead of the one derived from `schema`. `field` and `givenField` are the
+   * names of those two options, for errors. Throws InvalidOptionError if `schema` is not a Standard Schema, or if no
+   * JSON Schema is given or can be derived.
    */
   constructor(field: string, schema: unknown, given: JsonSchema | undefined, givenField: string) {
     this.#schema = schema as StandardSchema | undefined;
@@ -37,7 +40,7 @@ export class ModelSchema {
     this.json = this.#isWrapped ? wrapped(own) : own;
   }
 
-  /** Parses and validates `text`. `root` names the value in the problem. */
+  /** Parses and validates `text`. `root` is the name by which an error text refers to the value. */
   async check(root: string, text: string): Promise<Checked> {
     let written: unknown;
     try {
@@ -68,7 +71,7 @@ function describe(field: string, schema: StandardSchema, givenField: string): Js
 }
 
 function wrapped({ $defs, ...value }: JsonSchema): JsonSchema {
-  // References start at the root, so the definitions stay there.
+  // `$ref` paths start at the root of the schema, so `$defs` must stay at the root.
   const definitions = $defs !== undefined && { $defs };
   return { type: "object", properties: { value }, required: ["value"], ...definitions };
 }

@@ -16,15 +16,18 @@ import { readModelSettings } from "../../platform/llm/model-settings.ts";
 /** The model of `ctx.llm`. */
 export interface ModelPlan {
   readonly options: LlmAgentOptions;
-  /** The module of `llm` agents with the same options, whose budgets and pause are then used. */
+  /**
+   * The index of a module of `llm` agents that has the same options, if any. `ctx.llm` then shares that module's
+   * budgets and its pause of requests.
+   */
   readonly module?: number;
-  /** The mesh's threads, main included. */
+  /** The number of the mesh's threads, including main. */
   readonly threads: number;
 }
 
 /** What the runtime gives the module of named agents beyond what a user's module gets. */
 export interface ModelPorts {
-  /** The host of another module on this thread. */
+  /** Returns the `AgentHost` of another module on this thread. */
   readonly hostOf?: (module: number) => AgentHost;
   /** Replaces the network, for a scripted model. */
   readonly transport?: ModelHost["transport"];
@@ -40,19 +43,22 @@ export interface ThreadModel extends Pick<ModelPorts, "sleep"> {
 }
 
 const FIELD = "llm";
-/** A call may take this long by default, or as long as this many requests that each use all their time. */
+/**
+ * A call's default timeout is the time of `REQUESTS_PER_CALL` model requests that each take their full timeout, but at
+ * least `MIN_CALL_MS` and at most `MAX_CALL_MS`.
+ */
 const MIN_CALL_MS = 600_000;
 const REQUESTS_PER_CALL = 5;
 const MAX_CALL_MS = 3_600_000;
 
-/** The size of the module's shared memory if the model's budgets and pause follow its first `bytes`. */
+/** The size of the module's shared memory, bytes: its own `bytes`, followed by the model's budgets and pause state. */
 export function withModelBytes(
   bytes: number,
   plan: ModelPlan | undefined,
   topology: Topology,
 ): number {
   if (plan === undefined || plan.module !== undefined) return bytes;
-  // The model's words are 64 bits wide.
+  // Align to 8 bytes, because the model's counters are 64 bits wide.
   return Math.ceil(bytes / 8) * 8 + modelBytes(topology, plan.threads);
 }
 
@@ -77,8 +83,8 @@ export function openThreadModel(plan: ModelPlan, host: AgentHost & ModelPorts): 
 }
 
 /**
- * The module's `attend`. It funds the budgets and shares the pause with other nodes, unless another module does, and
- * gives all other requests to `serve`.
+ * Makes the module's `attend` hook, which runs on main. The hook refills the model's budgets and shares the model's
+ * pause with other nodes, unless another module does so. It passes all other requests to `serve`.
  */
 export function attendWithModel(
   serve: (request: unknown) => Promise<unknown>,

@@ -21,25 +21,28 @@ const MAX_STEPS = 1000;
 
 const RESTART: LlmEvent = Object.freeze({ type: "restart" });
 
-/** The clients that have logged an answer that was cut off. */
+/** The model clients for which the warning about a cut-off answer has already been logged. */
 const warned = new WeakSet<ModelClient>();
 
 type Answer = Awaited<ReturnType<ModelClient["complete"]>>;
 
-/** What a loop runs on. */
+/** The dependencies of {@link runToolLoop}. */
 export interface LoopParts {
   readonly ctx: KindContext;
   readonly client: ModelClient;
   readonly call: ModelCall;
-  /** Undefined in a stream, which has no history. */
+  /** The run that records the model and tool calls. Undefined in a stream action, which has no history. */
   readonly run: Run | undefined;
-  /** Without it no text is reported, so an answer that breaks off can be retried. */
+  /**
+   * Whether text is yielded as it arrives. If false, an answer that breaks off can be retried without the reader
+   * noticing.
+   */
   readonly isStreamed: boolean;
 }
 
 /**
- * Runs a request. Tools run only between two events, never across one. In a generator action they therefore belong to
- * one step, and may use its `ctx`.
+ * Runs one request of `ctx.llm`. Tools start and finish between two yielded events. In a generator action they
+ * therefore run within one turn, and may use that turn's `ctx`.
  */
 export async function* runToolLoop(
   parts: LoopParts,
@@ -62,7 +65,8 @@ export async function* runToolLoop(
   const spent = { promptTokens: 0, completionTokens: 0, usd: 0 };
   for (let steps = 1; ; steps++) {
     const message: Record<string, unknown> = { ...fields, messages: [...messages] };
-    // A format would keep the model from calling tools, so it waits until the model has had its chance.
+    // An enforced output format keeps the model from calling tools. With tools, it is therefore enforced only after an
+    // invalid answer (after two, if the model has not used a tool yet).
     const isEnforced = declarations.length === 0 || misfits > (hasUsedTools ? 0 : 1);
     const wanted = schema && askForOutput(message, schema, isEnforced, misfits > 0);
     const modelCall = { ...call, output: wanted, omitsToolDeltas: true };
@@ -122,15 +126,15 @@ async function* askOnce(
     name: "",
     request: () => digestOf(JSON.stringify(["model", [message, call.output]])),
     onPaired: paired.resolve,
-    // This generator asks the model, because it has to yield the text.
+    // Only signal that the request must be made. This generator makes it below, because it has to yield the text.
     start: (wait) => new Promise(() => live.resolve(wait)),
   }) as Promise<Answer>;
   const ended = recorded.then(() => undefined);
-  // The reader may leave while the earlier events are replayed.
+  // Avoid an unhandled rejection if the reader stops iterating while the earlier events are replayed.
   ended.catch(() => {});
   const entry = await Promise.race([paired.promise, live.promise.then((it) => it.entry), ended]);
   const events = isStreamed && run.isRecorded && entry ? new AnswerEvents(run, entry) : undefined;
-  // First, because what the action did with them precedes the answer in the history.
+  // Replay the recorded events first: the steps that the action took for them precede the answer in the history.
   const earlier = events?.recorded() ?? [];
   yield* earlier;
   const wait = await Promise.race([live.promise, ended]);
@@ -171,12 +175,15 @@ async function* askModel(
     if (value.type === "tool-call" || value.type === "restart") continue;
     events?.add({ type: value.type, text: value.text });
     yield { type: value.type, text: value.text };
-    // A generator action is in a new turn by now.
+    // After a `yield`, a generator action is in a new turn, so report again what the agent waits for.
     ctx.waitsFor("the model");
   }
 }
 
-/** `complete` has no events, so the first answer that a limit other than the user's cuts off is logged. */
+/**
+ * Logs a warning, once for each client, when an answer is cut off by a token limit that the user did not set.
+ * `complete` yields no "cut-off" event, so the user might not notice otherwise.
+ */
 function warnOfCut({ ctx, client }: LoopParts, fields: LlmMessage, answer: Answer): void {
   const { maxTokens, max_tokens, max_completion_tokens } = fields;
   const own = maxTokens ?? max_tokens ?? max_completion_tokens ?? client.settings.chat.maxTokens;
@@ -194,7 +201,10 @@ function firstMessages(prompt: unknown, earlier: unknown = []): LlmChatMessage[]
   throw new InvalidOptionError("prompt", prompt, "text, or else `messages`");
 }
 
-/** Prepares `message`, and returns what the client is to add. The request's own `response_format` is never replaced. */
+/**
+ * Adjusts `message` to ask for structured output, and returns the output format that the model client must add. The
+ * request's own `response_format` takes precedence over the schema.
+ */
 function askForOutput(
   message: Record<string, unknown>,
   { json }: ModelSchema,
@@ -209,7 +219,10 @@ function askForOutput(
   return { schema: Object(own).json_schema?.schema ?? { type: "object" }, isEnforced, isDescribed };
 }
 
-/** Endpoints refuse a history with arguments that are not JSON. The tool's result tells the model of its mistake. */
+/**
+ * The answer's message, with "{}" in place of tool arguments that are not JSON, because endpoints refuse a history with
+ * such arguments. The tool's result tells the model about its mistake.
+ */
 function withValidCalls({ message, toolCalls = [] }: Answer): LlmChatMessage {
   if (!Array.isArray(message.tool_calls)) return message;
   const calls = message.tool_calls.map((call, i) =>

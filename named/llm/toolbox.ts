@@ -10,7 +10,7 @@ import type { Run } from "../runs/run.ts";
 import { recordedTool } from "../runs/steps.ts";
 import { ModelSchema } from "./model-schema.ts";
 
-/** A call as the model wrote it. */
+/** A tool call as the model wrote it. */
 export type ToolCall = NonNullable<LlmAnswer["toolCalls"]>[number];
 /** What goes back to the model for one call. */
 export type ToolResult = Extract<LlmEvent, { type: "tool-result" }>;
@@ -25,9 +25,9 @@ interface Tool {
 const TOOL_NAME = /^[\w-]{1,64}$/;
 const FUNCTION_FIELDS = ["description", "input", "parameters", "run"];
 const ACTION_FIELDS = ["description", "input", "parameters", "kind", "action", "key"];
-/** Calls of one answer that are run; the others get an error. */
+/** Maximum tool calls that are run for one answer. Further calls get an error as their result. */
 const MAX_CALLS = 64;
-/** A longer result is cut, characters. */
+/** Maximum characters of a tool's result. A longer result is truncated. */
 const MAX_CONTENT = 50_000;
 
 /** The tools of one request. */
@@ -53,7 +53,10 @@ export class Toolbox {
     }));
   }
 
-  /** Runs the calls of one answer at once. Their errors are results; rejects only if the action has ended. */
+  /**
+   * Runs the tool calls of one answer concurrently. A tool's error becomes its result. Rejects only if the action has
+   * ended.
+   */
   run(calls: readonly ToolCall[], signal: AbortSignal, run?: Run): Promise<ToolResult[]> {
     return Promise.all(
       calls.map((call, index) => {
@@ -117,13 +120,14 @@ function toolOf(ctx: KindContext, field: string, given: unknown): Tool {
       const chosen = typeof key === "string" ? key : key(value as never);
       type Actions = Record<string, (ctx: never, ...args: unknown[]) => unknown>;
       const agent = ctx.get(kind as Kind<unknown, Actions>, chosen, { signal });
-      // The action applies its own schema, which may transform the value.
+      // If the schema is the action's own, pass the raw input: the action validates again, and a transform must not run
+      // twice.
       return hasArgument ? agent[action](input === undefined ? written : value) : agent[action]();
     },
   };
 }
 
-/** A field that is ignored may be one that was to keep the tool from running. */
+/** Rejects unknown fields of a tool. Ignoring one is unsafe, because it may be meant to keep the tool from running. */
 function checkFields(field: string, tool: object): void {
   if ("needsApproval" in tool && tool.needsApproval !== undefined) {
     const expected =

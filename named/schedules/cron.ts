@@ -20,7 +20,7 @@ export function nextCronMs(
 ): number | undefined {
   // Loaded on first use: every worker would otherwise pay for it at its start.
   const { Cron } = require("croner") as typeof import("croner");
-  // Without the rule, a list of hours would count as an interval when the clocks change.
+  // Without `fixedTimeRule`, the library would treat a list of hours as an interval when daylight saving time changes.
   return new Cron(expression, { timezone: timeZone, fixedTimeRule: "no-wildcard" })
     .nextRun(new Date(afterMs))
     ?.getTime();
@@ -37,7 +37,7 @@ export function firstCronMs(times: CronTimes, afterMs: number): number {
     );
   const invalid = (expected: string): Error =>
     new InvalidOptionError("schedule.cron: expression", expression, expected);
-  // The library takes text with a colon for a date.
+  // Reject colons, because the library would parse such text as a date instead of a cron expression.
   if (
     typeof expression !== "string" ||
     expression.length > MAX_EXPRESSION ||

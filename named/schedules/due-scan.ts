@@ -12,11 +12,13 @@ const PAGE = 256;
 export interface DueScanParts {
   readonly thread: NamedThread;
   readonly store: StoreAccess;
-  /** The scan begins again after this time, for agents whose wake was lost, ms. Infinity for never. */
+  /**
+   * Time after which the scan restarts from the beginning, ms, in case a wake message was lost. Infinity means never.
+   */
   readonly repeatMs: number;
   /** Added to the monotonic clock to get the date with which the index is compared, ms. */
   offsetMs(): number;
-  /** While true, no further page is read. */
+  /** Whether too many agents are waiting to be loaded. While this is true, no further page is read. */
   isCrowded(): boolean;
   onDue(entry: DueAgent): void;
 }
@@ -25,7 +27,7 @@ export interface DueScanParts {
 export class DueScan implements TimerTarget {
   readonly #parts: DueScanParts;
   readonly #thread: NamedThread;
-  /** The index has been handled up to this entry, in a pass that began at `#passMs`. */
+  /** The last index entry that the current pass has reported. The pass began at `#passMs`. */
   #cursor: DueAgent | undefined;
   #passMs = 0;
   /** The earliest date that was added to the index since the last request to the store, ms. */
@@ -91,14 +93,17 @@ export class DueScan implements TimerTarget {
       }
     }
     const dueMs = Math.min(nextMs ?? Number.POSITIVE_INFINITY, this.#addedDueMs);
-    // A pass that has reported no agent has lost no wake.
+    // If the pass has reported no agent, no wake message can have been lost, so the pass need not be repeated.
     const repeatAtMs =
       this.#cursor === undefined ? Number.POSITIVE_INFINITY : this.#passMs + this.#parts.repeatMs;
     this.#isScanning = false;
     this.#scanAt(Math.min(dueMs - this.#parts.offsetMs(), repeatAtMs));
   }
 
-  /** Reports the due agents of the next page. Returns the date of the next one, ms; undefined if it may be due now. */
+  /**
+   * Reports the due agents of the next page. Returns the due time of the next entry, ms since the epoch (Infinity if
+   * there is none), or undefined if the next page must be read now.
+   */
   async #readPage(): Promise<number | undefined> {
     const { plan, view, ports } = this.#thread;
     const { store, repeatMs, offsetMs, onDue } = this.#parts;

@@ -1,6 +1,7 @@
 /**
- * How a schedule is stored. A short one is whole in the agent's record. A long one has no `calls` there: each is a row of
- * the table `#schedule`, under its id, so that a commit writes only those that it changes.
+ * How a schedule is stored. A short schedule is stored entirely in the agent's record. For a long schedule the record
+ * has no `calls`: each call is a row of the table `#schedule`, keyed by its id, so that a commit writes only the
+ * changed calls.
  */
 import { hasRows, hasSchedule, readHead, rowsIn, scheduleIn } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
@@ -11,9 +12,9 @@ import { NO_SCHEDULE, type ScheduleEntry, type ScheduleTable } from "./schedule-
 
 /** The table that has the calls of a long schedule. */
 export const SCHEDULE_TABLE = "#schedule";
-/** A schedule that outgrows this stays in rows until it is empty, bytes. */
+/** A schedule larger than this many bytes moves to table rows, and stays there until it is empty. */
 const SHORT_BYTES = 1024;
-/** About what a call takes besides its arguments, bytes. */
+/** Approximate size of a scheduled call without its arguments, bytes. */
 const ENTRY_BYTES = 100;
 
 /** About the size of a schedule's calls, bytes. */
@@ -21,13 +22,13 @@ export function sizeOfSchedule({ calls }: ScheduleTable): number {
   return calls.reduce((sum, { args }) => sum + ENTRY_BYTES + args.length, 0);
 }
 
-/** Whether the scheduled calls of a whole record are in rows. */
+/** Whether the record's scheduled calls are stored in table rows. The record must include its body. */
 export function hasLongSchedule(codec: StateCodec, record: Buffer): boolean {
   if (!hasRows(record) || !hasSchedule(record)) return false;
   return !("calls" in (codec.decode(scheduleIn(record)) as object));
 }
 
-/** The schedule of a whole record. Rejects with MESH_STORE. */
+/** Reads the schedule of a record, which must include its body. Rejects with MESH_STORE. */
 export async function readSchedule(parts: TableParts, record: Buffer): Promise<ScheduleTable> {
   const table = hasSchedule(record)
     ? (parts.codec.decode(scheduleIn(record)) as ScheduleTable)
@@ -43,7 +44,10 @@ export async function readSchedule(parts: TableParts, record: Buffer): Promise<S
   return { ...table, calls: rows.map(([, call]) => call).sort((a, b) => a.dueMs - b.dueMs) };
 }
 
-/** The record's part of a transaction's new schedule. Adds the rows that differ to the transaction. Throws MESH_TABLE_LIMIT. */
+/**
+ * Encodes a transaction's new schedule, and returns the bytes that go into the record. For a long schedule, also writes
+ * the changed rows in the transaction. Throws MESH_TABLE_LIMIT.
+ */
 export function writeSchedule(
   parts: TableParts,
   transaction: Transaction,
@@ -64,7 +68,10 @@ export function writeSchedule(
   return parts.codec.copyOf(isLong ? rest : table, "schedule");
 }
 
-/** The calls that only the first list has, and those that only the second has. Most changes are at one place. */
+/**
+ * The calls that only `old` has, and those that only `next` has. The common start and end are skipped first, because
+ * most changes touch one position.
+ */
 function difference(
   old: readonly ScheduleEntry[],
   next: readonly ScheduleEntry[],

@@ -1,52 +1,68 @@
-/** An agent's scheduled calls, as its record stores them. Tables are never changed in place. */
+/**
+ * An agent's scheduled calls, as its record stores them. A `ScheduleTable` is immutable: each change makes a new one.
+ */
 import { type CronTimes, nextCronMs } from "./cron.ts";
 
-/** Scheduled calls that one agent may have. */
+/** Maximum number of scheduled calls of one agent. */
 export const MAX_SCHEDULED = 1000;
 /** Retries of a call that runs once, and the delay before the first, ms; each later delay is twice as long. */
 const RETRIES = 5;
 const FIRST_RETRY_MS = 1000;
 const LONGEST_RETRY_MS = 3_600_000;
-/** Threads differ by up to this much in their readings of the wall clock's offset, ms. */
+/**
+ * Two threads' readings of the wall clock's offset differ by at most this much, ms. A larger change means the clock was
+ * set.
+ */
 export const OFFSET_TOLERANCE_MS = 5;
 
-/** One scheduled call. Those of earlier releases have none of the optional fields. */
+/** One scheduled call. Entries stored by earlier releases have none of the optional fields. */
 export interface ScheduleEntry {
   readonly id: number;
   readonly action: string;
   /** The arguments, encoded when the call was scheduled. */
   readonly args: Uint8Array;
-  /** ms since the epoch. */
+  /** When the call is due, ms since the epoch. */
   readonly dueMs: number;
-  /** 0 unless it was made by `every`. */
+  /** The period of a call made by `schedule.every`, ms; 0 for any other call. */
   readonly everyMs: number;
   readonly failures: number;
   /** When it was scheduled, ms since the epoch. Never changes. */
   readonly createdMs?: number;
-  /** `dueMs` is the end of a delay, and so moves with a step of the wall clock. */
+  /** The call is due after a delay, not at a date. If the wall clock is set, `dueMs` is moved by the same amount. */
   readonly isDelay?: boolean;
   readonly cron?: CronTimes;
-  /** It continues a suspended run, so calls that are due earlier wait for it. */
+  /** This call resumes a suspended run. The agent's other scheduled calls wait for it, even if they are due earlier. */
   readonly holdsOthers?: boolean;
 }
 
-/** The wall clock's offset from the monotonic clock of one run of the mesh, ms. */
+/**
+ * The wall clock's offset from the mesh clock, ms. `run` identifies the start of the mesh that the offset is valid for.
+ */
 export interface ScheduleClock {
   readonly run: number;
   readonly offsetMs: number;
 }
 
-/** The calls by due time, and the last id that was given out. */
+/** An agent's scheduled calls, sorted by due time, and the last call id that was given out. */
 export interface ScheduleTable {
   readonly lastId: number;
   readonly calls: readonly ScheduleEntry[];
-  /** The clock by which its delays were converted to dates. */
+  /** The clock offset that was used to convert the calls' delays to dates. */
   readonly clock?: ScheduleClock;
-  /** The agent has stored runs. It is noted here because the record has the schedule, but not the rows. */
+  /**
+   * Whether the agent has stored runs. The flag is here so that it can be read from the record, without reading table
+   * rows.
+   */
   readonly hasRuns?: boolean;
-  /** At this revision the agent does not exist, and has a record only for its runs. Any later commit creates it. */
+  /**
+   * If this equals the record's revision, the agent does not exist yet: the record is stored only for the agent's runs.
+   * Any later commit creates the agent.
+   */
   readonly absentAt?: number;
-  /** At this revision only its subscribers have stored the agent: see `events/bare-agents.ts`. */
+  /**
+   * If this equals the record's revision, the agent is stored only because it has subscribers. See
+   * `events/bare-agents.ts`.
+   */
   readonly bareAt?: number;
 }
 
@@ -59,14 +75,17 @@ export function dueOf({ calls, hasRuns }: ScheduleTable): number {
   return (holding ?? calls[0])?.dueMs ?? Number.POSITIVE_INFINITY;
 }
 
-/** Whether the wall clock has stepped since the table's delays were converted to dates. */
+/** Whether the wall clock has been set forward or back since the table's delays were converted to dates. */
 export function hasOutdatedDelays({ calls, clock }: ScheduleTable, now: ScheduleClock): boolean {
   if (clock?.run !== now.run) return false;
   const isStep = Math.abs(now.offsetMs - clock.offsetMs) > OFFSET_TOLERANCE_MS;
   return isStep && calls.some(({ isDelay }) => isDelay === true);
 }
 
-/** The table with its delays converted by the clock `now`. Of a delay from another run, only the date is known. */
+/**
+ * The table with the due dates of its delays corrected for the clock `now`. A delay from before the mesh's last start
+ * cannot be corrected, and becomes a fixed date.
+ */
 export function onClock(table: ScheduleTable, now: ScheduleClock): ScheduleTable {
   const { clock } = table;
   let { calls } = table;
@@ -98,7 +117,7 @@ export function isPeriodic({ everyMs, cron }: ScheduleEntry): boolean {
   return everyMs > 0 || cron !== undefined;
 }
 
-/** The table once its first call has run at `nowMs`: a periodic one moves to its next time after that. */
+/** The table after its first call has run at `nowMs`. That call is removed or, if periodic, moved to its next time. */
 export function afterRun(table: ScheduleTable, nowMs: number): ScheduleTable {
   const [call, ...calls] = table.calls;
   const rest = { ...table, calls };
@@ -126,7 +145,10 @@ export function withRetry(table: ScheduleTable, nowMs: number): ScheduleTable {
   return withCall({ ...table, calls }, retry);
 }
 
-/** The id of one run of a call of the agent `name`. It is the same for all retries, and differs for each period. */
+/**
+ * The id of one execution of a scheduled call of the agent `name`. All retries have the same id; each period has a new
+ * one.
+ */
 export function originIdOf(name: string, call: ScheduleEntry): string {
   const { id, dueMs, createdMs = dueMs } = call;
   return `${name}#${id} ${isPeriodic(call) ? `${call.createdMs ?? 0} ${dueMs}` : createdMs}`;

@@ -5,7 +5,9 @@ import { attempt } from "../../coordination/primitives/values.ts";
 import { FrameFlag, FrameKind } from "../../mailbox/frame.ts";
 import type { NamedThread } from "../thread.ts";
 
-/** Whether a call can be a dead letter. A schedule takes larger arguments than a message does. */
+/**
+ * Whether a call is small enough for a dead letter. A scheduled call may have larger arguments than fit into a message.
+ */
 export function fitsDeadLetter({ codec, plan }: NamedThread, call: Call): boolean {
   return attempt(() => codec.encodeKeyed(call, "arguments") <= plan.maxPayloadBytes, false);
 }

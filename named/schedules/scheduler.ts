@@ -68,7 +68,7 @@ export class Scheduler implements Schedule {
     );
     const cancelled = table.calls.length - calls.length;
     if (cancelled > 0) this.#transaction.schedule = { ...table, calls };
-    // Only now: the schedule may have calls of an action that has been renamed since.
+    // Check the name only if nothing matched, so that calls of an action that has since been renamed can be cancelled.
     else if (typeof idOrAction === "string") this.#checkAction(idOrAction);
     return cancelled;
   }

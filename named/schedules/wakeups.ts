@@ -12,21 +12,24 @@ import { hasOutdatedDelays, OFFSET_TOLERANCE_MS } from "./schedule-table.ts";
 
 type Parts = Pick<WorkerParts, "thread" | "catalog" | "store" | "directory" | "callMain">;
 
-/** An active agent gets a timer only this long before its call is due, ms. The unloader's sweep sets it. */
+/**
+ * An active agent gets a timer only once its call is due within this time, ms. The unloader's periodic sweep sets that
+ * timer.
+ */
 export const HORIZON_MS = 4000;
 /** An unloaded agent is loaded this long before its call is due, ms. */
 const PRELOAD_MS = 3000;
-/** A wake can be lost, to an open breaker for one. It is repeated after this time, ms. */
+/** A wake message can be lost, for example to an open circuit breaker, so it is repeated after this time, ms. */
 const REPEAT_MS = 30_000;
-/** With more calls than this waiting for rows, no more agents are woken. */
+/** No more agents are woken while more than this many calls wait for a free registry row. */
 const MAX_WAITING = 1024;
 
 /**
- * Wakes agents whose scheduled calls are due: active ones by a timer, unloaded ones by the store's index. A wake is
- * only a hint. The agent's record says what is due, so a repeated wake runs nothing twice.
+ * Wakes agents whose scheduled calls are due: active agents by a timer, unloaded agents by the store's index of due
+ * times. A wake is only a hint. The agent's record says what is due, so a repeated wake runs nothing twice.
  *
- * Records and the index hold dates. After a step of the wall clock, the dates of delays are wrong until a wake has
- * corrected them: at once for an active agent, and for an unloaded one no later than the delay's end.
+ * Records and the index store dates. After the wall clock is set, the dates of delayed calls are wrong until a wake
+ * corrects them. An active agent is woken for that at once, and an unloaded agent no later than the end of its delay.
  */
 export class Wakeups implements TimerTarget {
   /** When this thread last took over agents, ms since the epoch. A call that was due by then may have run elsewhere. */
@@ -34,7 +37,10 @@ export class Wakeups implements TimerTarget {
   readonly #parts: Parts;
   readonly #thread: NamedThread;
   readonly #scan: DueScan;
-  /** After a step back: reads the index by the clock as it was before, which is when the stored delays end. */
+  /**
+   * Used after the wall clock was set back: scans the index by the earlier clock, by which the stored delays really
+   * end.
+   */
   readonly #delayScan: DueScan;
   /** Reads the index {@link PRELOAD_MS} ahead. A wake that comes early loads its agent, and sets its timer. */
   readonly #preloadScan: DueScan;
@@ -61,7 +67,7 @@ export class Wakeups implements TimerTarget {
     );
   }
 
-  /** Reads the store's index from its start: at the thread's start, and when a sector has arrived. */
+  /** Reads the store's index from its beginning. Called when the thread starts, and when it takes over a sector. */
   rescan(): void {
     this.takenOverMs = wallNowMs(this.#thread.ports.clock);
     this.checkClock();
@@ -69,7 +75,7 @@ export class Wakeups implements TimerTarget {
     this.#preloadScan.restart();
   }
 
-  /** Wakes no more agents, so that a stopping mesh comes to rest. */
+  /** Stops waking agents, so that a stopping mesh gets no new work. */
   stop(): void {
     this.#isStopped = true;
     this.#scan.stop();
@@ -77,7 +83,10 @@ export class Wakeups implements TimerTarget {
     this.#preloadScan.stop();
   }
 
-  /** Sets all timers again if the wall clock has stepped. Nothing announces a step, so call it periodically. */
+  /**
+   * Resets all timers if the wall clock has been set forward or back. No event announces that, so call this
+   * periodically.
+   */
   checkClock(): void {
     const offsetMs = wallOffsetMs(this.#thread.ports.clock);
     if (offsetMs === this.#offsetMs) return;
@@ -97,7 +106,7 @@ export class Wakeups implements TimerTarget {
     this.#setTimer(activation);
   }
 
-  /** Like {@link arm}, for the periodic visit of every agent. */
+  /** Like {@link arm}, but keeps an existing timer. The periodic sweep calls this for every active agent. */
   armIfUnset(activation: Activation): void {
     if (activation.timer === 0 && Number.isFinite(activation.dueMs)) this.#setTimer(activation);
   }
@@ -118,22 +127,26 @@ export class Wakeups implements TimerTarget {
     return clock && hasOutdatedDelays(activation.schedule, clock) ? 0 : dueMs - this.#offsetMs;
   }
 
-  /** The store's index now stands in for the agent's timer. */
+  /** Cancels the timer of an agent that was unloaded. From now on the scan of the store's index wakes the agent. */
   onUnloaded({ timer, dueMs, kind }: Activation): void {
     if (timer !== 0) this.#thread.wheel.cancel(timer);
     if (kind === undefined || !Number.isFinite(dueMs)) return;
     this.#scan.noteEntry(dueMs);
-    // Otherwise an agent that has to give up its row would be loaded again at once.
+    // Do not preload an agent that is due very soon: one that was unloaded to free its row would be loaded again at
+    // once.
     if (dueMs > wallNowMs(this.#thread.ports.clock) + PRELOAD_MS)
       this.#preloadScan.noteEntry(dueMs);
   }
 
-  /** The call of an agent whose kind this node lacks stays in the store, for a node that has it. */
+  /**
+   * Wakes the agent of a due index entry. If this node lacks the agent's kind, the call stays in the store for a node
+   * that has it.
+   */
   #onDue({ name }: DueAgent): void {
     const { thread, catalog, directory, callMain } = this.#parts;
     const feature = kindOfName(name);
     if (catalog.find(feature) !== undefined) {
-      // A loaded agent has its own timer, and its entry may be out of date.
+      // Skip a loaded agent: it has its own timer, and its entry in the index may be out of date.
       if (directory.find(name)?.isLoaded !== true) this.#wake(name);
     } else if (thread.plan.hasNodes) {
       const sector = sectorOfName(name, thread.view.topology.sectors);
@@ -158,7 +171,7 @@ export class Wakeups implements TimerTarget {
     }
     this.#thread.wheel.cancel(activation.timer);
     activation.timer = 0;
-    // The call stays due until it commits, which sets the timer again.
+    // The scheduled call is still running. It stays due until it commits, and that commit sets the timer again.
     if (activation.scheduledRun?.isOver === false) return;
     activation.wokenMs = nowMs;
     this.#wake(activation.name);

@@ -1,18 +1,24 @@
 /**
- * The state of a patched record: the changes since a revision that the store has. The store has only whole states, so
- * patches occur in snapshots alone. They are one MessagePack array: that revision, and then for each commit its
- * revision and its edits (`api/protocol/edits.ts`).
+ * A patched record has, in place of its state, the changes (patches) since a revision that is in the store. The store
+ * has only whole states, so patches occur only in snapshots. The patches are one MessagePack array: first that stored
+ * revision, and then for each commit its revision and its edits (`api/protocol/edits.ts`).
  */
 
 import { applyEdits, type Edit } from "../../api/protocol/edits.ts";
 import { createRecord, readHead, rowsIn, scheduleIn } from "./record.ts";
 import type { StateCodec } from "./state-codec.ts";
 
-/** MessagePack's markers, and the bytes of both with their values. */
+/**
+ * MessagePack's type bytes for an array and a float. `HEAD_BYTES` covers both, with the array's length and the float's
+ * value.
+ */
 const [ARRAY_32, FLOAT_64] = [0xdd, 0xcb];
 const HEAD_BYTES = 14;
 
-/** Joins encoded patches. `count` is the number of them in all `parts`. */
+/**
+ * Joins encoded patches into one array. `since` is the revision they start from; `count` is the number of patches in
+ * all `parts`.
+ */
 export function joinPatches(since: number, count: number, ...parts: Uint8Array[]): Buffer {
   const bytes = Buffer.allocUnsafe(parts.reduce((sum, { length }) => sum + length, HEAD_BYTES));
   bytes[0] = ARRAY_32;
@@ -25,7 +31,10 @@ export function joinPatches(since: number, count: number, ...parts: Uint8Array[]
   return bytes;
 }
 
-/** Decodes the state of `revision`, and applies the later patches. Throws if they begin after it. */
+/**
+ * Decodes `state`, which is at `revision`, and applies the later patches. Throws if the patches start from a later
+ * revision.
+ */
 export function patchedState(
   codec: StateCodec,
   state: Uint8Array,
@@ -39,7 +48,7 @@ export function patchedState(
   return applyEdits(codec.decode(state), edits);
 }
 
-/** A patched record with its whole state instead. */
+/** A copy of a patched record with the whole `state` in place of its patches. */
 export function withState(record: Buffer, state: Uint8Array): Buffer {
   return createRecord(readHead(record), scheduleIn(record), state, rowsIn(record));
 }

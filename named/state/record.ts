@@ -15,7 +15,7 @@
  * Formats 3 and 4 are those two with patches in place of the state (`patches.ts`). The store never has them.
  */
 const FORMAT = 1;
-/** What rows and patches add to the format's number. */
+/** Added to the format number if the record has table row writes (`WITH_ROWS`), and if it has patches (`PATCHED`). */
 const [WITH_ROWS, PATCHED] = [1, 2];
 const LAST_FORMAT = FORMAT + WITH_ROWS + PATCHED;
 const ROWS_LENGTH_BYTES = 4;
@@ -27,12 +27,15 @@ const DUE_AT = 16;
 const SCHEDULE_BYTES_AT = 24;
 const HEADER_BYTES = 28;
 
-/** The agent was destroyed; the record has no body. */
+/** Flag: the agent was destroyed, and the record has no body. */
 const DESTROYED = 1;
-/** The record ends after the name; the store has its body, under the record's revision. */
+/**
+ * Flag: the record ends after the name, and its body is in the store under the record's revision. A record without this
+ * flag is called "whole".
+ */
 const BODY_IN_STORE = 2;
 
-/** Space behind a record whose length has changed, for the next changes, bytes. */
+/** Spare bytes allocated after a resized record, so that the next small changes of length need no allocation. */
 const SPARE_BYTES = 16;
 
 const doubleBytes = new Uint8Array(8);
@@ -49,7 +52,7 @@ export interface RecordHead {
   readonly dueMs: number;
   readonly isDestroyed: boolean;
   readonly isBodyInStore: boolean;
-  /** Offsets in the whole record. */
+  /** Byte offsets of the body and of the state, in the record with its body. */
   readonly bodyAt: number;
   readonly stateAt: number;
 }
@@ -75,7 +78,8 @@ export function readHead(bytes: Uint8Array): RecordHead {
   return {
     name: record.toString("utf8", HEADER_BYTES, bodyAt),
     version: record.readUInt32LE(VERSION_AT),
-    // As a small integer: the first double in an agent's field would discard the compiled code of every call.
+    // `Math.trunc` makes V8 use a small integer. Storing a double in an agent's field would deoptimize the code of
+    // every call.
     revision: Math.trunc(record.readDoubleLE(REVISION_AT)),
     dueMs: record.readDoubleLE(DUE_AT),
     isDestroyed: (record[FLAGS_AT] & DESTROYED) !== 0,
@@ -85,7 +89,7 @@ export function readHead(bytes: Uint8Array): RecordHead {
   };
 }
 
-/** A whole record in memory of its own. Without a state, it is that of a destroyed agent. */
+/** Builds a whole record in a dedicated buffer. If `state` is undefined, the record marks the agent as destroyed. */
 export function createRecord(
   { name, version, revision, dueMs }: Pick<RecordHead, "name" | "version" | "revision" | "dueMs">,
   schedule: Uint8Array,
@@ -96,7 +100,7 @@ export function createRecord(
   const nameBytes = Buffer.byteLength(name);
   const rowsBytes = rows === undefined ? 0 : ROWS_LENGTH_BYTES + rows.length;
   const stateAt = HEADER_BYTES + nameBytes + rowsBytes + schedule.length;
-  // Not from the pool: a record that lives long would keep a whole slab alive.
+  // Do not use Node's buffer pool: a long-lived record would keep a whole pool slab from being freed.
   const record = Buffer.allocUnsafeSlow(stateAt + (state?.length ?? 0));
   record[0] = FORMAT + (rows === undefined ? 0 : WITH_ROWS) + (isPatches ? PATCHED : 0);
   record[FLAGS_AT] = state === undefined ? DESTROYED : 0;
@@ -115,7 +119,8 @@ export function createRecord(
 
 /** Changes the revision of a record in place. */
 export function setRevision(record: Buffer, revision: number): void {
-  // Written for every change, and Buffer's own methods check their arguments first.
+  // Copy the bytes directly: this runs for every change, and Buffer's methods are slower because they check their
+  // arguments.
   double.setFloat64(0, revision, true);
   for (let i = 0; i < 8; i++) record[REVISION_AT + i] = doubleBytes[i];
 }
@@ -140,7 +145,8 @@ export function bodyAt(record: Buffer): number {
 
 /** Offset of the state in a whole record. */
 export function stateAt(record: Buffer): number {
-  // Read for every action, and Buffer's own methods check their arguments first.
+  // Read the bytes directly: this runs for every action, and Buffer's methods are slower because they check their
+  // arguments.
   const at = SCHEDULE_BYTES_AT;
   return (
     bodyAt(record) +
@@ -148,7 +154,7 @@ export function stateAt(record: Buffer): number {
   );
 }
 
-/** Whether the agent of a record has ever had rows. */
+/** Whether the record's agent has ever had table rows. */
 export function hasRows(record: Uint8Array): boolean {
   return ((record[0] - FORMAT) & WITH_ROWS) !== 0;
 }
@@ -164,7 +170,7 @@ export function rowsIn(record: Buffer): Buffer | undefined {
   return record.subarray(bodyAt(record) + ROWS_LENGTH_BYTES, scheduleAt(record));
 }
 
-/** The length of {@link rowsIn}, bytes; −1 if there is none. */
+/** The length of {@link rowsIn}, bytes; −1 if the agent has never had table rows. */
 export function rowBytesIn(record: Buffer): number {
   return hasRows(record) ? record.readUInt32LE(bodyAt(record)) : -1;
 }
@@ -194,7 +200,7 @@ export function withRows(record: Buffer, rows: Uint8Array): Buffer {
   return createRecord(readHead(record), scheduleIn(record), record.subarray(stateAt(record)), rows);
 }
 
-/** The record that stands for a whole one whose body is in the store. */
+/** A copy of a record's header and name, flagged to say that the body is in the store. */
 export function withoutBody(record: Buffer): Buffer {
   const head = ownCopy(record.subarray(0, bodyAt(record)));
   head[FLAGS_AT] |= BODY_IN_STORE;
@@ -210,7 +216,10 @@ export function withBody(head: Uint8Array, body: Uint8Array): Buffer {
   return record;
 }
 
-/** A copy in memory of its own, which can be kept or posted to another thread without the rest of a pool. */
+/**
+ * Copies bytes into a dedicated buffer, so that keeping or posting the copy does not keep or post Node's whole buffer
+ * pool.
+ */
 export function ownCopy(bytes: Uint8Array): Buffer {
   const copy = Buffer.allocUnsafeSlow(bytes.length);
   copy.set(bytes);

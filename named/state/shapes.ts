@@ -1,22 +1,31 @@
 /**
- * Copies and compares plain objects. A spread of an object with fractions takes V8's slow path, and gives the copy a new hidden
- * class. So each list of keys gets functions with an object literal.
+ * Copies and compares plain objects quickly. Spreading an object that has non-integer numbers takes V8's slow path, and
+ * gives the copy a new hidden class. So for each list of keys, this file compiles functions that use an object literal.
  */
 
-/** Keys in the trie. States whose keys are data would otherwise fill it without end. */
+/**
+ * Maximum nodes in the trie of key lists, and maximum children of one node. States that use data as keys would
+ * otherwise grow the trie without limit.
+ */
 const MAX_NODES = 4096;
 const MAX_BRANCHES = 64;
 /** Longest list of keys that is compiled. */
 const MAX_KEYS = 32;
 
-/** What the objects with the same keys, in the same order, have in common. */
+/** The compiled functions for all objects that have the same keys in the same order. */
 export interface Shape {
   readonly keys: readonly string[];
-  /** A shallow copy of such an object. */
+  /** A shallow copy of an object of this shape. */
   copy(object: object): object;
-  /** An object with these values. Each whose bit is set in `nested` is replaced by `inner` of it. */
+  /**
+   * Builds an object of this shape from `values`. If bit i of `nested` is set, `inner(values[i])` is used instead of
+   * `values[i]`.
+   */
   build(values: readonly unknown[], nested: number, inner: (value: object) => object): object;
-  /** Whether an object has just these keys and values, with `inner` to judge the `nested` ones. */
+  /**
+   * Whether `object` has exactly this shape's keys and these `values`. If bit i of `nested` is set, `inner` compares
+   * value i.
+   */
   has(
     object: object,
     values: readonly unknown[],
@@ -28,7 +37,7 @@ export interface Shape {
 interface KeyNode {
   readonly key: string;
   readonly next: KeyNode[];
-  /** Null if it cannot be compiled. */
+  /** The shape of the keys from the root to this node. Undefined until it is needed; null if it cannot be compiled. */
   shape: Shape | undefined | null;
 }
 
@@ -50,7 +59,9 @@ export function copyFlat(state: object): object | undefined {
   return node?.shape ? node.shape.copy(state) : { ...state };
 }
 
-/** Undefined if there are too many keys, or too many shapes. */
+/**
+ * The shape of objects with these keys. Undefined if there are too many keys or shapes, or if it cannot be compiled.
+ */
 export function shapeOf(keys: readonly string[]): Shape | undefined {
   let node = keys.length > MAX_KEYS ? undefined : root;
   for (let i = 0; node !== undefined && i < keys.length; i++) node = follow(node, keys[i]);
@@ -60,13 +71,16 @@ export function shapeOf(keys: readonly string[]): Shape | undefined {
 
 function follow({ next }: KeyNode, key: string): KeyNode | undefined {
   for (let i = 0; i < next.length; i++) if (next[i].key === key) return next[i];
-  // In a literal, that key would set the prototype.
+  // `__proto__` gets no shape, because in an object literal that key would set the prototype.
   if (nodes === MAX_NODES || next.length === MAX_BRANCHES || key === "__proto__") return undefined;
   nodes++;
   return next[next.push({ key, next: [], shape: undefined }) - 1];
 }
 
-/** Keys enter the source only as JSON strings. */
+/**
+ * Generates the functions of a shape. Keys appear in the generated source only as JSON strings, so they cannot inject
+ * code.
+ */
 function compile(keys: readonly string[]): Shape | null {
   if (keys.length > MAX_KEYS) return null;
   const names = keys.map((key) => JSON.stringify(key));

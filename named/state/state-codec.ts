@@ -2,14 +2,14 @@ import { valuePolicy } from "../../actors/thread/value-policy.ts";
 import { PayloadCodec } from "../../mailbox/values/payload.ts";
 import { type ClassWarning, instanceCheck } from "./stored-classes.ts";
 
-/** Below this many bytes, a loop is faster than a native call with its views. */
+/** Up to this many bytes, a plain loop is faster than creating views for a native copy or comparison. */
 const SHORT_BYTES = 128;
 
 /** Encodes states and schedules exactly and without the mesh's shape table, so that any later mesh can read them. */
 export class StateCodec {
   readonly #codec: PayloadCodec;
 
-  /** `warn` is called for the first instance of each class, which is stored without it. */
+  /** `warn` is called for the first instance of each class, because an instance is stored without its class. */
   constructor(warn?: (warning: ClassWarning) => void) {
     const policy = { ...valuePolicy("exact"), onInstance: instanceCheck(warn) };
     this.#codec = new PayloadCodec(undefined, policy);
@@ -25,7 +25,7 @@ export class StateCodec {
     return this.#codec.bytes.subarray(0, length);
   }
 
-  /** The encoding of a value in memory of its own. */
+  /** Encodes a value into a new buffer, which the caller may keep. `root` names the value in errors. */
   copyOf(value: unknown, root: string): Uint8Array {
     return new Uint8Array(this.view(this.encode(value, root)));
   }

@@ -15,23 +15,33 @@ import {
 
 const { SET, DELETE, SPLICE } = EditType;
 
-/** Up to this many new objects, searching the copies for each is faster than looking each copy up. */
+/**
+ * Up to this many moved objects, `hasSharedObject` searches `copies` for each. With more, one pass over `copies` is
+ * faster.
+ */
 const FEW_OBJECTS = 16;
-/** Comparisons for each item of a list that may go into finding where the others have moved. */
+/** Limits the search for shifted items in a list: at most this many comparisons for each item. */
 const SEARCHES_AN_ITEM = 4;
 
-/** A changed state. The edits refer to the action's objects, so encode them at once. */
+/**
+ * A changed state: its new tree, and the edits that lead to it. The edits refer to the action's live objects, so encode
+ * them at once.
+ */
 export interface Difference {
   readonly tree: StateNode;
   readonly edits: readonly Edit[];
 }
 
-// The state of one comparison. Walking a tree is the cost of a call, and fields of an object would add to it.
+// The variables below belong to the comparison in progress. They are module variables because walking the tree
+// dominates a call's cost, and reading them from an object would be slower. `copies` has the objects that `copyTree`
+// made.
 let copies: readonly object[] = [];
-/** For each copy that is still in its place, the number of this comparison. */
+/**
+ * `inPlace[i]` equals `comparison`, the number of the current comparison, if `copies[i]` is still at its original path.
+ */
 let inPlace = new Int32Array(1024);
 let comparison = 0;
-/** The objects that are new, or are somewhere else. */
+/** The objects of the action's state that are new, or that have moved to another path. */
 let moved = new Set<object>();
 const path: unknown[] = [];
 /** The index of the next copy that {@link isUntouched} expects. */
@@ -39,8 +49,8 @@ let cursor = 0;
 let edits: Edit[] = [];
 
 /**
- * The difference between a tree and `state`; undefined if there is none. `made` are the objects of `copyTree`, by which
- * it knows moved items. Throws {@link NOT_A_TREE}.
+ * The difference between the committed tree `root` and the action's `state`; undefined if there is none. `made` has the
+ * objects that `copyTree` made for the action, and is used to recognize moved items. Throws {@link NOT_A_TREE}.
  */
 export function diffTree(
   root: StateNode,
@@ -71,7 +81,11 @@ function hasSharedObject(): boolean {
   return false;
 }
 
-/** The value for the tree: `old` itself if nothing differs. `at` is the index of its first copy; `path` has `depth` steps. */
+/**
+ * Compares the tree value `old` with the action's `value`, and records the edits. Returns the new tree value, which is
+ * `old` itself if nothing differs. `at` is the index in `copies` of the first object of `old`. The first `depth` items
+ * of `path` lead to `value`.
+ */
 function compare(old: unknown, value: unknown, at: number, depth: number): unknown {
   if (!isObject(old) || !isObject(value))
     return Object.is(old, value) ? old : replace(value, depth);
@@ -93,7 +107,10 @@ function compare(old: unknown, value: unknown, at: number, depth: number): unkno
   return treeOf(value, new Set(), depth);
 }
 
-/** The quick test for most parts of a state: they are still the copies, with the same contents. */
+/**
+ * A fast test that most parts of a state pass: `value` is still the object that was copied from `old`, with the same
+ * contents.
+ */
 function isUntouched(old: object, value: unknown): boolean {
   const { type, shape, values, size, nested } = old as StateNode;
   if (copies[cursor + size - 1] !== value || value === undefined) return false;
@@ -104,7 +121,7 @@ function isUntouched(old: object, value: unknown): boolean {
     if (type !== NodeType.ARRAY || list.length !== values.length) return false;
     for (let i = 0; i < values.length; i++) {
       const item = values[i];
-      // It could be a hole.
+      // An undefined item could have become a hole in the array, so leave it to the full comparison.
       if (item === undefined) return false;
       const isNode = size > 1 && isObject(item);
       if (!(isNode ? isUntouched(item, list[i]) : Object.is(item, list[i]))) return false;
@@ -144,7 +161,7 @@ function compareObject(node: StateNode, object: object, from: number, depth: num
     if (keys[i] !== key) return compareByKey(node, object, at, depth, next ?? values, i);
     const old = values[i];
     const value: unknown = object[key as keyof object];
-    // Only a zero can differ from what it equals.
+    // `===` treats 0 and -0 as equal, so zeros need `Object.is`.
     if (old !== value || (value === 0 && !Object.is(old, value))) {
       path[depth] = key;
       const result = compare(old, value, at, depth + 1);
@@ -160,7 +177,10 @@ function compareObject(node: StateNode, object: object, from: number, depth: num
   return next === undefined ? node : new StateNode(node.type, next, keys, node.shape);
 }
 
-/** Compares a Map, or an object whose keys differ after the first `done`, which are compared and have `values`. */
+/**
+ * Compares a Map, or an object whose keys have changed. The first `done` keys are already compared, and `values` has
+ * their results.
+ */
 function compareByKey(
   node: StateNode,
   object: object,
@@ -196,7 +216,8 @@ function compareByKey(
       at += sizeOf(values[old++]);
       continue;
     }
-    // A new key goes to the end, except that an object sorts its indices. Any other order is beyond edits.
+    // Applying an edit appends a new key, except that objects sort integer keys. Edits cannot reproduce any other key
+    // order.
     if (old < node.keys.length) {
       known ??= new Set(node.keys);
       if (isMap || known.has(key) || !isIndex(key as string)) throw NOT_A_TREE;
@@ -274,7 +295,8 @@ function shiftOf(
 ): number {
   const count = Math.max(values.length - old, list.length - i);
   for (let k = 1, at = from + sizeOf(values[old]); k < count; at += sizeOf(values[old + k++])) {
-    // One item was replaced, which among equal primitives would look like a shift.
+    // If the next items match, one item was replaced. Check that first: among equal primitives it would look like a
+    // shift.
     if (
       k === 1 &&
       values.length - old === list.length - i &&

@@ -1,33 +1,39 @@
 /**
- * A committed state as objects. An action gets a copy, and its commit compares the two (`state-diff.ts`), which is several
- * times as fast as decoding and encoding the state.
+ * Keeps a committed state as a tree of objects. An action gets a copy, and its commit compares the copy with the tree
+ * (`state-diff.ts`). That is several times as fast as decoding and encoding the state.
  */
 import { types } from "node:util";
 import { type Shape, shapeOf } from "./shapes.ts";
 
-/** Deeper states are left to the codec, which also finds circular ones. */
+/** Maximum depth of a tree. A deeper state is encoded whole by the codec, which also detects circular references. */
 export const MAX_TREE_DEPTH = 64;
 
 /** A LEAF is a Date, binary data, or a Set of primitives. */
 export const NodeType = { OBJECT: 0, ARRAY: 1, MAP: 2, LEAF: 3 } as const;
 
-/** Thrown for a state that has an object twice, or one that only the codec knows how to store. */
+/**
+ * Thrown for a state that cannot be kept as a tree: it refers to one object twice, or has a value that only the codec
+ * can store.
+ */
 export const NOT_A_TREE: Error = new Error("the state is no tree of plain values");
 
 const NO_KEYS: readonly unknown[] = [];
 
-/** An object of the state. It never changes, so revisions share what they have in common. */
+/** One object of the state. A node is immutable, so revisions share the nodes that have not changed. */
 export class StateNode {
   readonly type: number;
   readonly keys: readonly unknown[];
-  /** Primitives and nodes. A LEAF has one, its value, to which nothing else refers. */
+  /** The object's members, as primitives and child nodes. A LEAF has one item: a private copy of its value. */
   readonly values: readonly unknown[];
-  /** The number of nodes in it, with itself. */
+  /** The number of nodes in this subtree, including this node. */
   readonly size: number;
   readonly shape: Shape | undefined;
-  /** With a shape, a bit for each value that is a node. `typeof` would fetch every string of the state from memory. */
+  /**
+   * For a node with a shape, bit i is set if `values[i]` is a node. Testing with `typeof` instead would load every
+   * string of the state from memory.
+   */
   readonly nested: number;
-  /** Its frozen copy, once a read has needed it. */
+  /** The node's frozen copy, cached once a read action has needed it. */
   frozen: object | undefined = undefined;
 
   constructor(
@@ -52,7 +58,7 @@ export class StateNode {
   }
 }
 
-/** Whether a value is no primitive; among a node's values, whether it is a node. */
+/** Whether a value is an object. For an item of `StateNode.values`, that means it is a node. */
 export function isObject(value: unknown): value is object {
   return typeof value === "object" && value !== null;
 }
@@ -79,24 +85,31 @@ export function nodeTypeOf(value: object): number {
 /** Throws {@link NOT_A_TREE} for an array with holes or other properties. */
 export function checkDense(list: readonly unknown[]): void {
   if (Object.values(list).length !== list.length) throw NOT_A_TREE;
-  // A hole and a property would cancel out.
+  // One hole plus one extra property would pass the length check above.
   if (list.includes(undefined) && list.filter(() => true).length !== list.length) throw NOT_A_TREE;
 }
 
-/** The tree of a value. `met` gets its objects. Throws {@link NOT_A_TREE}, also for one that `met` has. */
+/**
+ * Builds the tree of a value, and adds the value's objects to `met`. Throws {@link NOT_A_TREE}, also if an object is
+ * already in `met`.
+ */
 export function treeOf(value: unknown, met: Set<object>, depth = 0): unknown {
   if (!isObject(value)) return value;
   if (depth > MAX_TREE_DEPTH || met.size === met.add(value).size) throw NOT_A_TREE;
   const type = nodeTypeOf(value);
   if (type === NodeType.LEAF) return new StateNode(type, [copyLeaf(value)]);
   if (type === NodeType.ARRAY) checkDense(value as unknown[]);
-  // Changed in place: `map` gives several kinds of array, and each new one discards the walks' compiled code.
+  // Convert in place: `map` returns arrays of several V8 element kinds, and each new kind deoptimizes the code that
+  // walks trees.
   const values = value instanceof Map ? [...value.values()] : Object.values(value);
   for (let i = 0; i < values.length; i++) values[i] = treeOf(values[i], met, depth + 1);
   return new StateNode(type, values, type === NodeType.ARRAY ? NO_KEYS : keysOf(value));
 }
 
-/** The keys of an object or a Map. Throws {@link NOT_A_TREE} for one that cannot be a step of a path. */
+/**
+ * The keys of an object or a Map. Throws {@link NOT_A_TREE} for a key that an edit's path cannot contain: an object or
+ * `__proto__`.
+ */
 export function keysOf(value: object): unknown[] {
   const keys = value instanceof Map ? [...value.keys()] : Object.keys(value);
   if (keys.includes("__proto__") || keys.some(isObject)) throw NOT_A_TREE;
@@ -115,7 +128,7 @@ function copyLeaf(value: object): object {
 let copies: object[] = [];
 let count = 0;
 
-/** A deep copy of a tree, and its objects, each after those inside it. */
+/** Makes a state from a tree by a deep copy. `copies` lists all objects of that state, children before their parent. */
 export function copyTree(root: StateNode): { readonly state: object; readonly copies: object[] } {
   copies = new Array(root.size);
   count = 0;
@@ -150,7 +163,10 @@ function assemble({ type, keys, values }: StateNode, inner: (node: StateNode) =>
   return object;
 }
 
-/** A deeply frozen copy, which costs what has changed since the last. A part that cannot be frozen is copied each time. */
+/**
+ * A deeply frozen copy of a tree. Unchanged nodes reuse their earlier copies. Maps and leaves cannot be frozen, so they
+ * and their parents are copied each time.
+ */
 export function frozenTree(node: StateNode): object {
   if (node.frozen !== undefined) return node.frozen;
   const copy = assemble(node, frozenTree);

@@ -4,7 +4,7 @@ import { isHandle } from "../../api/named/handle-display.ts";
 import type { ValuePolicy } from "../../mailbox/values/value-rewriter.ts";
 import { emitConversionWarning } from "../../platform/conversion-warning.ts";
 
-/** Classes that a mesh warns of. A program may make new ones without end. */
+/** Maximum number of classes that a mesh warns about, because a program can create any number of classes. */
 const MAX_WARNINGS = 1000;
 
 const COMMENTS_AND_STRINGS = /\/\*[\s\S]*?\*\/|\/\/.*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'/g;
@@ -20,8 +20,8 @@ export interface ClassWarning {
 }
 
 /**
- * The check of a state's instances. It throws UnsupportedValueError for one that would lose data, and calls `warn` for
- * the first of any other class.
+ * Makes the check for class instances in a state. The check throws UnsupportedValueError for an instance that would
+ * lose data when stored. For any other class, it calls `warn` at the first instance.
  */
 export function instanceCheck(warn?: (warning: ClassWarning) => void): ValuePolicy["onInstance"] {
   const accepted = new WeakSet<object>();
@@ -56,7 +56,10 @@ function classesOf(first: object): { name: string; source: string }[] {
   return classes;
 }
 
-/** The language has no reflection for private fields, so this reads the source. Methods and static fields lose nothing. */
+/**
+ * Whether a class has private instance fields. JavaScript has no reflection for them, so this reads the class's source.
+ * Private methods and static fields are ignored, because storing an instance loses no data of theirs.
+ */
 function hasPrivateField(source: string): boolean {
   const code = source.replace(COMMENTS_AND_STRINGS, "");
   for (const [, name] of code.matchAll(/\.#([\p{ID_Continue}$]+)/gu)) {
@@ -66,7 +69,7 @@ function hasPrivateField(source: string): boolean {
   return COMPILED_FIELD.test(code);
 }
 
-/** Main's end: turns the workers' {@link ClassWarning}s into one warning for each class. */
+/** Makes main's handler for the workers' {@link ClassWarning}s. It emits one warning for each class. */
 export function classWarner(): (warning: ClassWarning) => void {
   const warned = new Set<string>();
   return ({ className, path }) => {

@@ -5,14 +5,20 @@ import { diffTree } from "./state-diff.ts";
 import { copyTree, frozenTree, isObject, type StateNode, treeOf } from "./state-tree.ts";
 import type { CachedTree, TreeCache } from "./tree-cache.ts";
 
-/** Up to this many bytes, a state is decoded and encoded as fast as it is copied and compared. */
+/**
+ * States up to this size, bytes, are not tracked as trees: decoding and encoding them is as fast as copying and
+ * comparing.
+ */
 export const TRACKED_FROM_BYTES = 1024;
 /** A state of more than this many bytes is committed as patches. */
 const PATCHED_FROM_BYTES = 2048;
-/** Patches that may gather in any case before the store gets the whole state, and their limit, bytes. */
+/**
+ * The whole state is not saved merely to shorten the journal before `MIN_PATCHES` patches have accumulated. It is
+ * always saved once the unsaved patches exceed `MAX_PATCH_BYTES`.
+ */
 const MIN_PATCHES = 32;
 const MAX_PATCH_BYTES = 32 * 1024;
-/** After a state has turned out to be no tree, this many of its revisions are not tried. */
+/** After a state could not be built as a tree, the next attempt is made this many revisions later. */
 const UNTRIED_REVISIONS = 64;
 const NOTHING = new Uint8Array(0);
 
@@ -22,8 +28,9 @@ export type StateChange =
   | { readonly tree?: undefined; readonly patch?: undefined; readonly bytes: Uint8Array };
 
 /**
- * The committed state of an agent that is large: the bytes of one revision, the patches since, and while it is in
- * use its tree. Once the store has a revision that the patches cover, a record has only those after it.
+ * The committed state of an agent whose state is large. It is kept as the encoded bytes of one revision (the base), the
+ * patches since then, and a tree while the state is in use. Once the store has a revision from which the patches lead
+ * to the present, a record needs only the patches after that revision.
  */
 export class TrackedState implements CachedTree {
   isUsed = false;
@@ -33,21 +40,30 @@ export class TrackedState implements CachedTree {
   readonly #cache: TreeCache;
   #base: Buffer;
   #baseRevision: number;
-  /** The encoded patches of all changes after the revision `#since`, with the revision and end of each. */
+  /**
+   * The encoded patches of all changes after revision `#since`. `#revisions` and `#ends` have each patch's revision and
+   * end offset.
+   */
   #patches: Uint8Array = NOTHING;
   #revisions: number[] = [];
   #ends: number[] = [];
   #since: number;
-  /** The latest revision that the store was asked to take, and the patches since. */
+  /**
+   * The latest revision for which a save was requested. `#unsavedBytes` and `#unsavedPatches` count the patches after
+   * it.
+   */
   #savedRevision: number;
   #unsavedBytes = 0;
   #unsavedPatches = 0;
   #tree: StateNode | undefined = undefined;
   #untriedUntil = 0;
-  /** The objects of the latest copy. */
+  /** The objects of the state copy that the current action was given. */
   #copies: readonly object[] = [];
 
-  /** `record` is whole, and must not be changed in place any more. */
+  /**
+   * `record` must include its whole state, and must not be changed in place afterwards. `stored` is the revision that
+   * the store has.
+   */
   constructor(
     codec: StateCodec,
     cache: TreeCache,
@@ -64,7 +80,7 @@ export class TrackedState implements CachedTree {
     this.#savedRevision = stored;
   }
 
-  /** About the length of its encoding, bytes. */
+  /** Approximate length of the encoded state, bytes. */
   get size(): number {
     return this.#base.length;
   }
@@ -77,7 +93,7 @@ export class TrackedState implements CachedTree {
     return (this.#revisions.at(-1) ?? 0) <= this.#baseRevision;
   }
 
-  /** A copy for an action. */
+  /** A copy of the committed state that an action may change. */
   copy(): unknown {
     if (this.#tree === undefined) {
       const state = this.decode();
@@ -90,13 +106,19 @@ export class TrackedState implements CachedTree {
     return state;
   }
 
-  /** The action has lost its copy. */
+  /**
+   * Called when the action no longer uses its copy. Forgets that copy, and drops the tree if the cache has no room for
+   * it.
+   */
   detach(): void {
     this.#copies = [];
     if (this.#tree !== undefined && !this.#cache.keep(this)) this.#tree = undefined;
   }
 
-  /** The committed state for a read, frozen as far as it can be. Undefined unless it is a tree that may be kept. */
+  /**
+   * The committed state for a read action, frozen as far as possible. Undefined if the state cannot be a tree, or the
+   * cache has no room.
+   */
   get frozen(): object | undefined {
     if (this.#baseRevision < this.#untriedUntil || !this.#cache.keep(this)) return undefined;
     if (this.#tree === undefined) this.#plant(this.decode());
@@ -115,14 +137,14 @@ export class TrackedState implements CachedTree {
     }
   }
 
-  /** A copy of the committed state that is not compared. */
+  /** A copy of the committed state that is not tracked for a later {@link compare}. */
   decode(): unknown {
     if (this.#tree !== undefined) return copyTree(this.#tree).state;
     if (this.#isBaseCurrent) return this.#codec.decode(this.#base);
     return patchedState(this.#codec, this.#base, this.#baseRevision, this.#joined(NOTHING));
   }
 
-  /** The encoding of the committed state, which does not change. */
+  /** The encoded committed state. The returned bytes are never overwritten. */
   get bytes(): Uint8Array {
     if (this.#isBaseCurrent) return this.#base;
     this.#base = ownCopy(this.#codec.view(this.#codec.encode(this.decode(), "state")));
@@ -136,7 +158,7 @@ export class TrackedState implements CachedTree {
     this.#patches = this.#patches.slice(0, this.#patchBytes);
   }
 
-  /** Undefined if `state` is as it was committed. Throws UnsupportedValueError. */
+  /** How `state` differs from the committed state; undefined if it does not. Throws UnsupportedValueError. */
   compare(state: unknown, revision: number): StateChange | undefined {
     const codec = this.#codec;
     try {
@@ -147,14 +169,18 @@ export class TrackedState implements CachedTree {
         return { tree: difference.tree, patch: Buffer.from(codec.view(length)) };
       }
     } catch {
-      // The codec stores it, or names the path of what cannot be stored.
+      // The state is not a tree. The codec below encodes it whole, or throws with the path of the value that cannot be
+      // stored.
     }
     const { bytes } = this;
     const length = codec.encode(state, "state");
     return codec.equals(length, bytes, 0) ? undefined : { bytes: Buffer.from(codec.view(length)) };
   }
 
-  /** The state of a patched record after `change`. Undefined if it must be whole, or would exceed `maxBytes`. */
+  /**
+   * The patches that go into a record in place of the state after `change`. Undefined if the record needs the whole
+   * state, or if the patches would exceed `maxBytes`.
+   */
   patched(change: StateChange | undefined, maxBytes: number): Uint8Array | undefined {
     if (!this.#isCovered(change) || this.#storedRevision < this.#since) return undefined;
     const bytes = this.#joined(change?.patch ?? NOTHING);
@@ -217,7 +243,10 @@ export class TrackedState implements CachedTree {
     this.#unsavedPatches++;
   }
 
-  /** Every commit repeats the patches, and a save writes the state. This many bytes of patches make the sum least. */
+  /**
+   * Whether the whole state should be saved now. Each commit journals all unsaved patches again, and a save writes the
+   * whole state; the threshold minimizes the total bytes written.
+   */
   #asksForSave(revision: number, isJournaled: boolean): boolean {
     const [bytes, patches] = [this.#unsavedBytes, this.#unsavedPatches];
     const isCheaper = isJournaled && patches >= MIN_PATCHES && bytes * patches > 2 * this.size;
@@ -229,11 +258,11 @@ export class TrackedState implements CachedTree {
     return true;
   }
 
-  /** The store has taken the state of a revision. */
+  /** Called when the store has saved the whole state of `revision`. Drops the patches up to that revision. */
   onStored(revision: number): void {
     this.#storedRevision = revision;
     if (revision <= this.#since) return;
-    // The base has to include the patches that are dropped.
+    // Reading `bytes` applies the patches to the base, which must happen before they are dropped.
     if (this.#revisions.some((each) => each > this.#baseRevision && each <= revision))
       void this.bytes;
     this.#dropUpTo(revision);

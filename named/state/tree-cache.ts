@@ -2,12 +2,15 @@ import type { ThreadContext } from "../../actors/thread/context.ts";
 import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { memoryLimitBytes } from "../../platform/heap.ts";
 
-/** Encoded bytes of the states that a thread keeps as objects, which take about five times as much. It is 4 MiB for each GiB of memory, up to 16. */
+/**
+ * Maximum total encoded size of the states that a thread keeps as objects, bytes: 4 MiB for each GiB of memory, up to
+ * 16 MiB. The objects take about five times their encoded size.
+ */
 const MAX_BYTES = Math.min(16 * 1024 * 1024, memoryLimitBytes() / 256);
-/** A state that has not been used for one such period keeps only its bytes, ms. */
+/** A state that is unused for one period of this length, ms, drops its objects and keeps only its encoded bytes. */
 const PERIOD_MS = 5000;
 
-/** A state that can do without its objects. */
+/** A state whose tree of objects can be dropped, and rebuilt later from its encoded bytes. */
 export interface CachedTree {
   /** Its encoded length, bytes. */
   readonly size: number;
@@ -17,7 +20,10 @@ export interface CachedTree {
   release(): void;
 }
 
-/** Limits the states that a thread keeps as objects between actions. A full one admits none, so a scan evicts nothing. */
+/**
+ * Limits the memory of the states that a thread keeps as objects between actions. A full cache admits no new state, so
+ * one pass over many agents does not evict the states in frequent use.
+ */
 export class TreeCache implements TimerTarget {
   readonly #thread: Pick<ThreadContext, "wheel" | "nowMs">;
   readonly #sizes = new Map<CachedTree, number>();
@@ -27,7 +33,10 @@ export class TreeCache implements TimerTarget {
     this.#thread = thread;
   }
 
-  /** Whether a state may keep its objects until it is released. */
+  /**
+   * Admits a state to the cache if there is room. Returns whether the state may keep its objects until its `release` is
+   * called.
+   */
   keep(tree: CachedTree): boolean {
     const { size } = tree;
     const known = this.#sizes.get(tree);

@@ -9,15 +9,15 @@ import type { StoredAgent } from "../stores/store.ts";
 import type { TransferPorts } from "./ports.ts";
 import type { Spool, SpooledBlock } from "./spool.ts";
 
-/** Reads of an agent that changes meanwhile, before it is taken from a snapshot of the whole store. */
+/** How often to try reading an agent that keeps changing. After that, it is read from a dump of the whole store. */
 const ATTEMPTS = 3;
 const PAGE_ROWS = 1024;
 
 /** An agent as of one commit. */
 export interface AgentCopy {
-  /** With its body. */
+  /** The agent's record, including its body. */
   readonly record: Buffer;
-  /** Its rows in the order of their keys, encoded as writes. */
+  /** The agent's table rows in key order, encoded as row writes and kept in the spool (a temporary file). */
   readonly pages: readonly SpooledBlock[];
 }
 
@@ -30,7 +30,10 @@ export class AgentCopies implements Disposable {
     this.#store = store;
   }
 
-  /** Undefined if the agent has been destroyed since it was `loaded`. Rejects with the store's error. */
+  /**
+   * Copies an agent's record and rows. Undefined if the agent was destroyed after `loaded` was read. Rejects with the
+   * store's error.
+   */
   async copy(loaded: StoredAgent, spool: Spool): Promise<AgentCopy | undefined> {
     const { name } = loaded;
     let stored: StoredAgent | undefined = loaded;
@@ -52,7 +55,7 @@ export class AgentCopies implements Disposable {
     return fromDump(this.#dump, name, spool);
   }
 
-  /** Undefined if a later save has deleted the record's body. */
+  /** The record with its body. Undefined if a later save has deleted that body. */
   async #whole(name: string, record: Uint8Array): Promise<Buffer | undefined> {
     const { isBodyInStore, revision } = readHead(record);
     if (!isBodyInStore) return Buffer.from(record.buffer, record.byteOffset, record.length);

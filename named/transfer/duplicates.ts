@@ -3,7 +3,7 @@ import { turnOfEventLoop } from "../../platform/scheduler.ts";
 import type { Spool, SpooledBlock } from "./spool.ts";
 
 const PARTITIONS = 256;
-/** An entry is two halves of a digest, and a line's number. */
+/** Each entry is three numbers: the two halves of a line's digest, and the line number. */
 const ENTRY_NUMBERS = 3;
 const BLOCK_NUMBERS = 256 * ENTRY_NUMBERS;
 
@@ -14,8 +14,8 @@ interface Partition {
 }
 
 /**
- * Finds two lines with the same identity, among more than fit into memory. Their digests are spooled by partition, and
- * then compared one partition at a time.
+ * Finds two lines with the same identity, even if the lines do not all fit into memory. Their digests are written to a
+ * temporary file in partitions, and then compared one partition at a time.
  */
 export class DuplicateLines {
   readonly #spool: Spool;
@@ -42,7 +42,10 @@ export class DuplicateLines {
     partition.length = 0;
   }
 
-  /** The earliest line that repeats another, with that other. */
+  /**
+   * The number of the first line that duplicates another, and the number of that earlier line. Undefined if there is
+   * none.
+   */
   async find(): Promise<{ readonly line: number; readonly earlier: number } | undefined> {
     let found: { line: number; earlier: number } | undefined;
     for (const { blocks, open, length } of this.#partitions.values()) {

@@ -21,7 +21,10 @@ import { isUserRow, splitRowKey } from "./row-keys.ts";
 import { selectedNames } from "./selection.ts";
 import { Spool } from "./spool.ts";
 
-/** What is stored was within the limit on depth when it was written. */
+/**
+ * Encodes a value as JSON with type tags. No depth limit is needed, because the value passed that limit when it was
+ * stored.
+ */
 const tagged = (value: unknown): string => encodeValue(value, Number.POSITIVE_INFINITY);
 
 /** See `AgentTransfer.export`. */
@@ -42,7 +45,7 @@ export async function* exportAgents(
         const copy = await copies.copy(stored, spool);
         if (copy === undefined) continue;
         const schedule = scheduleOf(codec, copy, spool);
-        // The record of such an agent only carries its runs.
+        // Skip an agent that does not exist yet, and has a record only to store its runs.
         if (schedule.absentAt === readHead(copy.record).revision) continue;
         const address = `{"kind":${tagged(kindOfName(stored.name))},"key":${tagged(keyOfName(stored.name))}`;
         yield `${address},${fieldsOf(codec, copy.record, schedule)}}\n`;
@@ -82,7 +85,7 @@ function scheduleOf(codec: StateCodec, copy: AgentCopy, spool: Spool): ScheduleT
   return { ...table, calls: calls.sort((a, b) => a.dueMs - b.dueMs) };
 }
 
-/** The members of an agent's line after its key. */
+/** The JSON members of an agent's line that follow `kind` and `key`. */
 function fieldsOf(codec: StateCodec, record: Buffer, { calls, lastId }: ScheduleTable): string {
   const { version, revision, stateAt } = readHead(record);
   // The runtime's own calls have negative ids.
@@ -96,7 +99,8 @@ function fieldsOf(codec: StateCodec, record: Buffer, { calls, lastId }: Schedule
     ...(cron && { cron: cron.expression, timeZone: cron.timeZone }),
     createdMs,
   }));
-  // A state may still have the id of a call that has run, which must not be given out again.
+  // Export the last id too: the state may still have the id of a finished call, and that id must not be given out
+  // again.
   const ids = lastId > Math.max(0, ...own.map(({ id }) => id)) ? `,"lastScheduleId":${lastId}` : "";
   const state = tagged(codec.decode(record.subarray(stateAt)));
   return `"version":${version},"revision":${revision},"state":${state},"schedule":${JSON.stringify(schedule)}${ids}`;

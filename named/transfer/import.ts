@@ -1,4 +1,7 @@
-/** An import in two phases: the source is checked and copied to a spool, and then each agent is committed. */
+/**
+ * Imports agents in two phases: the source is validated and copied to a temporary file (the spool), and then each agent
+ * is committed.
+ */
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import type { ImportOptions, ImportResult, ImportSource } from "../../api/named/transfer.ts";
@@ -25,7 +28,7 @@ interface Entry {
 
 /** The source after its check. */
 interface CheckedSource extends ImportResult {
-  /** Each is an encoded list of {@link Entry}. */
+  /** The blocks in the spool. Each block is an encoded list of {@link Entry}. */
   readonly batches: readonly SpooledBlock[];
 }
 
@@ -88,7 +91,7 @@ async function checkSource(
     try {
       parsed = parser.parse(given, line);
     } catch (error) {
-      // An earlier line may have a mistake too.
+      // Check the pending earlier lines first, so that the first mistake in the file is the one reported.
       await endBatch();
       throw refusal({ line, problem: thrownMessage(error, 1000) }, error);
     }
@@ -117,7 +120,7 @@ async function checkSource(
   });
 }
 
-/** Resolves to the number of agents that exist. */
+/** Throws MESH_IMPORT if one of the agents cannot be imported. Resolves to how many of them already exist. */
 async function checkAgents(
   ports: TransferPorts,
   agents: readonly ImportedAgent[],
@@ -140,7 +143,10 @@ function refusal({ line, problem }: LineProblem, cause?: unknown): MeshError {
   return new MeshError("MESH_IMPORT", text, cause === undefined ? {} : { cause });
 }
 
-/** Resolves to the number of agents that existed. One that has changed since the check does not stop the others. */
+/**
+ * Commits the agents, and resolves to the number that replaced an existing agent. An agent that has changed since the
+ * check fails without stopping the others.
+ */
 async function writeAgents(
   ports: TransferPorts,
   spool: Spool,
@@ -171,7 +177,8 @@ async function writeAgents(
         isBroken ||= Object(outcome.reason).code !== "MESH_IMPORT";
       }
     }
-    // This waits behind the store's writes. Otherwise imported agents would pile up in memory, and displace the others.
+    // This read waits for the store's queued writes, which slows the import to the store's pace. Otherwise imported
+    // agents would pile up in memory and displace other agents.
     await ports.store.load([entries[0].agent.name]).catch(() => {});
     onProgress?.({ phase: "writing", agents: written });
   }

@@ -1,7 +1,7 @@
 import type { AgentTransfer } from "../../api/named/transfer.ts";
 import type { RunningTransferParts } from "./running-ports.ts";
 
-/** The transfers of a running mesh. Their code loads at the first use, so that it costs a start nothing. */
+/** Export, import, destroy and compact for a running mesh. Their code is loaded at first use, to keep start-up fast. */
 export function lazyTransfer(parts: RunningTransferParts): AgentTransfer {
   const load = async (): Promise<AgentTransfer> =>
     (await import("./running-ports.ts")).runningTransfer(parts);

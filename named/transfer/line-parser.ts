@@ -32,14 +32,14 @@ export class LineParser {
   readonly #kinds: readonly KindOutline[];
   readonly #codec: StateCodec;
   readonly #as: KindOutline | undefined;
-  /** The latest agent, with the kind that its line has. */
+  /** The agent of the latest agent line. `kind` is the kind as written in that line, before `as` renames it. */
   #agent:
     | { readonly kind: unknown; readonly key: string; readonly outline: KindOutline }
     | undefined;
-  /** Whether the present line was text, whose values have tags. */
+  /** Whether the current line came as JSON text, whose values have type tags to decode, and not as an object. */
   #isText = false;
 
-  /** Throws MESH_UNKNOWN_KIND if `as` is no kind. */
+  /** `as` is the kind to import the agents as. Throws MESH_UNKNOWN_KIND if that kind does not exist. */
   constructor(kinds: readonly KindOutline[], codec: StateCodec, as: string | undefined) {
     this.#kinds = kinds;
     this.#codec = codec;
@@ -158,7 +158,7 @@ export class LineParser {
     if (!Array.isArray(args)) throw new InvalidOptionError(`${label}.args`, args, "an array");
     const cron =
       expression === undefined ? undefined : ({ expression, timeZone } as ScheduleEntry["cron"]);
-    // From the epoch, because only the expression and the time zone are checked.
+    // Only validate the expression and the time zone. The result is unused, so the start time is 0.
     if (cron !== undefined) firstCronMs(cron, 0);
     return {
       id,
@@ -189,7 +189,7 @@ export class LineParser {
 
 function parseText(bytes: Uint8Array): unknown {
   if (!isUtf8(bytes)) throw new Error("it is not UTF-8; save the file in that encoding");
-  // This also removes a byte order mark and a carriage return.
+  // `trim` also removes a byte order mark and a carriage return.
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString().trim();
   let value: unknown;
   try {

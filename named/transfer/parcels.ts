@@ -1,21 +1,24 @@
-/** What is too large for a message reaches a worker through the store, as a record with a reserved name. */
+/**
+ * A parcel is import data on its way to a worker. Data too large for a message goes through the store, as a record with
+ * a reserved name.
+ */
 import { MeshError } from "../../api/actor/errors.ts";
 import { type AgentStore, RESERVED_PREFIX, type StoreAccess } from "../stores/store.ts";
 
-/** The kind of those records. */
+/** The reserved kind under which parcels are stored. */
 export const PARCELS: string = `${RESERVED_PREFIX}import`;
 
 /** Bytes, or the name under which the store has them. */
 export type Parcel = Uint8Array | string;
 
-/** Rejects with MESH_IMPORT if the store no longer has it. */
+/** The bytes of a parcel. Rejects with MESH_IMPORT if the store no longer has the parcel. */
 export async function openParcel(store: StoreAccess, parcel: Parcel): Promise<Uint8Array> {
   const bytes = typeof parcel === "string" ? (await store.load([parcel]))[0]?.record : parcel;
   if (bytes !== undefined) return bytes;
   throw new MeshError("MESH_IMPORT", "compact has removed its temporary copy; import it again");
 }
 
-/** Rejects with the store's error. */
+/** Deletes a parcel from the store, if it is there. Rejects with the store's error. */
 export async function removeParcel(store: AgentStore, name: string): Promise<void> {
   const [stored] = await store.load([name]);
   if (stored !== undefined)

@@ -12,15 +12,18 @@ export interface ImportedAgent {
   readonly version: number;
   /** The revision that it was exported at. */
   readonly revision: number | undefined;
-  /** Encoded by a `StateCodec`. */
+  /** The agent's state, encoded by a `StateCodec`. */
   readonly state: Uint8Array;
-  /** By due time. */
+  /** The agent's scheduled calls, sorted by due time. */
   readonly calls: readonly ScheduleEntry[];
   /** The highest id that its schedule has given out. */
   readonly lastId: number;
 }
 
-/** What an import may do to an agent that exists: nothing, replace it if it is unchanged, or replace it. */
+/**
+ * What an import does with an agent that already exists: "create" refuses it, "replace" overwrites it if it is
+ * unchanged since the export, and "force" always overwrites it.
+ */
 export type ImportMode = "create" | "replace" | "force";
 
 /** Why a line cannot be imported. */
@@ -29,7 +32,7 @@ export interface LineProblem {
   readonly problem: string;
 }
 
-/** The agents of a running mesh, or of a stopped data directory. */
+/** A transfer's access to the agents, either of a running mesh or of the data directory of a stopped mesh. */
 export interface TransferPorts {
   readonly store: AgentStore;
   readonly codec: StateCodec;
@@ -39,15 +42,15 @@ export interface TransferPorts {
   /** Resolves when the store has every commit so far. */
   settle(): Promise<void>;
   find(kind: string, where: Where): AsyncIterable<{ readonly key: string }>;
-  /** The first agent whose state its kind's `migrate` or `index` rejects. */
+  /** Finds the first agent whose state is rejected by its kind's `migrate` or `index`. Undefined if there is none. */
   check(agents: readonly ImportedAgent[]): Promise<LineProblem | undefined>;
   /**
-   * Commits an agent with these pages of row writes, and resolves to whether it existed. Rejects with MESH_IMPORT if
-   * `mode` forbids that.
+   * Commits an agent with these pages of row writes, and resolves to whether the agent already existed. Rejects with
+   * MESH_IMPORT if `mode` forbids replacing it.
    */
   write(agent: ImportedAgent, pages: Iterable<Uint8Array>, mode: ImportMode): Promise<boolean>;
   /** Resolves to whether the agent existed and was destroyed. One that no longer matches `where` is kept. */
   destroy(name: string, where?: object): Promise<boolean>;
-  /** Rewrites the journal without the entries that have ended. */
+  /** Rewrites the journal without the entries that are no longer needed. */
   compactJournal(): Promise<void>;
 }

@@ -15,9 +15,11 @@ import { readRows } from "../tables/row-reader.ts";
 import type { ImportedAgent, ImportMode, LineProblem } from "./ports.ts";
 import { USER_ROWS } from "./row-keys.ts";
 
-/** Row writes in one commit of an import, bytes. An agent with more takes several commits. */
+/** Maximum bytes of row writes in one commit of an import. An agent with more rows takes several commits. */
 const COMMIT_BYTES = 8 * 1024 * 1024;
-/** Earlier rows that are listed at a time. A list has at most 64 MiB, and a row may have 16. */
+/**
+ * Page sizes for listing the rows to delete, tried in turn. A page may be at most 64 MiB, and one row can be 16 MiB.
+ */
 const LISTED_ROWS = [1024, 32, 1];
 const NOTHING = new Uint8Array(0);
 
@@ -66,7 +68,10 @@ export function checkStates(
   return undefined;
 }
 
-/** The imported calls in place of the user's calls in `before`. Those of the runtime, which have negative ids, stay. */
+/**
+ * The schedule `before` with the user's calls replaced by the imported calls. The runtime's own calls (negative ids)
+ * stay.
+ */
 export function replacedSchedule(
   before: ScheduleTable,
   { calls, lastId }: ImportedAgent,
@@ -81,8 +86,8 @@ export function replacedSchedule(
 }
 
 /**
- * Deletes the agent's rows and writes those of `pages`. Passes all but the last commit's writes to `commit`, and
- * resolves to those of the last.
+ * Deletes the agent's table rows and writes the rows of `pages`, in batches. Passes each batch but the last to
+ * `commit`, and resolves to the last batch, which the caller commits.
  */
 export async function replaceRows(
   store: StoreAccess,

@@ -1,4 +1,4 @@
-/** The keys of rows in a store, which are those of a table's name and of the row. */
+/** The key of a table row in the store: the encoded table name followed by the encoded key of the row. */
 import type { TableKey } from "../../api/named/tables.ts";
 import { type ByteString, decodeKey, encodeScalar, HIGHEST } from "../stores/ordered-keys.ts";
 import { RESERVED_PREFIX } from "../stores/store.ts";
@@ -17,7 +17,7 @@ export function isUserRow(key: ByteString): boolean {
   return !key.startsWith(RESERVED);
 }
 
-/** The key in the store. */
+/** The key under which the store keeps a table's row. */
 export function rowKeyOf(table: string, key: TableKey): ByteString {
   return encodeScalar(table) + encodeScalar(key);
 }

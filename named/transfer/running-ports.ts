@@ -1,4 +1,7 @@
-/** Transfers in a running mesh. Reads go to the store, and each change is a call of its agent, on whichever node. */
+/**
+ * Transfers in a running mesh. Reads go to the store. Each change is sent as a call to the agent, on whichever node
+ * runs it.
+ */
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import type { Answer } from "../../api/actor/result.ts";
@@ -18,7 +21,7 @@ import { DESTROY, IMPORT } from "./worker-actions.ts";
 
 /** Time that a worker gets to write its agents to the store, ms. */
 const FLUSH_MS = 60_000;
-/** Further time that an agent gets for each of its pages, ms. */
+/** Extra time added to an import call's timeout for each parcel that it carries, ms. */
 const PAGE_MS = 1000;
 
 /** What {@link runningTransfer} needs besides main's parts. */
@@ -27,19 +30,22 @@ export interface RunningTransferParts extends MainParts {
   readonly disk: { readonly dataDir: string; compactJournal(): Promise<void> } | undefined;
 }
 
-/** For one transfer in a running mesh. */
+/** Makes the `AgentTransfer` of a running mesh. Use a new one for each export, import or destroy. */
 export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
   const { main, store, codec } = parts;
   const { view, plan } = main.thread;
   const { topology } = view;
-  /** Agents that {@link deleteStored} has left, because only the node with their sector may write them. */
+  /**
+   * How many agents {@link deleteStored} could not delete, because only the node that runs their sector may write them.
+   */
   let elsewhere = 0;
 
   async function settle(): Promise<void> {
     const coordinators = Array.from({ length: topology.sectors }, (_, sector) =>
       coordinatorOf(topology, sector),
     );
-    // A worker answers for all its sectors, but the workers of other nodes are not known here.
+    // Ask each local worker once, because it flushes all its sectors. Ask every remote sector, because its worker is
+    // unknown here.
     const targets = coordinators.filter(
       (target) =>
         view.placement[target] === 0 ||
@@ -78,7 +84,10 @@ export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
     }
   }
 
-  /** Passes `use` the blocks themselves as far as they fit into a message, and names in the store for the rest. */
+  /**
+   * Turns the blocks into parcels and calls `use` with them. Blocks are passed as bytes while they fit into a message;
+   * the rest are put into the store, and removed again afterwards.
+   */
   async function withParcels<T>(
     blocks: Iterable<Uint8Array>,
     use: (parcels: Parcel[]) => Promise<T>,
@@ -95,13 +104,16 @@ export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
       }
       return await use(parcels);
     } finally {
-      // `compact` removes those that are left.
+      // A failed removal is ignored, because `compact` removes leftover parcels.
       for (const parcel of parcels)
         if (typeof parcel === "string") await removeParcel(store, parcel).catch(() => {});
     }
   }
 
-  /** No worker has an agent of a kind that is not exported, so it is deleted in the store. */
+  /**
+   * Deletes an agent directly in the store. This is for kinds that the module does not export, which no worker can
+   * load.
+   */
   async function deleteStored(name: string): Promise<boolean> {
     const [stored] = await store.load([name]);
     if (stored === undefined) return false;

@@ -21,7 +21,7 @@ export async function* selectedNames(
 ): AsyncGenerator<readonly string[]> {
   if (selection !== undefined && (typeof selection !== "string" || selection === ""))
     throw new InvalidOptionError("selection", selection, "a kind, or kind:key");
-  // There is no wildcard, because a key may come from a user, who could otherwise select the whole kind.
+  // `kind:*` is not a wildcard here: a key may come from a user, who could otherwise select the whole kind.
   const isOne = selection?.includes(":") === true;
   if (where !== undefined && (selection === undefined || isOne))
     throw new InvalidOptionError("selection", selection, "a kind, because where is given");

@@ -11,7 +11,10 @@ const NEWLINE = 0x0a;
 /** The bytes of a line without its newline, or an object that stands for one. Null is a line that is too long. */
 export type SourceLine = Uint8Array | object | null;
 
-/** Rejects with InvalidOptionError, or with the source's error. */
+/**
+ * Yields the lines of a source. Rejects with InvalidOptionError for an unsupported source, or with the source's own
+ * error.
+ */
 export async function* sourceLines(given: ImportSource): AsyncGenerator<SourceLine> {
   const source =
     typeof given === "string" || given instanceof URL ? createReadStream(given) : given;
@@ -38,7 +41,7 @@ export async function* sourceLines(given: ImportSource): AsyncGenerator<SourceLi
       from = end + 1;
       yield endLine();
     }
-    // A copy, because the source may reuse its buffer.
+    // Copy the unfinished line, because the source may reuse its buffer.
     if (from < bytes.length) parts.push(Buffer.from(bytes.subarray(from)));
     length += bytes.length - from;
     if (length > MAX_LINE_BYTES) return yield null;
