@@ -12,7 +12,7 @@ import type { WorkerParts } from "../worker-parts.ts";
 
 type Parts = Pick<WorkerParts, "thread" | "codec" | "store" | "progress">;
 
-/** The longest that a hook is awaited, ms. */
+/** Maximum time to wait for `onLoad` or `onUnload`, ms. */
 const HOOK_MS = 30_000;
 
 /** Runs `onLoad` and `onUnload`. */
@@ -20,7 +20,7 @@ export class LoadHooks {
   readonly #parts: Parts;
   /** The agents whose `onLoad` has succeeded. */
   readonly #loaded = new Set<Activation>();
-  /** By name. The agent's next `onLoad` waits for it. */
+  /** The `onUnload` hooks in progress, by agent name. The agent's next `onLoad` waits for its `onUnload` to end. */
   readonly #unloading = new Map<string, Promise<void>>();
 
   constructor(parts: Parts) {
@@ -31,7 +31,7 @@ export class LoadHooks {
     return this.#loaded.has(activation);
   }
 
-  /** Rejects with what `onLoad` throws. */
+  /** Runs the agent's `onLoad`. Rejects with what the hook throws. */
   async load(activation: Activation, kind: KindEntry, cell: AgentCell): Promise<void> {
     const { thread } = this.#parts;
     const { name } = activation;
@@ -53,7 +53,7 @@ export class LoadHooks {
     if (!cell.alive) this.unload(activation);
   }
 
-  /** Begins `onUnload`, whose error is logged. */
+  /** Starts the agent's `onUnload` without waiting for it. An error of the hook is logged. */
   unload(activation: Activation): void {
     if (!this.#loaded.delete(activation)) return;
     const { thread } = this.#parts;

@@ -27,9 +27,15 @@ import { completed } from "./whole-record.ts";
 
 type Parts = Pick<WorkerParts, "codec" | "store">;
 
-/** Loads that find nothing before the store is asked for its filter, which costs it a scan of all names. */
+/**
+ * After this many loads have found no stored agent, the loader asks the store for a filter of all stored names, to skip
+ * such loads. It is not requested earlier because the store must scan all names to build it.
+ */
 const MISSES_FOR_FILTER = 256;
-/** Large states that are read at a time, so that a burst of calls loads them no faster than others are unloaded. */
+/**
+ * Maximum number of large states that are read at a time, so that a burst of calls loads agents no faster than others
+ * are unloaded.
+ */
 const BODY_READS = 16;
 const NOTHING = new Uint8Array(0);
 
@@ -52,7 +58,10 @@ export class Loader {
     this.#profiles = profiles;
   }
 
-  /** Takes over the row's snapshot. The agent is loaded later if it needs the store or a migration. */
+  /**
+   * Gives an activation the snapshot that its row has kept. If that snapshot needs data from the store, or a migration,
+   * the agent is loaded later.
+   */
   restore(activation: Activation, snapshot: Uint8Array): void {
     const head = this.#adopt(activation, snapshot);
     if (head.isBodyInStore || isPatched(snapshot) || head.version !== activation.kind?.version)
@@ -62,7 +71,10 @@ export class Loader {
     activation.isLoaded = true;
   }
 
-  /** Loads an agent that is known never to have been stored, without waiting. False for any other. */
+  /**
+   * Marks an agent as loaded, without asking the store, if the name filter shows that it was never stored. Returns
+   * false if the agent needs a normal {@link load}.
+   */
   loadNew(activation: Activation): boolean {
     if (activation.snapshot !== undefined || this.#filter?.mayHave(activation.hash) !== false)
       return false;
@@ -110,7 +122,8 @@ export class Loader {
 
   #completed(snapshot: Buffer, { isBodyInStore }: RecordHead): Promise<() => Buffer> {
     if (!isBodyInStore && !isPatched(snapshot)) return completed(this.#parts, snapshot);
-    // The loads of a burst all begin before there is a backlog, so each checks again when its read is next.
+    // In a burst, all loads begin before the memory backlog exists, so each load checks for a backlog again just before
+    // its read.
     return this.#bodyReads
       .enter()
       .then(() => this.#memory.backlog)
@@ -127,7 +140,7 @@ export class Loader {
     // Decoded from the record, so that agents share no object even if `state` returns the same one.
     activation.rollBack();
     const isUsual = kind.usualState !== undefined && this.#codec.equals(length, kind.usualState, 0);
-    // After a destruction, the snapshot says that the agent does not exist.
+    // If a snapshot exists, it says that the agent was destroyed, so even an unchanged initial state must be committed.
     activation.mustCommit = !isUsual || activation.snapshot !== undefined;
   }
 
@@ -169,7 +182,8 @@ export class Loader {
       const memory = await this.#parts.store.nameFilter?.();
       this.#filter = memory && new NameFilter(memory);
     } catch {
-      // Loads report the store's error. It is asked again after as many more misses.
+      // Ignore the error, because the loads report the store's errors. Ask for the filter again after the same number
+      // of misses.
       this.#misses = 0;
     }
   }

@@ -4,16 +4,27 @@ import type { Activation } from "../activation.ts";
 
 /** What the runtime keeps for an active agent besides its state, bytes. */
 const AGENT_BYTES = 4 * 1024;
-/** The same for the results that it keeps once a client has called it. */
+/** Additional memory of an agent that a client has called, for the results that it keeps to answer resends, bytes. */
 const TICKETS_BYTES = 4 * 1024;
-/** A state takes its encoded bytes, and about as many again as objects or as an earlier record that awaits collection. */
+/**
+ * A state is assumed to need this many times its encoded size: once as bytes, and once as objects or as an earlier
+ * record that awaits garbage collection.
+ */
 const COPIES = 2;
-/** Share of the budget that is freed beyond the need, so that agents are weighed only after that much growth. */
+/**
+ * Share of the budget that is freed in addition to the excess. The agents are measured again only after growing by that
+ * much.
+ */
 const SPARE_SHARE = 1 / 8;
-/** Records are outside the heap, and V8 lets over 100 MiB of unused ones gather. They are collected at this share of the budget. */
+/**
+ * Force a garbage collection once unloaded states reach this share of the budget. Records are outside the heap, where
+ * V8 would let over 100 MiB of garbage accumulate.
+ */
 const GARBAGE_SHARE = 1 / 4;
 
-/** A patched record lacks the state that its patches are for. */
+/**
+ * The size of an agent's state, bytes. A patched record has only the changes, so the tracked state's size counts too.
+ */
 const stateBytesOf = ({ record, tracked }: Activation): number =>
   Math.max(record?.length ?? 0, tracked?.size ?? 0);
 
@@ -25,31 +36,40 @@ const totalWeight = (activations: readonly Activation[]): number =>
   activations.reduce((sum, activation) => sum + weightOf(activation), 0);
 
 /**
- * Limits the memory of one worker's active agents. Only growth is reported to it, and when that may have used up the
- * budget, the agents are weighed. So no count can drift, and a call that keeps its state's size costs nothing.
+ * Limits the memory of one worker's active agents. Only growth is reported to the budget. When the reported growth may
+ * have used up the budget, all agents are measured ("weighed") again. So no running total can drift, and a call that
+ * keeps its state's size costs nothing.
  */
 export class MemoryBudget {
   readonly #maxBytes: number;
   readonly #onSpent: () => void;
   /** Growth that may happen before the agents are weighed again, bytes. */
   #roomBytes: number;
-  /** The states of the agents that were surplus since the last collection, bytes. */
+  /** Total size of the states that were chosen for unloading since the last forced garbage collection, bytes. */
   #garbageBytes = 0;
-  /** What the commits take that wait for the disk or the store, bytes. */
+  /** Memory of the commits that are waiting for the disk or the store, bytes. */
   #committingBytes = 0;
   #isExceeded = false;
-  /** The store is behind the agents that are leaving, or the agents have outgrown the budget since they were weighed. */
+  /**
+   * True if too many agents are waiting to be saved before they unload, or if the agents have grown well past the
+   * budget since they were last weighed.
+   */
   #isUnloadingBehind = false;
   #backlog: Deferred<void> | undefined;
 
-  /** `onSpent` is called at each growth until {@link surplusOf} has been called. */
+  /**
+   * `onSpent` is called when the budget may be used up, and again at each further growth until {@link surplusOf} is
+   * called.
+   */
   constructor(maxBytes: number, onSpent: () => void) {
     this.#maxBytes = maxBytes;
     this.#roomBytes = maxBytes;
     this.#onSpent = onSpent;
   }
 
-  /** Notes that an agent has been activated. A client may be its caller. */
+  /**
+   * Notes that an agent has been activated. The caller may be a client, so the memory for its results is counted too.
+   */
   noteAgent(): void {
     this.#spend(AGENT_BYTES + TICKETS_BYTES);
   }
@@ -68,15 +88,16 @@ export class MemoryBudget {
   #spend(bytes: number): void {
     this.#roomBytes -= bytes;
     if (this.#roomBytes >= 0) return;
-    // One cycle can run thousands of turns before the agents are weighed.
+    // Stop loading agents now if the excess is large, because one cycle can run thousands of turns before the next
+    // weighing.
     this.#isUnloadingBehind ||= -this.#roomBytes > this.#maxBytes * SPARE_SHARE;
     this.#updateBacklog();
     this.#onSpent();
   }
 
   /**
-   * Weighs the agents. Returns those to unload, least recently used first, among those that `mayLeave`. Call it again
-   * while {@link isExceeded}.
+   * Weighs the agents, and returns those to unload: the least recently used ones for which `mayLeave` is true. Call
+   * this again while {@link isExceeded} is true.
    */
   surplusOf(
     activations: Iterable<Activation>,
@@ -106,14 +127,18 @@ export class MemoryBudget {
     return surplus;
   }
 
-  /** Whether busy agents, or those that wait for the store, took too much at the last weighing. */
+  /**
+   * Whether the budget is still exceeded, by agents that could not be unloaded at the last weighing, or by a {@link
+   * backlog}.
+   */
   get isExceeded(): boolean {
     return this.#isExceeded || this.#backlog !== undefined;
   }
 
   /**
-   * Defined while unloading or the disk is too far behind, and resolves when it has caught up. No agent should be loaded
-   * until then. Running actions never cause this, because they may be waiting for an agent that is not loaded.
+   * A promise while unloading or the disk is too far behind, and otherwise undefined. It resolves when they have caught
+   * up, and no agent should be loaded until then. Running actions never cause a backlog, because they may be waiting
+   * for an agent that is not loaded yet.
    */
   get backlog(): Promise<void> | undefined {
     return this.#backlog?.promise;

@@ -15,7 +15,10 @@ import {
 } from "../../coordination/registry/registry.ts";
 import { sectorsOfShard } from "../../coordination/topology/placement.ts";
 
-/** Changes with the layout below. A profile of another format is ignored, and learned again. */
+/**
+ * The version of a profile (an agent's learned timing). Raise it when the layout below changes. A profile of another
+ * version is ignored, and the timing is learned again.
+ */
 const FORMAT = 1;
 const MEASURED = FLAG_LATENCY_MEASURED | FLAG_LATENCY_REPORTED | FLAG_PROCESSING_MEASURED;
 const COLUMNS = [
@@ -31,14 +34,20 @@ const COLUMNS_AT = 2;
 const PREDICTOR_AT = COLUMNS_AT + COLUMNS.length;
 const VOTES_AT = PREDICTOR_AT + FLOATS;
 const ALL_FLOATS = VOTES_AT + BINS / 4;
-/** The length with the predictor's earlier layout. */
+/** The number of floats in a profile that has the predictor's earlier layout. */
 const OLD_FLOATS = PREDICTOR_AT + OLD_AGENT_FLOATS;
 
-/** Scratch for a profile without predictor samples: V8 keeps so short an array in its heap until `buffer` is read. */
+/**
+ * A reused buffer for profiles without predictor samples. V8 keeps so short an array inside its heap, and would have to
+ * move each new one out when its `buffer` is read.
+ */
 const shortFloats = new Float32Array(PREDICTOR_AT);
 const shortBytes = new Uint8Array(shortFloats.buffer);
 
-/** New predictor samples, or a change of the processing time (a factor, and ms), that are worth a write. */
+/**
+ * A profile is worth storing again after `NEW_SAMPLES` new predictor samples, or when the processing time has changed
+ * by more than the factor `CHANGE` plus `NOISE_MS`.
+ */
 const NEW_SAMPLES = 4;
 const CHANGE = 1.25;
 const NOISE_MS = 2;
@@ -47,11 +56,16 @@ const NOISE_MS = 2;
 export class Profiles {
   readonly #view: ThreadView;
   readonly #firstRow: number;
-  /** Only the default predictor's layout is known. */
+  /**
+   * The default predictor's data; undefined with any other predictor, whose layout is unknown here and is not stored.
+   */
   readonly #predictor: ArrivalColumns | undefined;
   readonly #evidence: Evidence;
   readonly #actions: ActionEstimates;
-  /** By row: the processing time, ms, and the samples of the profile that the store has. The time is NaN without one. */
+  /**
+   * By row, the processing time (ms) and the sample count of the profile that is in the store. The time is NaN if none
+   * is stored.
+   */
   readonly #storedMs: Float32Array;
   readonly #storedSamples: Float32Array;
 
@@ -70,7 +84,7 @@ export class Profiles {
       this.#predictor = arrivalColumns(plan.memory.arrivals[view.thread], agents);
   }
 
-  /** Forgets the failures of the row's previous agent, and what the predictor has learned of it. */
+  /** Forgets the failures and the learned timing of the row's previous agent. */
   clear(row: number): void {
     this.noteStored(row, undefined);
     const { registry } = this.#view;
@@ -111,7 +125,10 @@ export class Profiles {
     this.#storedSamples[row - this.#firstRow] = floats?.[PREDICTOR_AT + COUNT] ?? 0;
   }
 
-  /** Whether the row has learned enough since it was stored to write an agent that has not changed otherwise. */
+  /**
+   * Whether the agent's timing has changed enough since it was stored to justify a write, even if its state has not
+   * changed.
+   */
   hasLearned(row: number): boolean {
     const [now, then] = [
       this.#view.registry.processingMs[row],
@@ -146,7 +163,7 @@ function copyParts(from: readonly Part[], to: readonly Part[]): void {
   for (let i = 0; i < Math.min(from.length, to.length); i++) to[i].set(from[i]);
 }
 
-/** Valid until the next call. */
+/** Decodes a stored profile; undefined if its format is unknown. The result is valid only until the next call. */
 function floatsOf(profile: Uint8Array | undefined): Float32Array | undefined {
   if (profile === undefined) return undefined;
   if (profile.length === shortBytes.length) {

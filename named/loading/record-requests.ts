@@ -2,10 +2,10 @@ import type { Waiter } from "../../platform/pending-requests.ts";
 import type { StoreAccess, StoredAgent } from "../stores/store.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
 
-/** Limits of one request to the store. */
+/** Maximum agents, and maximum bytes of records, in one request to the store. */
 const BATCH_AGENTS = 512;
 const BATCH_BYTES = 1024 * 1024;
-/** Requests that are open at a time. */
+/** Maximum number of concurrent requests to the store. */
 const OPEN_REQUESTS = 4;
 
 type Request = Waiter<StoredAgent | undefined> & { readonly name: string };
@@ -17,7 +17,9 @@ type Request = Waiter<StoredAgent | undefined> & { readonly name: string };
 export class RecordRequests {
   readonly #store: StoreAccess;
   readonly #memory: MemoryBudget;
-  /** By name, the oldest first. An agent that restarts during its load is requested twice. */
+  /**
+   * The waiting requests by agent name, oldest first. A name has two if its agent restarted while it was being loaded.
+   */
   readonly #waiting = new Map<string, Request[]>();
   #readers = 0;
 
@@ -38,7 +40,7 @@ export class RecordRequests {
   async #read(): Promise<void> {
     this.#readers++;
     for (;;) {
-      // Also without a backlog, so that the turns of one cycle share a request.
+      // Await even if there is no backlog, so that the loads of one cycle are collected into one request.
       await this.#memory.backlog;
       let batch = this.#takeBatch();
       if (batch.length === 0) break;
@@ -61,7 +63,7 @@ export class RecordRequests {
     try {
       const names = batch.map(([{ name }]) => name);
       const agents = await this.#store.load(names, BATCH_BYTES);
-      // Asking again would never end, and never yield to the event loop.
+      // Fail on an empty reply. Retrying would loop forever without yielding to the event loop.
       if (agents.length === 0)
         throw new Error(`the store answered for none of ${names.length} agents`);
       for (const [i, agent] of agents.entries()) for (const { resolve } of batch[i]) resolve(agent);

@@ -11,26 +11,40 @@ import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";
 import type { MemoryBudget } from "./memory-budget.ts";
 
-/** One timer visits all agents, a few times per idle period: a timer for each would keep the thread awake. */
+/**
+ * Sweeps in each idle period. One timer sweeps all agents, because a timer for each agent would keep the thread awake.
+ */
 const SWEEPS_PER_IDLE = 4;
 const MIN_SWEEP_MS = 5;
 /** Delay between attempts to free rows for waiting calls, ms. */
 const EVICT_MS = 1;
-/** Share of a full sector that is unloaded beyond the need, so that each new agent does not cost a scan and a write. */
+/**
+ * Share of a full sector's rows that is freed in addition to those needed, so that not every new agent costs a scan and
+ * a write.
+ */
 const SPARE_SHARE = 1 / 32;
 /** Delay between attempts to free memory while the budget is exceeded, ms. */
 const SHED_RETRY_MS = 250;
-/** Delay between sweeps while every agent is in a run, ms. Frequent ones would make a long sleep slow in virtual time. */
+/**
+ * Delay between sweeps while every active agent has an open run, ms. Frequent sweeps would make a long sleep slow in a
+ * test's virtual time.
+ */
 const RARE_SWEEP_MS = 3_600_000;
 const Timer = { SWEEP: 0, EVICT: 1, SHED: 2, SHED_RETRY: 3, RARE_SWEEP: 4 } as const;
 
-/** What a sector keeps between evictions, so that only one in many scans and sorts its rows. */
+/**
+ * A sector's eviction state. It is kept between evictions, so that only an occasional eviction has to scan and sort the
+ * rows.
+ */
 interface Evictions {
   /** Agents that give up their row once they are saved. */
   readonly leaving: Set<Activation>;
   /** The rows whose agents were idle at the last scan, least recently used last. */
   readonly candidates: number[];
-  /** A candidate with a later `usedMs` has been used since that scan. */
+  /**
+   * The latest `usedMs` among the candidates at that scan. A candidate with a later `usedMs` has been used since, and
+   * is skipped.
+   */
   lastUsedMs: number;
 }
 
@@ -44,17 +58,17 @@ export interface UnloaderParts extends Pick<WorkerParts, "thread" | "catalog" | 
 }
 
 /**
- * Makes the rows a cache: unloads idle agents, and the least recently used ones when a sector has no free row or the
- * worker's memory budget is spent.
+ * Treats the registry rows as a cache of the store. Unloads idle agents, and also the least recently used agents when a
+ * sector has no free row or the worker's memory budget is used up.
  */
 export class Unloader implements TimerTarget {
   readonly #parts: UnloaderParts;
   readonly #thread: NamedThread;
   readonly #sweepMs: number;
   readonly #isScheduled = Object.values(Timer).map(() => false);
-  /** The runs whose end starts the sweeps again. */
+  /** The open runs that already have a listener which restarts the sweeps when the run ends. */
   readonly #awaitedRuns = new WeakSet<Run>();
-  /** By sector. */
+  /** The eviction state of each sector, indexed by sector. */
   readonly #evictions: (Evictions | undefined)[] = [];
 
   constructor(parts: UnloaderParts) {
@@ -64,7 +78,10 @@ export class Unloader implements TimerTarget {
     this.#sweepMs = Math.min(HORIZON_MS / 2, Math.max(MIN_SWEEP_MS, idleMs / SWEEPS_PER_IDLE));
   }
 
-  /** Starts the timers that are needed: there are active agents, and with `isWaiting` calls that wait for a row. */
+  /**
+   * Schedules the next sweep for idle agents. If `isWaiting` (calls are waiting for a free row), also schedules an
+   * eviction.
+   */
   watch(isWaiting: boolean): void {
     this.#schedule(Timer.SWEEP, this.#sweepMs);
     if (isWaiting) this.#schedule(Timer.EVICT, EVICT_MS);
@@ -96,7 +113,10 @@ export class Unloader implements TimerTarget {
     if (isWaiting || timer === Timer.EVICT || !this.#awaitRuns()) this.watch(isWaiting);
   }
 
-  /** Pauses the sweeps until a run ends or an agent is loaded. Returns false, and does not, if any agent is not in a run. */
+  /**
+   * If every active agent has an open run, pauses the sweeps until a run ends or an agent is loaded, and returns true.
+   * Otherwise does nothing and returns false.
+   */
   #awaitRuns(): boolean {
     const runs: Run[] = [];
     for (const activation of this.#parts.directory.activations) {
@@ -147,7 +167,10 @@ export class Unloader implements TimerTarget {
     if (memory.isExceeded) this.#schedule(Timer.SHED_RETRY, SHED_RETRY_MS);
   }
 
-  /** Frees a row for an agent that has no waiting call. That takes until later if its occupant has to be saved. */
+  /**
+   * Frees a row for an agent that no waiting call has asked for. If the row's present agent must be saved first, the
+   * row becomes free only later.
+   */
   makeRoom(rows: SectorRows): void {
     this.#evict(rows, rows.waiting.size + 1);
   }
@@ -197,7 +220,7 @@ export class Unloader implements TimerTarget {
     return activation !== undefined && !activation.isLeaving && this.#isIdle(activation);
   }
 
-  /** A quarantined agent keeps its row, so that it stays quarantined. */
+  /** Whether an agent may be unloaded now. A quarantined agent may not, because unloading would end its quarantine. */
   #isIdle(activation: Activation): boolean {
     const { row, pins } = activation;
     const { view, mailboxes, turnRunner } = this.#thread;

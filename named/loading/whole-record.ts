@@ -4,8 +4,8 @@ import type { StoreAccess } from "../stores/store.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
 /**
- * Reads what the store has of a record: its body, or the state that its patches are for. Rejects with the store's
- * error. Resolves to a function that gives the whole record, and throws if the store has too little.
+ * Reads from the store what a record lacks: its body, or the state that its patches apply to. Rejects with the store's
+ * error. Resolves to a function that returns the whole record, or throws if the store did not have that data.
  */
 export async function completed(
   { store, codec }: Pick<WorkerParts, "store" | "codec">,
@@ -30,7 +30,10 @@ export async function completed(
   };
 }
 
-/** The store's whole record of an agent. A save deletes the earlier body, so a missing one is read again. */
+/**
+ * Reads an agent's whole record from the store. A concurrent save deletes the earlier body, so if the body is missing,
+ * the record is read again.
+ */
 export async function storedRecord(
   store: StoreAccess,
   name: string,

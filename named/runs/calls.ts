@@ -14,16 +14,22 @@ import { digestOf, type Entry } from "./records.ts";
 import type { Run, RunParts } from "./run.ts";
 import { outlastTrouble } from "./trouble.ts";
 
-/** Losses of a node that one read outlasts. */
+/** How often a read action is retried after MESH_CALL_UNCERTAIN, which means that the called agent's node was lost. */
 const UNCERTAIN_RETRIES = 3;
 
-/** `key` is the same in every attempt, and undefined outside a run. */
+/**
+ * Sends a request. `key` is its idempotency key, which is the same in every attempt of a run, and undefined outside a
+ * run.
+ */
 type Send<T> = (signal: AbortSignal | undefined, key: string | undefined, wait: Wait) => Promise<T>;
 
 /** The options of a handle's call. `hasOwnTimeout` is false if `timeoutMs` is the default. */
 export type CallSettings = AskOptions & { readonly hasOwnTimeout?: boolean };
 
-/** Sends a request that is no child, and keeps the action's default deadline away meanwhile. An interruption aborts it. */
+/**
+ * Sends a request that is not a child call (see `child-protocol.ts`). The action's default deadline is postponed while
+ * the request is open. An interruption of the run aborts the request.
+ */
 async function send<T>(
   run: Run,
   wait: Wait,
@@ -33,7 +39,7 @@ async function send<T>(
   const { transaction } = run;
   const own = run.isRun ? linked([given]) : undefined;
   const key = run.isRun && wait.entry !== undefined ? run.children.keyOf(wait.entry) : undefined;
-  // A step's timeout does not abort it, because the step's next attempt joins it.
+  // A step's timeout does not abort the request, because the step's next attempt waits for the same request.
   wait.onAbort((error) => Object(error).code !== "MESH_STEP_TIMEOUT" && own?.cancel(error));
   transaction.openWaits++;
   try {
@@ -44,7 +50,10 @@ async function send<T>(
   }
 }
 
-/** `ctx.ask` or `all`, or a delegated task. It is sent again if a crash comes before its outcome. */
+/**
+ * The operation for `ctx.ask`, `ctx.all` or a delegated task. If a crash comes before its outcome is stored, the
+ * request is resent.
+ */
 export function requesting(
   run: Run,
   name: string,
@@ -57,14 +66,18 @@ export function requesting(
   return { type: "request", name, start, startLate: start };
 }
 
-/** Stores when the program's own timeout of a child ends, unless an attempt that was cut off has. */
+/**
+ * Stores in `entry.dueMs` when the `timeoutMs` that the program chose for a child call ends. A time stored by an
+ * earlier attempt is kept.
+ */
 export function setTimeoutIn(run: Run, entry: Entry, timeoutMs: number | undefined): void {
   if (Number.isFinite(timeoutMs)) entry.dueMs ??= run.wallMs() + (timeoutMs as number);
 }
 
 /**
- * A call through a handle, which resolves with the reply in its answer. In a run it is a child: it has an idempotency
- * key, so the called agent stores the result in the same commit as the effect. Nothing else may refer to `call`.
+ * The operation for a call through an agent's handle. It resolves with the called agent's reply. In a run the call is a
+ * child: it has an idempotency key, so the called agent stores the result in the same commit as the effect. The caller
+ * must not change `call` afterwards.
  */
 export function calling(
   parts: RunParts,
@@ -109,7 +122,8 @@ export function calling(
   };
 
   const prepare = (entry: Entry): void => {
-    // A call that left before its action was a run has no id, and one to a node of release 0.1.0 no header.
+    // Only a call with an idempotency key can be a child. A call sent before its action became a run has no id to
+    // derive a key from, and a call to a node of release 0.1.0 has no header to carry one.
     const isKeyed = key !== undefined || (header !== undefined && entry.id !== undefined);
     if (type !== "call" || !isKeyed) return;
     entry.child ??= { agent, action, key };

@@ -1,4 +1,4 @@
-/** The child's side of `child-protocol.ts`, for a call that does not have its agent's turn. */
+/** The child's side of `child-protocol.ts`: the answers to a parent's request about a child that is not running now. */
 import type { Activation } from "../activation.ts";
 import { storedResultOf } from "../idempotency/keyed-calls.ts";
 import type { WorkerParts } from "../worker-parts.ts";
@@ -7,29 +7,38 @@ import { originOf } from "./kept-runs.ts";
 import type { RunCall, RunRecord } from "./records.ts";
 import { RunRows } from "./run-rows.ts";
 
-/** The origin of the call that a request is about. */
+/** The origin (see `originOf`) of the child call that a request is about. */
 export function childOriginOf({ action, key }: ChildRequest): string {
   return originOf(action, key, () => "");
 }
 
-/** Whether a request has to wait for an attempt of the child, in which that can compensate. */
+/**
+ * Whether a cancel request must first start an attempt of the child run, so that the child can compensate for its
+ * steps.
+ */
 export function needsAttempt({ cancels }: ChildRequest, child: RunRecord | undefined): boolean {
   if (!cancels || child === undefined || child.status === "finished") return false;
   return child.status === "open" || !child.isCancelled;
 }
 
-/** What the parent of an open run is told. */
+/** The status that a parent is given for a child run that is open. */
 export function statusOfOpen({ wakeMs }: Pick<RunRecord, "wakeMs">): ChildStatus {
   if (wakeMs === undefined) return { child: "running", isStored: true };
   return { child: "waiting", isStored: true, untilMs: wakeMs };
 }
 
-/** The error of a child that has failed, marked so that its parent does not take it for the runtime's. */
+/**
+ * The stored error of a failed child. It is marked `isChildError`, so that the parent does not retry it as a temporary
+ * runtime error.
+ */
 export function storedErrorOf(call: RunCall | undefined): object | undefined {
   return call?.errorReply && { ...call.errorReply, isChildError: true };
 }
 
-/** The reply about a child that is not open, and has no copy in the mailbox. Rejects with MESH_STORE. */
+/**
+ * The reply to a request about a child that has ended or never began, and whose call is not in the mailbox. Rejects
+ * with MESH_STORE.
+ */
 export async function endedChildReply(
   parts: Pick<WorkerParts, "thread" | "codec" | "store">,
   activation: Activation,

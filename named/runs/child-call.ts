@@ -1,4 +1,4 @@
-/** The parent's side of `child-protocol.ts`: waiting for a child. */
+/** The parent's side of `child-protocol.ts`: how a run (the parent) waits for its call of another agent (the child). */
 import type { AskOptions } from "../../api/actor/context.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { type Call, type ErrorReply, errorIn, resultOf } from "../../api/named/call.ts";
@@ -12,27 +12,27 @@ import type { Run } from "./run.ts";
 import { idleUntil } from "./sleeps.ts";
 import { backOff, isChildTrouble } from "./trouble.ts";
 
-/** How long an agent is sure to remember a call that has changed it, ms. */
+/** Minimum time for which an agent keeps the result of a keyed call that changed the agent, ms. */
 const REMEMBERED_MS = 86_400_000;
-/** A suspended child is not asked again sooner than this, ms. */
+/** Minimum delay before a suspended child is asked again for its result, ms. */
 const MIN_WAIT_MS = 1000;
 
-/** The call has to be sent again. */
+/** Returned in place of a reply if the call must be resent. */
 const RESEND = Symbol("resend");
-/** A timer has ended before the answer came. */
+/** Returned in place of a reply if a timeout or an abort came first. */
 const LATE = Symbol("late");
 
-/** A call as the action has made it. */
+/** The arguments and options that the action gave for the call. */
 export interface ChildOptions extends Pick<AskOptions, "priority" | "signal"> {
   readonly header: HeaderFields;
   readonly args: readonly unknown[];
   /** The default timeout, which covers only the wait for the child to begin, ms. */
   readonly beginMs: number;
-  /** The program's own timeout, which covers the whole call and is in the entry's `dueMs`, ms. */
+  /** The timeout that the program chose, ms. It covers the whole call, and its end is stored in the entry's `dueMs`. */
   readonly timeoutMs: number | undefined;
 }
 
-/** One wait of a run for the child in its entry. */
+/** Sends the child call of one history entry, and waits for its outcome. */
 export class ChildCall {
   readonly #run: Run;
   readonly #children: Children;
@@ -40,12 +40,18 @@ export class ChildCall {
   readonly #entry: Entry;
   readonly #child: ChildRef;
   readonly #options: ChildOptions;
-  /** Withdraws a copy that no request has reached. */
+  /**
+   * Aborts the copy of the call that is in flight, in case the cancel request did not remove it from the child's
+   * mailbox.
+   */
   readonly #abort = new AbortController();
-  /** An earlier copy of the call has had no outcome. */
+  /** Whether an earlier copy of the call was sent and has no outcome, so the child may already be running. */
   #mayHaveBegun: boolean;
 
-  /** Make it before the entry counts this attempt, unless the entry has no earlier child: then `mayBeSent` is false. */
+  /**
+   * Construct this before `entry.attempts` is raised for this attempt. If it has been raised and no earlier attempt has
+   * sent the call, pass false for `mayBeSent`.
+   */
   constructor(run: Run, wait: Wait, options: ChildOptions, mayBeSent = true) {
     const entry = wait.entry as Entry;
     this.#run = run;
@@ -112,14 +118,17 @@ export class ChildCall {
     return reply;
   }
 
-  /** Whether something else decides the wait's outcome. */
+  /**
+   * Whether this call no longer decides the wait's outcome: the wait is settled, the child is being cancelled, or the
+   * agent has stopped.
+   */
   get #isOvertaken(): boolean {
     const { transaction } = this.#run;
     const isDecided = this.#wait.deliver !== undefined || this.#children.isStopping(this.#entry);
     return isDecided || !transaction.cell.alive;
   }
 
-  /** Sends the call until it has an outcome. Never settles once it {@link #isOvertaken}. */
+  /** Sends and resends the call until it has an outcome. Never settles once {@link #isOvertaken} is true. */
   async #follow(): Promise<unknown> {
     const run = this.#run;
     const isOld = this.#mayHaveBegun && run.wallMs() - this.#entry.startedMs > REMEMBERED_MS;
@@ -151,7 +160,10 @@ export class ChildCall {
     return idleUntil(this.#run, this.#wait, Math.min(untilMs, this.#entry.dueMs ?? untilMs));
   }
 
-  /** For a call so old that its result may have expired: sends it again only if its agent still knows it. */
+  /**
+   * For a call so old that its stored result may have expired: resends it only if the called agent still knows it.
+   * Otherwise rejects with MESH_CALL_UNCERTAIN.
+   */
   async #recall(): Promise<unknown> {
     const reply = await this.#children.request(this.#entry, false);
     const status = statusOf(reply);
@@ -176,15 +188,16 @@ export class ChildCall {
       (reply) => this.#onAnswer(reply),
       (error) => this.#onUndelivered(error),
     );
-    // Its error may come after this has returned.
+    // Avoid an unhandled rejection if `outcome` fails after this method has returned.
     outcome.catch(() => {});
     if (timeoutMs !== undefined) return outcome;
-    // Asked again while it runs, in case its answer was lost with a node.
+    // Ask for the child's status every `beginMs`, in case the child has not begun or its answer was lost with a node.
     for (let hasBegun = false; ; hasBegun = true) {
       const early = await this.#within(beginMs, outcome);
       if (early !== LATE) return early;
       if (this.#run.transaction.isOver || this.#isOvertaken) return outcome;
-      // On one node, a new child whose agent does not even answer this has found no row.
+      // On a single node, an agent that does not even answer this request has not been given a row, so a new child has
+      // not begun. Otherwise the child may be running somewhere, and the request gets no timeout.
       const mayBeElsewhere = this.#mayHaveBegun || hasBegun || this.#run.hasNodes;
       const asked = this.#children.request(
         this.#entry,
@@ -227,7 +240,10 @@ export class ChildCall {
     return isChildTrouble(this.#run, errorIn(reply as ErrorReply)) ? RESEND : reply;
   }
 
-  /** The error is no answer of the child, so the parent may have it only if there is no child. */
+  /**
+   * Handles an error that came from the delivery and not from the child. The action gets the error only if the child
+   * never began.
+   */
   async #onUndelivered(error: unknown): Promise<unknown> {
     if (isChildTrouble(this.#run, error)) return RESEND;
     if (this.#isOvertaken) throw error;

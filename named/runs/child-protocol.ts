@@ -1,5 +1,5 @@
 /**
- * What a run and the call that it awaits, its child, tell each other.
+ * The messages between a run (the parent) and a call of another agent that the run awaits (the child).
  *
  *   parent → child   the call, with `parentRun`   its result or error; `waiting` if the child is suspended
  *   parent → child   RESUME about the call        `running`, `waiting`, its result or error, or `none`
@@ -19,10 +19,13 @@ import {
 } from "../calls/call-header.ts";
 import { CANCEL, keyedRunId, RESUME } from "./records.ts";
 
-/** Requests and notices pass the calls of ordinary priority in a mailbox, but none on their way there. */
+/**
+ * The priority of requests and notices. In a mailbox they overtake calls of ordinary priority, but on the way there
+ * they overtake none.
+ */
 export const REQUEST_PRIORITY = 2;
 
-/** A reply that is no outcome of the child. */
+/** A reply that reports the child's status instead of its result or error. */
 export type ChildStatus =
   | { readonly child: "none" }
   | { readonly child: "running"; readonly isStored?: true }
@@ -60,7 +63,7 @@ export function requestIn(message: Call): ChildRequest | undefined {
   return requestOf(fieldsOf(headerOf(message)), withoutHeader(message));
 }
 
-/** {@link requestIn} for a message that has been taken apart. */
+/** Like {@link requestIn}, for a message that is already split into its header and its call. */
 export function requestOf({ run, parentRun }: HeaderFields, call: Call): ChildRequest | undefined {
   if (run === undefined || parentRun === undefined) return undefined;
   const [action, key] = argumentsOf(call) as [string, string];

@@ -1,4 +1,4 @@
-/** The parent's side of `child-protocol.ts`: stopping children. */
+/** The parent's side of `child-protocol.ts`: how a run cancels its children, which are its calls of other agents. */
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import type { AskOptions } from "../../api/actor/context.ts";
 import { type Call, type ErrorReply, errorIn } from "../../api/named/call.ts";
@@ -20,7 +20,7 @@ export interface ChildGroup {
   close(): Promise<readonly string[]>;
 }
 
-/** Calls of one group that are being cancelled at a time. */
+/** Maximum number of concurrent cancel requests for the calls of one `ctx.all`. */
 const OPEN_CANCELLATIONS = 512;
 
 /** The children of one attempt of a run. */
@@ -29,9 +29,15 @@ export class Children {
   notice: Deferred<void> = new Deferred();
   readonly #parts: RunParts;
   readonly #run: Run;
-  /** The entries that have a child, with the wait of this attempt if there is one. */
+  /**
+   * The history entries that have a child, each with its `Wait` in this attempt. The wait is undefined until the action
+   * asks for the entry.
+   */
   readonly #waits = new Map<Entry, Wait | undefined>();
-  /** Each resolves with the child's reply if it finished after all, and otherwise with undefined. */
+  /**
+   * The cancellations in progress or done. Each resolves with the child's reply if the child finished anyway, or else
+   * with undefined.
+   */
   readonly #stops = new Map<Entry, Promise<unknown>>();
   readonly #stopped = new Set<Entry>();
   readonly #groups = new Map<Entry, ChildGroup>();
@@ -43,7 +49,9 @@ export class Children {
       if (entry.child !== undefined) this.#waits.set(entry, undefined);
   }
 
-  /** Notes the wait for an entry's child. After a stop, that is a new child. */
+  /**
+   * Registers the wait for an entry's child. If the entry's earlier child was cancelled, this wait is for a new child.
+   */
   add(wait: Wait): void {
     const entry = wait.entry as Entry;
     this.#waits.set(entry, wait);
@@ -74,8 +82,8 @@ export class Children {
   }
 
   /**
-   * Stops the children that have no outcome, and returns whether all have ended. One that has finished after all settles
-   * its wait. The others' waits are left to the interruption.
+   * Cancels all children that have no outcome, and returns whether all of them have ended. A child that finished anyway
+   * settles its wait with its result. The run's interruption rejects the waits of the other children.
    */
   stopAll(): boolean {
     const open = this.#open().filter((entry) => !this.#stopped.has(entry));
@@ -88,7 +96,7 @@ export class Children {
     return open.length === 0;
   }
 
-  /** Resolves when the children whose entries match have ended. */
+  /** Cancels the open children whose entries match, and resolves when they have ended. */
   async stopWhere(matches: (entry: Entry) => boolean): Promise<void> {
     const open = this.#open().filter(matches);
     await Promise.all(open.map((entry) => this.stop(entry)));
@@ -109,7 +117,10 @@ export class Children {
     return stop;
   }
 
-  /** The key stays the same for a later attempt, because some agents may have finished. */
+  /**
+   * Cancels the calls of a `ctx.all`. A later attempt reuses the same idempotency key, because some agents may have
+   * finished their call.
+   */
   async #stopGroup(entry: Entry, { kind, action, close }: ChildGroup): Promise<undefined> {
     const keys = (await close()).values();
     const caller = this.#run.transaction.activation.name;
@@ -129,7 +140,8 @@ export class Children {
     const run = this.#run;
     const wait = this.#waits.get(entry);
     if (wait !== undefined) wait.idleUntilMs = undefined;
-    // After a crash, the next attempt must not take the cancelled child's result for an ordinary one.
+    // Store the flag first, so that after a crash the next attempt continues the cancellation instead of treating the
+    // child's result as an ordinary one.
     entry.isStopping = true;
     run.touch(entry);
     await run.flushSoon();
@@ -145,8 +157,9 @@ export class Children {
   }
 
   /**
-   * Asks about a child or cancels it, until its agent has answered. Resolves with a status, the child's own reply, or
-   * undefined from a node of an earlier release. With `timeoutMs`, no answer in that time counts as no child.
+   * Asks for a child's status, or cancels the child, retrying until its agent answers. Resolves with a status, with the
+   * child's own reply, or with undefined from a node of an earlier release. If `timeoutMs` passes without an answer,
+   * resolves with `NO_CHILD`.
    */
   async request(entry: Entry, cancels: boolean, timeoutMs?: number): Promise<unknown> {
     const child = entry.child as ChildRef;
@@ -162,7 +175,7 @@ export class Children {
     return status === undefined ? "result" in Object(reply) : status.child !== "none";
   }
 
-  /** Remembers if a reply shows that the entry's child is stored. */
+  /** If a reply shows that the child's agent has stored the child run, notes that in the entry. */
   noteStatus(entry: Entry, reply: unknown): void {
     if (entry.wasChildStored || Object(reply).isStored !== true) return;
     entry.wasChildStored = true;
@@ -185,14 +198,17 @@ export class Children {
         const error = errorIn(reply as ErrorReply);
         if (Object(reply).isChildError || !isChildTrouble(this.#run, error)) return reply;
       } catch {
-        // The agent could not be reached, so its child may still be running.
+        // The agent could not be reached, so the child may still be running. Retry.
       }
       await sleepFor(transaction, retryDelayMs(failures)).catch(() => {});
     }
     return NO_CHILD;
   }
 
-  /** Resolves with the reply to a message, or {@link NO_ANSWER}. The action's default deadline stays away meanwhile. */
+  /**
+   * Sends a message, and resolves with the reply or with {@link NO_ANSWER}. The action's default deadline is postponed
+   * meanwhile.
+   */
   async ask(message: Call, options: AskOptions): Promise<unknown> {
     const { transaction } = this.#run;
     const target = coordinatorOfName(this.#parts.thread.view.topology, message[0]);

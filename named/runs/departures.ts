@@ -2,16 +2,25 @@ import type { Entry, StoredRun } from "./records.ts";
 
 type Asked = Pick<Entry, "type" | "name">;
 
-/** Notices code that departs from a history in ways that the order of its outcomes does not show. */
+/**
+ * Detects a replay whose code no longer matches the run's history (a "departure"), in the cases that the order of
+ * outcomes does not reveal.
+ */
 export class Departures {
   /** Steps that an earlier attempt began and did not finish, and that the code has not asked for again. */
   readonly begun: Set<Entry> = new Set();
-  /** The attempt was cut off, so the code has nothing new to decide by. A retry may find that its work is not needed. */
+  /**
+   * Whether the last attempt ended by a crash or a suspension, not by a failure. The code then sees the same data, and
+   * must ask for the same steps. A retry after a failure may find that a step is no longer needed.
+   */
   readonly #wasCutOff: boolean;
-  /** Only if the state has changed: by step name, how often the code may still ask for it. */
+  /**
+   * For each step name, how many more times the code may reuse a stored outcome. Filled only if the state has changed
+   * since the last attempt.
+   */
   readonly #reuses = new Map<string, number>();
 
-  /** `hasStateChanged`: this retry finds another state than the last attempt did. */
+  /** `hasStateChanged` is true if the agent's state at this retry differs from its state at the last attempt. */
   constructor(stored: StoredRun | undefined, hasStateChanged: boolean) {
     this.#wasCutOff = stored?.record.status === "open" && stored.record.failures === 0;
     const names = new Set<string>();
@@ -26,24 +35,31 @@ export class Departures {
     }
   }
 
-  /** Needs a step in {@link begun}. */
+  /** The first step in {@link begun}, which must not be empty. */
   get firstBegun(): Entry {
     return this.begun.values().next().value as Entry;
   }
 
-  /** Whether an action that returns now has left out a step that may have had its effect. */
+  /**
+   * Whether an action that returns now would skip a step that an earlier attempt began, and that may have had its
+   * effect.
+   */
   get isStepMissing(): boolean {
     return this.#wasCutOff && this.begun.size > 0;
   }
 
-  /** Whether a new operation may be a begun step under another name, and so has to wait until that is asked for. */
+  /**
+   * Whether a new operation could be a renamed version of a step in {@link begun}. If so, it must wait until the code
+   * asks for that step.
+   */
   replaces({ type }: Asked): boolean {
     return this.begun.size > 0 && (type === "step" || (this.#wasCutOff && type === "call"));
   }
 
   /**
-   * Counts a request, and returns whether it could get the outcome of other work. Steps of one name are told apart only
-   * by their order, which follows the state if they are made in a loop over it.
+   * Counts the code's request for a step, and returns whether the step could get the stored outcome of a different
+   * step. Steps with the same name are told apart only by their order, and in a loop over the state, that order changes
+   * with the state.
    */
   isAmbiguous({ type, name }: Asked): boolean {
     const left = type === "step" ? this.#reuses.get(name) : undefined;

@@ -31,12 +31,15 @@ import {
 /** Messages that are decoded before the thread's other work gets its turn. */
 const SCAN_BATCH = 4096;
 
-/** What is known of one agent's mailbox. Calls may have left it since. */
+/** The calls of interest that were seen in one agent's mailbox. Some may have left the mailbox since. */
 interface Mailbox {
-  /** By rank: the calls that may act early and have not, and those that a run awaits. */
+  /**
+   * `early` has the calls that may act before their turn and have not done so yet. `children` has the calls that
+   * another agent's run awaits. Both are keyed by rank, the number that identifies a message in arrival order.
+   */
   readonly early: Map<number, WaitingCall>;
   readonly children: Map<number, WaitingCall>;
-  /** The ranks of early calls that are being dealt with. */
+  /** The ranks of the early calls that are being handled right now. */
   readonly busy: Set<number>;
   /** All messages up to this rank have been read; −1 until the first scan. */
   scannedRank: number;
@@ -50,8 +53,8 @@ export interface EarlyCallParts
 }
 
 /**
- * Most such calls are noted when they arrive. Those that were put into a mailbox after a crash or a wait for a row are
- * found by one scan, when an action of that activation first awaits something.
+ * Finds early calls in mailboxes and lets them act. Most are noted when they arrive. Calls that entered a mailbox after
+ * a crash, or after waiting for a row, are found by a scan when an action of the activation first awaits something.
  */
 export class EarlyCalls {
   readonly #parts: EarlyCallParts;
@@ -65,18 +68,21 @@ export class EarlyCalls {
     };
   }
 
-  /** Looks at a call that is about to enter the mailbox of a busy agent. */
+  /** Notes a call that is about to enter a busy agent's mailbox, if it is an early call. */
   onArrival(slot: number, activation: Activation, message: Call): void {
     if (isEarly(activation, message)) this.note(slot, activation);
   }
 
-  /** Looks at a message that waits, or is about to be put back into the mailbox. */
+  /**
+   * Notes the message in `slot` if it is an early call. The message is in the mailbox, or is about to be put back
+   * there.
+   */
   note(slot: number, activation: Activation): void {
     const { thread } = this.#parts;
     const call = readCall(thread, slot);
     if (call === undefined || !isEarly(activation, call.message)) return;
     const mailbox = this.#mailboxOf(activation);
-    // Those that have had their turn are dropped here, so that a turn need not look.
+    // Forget calls that have left the mailbox here, so that ordinary turns do not have to.
     if (mailbox.early.size > 2 * thread.mailboxes.depth[activation.row])
       this.#dropGone(activation, mailbox);
     mailbox.early.set(call.rank, call);
@@ -111,8 +117,9 @@ export class EarlyCalls {
   }
 
   /**
-   * Cancels the open run if the aborted call in `slot` is a repeat that was waiting to join it, as a client's call is
-   * after a restart. A parent cancels its child with a request instead.
+   * Called when the caller has aborted the call in `slot`. If that call is a resend of the open run's own call, as a
+   * client sends after a restart, the run is cancelled. A parent run is excepted, because it cancels its child with a
+   * request.
    */
   onAborted(slot: number, activation: Activation): void {
     const run = openRunOf(activation);
@@ -122,7 +129,10 @@ export class EarlyCalls {
     if (call.origin === originOfCall(run.transaction, run.transaction.action)) run.cancel();
   }
 
-  /** Whether the call in `slot` is a parent's request, or a copy of the call that its agent is running. */
+  /**
+   * Whether the call in `slot` comes from a parent run, and is either a request about a child or a copy of the call now
+   * running.
+   */
   isFromParent(slot: number, { awaiting }: Activation): boolean {
     const during = awaiting as Transaction | undefined;
     const call = readCall(this.#parts.thread, slot);
@@ -132,7 +142,10 @@ export class EarlyCalls {
     return isCopy || requestIn(call.message) !== undefined;
   }
 
-  /** For a request that has its agent's turn, about a child that is not open. Rejects with MESH_STORE. */
+  /**
+   * The reply to a parent's request that has got its own turn, about a child run that is not open. Rejects with
+   * MESH_STORE.
+   */
   async replyInTurn(activation: Activation, request: ChildRequest): Promise<unknown> {
     const mailbox = this.#mailboxOf(activation);
     await this.#scan(activation, mailbox);
@@ -207,7 +220,10 @@ export class EarlyCalls {
     }
   }
 
-  /** Resolves with false if the call may still have to act on a later action. */
+  /**
+   * Lets an early call act on the running action. Resolves with true if the call is done with, and false if it may have
+   * to act on a later action.
+   */
   async #act(during: Transaction, mailbox: Mailbox, call: WaitingCall): Promise<boolean> {
     const { thread, interrupts } = this.#parts;
     const { message } = call;
@@ -215,7 +231,7 @@ export class EarlyCalls {
     if (request !== undefined) return this.#answer(during, mailbox, call, request);
     const isStream = during.signal !== undefined;
     if (isWake(message)) {
-      // A run has its own timer.
+      // Only a stream needs the wake message. A run watches the schedule with its own timer.
       if (isStream) interrupts.watchSchedule(during);
       return true;
     }
@@ -281,7 +297,10 @@ export class EarlyCalls {
   }
 }
 
-/** The request stays in the mailbox: it is answered when the child has ended, and cancels it again if it becomes a run. */
+/**
+ * Cancels the running action for its parent. The parent's request stays in the mailbox: it is answered when the action
+ * has ended, and cancels the action again if that becomes a run.
+ */
 function cancelChild(during: Transaction): void {
   const { cell, action, activation } = during;
   const run = during.run as Run | undefined;

@@ -7,47 +7,58 @@ import { type Entry, isEffect } from "./records.ts";
 import type { Run } from "./run.ts";
 
 /**
- * A replay waits for the action to ask for the next entry. It may be awaiting something outside `ctx`, so it gets this
- * long, and twice as long as it took the first time up to the second limit, ms.
+ * How long a replay waits for the action to ask for the next recorded entry, ms. The action may be awaiting something
+ * outside `ctx`, so it gets `GRACE_MS` plus twice the time that it took originally. That extra time is at most
+ * `MAX_EXTRA_GRACE_MS`.
  */
 const GRACE_MS = 2000;
 const MAX_EXTRA_GRACE_MS = 60_000;
-/** Outcomes that are handed over before the thread's other work gets its turn. */
+/** After delivering this many outcomes in a row, the history yields to the thread's other work. */
 const BURST = 256;
 
 /** Something that an action awaits through `ctx`. */
 export interface Operation {
   readonly type: RunEntryType;
   readonly name: string;
-  /** A digest of what is asked, if operations of this name differ in that. */
+  /** A digest of the operation's arguments, which tells apart operations with the same name. */
   request?(): string;
-  /** An interruption waits until it has ended. */
+  /** If true, an interruption of the run waits until this operation has ended. */
   readonly isUncancellable?: boolean;
-  /** In a run: adds to its entry what has to be on disk before it starts. */
+  /** Called in a run, before the operation starts. Adds to the entry what must be on disk by then. */
   prepare?(entry: Entry): void;
-  /** Called if an earlier attempt has an entry for it. */
+  /** Called if the operation is matched with an entry of an earlier attempt. */
   onPaired?(entry: Entry): void;
-  /** Called instead of `start` if an earlier attempt has sent its call, and the run is being interrupted. */
+  /**
+   * Called instead of `start` if an earlier attempt has sent the operation's call, and the run is being interrupted.
+   */
   adopt?(wait: Wait): void;
-  /** Its outcome for a child's reply. Default: the reply. */
+  /** Converts a child's reply to the operation's outcome. By default the outcome is the reply itself. */
   fromReply?(reply: unknown): unknown;
-  /** Carries it out. It is not called if the history has the outcome. */
+  /** Carries out the operation. Not called if the history already has the outcome. */
   start(wait: Wait): unknown;
   /** Called instead of `start` if the action ends first. */
   startLate?(wait: Wait): unknown;
 }
 
-/** One operation of one attempt, until the action has its outcome. */
+/**
+ * An operation that the action is waiting for in the current attempt. Its promise settles with the operation's outcome.
+ */
 export class Wait extends Deferred<unknown> {
   readonly operation: Operation;
   readonly history: RunHistory;
-  /** Undefined until it is matched or begins, and for a read that new code makes in the middle of a replay. */
+  /**
+   * The operation's history entry. Undefined until the operation starts or is matched with an earlier entry. It stays
+   * undefined for a read that changed code makes in the middle of a replay.
+   */
   entry: Entry | undefined = undefined;
-  /** Hands over its outcome; undefined until it has one. */
+  /** Gives the outcome to the action. Undefined until the operation has an outcome. */
   deliver: (() => void) | undefined = undefined;
-  /** Its outcome is on its way to the disk. */
+  /** True while the outcome is being written to disk. The action gets it only afterwards. */
   isWriting = false;
-  /** Set while it only waits for this time, which a replay would wait for too, ms since the epoch. */
+  /**
+   * Set while the operation only waits for this time, ms since the epoch. A replay would wait until then too, so the
+   * run may be suspended.
+   */
   idleUntilMs: number | undefined = undefined;
   #onAbort: ((error: unknown) => void) | undefined = undefined;
 
@@ -57,7 +68,7 @@ export class Wait extends Deferred<unknown> {
     this.history = history;
   }
 
-  /** Sets the one function that is called if it is interrupted. */
+  /** Sets the function that is called if the operation is interrupted, replacing any earlier one. */
   onAbort(listener: (error: unknown) => void): void {
     this.#onAbort = listener;
   }
@@ -72,21 +83,33 @@ export class Wait extends Deferred<unknown> {
   }
 }
 
-/** What the outermost history of a run does besides replaying. */
+/** The hooks by which a run's top-level history reports to the run. The histories inside steps and tools have none. */
 export interface Supervision {
-  /** The code has not asked for `missing`, which it has acted on before. `instead` is what it asks for. */
+  /**
+   * Fails the run because the code has not asked for `missing`, an effect of an earlier attempt. `instead` is what the
+   * code asks for now.
+   */
   depart(missing: Entry, instead: Operation | undefined): void;
-  /** The code asks for a step that it may not reuse: see {@link Departures.isAmbiguous}. */
+  /**
+   * Fails the run because the code asks for a step whose stored outcome may be another step's. See {@link
+   * Departures.isAmbiguous}.
+   */
   departAmbiguous(step: Operation): void;
   readonly departures: Departures;
-  /** Called when an interruption has been entered. Returns the name of its entry. */
+  /** Called when an interruption is written to the history. Returns the name for the interruption's entry. */
   onInterrupted(isFinal: boolean): string;
-  /** Begins to end what must end before an interruption, and returns whether it has. Calls `continue` when it has. */
+  /**
+   * Begins to stop the work that must end before an interruption, such as children, and returns whether all of it has
+   * ended. If not, the run calls `continue` when it has.
+   */
   mayInterrupt(): boolean;
-  /** Called before the action gets an outcome, and when it has done all that it can and waits. */
+  /**
+   * `onOutcome` is called before the action gets an outcome. `onWaiting` is called when the action has all outcomes so
+   * far, and waits.
+   */
   onOutcome(): void;
   onWaiting(): void;
-  /** Whether the action waits for its signal, and so learns of an interruption without an operation. */
+  /** Whether the action listens to `ctx.signal`, and so notices an interruption even if it awaits no operation. */
   isListening(): boolean;
   abortSignal(error: unknown): void;
 }
@@ -99,14 +122,17 @@ export function rollBack(entries: readonly Entry[]): void {
 }
 
 /**
- * The operations of one attempt of an action, or of a step. Outcomes are handed over one at a time, each when the code
- * has done all that it can with the one before, so the same order leads to the same path. While recorded outcomes
- * remain, no effect starts.
+ * Records and replays the operations of one attempt of an action or a step. Outcomes are delivered one at a time, each
+ * after the code has finished reacting to the previous one, so the same order always leads to the same path through the
+ * code. No new effect starts until all recorded outcomes have been replayed.
  */
 export class RunHistory {
   /** The entries of all attempts so far. */
   readonly entries: Entry[];
-  /** The id that those of its operations derive from, and the position of its step; −1 for the action. */
+  /**
+   * `id` gives the id from which the ids of this history's operations are derived. `parent` is the position of the
+   * enclosing step's entry, or −1 for the action itself.
+   */
   readonly id: () => string;
   readonly parent: number;
   readonly depth: number;
@@ -117,7 +143,9 @@ export class RunHistory {
   /** By {@link keyOf}: the entries of earlier attempts that the code has not asked for yet. */
   readonly #unasked = new Map<string, Entry[]>();
   readonly #asked = new Map<Entry, Wait>();
-  /** Operations that wait for the end of the replay, or for their entry. */
+  /**
+   * Operations that have not started, because the replay has not ended or they are not matched with their entry yet.
+   */
   #held: Wait[] = [];
   readonly #open = new Set<Wait>();
   readonly #settled: Wait[] = [];
@@ -125,7 +153,7 @@ export class RunHistory {
   #delivered = 0;
   #interruption: { readonly error: unknown; readonly isFinal: boolean } | undefined;
   #onReplayed: (() => void) | undefined;
-  /** While there is one, no operation starts. */
+  /** The open pauses (see {@link pause}). No operation starts while there is one. */
   readonly #pauses = new Set<Deferred<void>>();
   #cancelGrace: (() => void) | undefined;
   #isDraining = false;
@@ -161,7 +189,10 @@ export class RunHistory {
     return this.#open.size + this.#settled.length + this.#held.length > 0;
   }
 
-  /** If all that it waits for is idle: the earliest of their times, ms since the epoch. */
+  /**
+   * If every open operation only waits for a time: the earliest of those times, ms since the epoch. Otherwise
+   * undefined.
+   */
   get idleUntilMs(): number | undefined {
     const isBusy = this.isReplaying || this.#isDraining || this.#pauses.size > 0;
     if (isBusy || this.#settled.length + this.#held.length > 0) return undefined;
@@ -174,8 +205,8 @@ export class RunHistory {
   }
 
   /**
-   * Whether a stop or a restart has ended the agent, with errors that are not meant for the action. A run continues in
-   * a later attempt, and an action that has returned no longer waits for anything.
+   * Whether a stop or a restart has ended the agent, and the errors that this causes must not reach the action. That
+   * applies to a run, which continues in a later attempt, and to an action that has already returned.
    */
   get #isCutOff(): boolean {
     const { transaction, isRun } = this.#run;
@@ -210,7 +241,10 @@ export class RunHistory {
     return entry === undefined && this.#supervision?.departures.replaces(operation) === true;
   }
 
-  /** Gives a wait the entry of its earlier attempt, if any. False if there is one with another request. */
+  /**
+   * Matches a wait with the entry of an earlier attempt, if there is one. Returns false if the entries with its name
+   * are all for other arguments.
+   */
   #pair(wait: Wait): boolean {
     const key = keyOf(wait.operation);
     const entries = this.#unasked.get(key);
@@ -240,12 +274,14 @@ export class RunHistory {
     this.#run.start(wait);
   }
 
-  /** Makes all that the action has seen final. */
+  /** Called when the effect of `entry` begins. Marks all outcomes that the action has received so far as final. */
   actOn(entry: Entry): void {
     entry.seen = this.#delivered;
   }
 
-  /** Takes the outcome of an operation that was started. Unless `record` has set `isWriting`, its turn may come at once. */
+  /**
+   * Records the outcome of a started operation. The action may get it at once, unless `Run.record` sets `isWriting`.
+   */
   settle(wait: Wait, isError: boolean, value: unknown): void {
     if (wait.deliver !== undefined || this.#isSuspended || this.#isCutOff) return;
     const { entry } = wait;
@@ -259,15 +295,18 @@ export class RunHistory {
     this.continue();
   }
 
-  /** Rejects what the action waits for, or else the next operation. With `isFinal` no retry undoes that. */
+  /**
+   * Rejects the operations that the action waits for, or else its next operation. If `isFinal`, a retry gets the same
+   * rejection.
+   */
   interrupt(error: unknown, isFinal: boolean): void {
     this.#interruption ??= { error, isFinal };
     this.continue();
   }
 
   /**
-   * Starts no operation until `resume` is called. `caughtUp` resolves when the action has had all outcomes so far, so
-   * that its state is the latest, or when the attempt has ended.
+   * Starts no operation until `resume` is called. `caughtUp` resolves when the action has received all outcomes so far,
+   * so that its state is up to date, or when the attempt has ended.
    */
   pause(): { readonly caughtUp: Promise<void>; resume(): void } {
     const pause = new Deferred<void>();
@@ -278,7 +317,10 @@ export class RunHistory {
     return { caughtUp: pause.promise, resume };
   }
 
-  /** Resolves when the action, which has returned, has had every effect of its history. Otherwise it departs. */
+  /**
+   * Call this when the action has returned. Resolves once the action has asked for every effect in its history; if it
+   * does not, the run fails with MESH_STEP_ORDER. Undefined if no effect is left.
+   */
   replayed(): Promise<void> | undefined {
     const hasEffects = this.#recorded.some(({ type }) => isEffect(type));
     if (!hasEffects && !this.#supervision?.departures.isStepMissing) return undefined;
@@ -288,9 +330,12 @@ export class RunHistory {
     });
   }
 
-  /** Ends the attempt. With `error`, its operations are aborted; otherwise their outcomes pass unrecorded. */
+  /**
+   * Ends the attempt. With `error`, the open operations are aborted. Without it, they continue, but their outcomes are
+   * not recorded.
+   */
   close(error?: unknown): void {
-    // Calls that the action has not awaited still leave.
+    // End the pauses, so that calls which the action made without awaiting them are still sent.
     if (this.#pauses.size > 0 && !this.#isClosed) {
       for (const pause of this.#pauses) pause.resolve();
       this.#pauses.clear();
@@ -313,7 +358,7 @@ export class RunHistory {
     this.close();
   }
 
-  /** Does the next thing, unless the code may still be working on the last outcome. */
+  /** Delivers the next outcome or starts held operations, unless the code may still be reacting to the last outcome. */
   continue(): void {
     if (this.#isDraining || this.#isClosed) return;
     if (this.isReplaying) this.#replay();
@@ -406,7 +451,10 @@ export class RunHistory {
     this.#awaitGrace(similar ?? (this.#supervision?.departures.firstBegun as Entry));
   }
 
-  /** Starts the held steps that cannot be cancelled, and takes charge of the children of earlier attempts. */
+  /**
+   * Before an interruption: starts the held steps that cannot be cancelled, and registers the children that earlier
+   * attempts called, so that those get cancelled.
+   */
   #startProtected(): void {
     this.#held = this.#held.filter((wait) => {
       const { isUncancellable, adopt } = wait.operation;
@@ -424,7 +472,9 @@ export class RunHistory {
   #applyInterruption(error: unknown, isFinal: boolean): void {
     const supervision = this.#supervision as Supervision;
     if (!this.isWaiting && !supervision.isListening()) {
-      // Code that polls its signal has to see a deadline. A cancellation waits, or it would hit the compensation.
+      // For a deadline, abort the signal now, because the code may poll it. A cancellation waits for the next
+      // operation; aborting now could make the code begin to compensate, and the cancellation would then reject that
+      // compensation.
       if (!isFinal) supervision.abortSignal(error);
       return;
     }
@@ -435,7 +485,7 @@ export class RunHistory {
     const name = supervision.onInterrupted(isFinal);
     this.#interruption = undefined;
     const mark = new Wait({ type: "cancel", name, start() {} }, this);
-    // No outcome is handed over until all are recorded.
+    // Hold back delivery until all the rejections below are recorded.
     this.#drain();
     for (const wait of [mark, ...waits]) {
       if (wait.entry === undefined && wait !== mark) this.#pair(wait);
@@ -457,19 +507,22 @@ export class RunHistory {
     });
   }
 
-  /** The code has not asked for an entry in time. */
+  /**
+   * Handles a recorded entry that the code has not asked for within the grace time: skips the entry, or fails the run.
+   */
   #doWithout(missing: Entry): void {
     const key = keyOf(missing);
     const unasked = this.#unasked.get(key) as Entry[];
     if (!unasked.includes(missing)) return;
     const isUnpaired = (wait: Wait): boolean => !wait.entry && keyOf(wait.operation) === key;
     const isNewRead = (wait: Wait): boolean => !wait.entry && !isEffect(wait.operation.type);
-    // Its request has something like the time in it.
+    // The code asks for the same operation with other arguments, such as the current time. Match it by name from now
+    // on.
     if (this.#held.some(isUnpaired)) this.#run.varying.add(key);
     else if (missing.order === undefined && !this.#supervision?.departures.begun.has(missing))
       return;
     else if (this.#held.some(isNewRead)) {
-      // New code may read more. An entry for that would be out of order.
+      // Changed code may make additional reads. Run them unrecorded, because their entries would be out of order.
       for (const wait of this.#held.filter(isNewRead)) this.#run.start(wait);
       this.#held = this.#held.filter((wait) => !isNewRead(wait));
     } else if (isEffect(missing.type) && this.#supervision !== undefined) {

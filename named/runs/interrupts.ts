@@ -1,4 +1,4 @@
-/** Calls of `interrupts` actions. Each is judged once, and then hits one run or stream. */
+/** Calls of actions marked `interrupts`. Each call is checked once, and then cancels ("hits") one run or stream. */
 
 import { MeshError } from "../../api/actor/errors.ts";
 import { actionOf, argumentsOf, type Call } from "../../api/named/call.ts";
@@ -22,15 +22,18 @@ import type { Run } from "./run.ts";
 import { findVerdict, verdictOf } from "./verdicts.ts";
 import { answerWaiting, isWaiting, type WaitingCall } from "./waiting-calls.ts";
 
-/** Calls of one agent that are remembered in memory as having hit something. */
+/** Maximum number of calls for which an agent remembers, in memory, that they have already cancelled something. */
 const MAX_SPENT = 1024;
 /** Maximum pause of a run while an interrupting call is checked, ms. A schema or the store may be slow. */
 const MAX_PAUSE_MS = 2000;
 
-/** A call that has been made before hits nothing, and takes its turn. One that is refused has an error. */
+/**
+ * The result of checking an interrupting call. "hits": it cancels. "repeats": it is a copy of an earlier call, so it
+ * cancels nothing and waits for its turn. An object: `allow` or the input schema has refused it.
+ */
 type Judgement = "hits" | "repeats" | { readonly error: unknown; readonly isForbidden: boolean };
 
-/** A call without its header, and what its copies have in common. */
+/** An interrupting call to check. `origin` is the id that all copies of the call share. */
 interface Candidate {
   readonly call: Call;
   readonly header: CallHeader | undefined;
@@ -40,11 +43,16 @@ interface Candidate {
 /** The dependencies of {@link Interrupts}. */
 export interface InterruptParts
   extends Pick<WorkerParts, "thread" | "codec" | "store" | "largeArguments"> {
-  /** Cancels the stream whose step is `during`, or else the one of the agent that has taken the latest step. */
+  /**
+   * Cancels the stream whose step is running in `during`. Without `during`, cancels the agent's most recently active
+   * stream.
+   */
   interruptStream(activation: Activation, error: MeshError, during?: Transaction): void;
 }
 
-/** Whether a transaction's action is one that an interrupting call hits: a run, or a step of a generator. */
+/**
+ * Whether an interrupting call can cancel the transaction's action, which is true for a run and for a step of a stream.
+ */
 export function isInterruptible(transaction: Transaction): boolean {
   const { isOver, cell, signal, isCleaningUp, run } = transaction;
   if (isOver || !cell.alive) return false;
@@ -61,32 +69,40 @@ export function openRunOf({ awaiting }: Activation): Run | undefined {
 /** Judges interrupting calls by `allow` and `input`, and cancels what they hit. */
 export class Interrupts {
   readonly #parts: InterruptParts;
-  /** By origin, the ranks of the calls that have hit something. */
+  /**
+   * For each agent, the interrupting calls that have already cancelled something: from the call's origin to its
+   * message's rank.
+   */
   readonly #spent = new WeakMap<Activation, Map<string, number>>();
 
   constructor(parts: InterruptParts) {
     this.#parts = parts;
   }
 
-  /** Whether the message with this rank has hit something. It then gets its turn even if its caller stops waiting. */
+  /**
+   * Whether the message with this rank has cancelled a run or stream. Such a call gets its turn even if its caller
+   * stops waiting.
+   */
   hasHit(activation: Activation, rank: number): boolean {
     return [...(this.#spent.get(activation)?.values() ?? [])].includes(rank);
   }
 
-  /** Whether the call of a turn has passed `allow` when it hit something. */
+  /**
+   * Whether the call already passed `allow` when it cancelled a run or stream, so that its own turn need not ask again.
+   */
   wasAdmitted(transaction: Transaction, call: Call): boolean {
     const { activation, kind } = transaction;
     if (kind.interrupts?.has(actionOf(call) as string) !== true) return false;
     const origin = originOfCall(transaction, actionOf(call));
     if (this.#spent.get(activation)?.get(origin) === this.#rankOf(transaction)) return true;
-    // A repeat of an idempotency key may have other arguments.
+    // Compare the arguments too, because another call with the same idempotency key may have different ones.
     return findVerdict(activation.runs, origin)?.request === this.#digestOf(call);
   }
 
   /**
-   * Lets a call in the mailbox hit the action of `during`, or refuses it at once. Resolves with false if that action has
-   * ended first, so that the call has yet to be judged. While the store cannot tell whether the call is a repeat, the
-   * call waits and the action continues.
+   * Lets a call in the mailbox cancel the action of `during`, or refuses the call at once. Resolves with false if that
+   * action ended first, so that the call must be checked again later. While the store is down and cannot tell whether
+   * the call is a repeat, the call waits and the action continues.
    */
   async hitFromMailbox(during: Transaction, waiting: WaitingCall): Promise<boolean> {
     const { thread } = this.#parts;
@@ -94,7 +110,7 @@ export class Interrupts {
       try {
         return await this.#tryHitFromMailbox(during, waiting);
       } catch (error) {
-        // The call's own turn reads the same rows, and reports any other error.
+        // Retry only for an outage of the store. The call's own turn reads the same rows, and reports any other error.
         if (Object(error).code !== "MESH_STORE") return true;
       }
       await pause(thread, retryDelayMs(failures));
@@ -119,7 +135,7 @@ export class Interrupts {
       if (!isInterruptible(during)) return false;
       if (judgement === "repeats" || !isWaiting(thread, activation.row, waiting)) return true;
       if (judgement === "hits") this.#hit(during, candidate, rank);
-      // An invalid one-way call becomes a dead letter in its turn.
+      // A one-way call with invalid input stays in the mailbox, and becomes a dead letter in its own turn.
       else if (judgement.isForbidden || frameKind === FrameKind.ASK) {
         const reply = errorReply(judgement.error, thread.plan.maxPayloadBytes);
         answerWaiting(thread, activation.row, waiting, reply);
@@ -128,7 +144,10 @@ export class Interrupts {
     });
   }
 
-  /** Lets the scheduled interrupting calls hit the action of `during`: those that are due now, and for a run the later ones. */
+  /**
+   * Lets scheduled interrupting calls cancel the action of `during`: those that are due now and, for a run, also those
+   * that become due later.
+   */
   watchSchedule(during: Transaction): void {
     const run = during.signal === undefined ? (during.run as Run) : undefined;
     const judged = new Set<ScheduleEntry>();
@@ -149,7 +168,7 @@ export class Interrupts {
     check();
   }
 
-  /** The committed calls that interrupt, and have hit nothing yet. */
+  /** The agent's committed scheduled calls of interrupting actions that have not cancelled anything yet. */
   #scheduledIn({ activation, kind, scheduled }: Transaction): ScheduleEntry[] {
     if (kind.interrupts === undefined || activation.record === undefined) return [];
     if (!activation.hasSchedule) return [];
@@ -169,7 +188,7 @@ export class Interrupts {
     return this.#whilePaused(during, async () => {
       const judgement = await this.#judge(activation, candidate, during);
       await thawed(thread);
-      // The action may have taken it off the schedule.
+      // The running action may have cancelled this scheduled call, without having committed that yet.
       const isScheduled = during.newSchedule?.calls.some(({ id }) => id === entry.id) !== false;
       if (judgement === "hits" && isScheduled && isInterruptible(during))
         this.#hit(during, candidate, -1);
@@ -178,8 +197,9 @@ export class Interrupts {
   }
 
   /**
-   * For a call in its own turn, which `allow` has admitted: whether it cancels the runs that wait for a retry. Without
-   * such runs, it hits a stream that is between two steps. Rejects with MESH_STORE if the call has a caller to tell.
+   * For an interrupting call that has its own turn and has passed `allow`: resolves to whether it must cancel the runs
+   * that wait for a retry. If there are none (`hasRuns` is false), it cancels a stream that is between two steps.
+   * Rejects with MESH_STORE if a caller is waiting; a one-way call waits for the store instead.
    */
   async hitsInTurn(transaction: Transaction, call: Call, hasRuns: boolean): Promise<boolean> {
     const { activation } = transaction;
@@ -210,7 +230,7 @@ export class Interrupts {
     }
   }
 
-  /** With `during`, the rule sees the state as that action has left it so far. */
+  /** Checks an interrupting call. With `during`, `allow` sees the state including that action's uncommitted changes. */
   async #judge(
     activation: Activation,
     candidate: Candidate,
@@ -226,11 +246,11 @@ export class Interrupts {
     } catch (error) {
       return { error, isForbidden: false };
     }
-    // Last, because a copy may have been judged meanwhile.
+    // Check again, because a copy of the call may have cancelled something during the awaits above.
     return this.#isSpent(activation, origin) ? "repeats" : "hits";
   }
 
-  /** Whether the call has hit something or has committed. Rejects with MESH_STORE. */
+  /** Whether the call has already cancelled something, or has already committed. Rejects with MESH_STORE. */
   async #hasRun(activation: Activation, { call, header, origin }: Candidate): Promise<boolean> {
     if (this.#isSpent(activation, origin)) return true;
     const { idempotencyKey: key, ticket } = fieldsOf(header);
@@ -255,7 +275,7 @@ export class Interrupts {
     return isKnown || findVerdict(activation.runs, origin) !== undefined;
   }
 
-  /** `rank` is −1 for a scheduled call. */
+  /** Remembers that a call has cancelled something. `rank` is that of its message, or −1 for a scheduled call. */
   #spend(activation: Activation, origin: string, rank: number): void {
     const spent = this.#spent.get(activation) ?? new Map<string, number>();
     this.#spent.set(activation, spent);

@@ -2,9 +2,12 @@ import { type CallHeader, fieldsOf } from "../calls/call-header.ts";
 import type { ScheduleTable } from "../schedules/schedule-table.ts";
 import type { RunRecord } from "./records.ts";
 
-/** Runs of one agent that are not open. One more deletes the one that expires first, or else the oldest. */
+/**
+ * Maximum number of ended runs that one agent keeps. Adding another deletes the run that expires first, or else the
+ * oldest.
+ */
 const MAX_KEPT = 10_000;
-/** Rows that one commit deletes for expired runs, besides those of the first. */
+/** A commit stops deleting expired runs once it has deleted more than this many of their rows. */
 const PURGED_ROWS = 1000;
 
 /** The key by which a caller may repeat its call; undefined if it has none. */
@@ -13,7 +16,7 @@ export function keyOf(header: CallHeader | undefined): string | undefined {
   return idempotencyKey ?? (ticket && `${ticket.session} ${ticket.number}`);
 }
 
-/** What every delivery of one call has in common, and no other call of its agent has. */
+/** The origin of a call: an id that all deliveries of the call share, and that no other call of the same agent has. */
 export function originOf(action: unknown, key: string | undefined, originId: () => string): string {
   return key === undefined ? originId() : JSON.stringify([action, key]);
 }
@@ -26,11 +29,11 @@ export function originOfCall(
   return originOf(action, keyOf(transaction.header), () => transaction.originId);
 }
 
-/** The committed records of a loaded agent's runs: a copy in memory of its table. */
+/** An in-memory copy of a loaded agent's table of runs, as last committed. */
 export class KeptRuns {
   readonly byId: Map<string, RunRecord> = new Map();
   readonly byOrigin: Map<string, RunRecord> = new Map();
-  /** An agent runs one action at a time, so it has at most one open run. */
+  /** The agent's open run. An agent runs one action at a time, so it has at most one. */
   open: RunRecord | undefined = undefined;
   /** The runs that wait for the retry of their scheduled call. */
   readonly retrying: Set<RunRecord> = new Set();
@@ -55,7 +58,10 @@ export class KeptRuns {
     if (this.open === record) this.open = undefined;
   }
 
-  /** The runs other than `id` that have expired, lost their call in `newSchedule`, or must make room for one more. */
+  /**
+   * The runs to delete, other than the run `id`: those that have expired, those whose scheduled retry is no longer in
+   * `newSchedule`, and one to make room if `isAdding` would exceed the limit.
+   */
   outdated(
     newSchedule: ScheduleTable | undefined,
     nowMs: number,

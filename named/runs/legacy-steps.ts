@@ -1,14 +1,17 @@
-/** The step rows of release 0.2.0, from which a workflow that it left half done continues. Nothing writes them any more. */
+/**
+ * Reads the step rows that release 0.2.0 wrote, so that a workflow which that release left unfinished can continue.
+ * Nothing writes such rows any more.
+ */
 import { reviveError } from "../../api/actor/error-details.ts";
 import { AgentTable, type TableParts, type TableScope } from "../tables/agent-table.ts";
 
 const TABLE = "#steps";
 /** The rows of a call that was never repeated are deleted after this time, ms. */
 const KEEP_MS = 7 * 86_400_000;
-/** Rows of other calls that one run looks at. */
+/** How many rows one run samples from the table, to delete those that have expired. */
 const SAMPLE = 4;
 
-/** Its key is the run's id followed by the step's. */
+/** A stored step outcome. The row's key is the run's id followed by the step's id. */
 interface StepRow {
   readonly atMs: number;
   readonly value?: unknown;
@@ -22,11 +25,14 @@ export interface LegacySteps {
   readonly failures: number;
   /** A promise of the step's outcome; undefined if it had not finished. */
   outcomeOf(step: string | undefined): Promise<unknown> | undefined;
-  /** Deletes the rows. The run's own history has what it still needs. */
+  /** Deletes the rows in the run's last transaction. The run's own history has everything that is still needed. */
   delete(last: TableScope): void;
 }
 
-/** Undefined if the agent has no such rows at all. Rejects with MESH_STORE. */
+/**
+ * Loads the old step rows of the run `id`. Undefined if the agent has no such rows for any run. Rejects with
+ * MESH_STORE.
+ */
 export async function loadLegacySteps(
   parts: TableParts,
   scope: TableScope,

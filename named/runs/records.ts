@@ -26,59 +26,70 @@ export const RUN_FORMAT = 1;
 export const RESUME = "\0resume";
 /** Built-in action: cancels the run that its header names. */
 export const CANCEL = "\0cancel";
-/** The ids of the scheduled {@link RESUME} that continues a run, and of the one that deletes an absent agent. */
+/**
+ * The schedule ids of two {@link RESUME} calls: one continues a run, and the other deletes an agent that is stored only
+ * for its runs, once those have expired.
+ */
 const RESUME_ID = -2;
 const PURGE_ID = -3;
 /** MessagePack's empty array. */
 const NO_ARGUMENTS = Uint8Array.of(0x90);
 
-/** A run. It is small, because a loaded agent has all of its records in memory. */
+/** The stored summary of a run. It must stay small, because a loaded agent keeps all such records in memory. */
 export interface RunRecord {
   readonly format: number;
   readonly id: string;
   readonly action: string;
-  /** Recognizes its call: see `originOf`. */
+  /** The id that all deliveries of the run's call share. See `originOf`. */
   readonly origin: string;
   /**
-   * A `finished` record keeps a result for a call that may come again, or says that an interrupting call has been
-   * judged (`verdicts.ts`).
+   * A `finished` record is kept for one of two reasons: it has the result for a call that may be delivered again, or it
+   * notes that an interrupting call has cancelled a run (`verdicts.ts`).
    */
   readonly status: "open" | "retrying" | "failed" | "cancelled" | "finished";
-  /** ms since the epoch. */
+  /** When the run started, and (`updatedMs`) when an attempt last ended, ms since the epoch. */
   readonly startedMs: number;
   readonly updatedMs: number;
   readonly failures: number;
-  /** The length of its history, unless it is open. */
+  /** The number of entries in the run's history. Not kept up to date while the run is open. */
   readonly entries: number;
-  /** It was called one-way or by a schedule. */
+  /** Whether the run was started by a one-way call or by a scheduled call. */
   readonly isOneWay: boolean;
-  /** Ends the keys of its calls. Release 0.2.0 put the number of earlier failures there. */
+  /**
+   * The suffix of the idempotency keys of the run's calls. Release 0.2.0 used the number of earlier failures as that
+   * suffix.
+   */
   readonly keySuffix: number;
   readonly isCancelled?: boolean | undefined;
   readonly scheduleId?: number | undefined;
-  /** A digest of the arguments, if the caller chose its key. */
+  /** A digest of the call's arguments. Set only if the caller chose the idempotency key. */
   readonly request?: string | undefined;
-  /** A summary of its last error. */
+  /** A summary of the run's last error. */
   readonly error?: string | undefined;
-  /** When it may be deleted, ms since the epoch. Without it, it stays until it is replayed or cancelled. */
+  /**
+   * When the run may be deleted, ms since the epoch. If undefined, the run is kept until it is replayed or cancelled.
+   */
   readonly expiresMs?: number | undefined;
-  /** Set while it is suspended: when it has to be replayed, ms since the epoch. */
+  /** Set while the run is suspended: when it must be replayed, ms since the epoch. */
   readonly wakeMs?: number | undefined;
-  /** It has been suspended, so its caller may have been told to ask again. */
+  /** Whether the run has ever been suspended. If so, its parent run may have been told to ask again later. */
   readonly wasSuspended?: boolean | undefined;
-  /** The turn of its own message has ended, so that message cannot come again. */
+  /** Whether the turn of the message that started the run has ended, so that this message cannot be delivered again. */
   readonly isMessageTaken?: boolean | undefined;
   /** When the kind's `deadlineMs` ends this attempt, ms since the epoch. */
   readonly deadlineAtMs?: number | undefined;
-  /** This attempt has been given MESH_DEADLINE. */
+  /** Whether the current attempt has already been interrupted with MESH_DEADLINE. */
   readonly isPastDeadline?: boolean | undefined;
-  /** Its agent did not exist when this attempt began. */
+  /** Whether the agent did not exist yet when the current attempt began. */
   readonly isFirst?: boolean | undefined;
-  /** The version and a digest of the state that its last failed attempt began with. */
+  /** The kind's version, and a digest of the agent's state, at the start of the run's last failed attempt. */
   readonly state?: readonly [version: number, digest: string] | undefined;
-  /** The action of the call that has cancelled it. */
+  /** The action of the interrupting call that cancelled the run. */
   readonly cancelledBy?: string | undefined;
-  /** Its cancellation hit what may have been a compensation. Only an operator continues it. */
+  /**
+   * Whether the cancellation rejected a step that may have been compensating for a failure. Only an operator can
+   * continue such a run.
+   */
   readonly isCompensationCut?: boolean | undefined;
 }
 
@@ -87,9 +98,9 @@ export interface RunCall {
   readonly args: unknown[];
   readonly header: CallHeader | undefined;
   readonly originId: string;
-  /** Only once it has `finished`. */
+  /** The action's result. Set only when the run's status is `finished`. */
   readonly result?: unknown;
-  /** Only for a child that has failed: the answer for a parent that has not had it. */
+  /** Set only for a failed run that another run called: the error reply, kept in case that parent run asks again. */
   readonly errorReply?: ErrorReply;
 }
 
@@ -111,46 +122,64 @@ export interface Outcome {
 /** One thing that an action has awaited. */
 export interface Entry extends Outcome {
   readonly position: number;
-  /** The position of the step or tool that it is inside of; −1 for none. */
+  /** The position of the step or tool inside which this operation ran; −1 if the action awaited it directly. */
   readonly parent: number;
   readonly type: RunEntryType;
   readonly name: string;
-  /** The same for every attempt. A call that left before its action was a run has none. */
+  /** The operation's id, which is the same in every attempt. A call sent before its action became a run has none. */
   id?: string | undefined;
   /** A digest of what was asked, which tells concurrent calls of one action apart. */
   request?: string | undefined;
-  /** ms since the epoch. */
+  /** When the operation started and (`endedMs`) ended, ms since the epoch. */
   startedMs: number;
   endedMs?: number | undefined;
-  /** How long the attempt had run when this began, ms. */
+  /** How long the attempt had been running when this operation began, ms. */
   elapsedMs: number;
   attempts: number;
-  /** Among its siblings, from 1: when the action got its outcome. Without it, it has to run (again). */
+  /**
+   * The order in which the action got this outcome, counted from 1 among entries with the same parent. Undefined if the
+   * operation has to run, or run again.
+   */
   order?: number | undefined;
-  /** The outcomes up to this `order` are final, because the action had them when it began this effect. */
+  /**
+   * The `order` of the last outcome that the action had received when it began this effect. Outcomes up to that one are
+   * final.
+   */
   seen?: number | undefined;
-  /** Its own outcome is final. */
+  /**
+   * Whether this entry's outcome is final, which means that a retry of the run replays it instead of running the
+   * operation again.
+   */
   isFinal?: boolean | undefined;
   /** The called agent has answered that it changed nothing. */
   isUnchanged?: boolean | undefined;
-  /** A step or tool that has changed the transaction, and so runs in every replay. */
+  /**
+   * Whether this step or tool changed the action's transaction, such as its state. If so, it runs again in every
+   * replay.
+   */
   isRepeated?: boolean | undefined;
   /** When a sleep, a step's back-off or a call's `timeoutMs` ends, ms since the epoch. */
   dueMs?: number | undefined;
-  /** The attempts of a step that have failed since it last began. */
+  /** How many attempts of a step have failed in its current series of retries. */
   failedAttempts?: number | undefined;
   child?: ChildRef | undefined;
-  /** The child's agent has reported that it has stored the child. If it no longer knows the child, that was deleted. */
+  /**
+   * Whether the child's agent has reported that it stored the child run. If that agent later does not know the child,
+   * the child was deleted.
+   */
   wasChildStored?: boolean | undefined;
-  /** The keys of the agents that `all` has selected, until it has its result. A replay calls the same agents. */
+  /**
+   * The keys of the agents that `all` has selected, kept until `all` has its result, so that a replay calls the same
+   * agents.
+   */
   selection?: readonly string[] | undefined;
   /** The child has been told to stop, or is about to be. */
   isStopping?: boolean | undefined;
-  /** How many children of this entry have been stopped. Each has had another key. */
+  /** How many children of this entry have been cancelled. Each new child gets a different idempotency key. */
   stops?: number | undefined;
 }
 
-/** A run as its rows have it. */
+/** A run as read from its table rows. */
 export interface StoredRun {
   readonly record: RunRecord;
   readonly call: RunCall;
@@ -172,7 +201,10 @@ export function keyedRunId(agent: string, action: string, key: string): string {
   return digestOf(JSON.stringify([agent, action, key]));
 }
 
-/** The schedule of an agent that has runs or none, of which one is `open` or none. */
+/**
+ * Updates a schedule for the agent's runs: sets `hasRuns`, and schedules a {@link RESUME} for the `open` run, if there
+ * is one.
+ */
 export function withRuns(table: ScheduleTable, hasRuns: boolean, open?: RunRecord): ScheduleTable {
   const calls = table.calls.filter(({ id }) => id !== RESUME_ID && id !== PURGE_ID);
   if (!hasRuns && calls.length === 0 && table.lastId === 0) return NO_SCHEDULE;
@@ -182,7 +214,10 @@ export function withRuns(table: ScheduleTable, hasRuns: boolean, open?: RunRecor
   return withCall(next, open.wakeMs === undefined ? resume : { ...resume, holdsOthers: true });
 }
 
-/** The schedule of an agent that, as of `revision`, only keeps these records. It is deleted when they have all expired. */
+/**
+ * The schedule of an agent that does not exist at `revision`, and is stored only to keep these run records. The
+ * schedule deletes the agent when all of them have expired.
+ */
 export function withAbsence(
   table: ScheduleTable,
   revision: number,

@@ -28,21 +28,29 @@ import type { LogParts, RunLog } from "./run-log.ts";
 import { RunRows } from "./run-rows.ts";
 import { findVerdict } from "./verdicts.ts";
 
-/** A failed run stays as long as the result of an idempotency key would, ms. */
+/**
+ * How long a failed run with an idempotency key is kept, ms. It matches the time for which that key's result would be
+ * kept.
+ */
 const KEY_MS = 2 * 86_400_000;
-/** The same for a run that another run has called, or whose message is still to come. */
+/**
+ * How long an ended run is kept if another run called it, or if the message that started it may still be delivered, ms.
+ */
 const AWAITED_MS = 7 * 86_400_000;
 const MAX_ERROR_BYTES = 600;
 
-/** What the turn of a failed run does besides: its scheduled call is retried, it has a dead letter, or neither. */
+/** What follows a run's failure: a retry of its scheduled call, a dead letter, or nothing. */
 export type Fate = "retry" | "dead letter" | "none";
 
-/** What the last transaction of a turn does to its agent's records, besides deleting those that are outdated. */
+/** How the last transaction of a turn changes the agent's run records. Outdated records are deleted in any case. */
 export interface RunChange {
-  /** The turn's own run, whose rows the caller writes. Its record is replaced by `next`, or deleted. */
+  /**
+   * The id of the turn's own run. Its record is replaced by `next`, or removed if there is no `next`. The caller writes
+   * its table rows.
+   */
   readonly id?: string | undefined;
   readonly next?: RunRecord | undefined;
-  /** Deleted too. */
+  /** The record of an interrupting call (see `verdicts.ts`), to be deleted in the same commit. */
   readonly verdict?: RunRecord | undefined;
   /** The agent did not exist before, and this transaction does not create it. */
   readonly staysAbsent?: boolean | undefined;
@@ -59,7 +67,7 @@ export function updateRuns(parts: LogParts, last: Transaction, change: RunChange
   if (verdict !== undefined) gone.add(verdict);
   const mayChangeExistence = staysAbsent || activation.isAbsent || runs.open?.isFirst;
   if (id === undefined && gone.size === 0 && !activation.isAbsent) return;
-  // The store has to get its index fields again, or lose them.
+  // The agent may begin or cease to exist, so its index fields in the store must be written again or removed.
   if (mayChangeExistence) activation.fields = undefined;
   const rows = new RunRows(parts, last);
   for (const record of gone) rows.delete(record);
@@ -85,7 +93,10 @@ export function updateRuns(parts: LogParts, last: Transaction, change: RunChange
   });
 }
 
-/** Deletes the history of the run that `last` commits, if it has one, and the runs that have expired. */
+/**
+ * Called when an action has succeeded. Deletes its run's history, if any, and the agent's expired runs, in the
+ * transaction `last`.
+ */
 export function finishRun(parts: LogParts, last: Transaction, result: unknown): void {
   const { activation, action, kind } = last;
   const run = last.run as Run | undefined;
@@ -143,7 +154,10 @@ function writeResult(
   return record;
 }
 
-/** A call that destroys its agent deletes all rows, but a copy of it must not create the agent and run again. */
+/**
+ * For a call that destroys its agent: keeps only the call's result, so that a copy of the call does not create the
+ * agent and run again.
+ */
 function keepResultOnly(parts: LogParts, last: Transaction, result: unknown): void {
   const { activation } = last;
   last.rowWrites = undefined;
@@ -156,7 +170,10 @@ function keepResultOnly(parts: LogParts, last: Transaction, result: unknown): vo
   });
 }
 
-/** A parent that has been told to wait would otherwise ask again only when the child's sleep would have ended. */
+/**
+ * Notifies the parent run that this child has ended. A parent that was told to wait would otherwise ask again only when
+ * the child's sleep was due to end.
+ */
 function tellParent({ thread }: LogParts, last: Transaction, run: Run): void {
   const { parentRun, address } = fieldsOf(run.transaction.header);
   const isUnheard = run.log?.record.wasSuspended && isOneWay(thread, last.cell);
@@ -190,14 +207,17 @@ export function isCancellation(run: Run | undefined, error: unknown): boolean {
   return run?.isCancelled === true && Object(error).code === "MESH_CANCELLED";
 }
 
-/** Whether a failed run needs an operator, however it was called. */
+/**
+ * Whether a failed run needs an operator, because its code departed from its history or a cancellation cut off its
+ * compensation.
+ */
 export function needsOperator(run: Run, error: unknown): boolean {
   return run.departure !== undefined || cutCompensation(run, error) !== undefined;
 }
 
 /**
- * The entries of a cancellation that nothing has caught, its own first, if it rejected a step that began after a caught
- * failure. That step may have been the refund.
+ * Detects an uncaught cancellation that rejected a step which began after a caught failure. That step may have been a
+ * compensation, such as a refund. Returns the cancellation's entry followed by the rejected entries, or else undefined.
  */
 function cutCompensation(run: Run, error: unknown): Entry[] | undefined {
   if (!isCancellation(run, error)) return undefined;
@@ -215,20 +235,27 @@ function cutCompensation(run: Run, error: unknown): Entry[] | undefined {
   return rejected.some(isCut) ? [mark, ...rejected] : undefined;
 }
 
-/** The fate of a failed run that is no scheduled call. Unless a caller knows of the failure, an operator has to. */
+/**
+ * What follows the failure of a run that is not a scheduled call. If no caller learns of the failure, the run becomes a
+ * dead letter, so that an operator does.
+ */
 export function fateOf(run: Run, error: unknown, hasCaller: boolean): Fate {
   if (needsOperator(run, error)) return "dead letter";
   if (isCancellation(run, error)) return "none";
   const { idempotencyKey, parentRun } = fieldsOf(run.transaction.header);
-  // Its parent takes it for cancelled, and does not learn that its compensation has failed.
+  // The parent assumes that the child was cancelled cleanly, and would never learn that the child's compensation
+  // failed.
   if (parentRun !== undefined && run.isCancelled) return "dead letter";
   const isRetriedByCaller = idempotencyKey !== undefined && !run.log?.record.isOneWay;
-  // One that had a dead letter gets a new one.
+  // A run that was a dead letter before this attempt becomes a dead letter again.
   const wasDead = run.stored?.record.status === "failed" && !run.stored.record.expiresMs;
   return !wasDead && (hasCaller || isRetriedByCaller) ? "none" : "dead letter";
 }
 
-/** Keeps what is final of a failed run's history for as long as something can start another attempt. */
+/**
+ * Stores a failed run with the final outcomes of its history, for as long as a retry or a replay could start another
+ * attempt.
+ */
 export function failRun(
   parts: LogParts,
   last: Transaction,
@@ -252,7 +279,7 @@ export function failRun(
     entries: run.size,
     error: summaryOf(describeError(error, MAX_ERROR_BYTES)),
     expiresMs: Number.isFinite(keepMs) ? nowMs + keepMs : undefined,
-    // After a departure, the history still belongs to the earlier state.
+    // After a departure, keep the earlier state's digest, because the history was recorded with that state.
     state: run.departure !== undefined || keepMs === 0 ? log.record.state : run.stateMark(),
     isCompensationCut: cut !== undefined,
   };
@@ -269,13 +296,17 @@ export function failRun(
   if (fate !== "dead letter") return;
   const header = { run: record.id, failures: record.failures };
   const letterOf = (args: unknown[]): Call => callOf(activation.name, header, record.action, args);
-  // The arguments are only for the operator: the run has its own.
+  // The dead letter shows the arguments only for the operator, so they may be left out. A replay uses the run's stored
+  // ones.
   const letter = letterOf(run.arguments());
   const fitting = fitsDeadLetter(parts.thread, letter) ? letter : letterOf([]);
   last.whenCommitted(() => deadLetterCall(parts.thread, activation.row, fitting));
 }
 
-/** Lets a replay run the rejected steps again. The first entry keeps its `seen`, so the run is not cancelled again. */
+/**
+ * Lets a replay run the steps that a cancellation rejected. The cancellation's entry (`mark`) keeps a `seen` value, so
+ * the run is not cancelled again.
+ */
 function undoCancellation(run: Run, [mark, ...rejected]: Entry[]): void {
   const seen = (mark.order as number) - 1;
   for (const entry of [mark, ...rejected]) {
@@ -285,7 +316,10 @@ function undoCancellation(run: Run, [mark, ...rejected]: Entry[]): void {
   }
 }
 
-/** For a child: its call with the error, which its parent may ask for again. */
+/**
+ * For a child run: its call together with the error reply, which its parent may ask for again. Undefined for any other
+ * run.
+ */
 function callWithError({ thread }: LogParts, run: Run, error: unknown): RunCall | undefined {
   const { header, originId } = run.transaction;
   if (fieldsOf(header).parentRun === undefined) return undefined;

@@ -9,9 +9,12 @@ import { type LegacySteps, loadLegacySteps } from "./legacy-steps.ts";
 import { type Entry, type RunCall, type RunRecord, withRuns } from "./records.ts";
 import { RunRows } from "./run-rows.ts";
 
-/** Outcomes in one commit, besides the last, bytes. One outcome may have 15 MiB, and a commit's rows 16 MiB. */
+/**
+ * A commit takes no further entries once it has this many bytes of them. Its last outcome may add 15 MiB, and a
+ * commit's rows are limited to 16 MiB.
+ */
 const BATCH_BYTES = 512 * 1024;
-/** What an entry takes besides its outcome and name, bytes. */
+/** Approximate size of a stored entry without its outcome and name, bytes. */
 const ENTRY_BYTES = 256;
 
 /** The dependencies of {@link RunLog}. */
@@ -31,14 +34,14 @@ export interface LogParts
   readonly committer: SideCommitter;
 }
 
-/** Writes the rows of one run while its action runs. Each flush has all that has happened so far. */
+/** Writes the table rows of one run while its action is running. Each flush writes all changes so far. */
 export class RunLog {
-  /** As the next write will have it. */
+  /** The run's record, including changes that the next write will store. */
   record: RunRecord;
   legacy: LegacySteps | undefined = undefined;
   readonly #parts: LogParts;
   readonly #transaction: Transaction;
-  /** Until it is written. */
+  /** The call that started the run; undefined once it has been written. */
   #call: RunCall | undefined;
   #changed = new Set<Entry>();
   /** The entries of the write in progress. */
@@ -57,7 +60,7 @@ export class RunLog {
     this.#call = call;
   }
 
-  /** Whether the run has rows. */
+  /** Whether the run has been written to its agent's tables. */
   get isStored(): boolean {
     return this.#call === undefined;
   }
@@ -66,19 +69,19 @@ export class RunLog {
     this.#changed.add(entry);
   }
 
-  /** Whether {@link keep} could write all that is not on disk yet. */
+  /** Whether the unwritten entries fit into one commit, so that {@link keep} could write them all. */
   get isNearlyWritten(): boolean {
     return this.#flushes === 0 && batchOf(this.#changed).length === this.#changed.size;
   }
 
-  /** Adds a record of another origin to the next write. */
+  /** Adds a record other than this run's, such as an interrupting call's verdict, to the next write. */
   addRecord(record: RunRecord): void {
     this.#others.push(record);
   }
 
   /**
-   * Resolves when no crash can undo the history so far, or what led to the call. It waits out a failing disk or store.
-   * Rejects with MESH_ACTION_ENDED or MESH_TABLE_LIMIT.
+   * Writes the history so far, and resolves when no crash can undo it or the commits that led to the run's call. Keeps
+   * retrying while the disk or the store fails. Rejects with MESH_ACTION_ENDED or MESH_TABLE_LIMIT.
    */
   flush(): Promise<void> {
     const write = (): Promise<void> => {
@@ -106,7 +109,7 @@ export class RunLog {
     const { thread } = this.#parts;
     const transaction = this.#transaction;
     await this.#commitAll();
-    // The action would take the disk's error for that of its step.
+    // Retry instead of rejecting, because the action would mistake a disk error for an error of its step.
     for (let failures = 0; !(await this.#isSafe().catch(() => false)); failures++) {
       transaction.checkOpen();
       await pause(thread, retryDelayMs(failures));
@@ -125,7 +128,7 @@ export class RunLog {
         this.#writing = [];
       } catch (error) {
         for (const entry of this.#writing) this.#changed.add(entry);
-        // The store has to take the agent's earlier rows first.
+        // MESH_STORE means that the agent's earlier rows must reach the store first, so wait and retry.
         if (Object(error).code !== "MESH_STORE") throw error;
         hasMore = true;
         await pause(thread, retryDelayMs(failures++));
@@ -133,14 +136,18 @@ export class RunLog {
     }
   }
 
-  /** Resolves when the writes so far are on disk, with whether the agent's next node would have them too. */
+  /**
+   * Waits until the writes so far are on disk. Resolves to whether a node that takes over the agent would have them
+   * too.
+   */
   async #isSafe(): Promise<boolean> {
     const { thread, callMain } = this.#parts;
-    // Without a journal, only the commit keeps the write from being lost with the worker.
+    // Without a journal, wait for the end of the cycle, whose commit keeps the write from being lost if the worker
+    // dies.
     await (thread.journal === undefined ? committed(thread) : committedSoon(thread));
     if (!thread.plan.hasNodes) return true;
     await callMain({ type: "confirm" });
-    // The last states of a sector that is leaving may have been read already.
+    // If the sector is moving to another node, its states may already have been read for the move, without this write.
     const { placement, topology } = thread.view;
     const coordinator = coordinatorOfName(topology, this.#transaction.activation.name);
     return placement[coordinator] === thread.view.thread;
@@ -184,7 +191,8 @@ export class RunLog {
     rows.write(record, call);
     const left = new Set([...this.#writing, ...this.#changed]);
     const fitting = new Set(batchOf(left));
-    // No effect has followed these outcomes, so the next attempt may get the rest again.
+    // Entries that do not fit are written without their outcomes. No effect depended on those, so the next attempt may
+    // run them again.
     const withoutOutcome = {
       order: undefined,
       bytes: undefined,
@@ -196,7 +204,10 @@ export class RunLog {
   }
 }
 
-/** The entries for one commit. Outcomes go in their order, so a crash between two commits leaves none out. */
+/**
+ * The entries for one commit. Outcomes are written in the order in which the action got them, so a crash between two
+ * commits leaves no gap.
+ */
 function batchOf(changed: ReadonlySet<Entry>): Entry[] {
   const orderOf = ({ order = Number.MAX_SAFE_INTEGER }: Entry): number => order;
   const entries = [...changed].sort((a, b) => orderOf(a) - orderOf(b));

@@ -21,7 +21,7 @@ export class RunRows {
     return { record, call: call as RunCall, entries: entries as Entry[] };
   }
 
-  /** Undefined if the run has been deleted. */
+  /** The call that started a run; undefined if the run has been deleted. */
   async callOf({ id }: RunRecord): Promise<RunCall | undefined> {
     return (await this.#history.get(id)) as RunCall | undefined;
   }

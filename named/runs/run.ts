@@ -34,7 +34,7 @@ const MAX_BYTES = 64 * 1024 * 1024;
 /** Limit on one outcome, which has to fit into a commit, bytes. */
 const MAX_OUTCOME_BYTES = 15 * 1024 * 1024;
 
-/** Ends the timers of a suspended run. No action gets it. */
+/** The reason with which a suspended run's timers are rejected. The action never sees it. */
 const SUSPENDED = new Error("the run was suspended");
 
 /** The dependencies of {@link Run}. */
@@ -44,7 +44,7 @@ export interface RunParts extends LogParts {
   readonly onRun: (run: Run) => void;
   readonly suspensions: {
     readonly isMeshStopping: boolean;
-    /** Called when a run may have nothing to do for a while, and when it has ended. */
+    /** `watch` is called when a run may have nothing to do for a while, and `forget` when the run has ended. */
     watch(run: Run): void;
     forget(run: Run): void;
   };
@@ -58,8 +58,9 @@ export function runOf(parts: RunParts, transaction: Transaction): Run {
 }
 
 /**
- * One attempt of a call that awaits something through `ctx`. Its history stays in memory until the call is a run and
- * begins an effect. From then on, all that the action has seen is on disk before each effect.
+ * One attempt of a call that awaits something through `ctx`. The history stays in memory until the call has become a
+ * run (`isRun`) and begins an effect. From then on, every outcome that the action has received is on disk before the
+ * next effect starts.
  */
 export class Run {
   readonly transaction: Transaction;
@@ -69,34 +70,43 @@ export class Run {
   readonly running: Set<RunningStep> = new Set();
   /** The run as an earlier attempt left it. */
   readonly stored: StoredRun | undefined;
-  /** False for a stream, which is never repeated, and for a `prepare`, which writes nothing. */
+  /**
+   * Whether outcomes are recorded. False for a stream, which is never replayed, and for a `prepare`, which writes
+   * nothing.
+   */
   readonly isRecorded: boolean;
-  /** It belongs to its agent, and outlives its caller. */
+  /** Whether the call has become a run, which continues even if its caller stops waiting. */
   isRun = false;
   isCancelled = false;
-  /** Its caller has sent the call again, after it had failed. */
+  /** Whether this attempt began because the caller resent the call after the run had failed. */
   isRepeat = false;
-  /** It continues after a crash, ahead of its own message, which may still come. */
+  /**
+   * Whether the run was resumed after a crash, before the message that started it was redelivered. That message may
+   * still arrive.
+   */
   awaitsMessage = false;
-  /** Set when the code has departed from the history. */
+  /** The MESH_STEP_ORDER error, set when the replayed code no longer matches the history. */
   departure: MeshError | undefined = undefined;
-  /** The length of its history. */
+  /** The number of entries in the run's history. */
   size = 0;
-  /** Made for its first step. */
+  /** Tracks which steps change the transaction. Created for the run's first step. */
   changes: StepChanges | undefined = undefined;
-  /** Running steps with `cancellable: false`, at any depth. */
+  /** The number of running steps with `cancellable: false`, including nested ones. */
   uncancellableSteps = 0;
-  /** Something that it awaits has failed because the mesh is stopping. */
+  /**
+   * Whether an operation of the run has failed because the mesh is stopping, and waits to be retried after the next
+   * start.
+   */
   isHeldByStop = false;
-  /** When a scheduled call is due that would cancel it, ms since the epoch. */
+  /** When the next scheduled call that would cancel this run is due, ms since the epoch. */
   interruptDueMs: number = Number.POSITIVE_INFINITY;
-  /** Each is called before the action begins another operation. */
+  /** Listeners that are called before the action begins another operation. */
   readonly beforeOperation: Set<() => void> = new Set();
   readonly #parts: RunParts;
   readonly #sinceMs: number;
-  /** The entries inside steps and tools, by the position of those. */
+  /** The history entries, grouped by the position of their enclosing step or tool (−1 for the action itself). */
   readonly #inner = new Map<number, Entry[]>();
-  /** How many operations have had an id from the same text. */
+  /** How many ids have been derived from each step name or request, so that repeated operations get different ids. */
   #counts: Map<string, number> | undefined;
   readonly #storedIds: ReadonlySet<string | undefined> | undefined;
   readonly #storedArguments: Uint8Array | undefined;
@@ -108,7 +118,7 @@ export class Run {
   #onEnd: (() => void)[] | undefined;
   #hasLongWait = false;
   #bytes = 0;
-  /** Operations that have begun, and start in this order once the disk has what they need. */
+  /** Operations that the action has asked for. They start in this order, once the history before them is on disk. */
   #starts: Wait[] = [];
   #flushing: Wait[] = [];
 
@@ -124,7 +134,7 @@ export class Run {
     for (const entry of stored?.entries ?? []) {
       this.entriesIn(entry.parent).push(entry);
       this.#bytes += entry.bytes?.length ?? 0;
-      // An effect is written before it starts.
+      // An effect's entry is written before the effect starts, so a stored entry counts as at least one attempt.
       if (entry.seen !== undefined) entry.attempts ||= 1;
       this.size = entry.position + 1;
     }
@@ -146,7 +156,7 @@ export class Run {
     );
   }
 
-  /** The same for every attempt, on any node. */
+  /** The run's id, which is the same for every attempt, on any node. */
   get id(): string {
     this.#id ??= this.stored?.record.id;
     if (this.#id !== undefined) return this.#id;
@@ -188,14 +198,17 @@ export class Run {
     return this.isCancelled && this.history.entries.some(isMark);
   }
 
-  /** If it only waits: when it has to continue, ms since the epoch. */
+  /** If the run only waits for a time: when it must continue, ms since the epoch. Otherwise undefined. */
   get idleUntilMs(): number | undefined {
     const { openWaits, isPastDeadline, deadlineAtMs = Number.POSITIVE_INFINITY } = this.transaction;
     const untilMs = openWaits > 0 || isPastDeadline ? undefined : this.history.idleUntilMs;
     return untilMs && Math.min(untilMs, deadlineAtMs, this.interruptDueMs);
   }
 
-  /** Whether a repeat of its call must not start over: something outside its transaction may have changed, or time has passed. */
+  /**
+   * Whether the run may have changed something outside its transaction, or has been suspended. A repeat of its call
+   * must then continue the history instead of starting over.
+   */
   get hasEffects(): boolean {
     if (this.#log?.record.wasSuspended) return true;
     const isChange = ({ type, isUnchanged, error }: Entry): boolean =>
@@ -206,16 +219,19 @@ export class Run {
   /** Continues a stored run. */
   resume({ record }: StoredRun): void {
     this.#openLog();
-    // A crash from now on must not leave it asleep.
+    // The run was woken early. Store that, so that after a crash it does not stay suspended until its old wake time.
     if ((record.wakeMs ?? 0) > this.wallMs()) void this.flushSoon();
-    // First, because the call that has cancelled it is in the mailbox again.
+    // Set this before `#becomeRun` scans the mailbox, which again has the interrupting call that cancelled the run.
     this.isCancelled = record.isCancelled === true;
     this.#becomeRun();
     if (this.isCancelled && !this.isCancellationDelivered)
       this.history.interrupt(this.#cancelled(), true);
   }
 
-  /** The result of a resumed action, once it has followed the history to its end. No `catch` can hide a departure. */
+  /**
+   * Resolves with the result of a resumed action, once the action has replayed its whole history. A departure from the
+   * history rejects here, so no `catch` in the action can hide it.
+   */
   replay(result: unknown): Promise<unknown> {
     return new Promise((resolve, reject) => {
       this.#onDeparture = reject;
@@ -229,7 +245,10 @@ export class Run {
     });
   }
 
-  /** Rejects what the action waits for with MESH_CANCELLED, once. The `verdict` on the call that does so commits with that. */
+  /**
+   * Cancels the run: rejects what the action waits for with MESH_CANCELLED, at most once. `verdict` is the record of
+   * the interrupting call, if any, and commits together with the cancellation.
+   */
   cancel(verdict?: RunRecord): void {
     if (this.transaction.isOver || (this.isCancelled && verdict === undefined)) return;
     const log = this.#openLog();
@@ -242,7 +261,7 @@ export class Run {
     void this.flushSoon();
   }
 
-  /** Changes its record with the next write, if it has one. */
+  /** Changes fields of the run's record, to be stored by the next write. Does nothing if the run has no record yet. */
   amend(fields: Partial<RunRecord>): void {
     if (this.#log !== undefined) this.#log.record = { ...this.#log.record, ...fields };
   }
@@ -253,7 +272,7 @@ export class Run {
     return "";
   }
 
-  /** Resolves when the children that a step has called have ended. */
+  /** Cancels the calls of other agents that were made inside a step, and resolves when they have ended. */
   async stopChildrenIn({ position }: Entry): Promise<void> {
     const parents = new Set([position]);
     for (const parent of parents)
@@ -261,7 +280,9 @@ export class Run {
     await this.#children?.stopWhere(({ parent }) => parents.has(parent));
   }
 
-  /** Lets a waiting interruption continue, once the action has done what it can. */
+  /**
+   * Lets the history continue, for example with a pending interruption, after the action's queued microtasks have run.
+   */
   continueSoon(): void {
     afterMicrotasks(() => {
       this.history.continue();
@@ -269,14 +290,14 @@ export class Run {
     });
   }
 
-  /** Writes the beginning of a wait that is worth continuing after a crash. */
+  /** Stores the start of a long wait, so that after a crash the run waits only for the remaining time. */
   onLongWait({ entry }: Wait): void {
     if (!this.isRun) return;
     this.#hasLongWait = true;
     this.#openLog();
     if (entry !== undefined) this.touch(entry);
     this.#parts.suspensions.watch(this);
-    // After the timer of a suspension that is due at once, which writes the same.
+    // Wait 1 ms, so that an immediate suspension, which writes the same data, can go first.
     this.later(1, () => this.transaction.isOver || this.flushSoon());
   }
 
@@ -306,13 +327,16 @@ export class Run {
   #becomeRun(): void {
     const { cell, isAborted } = this.transaction;
     this.isRun = true;
-    // The signal that its caller's timeout has aborted is no longer its own.
+    // A run outlives its caller's timeout, so replace a signal that this timeout has already aborted.
     if (!isAborted && cell.extras?.controller?.signal.aborted) cell.extras.controller = undefined;
     cell.detach(() => this.cancel());
     this.#parts.onRun(this);
   }
 
-  /** A new attempt of what is inside a step or tool. After one that `hasFailed`, only final outcomes are replayed. */
+  /**
+   * The history for a new attempt of a step or tool. If the previous attempt `hasFailed`, only its final outcomes are
+   * replayed.
+   */
   historyIn({ entry, history }: Wait, hasFailed: boolean): RunHistory {
     const { position, id } = entry as Entry;
     if (hasFailed) this.#rollBack(position);
@@ -324,7 +348,7 @@ export class Run {
   /** The entries inside the one at `parent`. */
   entriesIn(parent: number): Entry[] {
     const entries = this.#inner.get(parent) ?? [];
-    // A stream may have steps without end.
+    // Do not keep the entries of a stream, which may run any number of steps.
     if (!this.isRecorded) return entries;
     this.#inner.set(parent, entries);
     return entries;
@@ -336,7 +360,7 @@ export class Run {
     rollBack(entries);
     for (const entry of entries) {
       if (entry.order !== undefined) continue;
-      // It begins again, like the step that it may be the timeout of.
+      // Mark the sleep as ended, so that it restarts from zero. It may be the timeout of a step that restarts too.
       if (entry.type === "sleep") entry.endedMs ??= this.wallMs();
       forgetTimers(entry);
       this.touch(entry);
@@ -366,7 +390,7 @@ export class Run {
   /** Starts an operation, and calls {@link RunHistory.settle} when it has ended. */
   start(wait: Wait): void {
     if (wait.operation.type === "sleep") this.#launch(wait, wait.operation.start);
-    // Not at once: a step that begins with it makes the call a run, and gives it an id.
+    // Start in a microtask: a step begun in the same tick makes the call a run, and this operation then needs an id.
     else if (this.#starts.push(wait) === 1) queueMicrotask(() => this.startOperations());
   }
 
@@ -387,7 +411,8 @@ export class Run {
       this.startOperations();
     };
     const fault = this.#log === undefined ? this.#parts.thread.journal?.fault : undefined;
-    // Until it has been written, a call can still fail without a trace.
+    // If the disk is failing and the run is not stored yet, give its waiting caller the error now, before any effect
+    // happens.
     const isRefused = fault !== undefined && !isOneWay(this.#parts.thread, this.transaction.cell);
     (isRefused ? Promise.reject(fault) : this.#flush()).then(
       () =>
@@ -396,7 +421,10 @@ export class Run {
     );
   }
 
-  /** Gives an operation its id, and makes final what it acts on. Returns whether that has to be written first. */
+  /**
+   * Gives an operation its id and, for an effect, marks the outcomes before it as final. Returns whether the history
+   * must be written before the operation starts.
+   */
   #prepare(wait: Wait): boolean {
     const { entry, operation, history } = wait;
     if (entry === undefined || wait.deliver !== undefined) return false;
@@ -417,7 +445,10 @@ export class Run {
     return this.isRun && (isEffectful || type === "model");
   }
 
-  /** Release 0.2.0 gave the same ids, which the workflows that it has left half done depend on. */
+  /**
+   * Derives an operation's id. The ids must equal those of release 0.2.0, because workflows that it left unfinished
+   * depend on them.
+   */
   #idOf({ type, name, request }: Entry, { id, depth }: RunHistory): string | undefined {
     const isStep = type === "step";
     if (!isStep && request === undefined) return undefined;
@@ -436,19 +467,22 @@ export class Run {
     const { history, entry } = wait;
     if (wait.deliver !== undefined) return;
     this.noteResumed();
-    // The operation sees its entry as the last attempt has left it.
+    // Start the operation before its entry is updated below, so that it sees the entry as the last attempt left it.
     new Promise((resolve) => resolve(start(wait))).then(
       (value) => history.settle(wait, false, value),
       (error) => history.settle(wait, true, error),
     );
     if (entry === undefined || entry.order !== undefined) return;
-    // A step that continues its back-off makes no attempt yet.
+    // A step that only resumes waiting for its back-off has not made a new attempt yet.
     if (entry.type !== "step" || entry.dueMs === undefined) entry.attempts++;
     entry.endedMs = undefined;
     entry.isUnchanged = undefined;
   }
 
-  /** A result of `what` as a replay would get it. Throws UnsupportedValueError or MESH_STEP_LIMIT. */
+  /**
+   * A copy of a result, equal to what a replay would decode. `what` names the result in errors. Throws
+   * UnsupportedValueError or MESH_STEP_LIMIT.
+   */
   copyOf(value: unknown, what: string): unknown {
     if (typeof value === "number" || typeof value === "boolean" || value === undefined)
       return value;
@@ -464,17 +498,19 @@ export class Run {
     const entry = wait.entry as Entry;
     const { type } = entry;
     entry.isFinal = !isError && isEffect(type) && !entry.isUnchanged;
-    // A step that has failed must not run again for its changes, because the action may have compensated for it.
+    // Do not rerun a failed step in replays to repeat its changes, because the action may have compensated for the
+    // failure.
     if (isError && type === "step") entry.isRepeated = undefined;
     forgetTimers(entry);
     if (!this.isRecorded || this.size > 2 * MAX_ENTRIES || this.#bytes > 2 * MAX_BYTES) {
-      // It will not be replayed, and must not grow without end.
+      // This history will never be replayed, so drop its entries to keep it from growing without limit.
       if (this.#log === undefined) wait.history.entries.length = 0;
       return;
     }
     this.note(entry, isError, value);
     entry.endedMs = this.wallMs();
-    // A called agent remembers its answer, and reads and sleeps cost nothing to repeat.
+    // These outcomes need no immediate write: a called agent stores its own answer, and reads and sleeps are safe to
+    // repeat.
     const isCheap = type === "call" ? entry.id !== undefined : type === "read" || type === "sleep";
     if (isCheap || this.#log === undefined) return;
     wait.isWriting = true;
@@ -502,7 +538,7 @@ export class Run {
     return bytes === undefined ? value : this.#parts.codec.decode(new Uint8Array(bytes));
   }
 
-  /** Calls `then` after `delayMs`; returns a function that cancels that. */
+  /** Calls `onTimer` after `delayMs`. Returns a function that cancels the timer. */
   later(delayMs: number, onTimer: () => void): () => void {
     return this.#parts.thread.later(delayMs, onTimer);
   }
@@ -530,7 +566,7 @@ export class Run {
   #openLog(): RunLog {
     const { transaction, stored } = this;
     if (this.#log !== undefined) return this.#log;
-    // Its scheduled RESUME is due, and must not wake it again.
+    // The run's scheduled RESUME will be due at once. Mark it as running, so that it does not wake the agent again.
     transaction.activation.scheduledRun = transaction;
     if (stored !== undefined) {
       const { record } = stored;
@@ -594,7 +630,10 @@ export class Run {
     return [kind.version, digestOf(this.codec.copyOf(activation.committedState(), "state"))];
   }
 
-  /** Whether this retry finds another state than the last attempt did. Nothing can be said after a migration. */
+  /**
+   * Whether the agent's state at this retry differs from its state at the last attempt. False after a migration, when
+   * the two cannot be compared.
+   */
   #hasStateChanged(): boolean {
     const before = this.stored?.record.status === "open" ? undefined : this.stored?.record.state;
     return before?.[0] === this.transaction.kind.version && before[1] !== this.stateMark()[1];
@@ -624,7 +663,10 @@ export class Run {
     this.#onDeparture?.(this.departure);
   }
 
-  /** Ends the attempt. Calls that the action has not awaited still leave. With `hasFailed`, prepares the next one. */
+  /**
+   * Ends the attempt. Calls that the action made without awaiting them are still sent. If `hasFailed`, drops the
+   * outcomes that the next attempt must not replay.
+   */
   close(hasFailed: boolean): void {
     this.history.close();
     this.#end();
@@ -636,14 +678,16 @@ export class Run {
         wait.history.settle(wait, true, this.transaction.endedError());
         continue;
       }
-      // Another attempt must know of it.
+      // Store the failed run, so that its next attempt knows that this call was sent.
       if (this.#prepare(wait) && hasFailed) this.#openLog();
       this.#launch(wait, startLate);
     }
     if (hasFailed) this.#rollBack(-1);
   }
 
-  /** Ends an idle attempt without telling the action, whose memory is then collected. */
+  /**
+   * Ends an idle attempt without settling what the action awaits. The action never continues, and is garbage-collected.
+   */
   abandon(): void {
     this.history.suspend();
     this.#end();
@@ -655,13 +699,13 @@ export class Run {
     for (const then of this.#onEnd?.splice(0) ?? []) then();
   }
 
-  /** ms since the epoch. */
+  /** The current wall-clock time, ms since the epoch. */
   wallMs(): number {
     return Math.round(wallNowMs(this.#parts.thread.ports.clock));
   }
 }
 
-/** The entry's next start begins its attempts and its timeout again. */
+/** Clears an entry's due time and failed attempts, so that its next start has a fresh timeout and fresh retries. */
 function forgetTimers(entry: Entry): void {
   if (entry.dueMs !== undefined) entry.dueMs = undefined;
   if (entry.failedAttempts !== undefined) entry.failedAttempts = undefined;

@@ -9,13 +9,13 @@ const LONG_WAIT_MS = 1000;
 
 /** `ctx.sleep`. A negative delay counts as 0. Throws InvalidOptionError. */
 export function sleeping(run: Run, givenMs: number): Operation {
-  // `sleep(date - Date.now())` is negative in the replay that ends it.
+  // Accept a negative delay, because `sleep(date - Date.now())` is negative when the run is replayed after that date.
   const delayMs = Number.isFinite(givenMs) && givenMs < 0 ? 0 : givenMs;
   checkDuration("delayMs", delayMs, 0);
   const start = (wait: Wait): Promise<void> => {
     const { entry } = wait;
     if (entry === undefined) return idleFor(run, wait, delayMs);
-    // Otherwise reports of a stall would name the step before it.
+    // Update what the agent waits for. Otherwise a report of a stall would name the step before this sleep.
     if (run.isRun && entry.parent < 0) run.transaction.cell.waitsFor("the end of a sleep");
     const nowMs = run.wallMs();
     const wasCutOff = entry.attempts > 0 && entry.endedMs === undefined;
@@ -24,7 +24,8 @@ export function sleeping(run: Run, givenMs: number): Operation {
       entry.dueMs = nowMs + delayMs;
       return idleFor(run, wait, delayMs);
     }
-    // Release 0.3.0 stored only the start. A wall clock that was set back does not lengthen the sleep.
+    // Release 0.3.0 stored only the sleep's start, without `dueMs`. The inner `max` keeps a clock that was set back
+    // from lengthening the sleep.
     const dueMs = entry.dueMs ?? entry.startedMs + delayMs;
     return idleFor(run, wait, Math.max(0, dueMs - Math.max(nowMs, entry.startedMs)));
   };
@@ -48,7 +49,9 @@ function idleFor(run: Run, wait: Wait, delayMs: number): Promise<void> {
   return sleep;
 }
 
-/** Resolves after `delayMs`. Rejects if `wait` is interrupted, and unless it is in a run, at its caller's deadline. */
+/**
+ * Resolves after `delayMs`. Rejects if `wait` is interrupted. Outside a run, it also rejects at the caller's deadline.
+ */
 export function sleepFor(transaction: Transaction, delayMs: number, wait?: Wait): Promise<void> {
   const { cell, signal, isCleaningUp, waitsUntilMs } = transaction;
   const sleep = cell.timers.sleep(delayMs);

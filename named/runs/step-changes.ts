@@ -2,17 +2,18 @@ import type { StateCodec } from "../state/state-codec.ts";
 import type { Transaction } from "../transaction.ts";
 import { digestOf, type Entry } from "./records.ts";
 
-/** The steps that are watched from one moment on, and the state at that moment. */
+/** A period in which any change of the state is attributed to `steps`. */
 interface Watch {
   readonly steps: Set<Entry>;
-  /** A digest; undefined for the committed state. */
+  /** A digest of the state when the period began; undefined if that was the committed state. */
   readonly before: unknown;
 }
 
 /**
- * Finds the steps that change their action's transaction. The action may change it too while they run, and a step that
- * is blamed for that would be repeated. So the state is compared only over times in which the action does not run: from
- * a step's use of `ctx.state` to its next `await`, and from the start of a step that runs alone.
+ * Finds the steps that change their action's transaction, because those must run again in a replay. The action's own
+ * code may also change the state while a step runs, and a step blamed for that would be repeated needlessly. So the
+ * state is compared only over periods in which the action's own code cannot run: from a step's use of `ctx.state` to
+ * its next `await`, and from the start of a step that runs alone.
  */
 export class StepChanges {
   readonly #transaction: Transaction;
@@ -89,7 +90,7 @@ export class StepChanges {
     try {
       return digestOf(codec.view(codec.encode(this.#transaction.activation.state, "state")));
     } catch {
-      // A state need only be valid at the commit. Until it is, no change can be seen.
+      // The state cannot be encoded, which is allowed until the commit. No change can be detected in such a state.
       return null;
     }
   }

@@ -2,7 +2,7 @@ import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { StepOptions } from "../../api/named/steps.ts";
 
 const MAX_NAME_LENGTH = 1024;
-/** The numeric options, with their least values. */
+/** The numeric options of a step, with their minimum values. */
 const LEAST = new Map(Object.entries({ attempts: 1, backoffMs: 0, maxBackoffMs: 0, timeoutMs: 1 }));
 
 /** Throws InvalidOptionError for a wrong argument of `ctx.step`. */

@@ -17,9 +17,12 @@ import { checkStep } from "./step-options.ts";
 /** The attempt of a step or tool that the running code is inside of. */
 interface Scope {
   readonly run: Run;
-  /** Its entry, followed by those of the steps that it is inside of. */
+  /** The step's history entry, followed by the entries of its enclosing steps. */
   readonly entries: readonly Entry[];
-  /** Made for its first operation. Throws the error that has ended the attempt. */
+  /**
+   * The history for operations inside this attempt, created at the first one. Throws the attempt's error if it has
+   * already failed.
+   */
   history(): RunHistory;
 }
 
@@ -41,7 +44,7 @@ function enclosingSteps(run: Run): readonly Entry[] {
   return scope?.run === run ? scope.entries : [];
 }
 
-/** `ctx.step` */
+/** Implements `ctx.step`. */
 export function step(
   run: Run,
   ctx: KindContext,
@@ -77,7 +80,8 @@ async function attempts(
   const { transaction } = run;
   const entry = wait.entry as Entry;
   const { name } = entry;
-  // It runs only to make its changes again, and its entry keeps the first outcome.
+  // The step already has an outcome, and runs only to repeat its changes to the transaction. Its entry keeps the first
+  // outcome.
   const isReplay = entry.order !== undefined;
   const shown = { action: transaction.action, name, attempt: (entry.failedAttempts ?? 0) + 1 };
   run.changes ??= new StepChanges(transaction, run.codec, () => enclosingSteps(run));
@@ -109,7 +113,8 @@ async function attempts(
         if (wait.deliver !== undefined || transaction.isOver || !transaction.cell.alive)
           throw error;
         if (shown.attempt >= attempts || retryIf?.(error) === false) {
-          // Until now, the next attempt would have joined them.
+          // Cancel the calls that the step made. They were left running after each timeout, for the next attempt to
+          // wait for.
           if (Object(error).code === "MESH_STEP_TIMEOUT") await run.stopChildrenIn(entry);
           throw error;
         }
@@ -122,7 +127,7 @@ async function attempts(
       }
       const copy = run.copyOf(result, `the result of step ${name}`);
       if (isReplay) return run.outcomeOf(entry);
-      // A crash loses those changes, so every replay has to make them again.
+      // A crash loses the step's uncommitted changes to the transaction, so every replay must run the step again.
       if (hasChanged) entry.isRepeated = true;
       return copy;
     }
@@ -133,13 +138,15 @@ async function attempts(
 }
 
 interface AttemptOptions {
-  /** The steps that it is inside of. */
+  /** The entries of the enclosing steps. */
   readonly outer: readonly Entry[];
   readonly timeoutMs?: number | undefined;
   readonly onEnd?: () => void;
 }
 
-/** One attempt of a step or tool. It ends at `timeoutMs`, or when it is interrupted, even if `work` goes on. */
+/**
+ * One attempt of a step or tool. The attempt ends at `timeoutMs` or at an interruption, even if `work` keeps running.
+ */
 function attempt(
   run: Run,
   wait: Wait,
@@ -167,7 +174,7 @@ function attempt(
     attempt,
     get signal(): AbortSignal {
       if (end !== undefined && own === undefined) return AbortSignal.abort(end.reason);
-      // After an interruption the action's signal stays aborted, and later steps compensate.
+      // After an interruption the action's signal stays aborted. Ignore it then, so that later steps can compensate.
       const action = transaction.signal ?? cell.signal;
       own ??= linked([transaction.ended, action.aborted ? undefined : action]);
       return own.signal;
@@ -192,7 +199,8 @@ function attempt(
     const fail = (error: unknown): void => finish(true, error);
     const leave = (isError: boolean, outcome: unknown): void => {
       finish(isError, outcome);
-      // Before Node 24, it slows every promise of the thread while it is enabled.
+      // Disable the AsyncLocalStorage when no step is running: before Node 24, it slows every promise of the thread
+      // while enabled.
       if (--entered === 0) current.disable();
     };
     entered++;
@@ -207,7 +215,8 @@ function attempt(
     } catch (error) {
       return leave(true, error);
     }
-    // Nothing interrupts what is not a run, so it follows the action's signal.
+    // Only a recorded run is interrupted through its history. In any other action, the step fails when the action's
+    // signal aborts.
     if (!run.isRun || !run.isRecorded) {
       const { signal } = context;
       signal.addEventListener("abort", () => fail(signal.reason), { once: true });
@@ -249,7 +258,8 @@ function watchChanges({ transaction, codec }: Run): () => boolean {
       const state = digestOf(codec.view(codec.encode(activation.state, "state")));
       return [state, isDestroying, newSchedule, sends?.length, events?.eventBytes, rowWriteCount];
     } catch {
-      // A state need only be valid at the commit. NaN equals nothing.
+      // The state cannot be encoded, which is allowed until the commit. NaN equals nothing, so the tool counts as
+      // having changed it.
       return [Number.NaN];
     }
   };

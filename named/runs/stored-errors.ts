@@ -1,4 +1,7 @@
-/** Errors in a run's history. A replay must take the same branch on one as the attempt that caught it. */
+/**
+ * Stores errors in a run's history. A replayed error must be close enough to the original that the code handles it the
+ * same way.
+ */
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import * as meshErrors from "../../api/actor/errors.ts";
 import { LlmError } from "../../api/actor/llm-error.ts";
@@ -50,7 +53,7 @@ export class StoredErrors {
     }
   }
 
-  /** Never throws. */
+  /** Encodes a thrown value. Never throws. */
   encode(thrown: unknown): Uint8Array {
     const budget = { values: MAX_VALUES, characters: MAX_CHARACTERS };
     const parents = new Set<object>();
@@ -101,8 +104,9 @@ export class StoredErrors {
   }
 
   /**
-   * The name of the error's class, or of its nearest ancestor that has one. A cause, often a library's, gets no
-   * warning, and neither does a subclass of LlmError, which users cannot import.
+   * The name of the error's class, or else of its nearest ancestor class that can be restored. Warns once about a class
+   * that cannot be restored, except for a cause (often a library's error) and for a subclass of LlmError, which users
+   * cannot import.
    */
   #nameOf(error: Error, mayWarn: boolean): string {
     const own = Object.getPrototypeOf(error);

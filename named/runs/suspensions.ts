@@ -11,18 +11,24 @@ import type { Interrupts } from "./interrupts.ts";
 import type { Run } from "./run.ts";
 import { readCall, type WaitingCall } from "./waiting-calls.ts";
 
-/** A run is suspended after its kind's `idleMs` within these limits, and only if it would wait for the least again, ms. */
+/**
+ * A waiting run is suspended after its kind's `idleMs`, clamped to these limits, ms. It is suspended only if it still
+ * has at least `MIN_IDLE_MS` to wait.
+ */
 const MIN_IDLE_MS = 1000;
 const MAX_IDLE_MS = 60_000;
-/** A stop waits for the runs that continue within this time, ms. */
+/** A stopping mesh waits for runs that will continue within this time, ms, and suspends the others. */
 const STOP_WAIT_MS = 5000;
-/** What the waiting runs of a worker may hold in calls and states, and what each counts as at least, bytes. */
+/**
+ * Maximum total size of the calls and states of a worker's waiting runs, bytes. Beyond it, the oldest runs are
+ * suspended early. Each run counts as at least `MIN_RUN_BYTES`.
+ */
 const MAX_WAITING_BYTES = 8 * 1024 * 1024;
 const MIN_RUN_BYTES = 4096;
-/** A longer mailbox is taken to have a call that waits for the run. */
+/** A mailbox with more calls than this is not scanned, and is assumed to have a call that waits for the run to end. */
 const MAX_CHECKED_CALLS = 64;
 
-/** Ends the turn of a run in place of an error. */
+/** Passed in place of an error to end the turn of a run that is being suspended. */
 export class RunSuspension {
   /** When the run has to be replayed, ms since the epoch. */
   readonly wakeMs: number;
@@ -34,7 +40,10 @@ export class RunSuspension {
 
 /** The dependencies of {@link Suspensions}. */
 export interface SuspensionParts extends Pick<WorkerParts, "thread" | "directory"> {
-  /** An open stream keeps its agent loaded, and may refer to the state that a suspension would roll back. */
+  /**
+   * Whether the agent has an open stream. Its run is then not suspended: the stream keeps the agent loaded anyway, and
+   * may refer to state that a suspension would roll back.
+   */
   hasStreams(activation: Activation): boolean;
   readonly interrupts: Pick<Interrupts, "hasHit">;
 }
@@ -45,12 +54,13 @@ interface Waiting {
 }
 
 /**
- * Ends the turns of runs that only wait, so that their agents can be unloaded. A run stays in memory for a while,
- * because a replay costs time, and because the action may also be awaiting something outside `ctx`.
+ * Suspends runs that only wait for a time: ends their turns, so that their agents can be unloaded. A run stays in
+ * memory for a while first, because a replay costs time, and because the action may also be awaiting something outside
+ * `ctx`.
  */
 export class Suspensions {
   readonly #parts: SuspensionParts;
-  /** The least recently active first. */
+  /** The runs that may be suspended when their idle time has passed, least recently active first. */
   readonly #waiting = new Map<Run, Waiting>();
   /** The timers of runs that are about to be suspended, or wait for a caller to give up. */
   readonly #due = new Map<Run, () => void>();
@@ -99,7 +109,10 @@ export class Suspensions {
     for (const run of this.#waiting.keys()) this.#tryAfter(run, 0);
   }
 
-  /** From now on, runs wait out the errors that a stop causes, and those that only wait do not delay it. */
+  /**
+   * Called when the mesh begins to stop. From now on, runs retry after errors that the stop causes, and waiting runs
+   * are suspended so that they do not delay the stop.
+   */
   beginStop(): void {
     this.#isStopping = true;
     for (const run of [...this.#due.keys()]) this.#tryAfter(run, 0);
@@ -112,7 +125,8 @@ export class Suspensions {
   }
 
   #onIdle(run: Run): void {
-    // A replay would repeat the effects of these, which is only worth it if the memory is needed.
+    // A step marked `isRepeated` would run again in a replay, with its effects. So suspend such a run only if its
+    // memory is needed.
     if (!run.history.entries.some(({ isRepeated }) => isRepeated)) this.#try(run);
   }
 
@@ -140,7 +154,10 @@ export class Suspensions {
     else void run.flushSoon().then(() => transaction.isOver || this.#tryAfter(run, 0));
   }
 
-  /** Until when the caller of the run's turn waits for its answer, ms of the mesh clock. A parent can ask again. */
+  /**
+   * Until when the run's caller waits for the answer, ms of the mesh clock. 0 if none waits, or if the caller is a
+   * parent run, which can ask again later.
+   */
   #callerUntilMs({ transaction: { cell, header } }: Run): number {
     const { view, sectorCoordinator } = this.#parts.thread;
     const kind = view.custody.kindOf(cell.slot);
@@ -149,7 +166,10 @@ export class Suspensions {
     return fieldsOf(header).parentRun === undefined ? deadlineOf(view, cell.slot) : 0;
   }
 
-  /** Until when a call in the mailbox waits for the run's end, and so would replay it at once, ms of the mesh clock. */
+  /**
+   * Until when a call in the mailbox waits for the run to end, ms of the mesh clock. Suspending earlier is useless,
+   * because that call would replay the run at once.
+   */
   #mailboxUntilMs(run: Run): number {
     const { thread, interrupts } = this.#parts;
     const { activation } = run.transaction;

@@ -1,4 +1,4 @@
-/** Errors that come from the runtime and pass. A run waits them out instead of getting them. */
+/** Codes of temporary errors of the runtime ("trouble"). A run retries after these, and its action never sees them. */
 import { retryDelayMs } from "../thread.ts";
 import type { Wait } from "./history.ts";
 import type { Run } from "./run.ts";
@@ -13,20 +13,26 @@ const PASSING: readonly unknown[] = [
   "MESH_SECTOR_SILENT",
   "MESH_NODE_SILENT",
 ];
-/** What a call gets from an agent that is being stopped. */
+/** Codes that a call gets from an agent that is being stopped. They count as temporary while the mesh stops. */
 const CUT_OFF: readonly unknown[] = ["MESH_UNDELIVERABLE", "MESH_AGENT_FAILED", "MESH_TIMEOUT"];
-/** While the mesh stops, a retry is left to the next start. It is due this much later, ms. */
+/**
+ * Delay of a retry while the mesh is stopping, ms. The run is suspended meanwhile, so the retry happens after the next
+ * start.
+ */
 const AFTER_STOP_MS = 1000;
 
-/** Whether an error of a call or request is the runtime's trouble. */
+/** Whether the error of a call or request is a temporary error of the runtime. */
 export function isTrouble(run: Run, error: unknown): boolean {
   const { code, message } = Object(error);
-  // The called agent's node stops, which need not be this one.
+  // The called agent's node is stopping, even if this node is not.
   if (code === "MESH_UNDELIVERABLE" && String(message).endsWith(": mesh-stopping")) return true;
   return PASSING.includes(code) || (run.isMeshStopping && CUT_OFF.includes(code));
 }
 
-/** Whether a read or a keyed message is resent after this error. After a node's loss, the agent's next node knows its state. */
+/**
+ * Like {@link isTrouble}, for a read or a call with an idempotency key. Those are safe to resend even after
+ * MESH_CALL_UNCERTAIN, because the agent's next node knows whether the call ran.
+ */
 export function isChildTrouble(run: Run, error: unknown): boolean {
   return isTrouble(run, error) || Object(error).code === "MESH_CALL_UNCERTAIN";
 }
@@ -39,8 +45,8 @@ export function backOff(run: Run, wait: Wait, failures: number): Promise<void> {
 }
 
 /**
- * Repeats `request` for as long as it fails with the runtime's trouble, if the action is a run. One that
- * `isRepeatable` is also repeated if it may have arrived.
+ * Retries `request` for as long as it fails with a temporary runtime error, if the action is a run. If `isRepeatable`,
+ * it also retries when the request may already have arrived.
  */
 export async function outlastTrouble<T>(
   run: Run,

@@ -1,6 +1,7 @@
 /**
- * The record of an interrupting call that has hit a run. It commits with that run's cancellation, and is deleted by the
- * call's own commit. Until then no copy of the call hits another run, and `allow` is not asked again.
+ * A verdict is the record that an interrupting call has cancelled a run. It commits together with that cancellation,
+ * and the interrupting call's own commit deletes it. Until then, no copy of the call cancels another run, and `allow`
+ * is not asked again.
  */
 import type { KeptRuns } from "./kept-runs.ts";
 import { CANCEL, digestOf, RUN_FORMAT, type RunRecord } from "./records.ts";
@@ -8,7 +9,7 @@ import { CANCEL, digestOf, RUN_FORMAT, type RunRecord } from "./records.ts";
 /** A verdict whose call never commits is deleted after this time, ms. */
 const KEEP_MS = 7 * 86_400_000;
 
-/** `origin` is that of the call, and `request` a digest of its arguments. */
+/** Makes a verdict. `origin` identifies the interrupting call, and `request` is a digest of its arguments. */
 export function verdictOf(
   origin: string,
   action: string,
@@ -32,7 +33,7 @@ export function verdictOf(
   };
 }
 
-/** The verdict on the call with this origin, if it has hit a run. */
+/** The verdict of the interrupting call with this origin; undefined unless that call has cancelled a run. */
 export function findVerdict(runs: KeptRuns | undefined, origin: string): RunRecord | undefined {
   return runs?.byOrigin.get(CANCEL + origin);
 }

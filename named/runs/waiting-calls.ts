@@ -1,4 +1,7 @@
-/** Calls in the mailbox of a busy agent, for those that act before their turn. */
+/**
+ * Reads and answers calls that wait in a busy agent's mailbox, for the calls that act before their turn
+ * (`early-calls.ts`).
+ */
 import { originIdIn } from "../../actors/envelope.ts";
 import { ready } from "../../api/actor/result.ts";
 import { actionOf, type Call, isCall } from "../../api/named/call.ts";
@@ -14,18 +17,24 @@ import { keyOf, originOf } from "./kept-runs.ts";
 
 /** A call that waits for its turn. */
 export interface WaitingCall {
-  /** Identifies it on this thread, also when it moves to the overflow and back. */
+  /**
+   * The number that identifies the call's message on this thread, even if the message moves to the overflow storage and
+   * back.
+   */
   readonly rank: number;
   /** A `FrameKind`. */
   readonly frameKind: number;
   readonly message: Call;
-  /** See `originOf`. */
+  /** The id that all deliveries of the call share. See `originOf`. */
   readonly origin: string;
   /** For a call of `all`: its T, ms of the mesh clock; otherwise 0. */
   readonly arrivalMs: number;
 }
 
-/** Undefined if the message is no call or cannot be read, which its turn reports. */
+/**
+ * Decodes a mailbox entry. Undefined if the message is not a call or cannot be read; its own turn then reports the
+ * error.
+ */
 export function readCall(thread: NamedThread, entry: MessageEntry): WaitingCall | undefined {
   const { view, payloadReader, payloads, sectorCoordinator } = thread;
   const { overflow } = view;
@@ -65,8 +74,9 @@ export function isWaiting(thread: NamedThread, row: number, { rank }: WaitingCal
 }
 
 /**
- * Ends a call without a turn, unless it has left the mailbox or is one of `all`. An ask gets `reply` once all that the
- * thread has done is on disk. Returns false if the call still waits, because custody has no space for it.
+ * Removes a call from the mailbox and ends it without a turn. An ask gets `reply` once the thread's commits so far are
+ * on disk. Returns true if the call is no longer in the mailbox. Returns false for a call of `all`, and if custody has
+ * no space to load the call.
  */
 export function answerWaiting(
   thread: NamedThread,

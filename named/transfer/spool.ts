@@ -5,10 +5,10 @@ import { MeshError } from "../../api/actor/errors.ts";
 import { type FileRange, openUnnamedFile, readRange } from "../../platform/files/file-chunks.ts";
 import { scratchFile } from "../../platform/files/scratch-file.ts";
 
-/** Bytes that a spool keeps in memory before it begins a file. */
+/** Maximum bytes that a spool keeps in memory. Further blocks go to a temporary file. */
 const MEMORY_BYTES = 1024 * 1024;
 
-/** Blocks of bytes to read back later. All but the first are in a file that has no name. */
+/** Keeps blocks of bytes to read back later: the first MiB in memory, and the rest in an unnamed temporary file. */
 export class Spool implements Disposable {
   readonly #directory: string;
   #memoryBytes = 0;
@@ -19,7 +19,10 @@ export class Spool implements Disposable {
     this.#directory = directory ?? tmpdir();
   }
 
-  /** Copies a block, and returns what {@link read} takes. Throws MESH_STORE_FULL if it cannot be written. */
+  /**
+   * Copies a block into the spool, and returns the handle to pass to {@link read}. Throws MESH_STORE_FULL if the file
+   * cannot be written.
+   */
   add(bytes: Uint8Array): SpooledBlock {
     const { length } = bytes;
     if (this.#memoryBytes + length <= MEMORY_BYTES) {

@@ -29,9 +29,9 @@ export interface StoppedParts
   readonly log: Log;
   /** The records that the journal has and the store may lack. */
   readonly journaled: readonly Uint8Array[];
-  /** Removes those records from the journal. */
+  /** Removes the `journaled` records from the journal. */
   dropJournaled(): void;
-  /** Loads the kinds. Only an import and a condition need them. */
+  /** Loads the kinds' code. Only an import and a `where` condition need it. */
   catalog(): Promise<Catalog>;
 }
 
@@ -45,7 +45,7 @@ export async function stoppedPorts(parts: StoppedParts): Promise<TransferPorts> 
     const { name, revision, dueMs, isDestroyed } = readHead(record);
     const [{ profile } = { profile: undefined }] = await store.load([name]);
     const agent = { ...storedOf(name, revision, dueMs, isDestroyed ? undefined : record), profile };
-    // Without the kind it has no index fields, which the next start adds.
+    // The kind's code is not loaded, so the agent is stored without index fields. The mesh's next start adds them.
     const contents = isDestroyed ? agent : await contentsOf(agent, undefined);
     if (contents.record !== undefined && isPatched(contents.record))
       throw new MeshError(
@@ -78,7 +78,7 @@ export async function stoppedPorts(parts: StoppedParts): Promise<TransferPorts> 
     };
     const rows = hadRows ? new PendingRows(KEEP_ROWS, 0) : undefined;
     const last = await replaceRows(store, { name, rows }, pages, commit);
-    // The new record has its whole schedule.
+    // The new record contains the whole schedule, so delete the rows of the old schedule.
     if (hadRows)
       for (const { id } of scheduled.calls) last.set(rowKeyOf(SCHEDULE_TABLE, id), undefined);
     await commit(last);
@@ -89,7 +89,7 @@ export async function stoppedPorts(parts: StoppedParts): Promise<TransferPorts> 
     ...parts,
     kinds: async () => (await catalog()).entries.map(({ outline }) => outline),
     settle: async () => {},
-    // The stored index may be that of earlier code, so the fields are made from each state.
+    // The stored index may have been built by earlier code, so compute the fields from each agent's state instead.
     async *find(name, where) {
       const { index } = outlineIn(await ports.kinds(), name);
       if (index === undefined)
@@ -121,7 +121,8 @@ export async function stoppedPorts(parts: StoppedParts): Promise<TransferPorts> 
     },
   };
 
-  // Rows are reused, so an agent may have an earlier record in another.
+  // The journal keeps records by registry row, and rows are reused, so one agent may have several records. Keep its
+  // latest.
   const ascending = parts.journaled
     .map((record) => ({ record, ...readHead(record) }))
     .sort((a, b) => a.revision - b.revision);
@@ -148,7 +149,10 @@ function storedOf(
   };
 }
 
-/** Each transaction waits for the disk, so the saves that arrive meanwhile share the next. */
+/**
+ * Makes a function that saves one agent. A store transaction waits for the disk, so saves that arrive meanwhile are
+ * batched into the next one.
+ */
 function batchedSave(store: AgentStore): (agent: StoredAgent) => Promise<unknown> {
   const waiting: BatchedRequest<StoredAgent, unknown>[] = [];
   let running: Promise<unknown> = Promise.resolve();

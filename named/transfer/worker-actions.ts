@@ -21,9 +21,15 @@ import {
 
 type Parts = Pick<WorkerParts, "codec" | "catalog" | "store">;
 
-/** A built-in action that takes an {@link ImportMode}, an encoded agent and its pages. Returns whether it existed. */
+/**
+ * The name of a built-in action. Its arguments are an {@link ImportMode}, an encoded agent and the pages of that
+ * agent's rows. It returns whether the agent already existed.
+ */
 export const IMPORT = "\0import";
-/** A built-in action that may take the conditions of a query. Returns whether it has destroyed an existing agent. */
+/**
+ * The name of a built-in action. Its optional argument is a `where` condition. It returns whether it destroyed an
+ * existing agent.
+ */
 export const DESTROY = "\0destroy";
 
 /** What the actions need of a worker. */
@@ -86,9 +92,9 @@ async function importAgent(
   for (const [key, value] of last) transaction.writeRow(key, value);
   if (activation.hasSchedule || agent.lastId > 0)
     transaction.schedule = replacedSchedule(transaction.schedule, agent);
-  // Even a state that equals `state()` must be on disk when the import has ended.
+  // Commit a new agent even if its state equals the kind's initial `state()`: it must be on disk when the import ends.
   if (!exists) activation.mustCommit = true;
-  // Imported agents must not displace those that are in use.
+  // Unload the imported agent once it is saved, so that it does not displace agents that are in use.
   transaction.whenCommitted(() => {
     activation.isLeaving = true;
     writeBehind.save(activation);

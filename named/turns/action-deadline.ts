@@ -8,12 +8,12 @@ import type { Transaction } from "../transaction.ts";
 
 /** Time that an action gets to end after its signal has aborted, ms. */
 export const GRACE_MS = 2000;
-/** Time that a run gets instead, while it awaits steps or calls, ms. */
+/** Time that a run gets instead of `GRACE_MS`, while it awaits steps or calls that may be compensating, ms. */
 const COMPENSATION_MS = 300_000;
 
 /**
- * The deadline of an action that awaits something. When it passes, the action's signal aborts and an incident names
- * it. An action that continues regardless is abandoned, so that its agent answers again.
+ * The deadline of an action that awaits something. When the deadline passes, the action's signal aborts and an incident
+ * is reported. An action that continues regardless is abandoned, so that its agent can take other calls.
  */
 export class ActionDeadline implements TimerTarget {
   readonly #thread: NamedThread;
@@ -26,7 +26,10 @@ export class ActionDeadline implements TimerTarget {
   #abortedMs = 0;
   #error: MeshError | undefined;
 
-  /** `leastMs` is the time until which a caller waits: the deadline is never earlier. Infinity for none at all. */
+  /**
+   * `leastMs` is the time until which the caller waits, ms of the mesh clock. The deadline is never earlier, so
+   * Infinity means no deadline.
+   */
   constructor(
     thread: NamedThread,
     transaction: Transaction,
@@ -48,7 +51,10 @@ export class ActionDeadline implements TimerTarget {
     else this.#beginStored(run, dueMs);
   }
 
-  /** A kind's own deadline is stored with a run, so a replay gets only the time that is left. */
+  /**
+   * Starts a deadline that the kind set with `deadlineMs`. It is stored with the run, so a replay gets only the time
+   * that is left.
+   */
   #beginStored(run: Run | undefined, dueMs: number): void {
     const offsetMs = wallOffsetMs(this.#thread.ports.clock);
     const storedMs = run?.log?.record.deadlineAtMs;
@@ -64,7 +70,10 @@ export class ActionDeadline implements TimerTarget {
     this.#abandon(reason);
   }
 
-  /** Stops the timer. False if that was done before: the action was abandoned, and its outcome must be ignored. */
+  /**
+   * Stops the timer. Returns false if it was stopped before, which means that the action was abandoned and its outcome
+   * must be ignored.
+   */
   end(): boolean {
     if (this.#isEnded) return false;
     this.#isEnded = true;
@@ -88,7 +97,7 @@ export class ActionDeadline implements TimerTarget {
     }
   }
 
-  /** A run may go on with steps and calls that undo its work. */
+  /** Whether the action is a run that, after its deadline, still awaits steps or calls that may undo its work. */
   #isCompensating(nowMs: number): boolean {
     const run = this.#transaction.run as Run | undefined;
     return (
@@ -96,7 +105,10 @@ export class ActionDeadline implements TimerTarget {
     );
   }
 
-  /** A sleep or a call has a limit that the program chose, and the default deadline does not overrule it. */
+  /**
+   * Postpones the default deadline while the action sleeps or awaits a call, because those have their own time limits.
+   * Returns whether it did. A kind's explicit `deadlineMs` is never postponed.
+   */
   #isPostponed(nowMs: number): boolean {
     const { kind, waitsUntilMs, openWaits } = this.#transaction;
     const dueMs = (openWaits > 0 ? Math.max(nowMs, waitsUntilMs) : waitsUntilMs) + kind.deadlineMs;
@@ -119,7 +131,7 @@ export class ActionDeadline implements TimerTarget {
     const run = this.#transaction.run as Run | undefined;
     if (run?.isRun) run.history.interrupt(error, false);
     else {
-      // Reading `signal` creates it, for an action that reads it only later.
+      // Reading `cell.signal` creates the signal, so that an action which first reads it later finds it aborted.
       if (!cell.signal.aborted) cell.more.controller?.abort(error);
       cell.extras?.timers?.rejectSleeps(error);
     }

@@ -59,11 +59,14 @@ export interface OutcomeParts extends ContextParts {
   readonly committer: Committer;
   readonly memory: MemoryBudget;
   readonly streams: StreamHost;
-  /** Only in a test. */
+  /** Set only in a test mesh. */
   readonly inspectState: StateInspector | undefined;
 }
 
-/** Ends the turn of an action: awaits it, and commits or rolls back. A step that has to wait returns a {@link TurnEnd}. */
+/**
+ * Ends the turn of an action: awaits the action, and commits or rolls back. A method that has to wait returns a {@link
+ * TurnEnd}.
+ */
 export class ActionOutcomes {
   readonly #parts: OutcomeParts;
   readonly #thread: NamedThread;
@@ -83,7 +86,7 @@ export class ActionOutcomes {
     const run = transaction.run as Run | undefined;
     if (run?.stored !== undefined) return this.#await(transaction, message, run.replay(result));
     if (!isThenable(result)) return this.commitAction(transaction, message, result);
-    // In this cycle, as if they had left at once.
+    // Send the action's calls in this cycle, instead of leaving them to a microtask.
     run?.startOperations();
     return this.#await(transaction, message, result);
   }
@@ -115,7 +118,7 @@ export class ActionOutcomes {
   /** Until when the turn's caller waits, ms of the mesh clock; 0 without a caller. */
   #awaitedUntilMs({ cell, header }: Transaction): number {
     const { view, context } = this.#thread;
-    // The message of a run's call has no deadline.
+    // A call made by a run carries its timeout in the header, because its message has no deadline.
     if (typeof header === "object" && header.timeoutMs !== undefined)
       return context.nowMs + header.timeoutMs;
     const untilMs = deadlineOf(view, cell.slot);
@@ -137,7 +140,10 @@ export class ActionOutcomes {
     );
   }
 
-  /** Only a parent asks again. Any other caller has stopped waiting, or is about to be stopped with the mesh. */
+  /**
+   * The answer to the caller of a suspended run. A parent run is told when to ask again. Any other caller gets an
+   * error: it has already stopped waiting, or is about to be stopped with the mesh.
+   */
   #suspendedOutcome({ transaction, isMeshStopping }: Run, wakeMs: number): TurnAnswer {
     const { cell, header, activation, action } = transaction;
     if (this.frameKind(cell) === FrameKind.TELL) return undefined;
@@ -147,7 +153,10 @@ export class ActionOutcomes {
     return this.errorOutcome(cell, error);
   }
 
-  /** Commits what `change` writes of a run whose action has not committed. If that fails, the run stays open. */
+  /**
+   * Commits the rows that `change` writes for a suspended or failed run, without its action's changes. If that commit
+   * fails, the run stays open.
+   */
   #commitRun(next: Transaction, message: Call, change: () => void): TurnResult {
     try {
       change();
@@ -161,7 +170,10 @@ export class ActionOutcomes {
     }
   }
 
-  /** The commit of a run may create its agent, or leave it absent. */
+  /**
+   * After the commit, lists or unlists the agent under its kind, because storing or ending a run can change whether the
+   * agent exists.
+   */
   #relistWith(transaction: Transaction): void {
     const { activation } = transaction;
     transaction.whenCommitted(() => this.setListed(activation, activation.exists));
@@ -183,7 +195,7 @@ export class ActionOutcomes {
     return this.apply(transaction, message, result);
   }
 
-  /** {@link commitAction} for a transaction that has dealt with its agent's runs. */
+  /** The second half of {@link commitAction}, for a transaction whose changes to the agent's runs are already made. */
   apply(transaction: Transaction, message: Call, result: unknown): TurnResult {
     const { activation } = transaction;
     transaction.close();
@@ -209,7 +221,7 @@ export class ActionOutcomes {
     }
   }
 
-  /** Commits when the store has the large arguments of the transaction's one-way calls. */
+  /** Writes the large arguments of the transaction's one-way calls to the store, and then commits. */
   #storeArguments(transaction: Transaction, message: Call, result: unknown): TurnEnd {
     const { cell, largeArguments: all } = transaction;
     const store = async (): Promise<void> => {
@@ -232,7 +244,10 @@ export class ActionOutcomes {
       this.#thread.supervisor.reportIncident({ agent: activation.row, text, decision: "watch" });
   }
 
-  /** A generator or a prepared `act` continues with its references to the state. Any other action has lost them. */
+  /**
+   * Detaches the agent's state from the references that the finished action still has. Not done while a generator or a
+   * prepared `act` will continue with such references.
+   */
   #detachState({ activation }: Transaction, isPending: boolean): void {
     const { streams } = this.#parts;
     const { sectorCoordinator } = this.#thread;
@@ -288,11 +303,11 @@ export class ActionOutcomes {
     for (const [id, unstored] of transaction.largeArguments ?? [])
       if (unstored === undefined) this.#parts.largeArguments.release(id);
     if (hasState) this.#parts.streams.rollBack(transaction);
-    // After an outage the hub asks again, and the hook must then run.
+    // Skip the fallback after an outage, because the subscription hub will ask again, and the hook must run then.
     if (fallback !== undefined && !isOutage(error)) {
       this.log(activation, message, error, "a hook failed, and was rolled back");
       const next = new Transaction(activation, kind, cell);
-      // Its commit deletes the hook's history.
+      // Pass the run on, so that the fallback's commit deletes the failed hook's history.
       next.run = run;
       return this.#steps.runAction(next, fallback);
     }
@@ -303,7 +318,10 @@ export class ActionOutcomes {
     return this.read(activation, cell, this.errorOutcome(cell, error));
   }
 
-  /** Commits what is kept of a failed run with its answer. Its dead letter is not its message, but refers to the run. */
+  /**
+   * Commits the record of a failed run together with the caller's answer. A dead letter, if any, refers to the stored
+   * run instead of being the original message.
+   */
   #failRun(run: Run, message: Call, error: unknown): TurnResult {
     const { activation, kind, cell } = run.transaction;
     const isOneWay = this.frameKind(cell) === FrameKind.TELL;
@@ -321,7 +339,8 @@ export class ActionOutcomes {
     const run = transaction.run as Run | undefined;
     const { call } = scheduled as NonNullable<typeof scheduled>;
     const next = new Transaction(activation, kind, cell);
-    // A step of the wall clock during the action may have changed the order.
+    // Move the call to the front again: if the wall clock was set during the action, the schedule may have been
+    // reordered.
     const schedule = withFirst(next.schedule, call);
     const nowMs = wallNowMs(this.#thread.ports.clock);
     const args = this.#parts.codec.decode(call.args) as unknown[];
@@ -343,11 +362,15 @@ export class ActionOutcomes {
     if (isStored) failRun(this.#parts, next, run, error, fate);
     else if (fate === "dead letter")
       next.onCommit = () => deadLetterCall(this.#thread, activation.row, letter);
-    // Not as a wake: if this commit fails too, the call stays due.
+    // Pass `letter` instead of a wake message, so that a failure of this commit does not come back here. The call then
+    // stays due.
     return this.apply(next, letter, undefined);
   }
 
-  /** Whether a scheduled call of an action that is gone has been logged before. Every agent of a kind may have one. */
+  /**
+   * Whether the action no longer exists, and that has been logged before. It is logged once, because every agent of the
+   * kind may have such a scheduled call.
+   */
   #isKnownGone(kind: KindEntry, action: string): boolean {
     if (kind.actions.has(action) || action.startsWith("\0")) return false;
     const label = `${kind.name}.${action}`;
@@ -356,7 +379,10 @@ export class ActionOutcomes {
     return isKnown;
   }
 
-  /** Throws if the caller could not be sent the result, which must be known before the commit. */
+  /**
+   * Converts an action's result to the turn's answer. Throws if the result cannot be sent, so call this before the
+   * commit.
+   */
   resultOutcome(transaction: Transaction, result: unknown): TurnAnswer {
     const { activation, cell, isUnchangedCall } = transaction;
     const kind = this.frameKind(cell);
@@ -379,7 +405,7 @@ export class ActionOutcomes {
     const reply = errorReply(error, this.#thread.plan.maxPayloadBytes);
     if (this.frameKind(cell) === FrameKind.ASK) return ready(reply);
     const { code, name, message } = describeError(error);
-    // With the reply as its data, `all` gets the same error as a direct call.
+    // Attach the error reply, so that `all` can report the same error as a direct call would get.
     return new RefusalError(String(code || name || "Error"), message, undefined, reply);
   }
 
@@ -423,7 +449,7 @@ export class ActionOutcomes {
     return isAsked ? this.#parts.committer.read(activation, answer) : answer;
   }
 
-  /** Counts an error, and marks the turn's span. */
+  /** Counts an action's error in the metrics, and marks the turn's trace span as failed. */
   observeError(
     { kind, name, row }: Activation,
     action: unknown,
@@ -432,12 +458,15 @@ export class ActionOutcomes {
   ): void {
     const counters = kind?.counters.get(action as string);
     counters?.fail(name, error, this.#thread.context.nowMs);
-    // Only the count: the error is the caller's, and must not make the agent look unreliable.
+    // Raise only the failure count. The error goes to the caller, and must not lower the agent's reliability score.
     if (counters !== undefined) this.#thread.view.registry.failed[row]++;
     this.#thread.spans.failTurn(cell, error);
   }
 
-  /** An agent that has a row but does not exist must not be selected with its kind. */
+  /**
+   * Sets whether selections such as `kind:*` include the agent. An agent that has a row but does not exist must not be
+   * included.
+   */
   setListed({ row, name, kind }: Activation, isListed: boolean): void {
     const { table } = this.#parts;
     const index = isListed && kind !== undefined ? kind.index : -1;

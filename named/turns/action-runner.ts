@@ -43,7 +43,7 @@ import { type FindReset, stateResets } from "./state-resets.ts";
 import type { TurnResult, TurnSteps } from "./turn-result.ts";
 import { type AwaitUpgrade, upgradeWaits } from "./upgrade-waits.ts";
 
-/** Failed loads that a thread logs. A wrong `migrate` fails for every agent. */
+/** Maximum number of failed loads that a thread logs, because a faulty `migrate` fails for every agent. */
 const LOGGED_LOADS = 10;
 
 /** The dependencies of {@link ActionRunner}. */
@@ -53,15 +53,15 @@ export interface RunnerParts extends OutcomeParts {
   readonly wakeups: Wakeups;
   readonly writeBehind: WriteBehind;
   readonly subscriptions: SubscriptionActions;
-  /** Only in a mesh with remote kinds. */
+  /** Set only in a mesh with remote kinds. */
   readonly devices: DeviceHost | undefined;
 }
 
 /**
- * Runs the turns of named agents: loads the agent and runs one action, which {@link ActionOutcomes} then ends. An
- * error of the action is the caller's, so nothing here throws to the supervisor.
+ * Runs the turns of named agents: loads the agent and runs one action, whose turn {@link ActionOutcomes} then ends. An
+ * action's error goes to its caller, so nothing here throws to the supervisor.
  *
- * Each step returns the turn's answer or commit, or a {@link TurnEnd} if it has to wait.
+ * Each method returns the turn's answer or commit, or a {@link TurnEnd} if it has to wait.
  */
 export class ActionRunner implements TurnSteps {
   readonly #parts: RunnerParts;
@@ -83,7 +83,7 @@ export class ActionRunner implements TurnSteps {
     this.#runs = new RunTurns(parts, this.#outcomes, this);
   }
 
-  /** The `act` of named rows. */
+  /** Handles an operation's message at its time T. The runtime calls this as the `act` handler of every named agent. */
   act(activation: Activation, message: unknown, cell: AgentCell): TurnResult {
     return (
       this.#operations.actAtOnce(this, activation, message as Call, cell) ??
@@ -91,7 +91,7 @@ export class ActionRunner implements TurnSteps {
     );
   }
 
-  /** The `receive` of named rows. */
+  /** Handles a message. The runtime calls this as the `receive` handler of every named agent. */
   receive(activation: Activation, message: unknown, cell: AgentCell): TurnResult {
     const { kind, name } = activation;
     if (kind?.outline.remote === true && !this.#isForOther(name, message, cell))
@@ -111,7 +111,11 @@ export class ActionRunner implements TurnSteps {
     return this.#run(activation, kind, message, cell);
   }
 
-  /** The sender of an awaited call deletes its stored arguments. A dead letter keeps them, for its replay. */
+  /**
+   * Loads a call's large arguments from the store, and then handles the call. A one-way call's arguments are deleted
+   * here unless it becomes a dead letter, which needs them for its replay. Those of an awaited call are deleted by its
+   * sender.
+   */
   #loadArguments(activation: Activation, message: Call, cell: AgentCell): TurnEnd {
     const { largeArguments } = this.#parts;
     const end = this.#outcomes.after(
@@ -128,7 +132,10 @@ export class ActionRunner implements TurnSteps {
     return end;
   }
 
-  /** Apart from {@link receive}, where its closures would cost every turn an allocation. */
+  /**
+   * Loads the agent, and then runs the call. This is a separate method because its closures would cost every turn an
+   * allocation in {@link receive}.
+   */
   #loadAndRun(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnEnd {
     return this.#outcomes.after(
       cell,
@@ -145,7 +152,10 @@ export class ActionRunner implements TurnSteps {
     );
   }
 
-  /** The loads of a burst end together, and their actions may each make a large state, so those wait for memory too. */
+  /**
+   * Runs `step` once there is no memory backlog. The loads of a burst finish together, and each action may then build a
+   * large state.
+   */
   #whenMemoryAllows(cell: AgentCell, step: () => TurnResult): TurnResult {
     const { backlog } = this.#parts.memory;
     if (backlog === undefined) return step();
@@ -154,14 +164,14 @@ export class ActionRunner implements TurnSteps {
   }
 
   #runLoaded(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnResult {
-    // The store's time is not the agent's, and must not be learned as its processing time.
+    // Restart the turn's clock, so that the time spent loading is not learned as the agent's processing time.
     this.#thread.view.registry.currentSinceMs[activation.row] = this.#thread.context.refreshClock();
     this.#parts.wakeups.arm(activation);
     if (activation.record !== undefined) this.#outcomes.setListed(activation, !activation.isAbsent);
     return this.#run(activation, kind, message, cell);
   }
 
-  /** A joined agent takes any message, except a call that names another agent. */
+  /** Whether a message in a device's row is a call that names another agent. A device accepts any other message. */
   #isForOther(name: string, message: unknown, cell: AgentCell): boolean {
     if (!isCall(message) || this.#outcomes.frameKind(cell) === FrameKind.OPERATION) return false;
     const [wanted] = message;
@@ -169,7 +179,10 @@ export class ActionRunner implements TurnSteps {
     return Boolean(isName) && wanted !== name;
   }
 
-  /** A call that was sent to a row, such as a replayed dead letter, may find another agent there. */
+  /**
+   * Handles a call that is not for this row's agent, such as a replayed dead letter whose row has been reused, or whose
+   * kind this node lacks.
+   */
   #misdirected({ name, kind }: Activation, call: Call, cell: AgentCell): TurnResult {
     const [wanted] = call;
     if (kind === undefined && wanted === name)
@@ -189,7 +202,7 @@ export class ActionRunner implements TurnSteps {
   }
 
   #unloadable(activation: Activation, call: Call, cell: AgentCell, error: unknown): TurnResult {
-    // The store has not said whether it exists, and a later call to all of its kind must not create it.
+    // It is unknown whether the agent exists, so unlist it. Otherwise a later `all` of its kind could create it.
     if (activation.snapshot === undefined && !activation.exists)
       this.#outcomes.setListed(activation, false);
     const fail = (): TurnResult => {
@@ -209,7 +222,10 @@ export class ActionRunner implements TurnSteps {
       : fail();
   }
 
-  /** Continues with `fail`, unless another node can run the call. The call then waits to move there. */
+  /**
+   * If another node has the `feature` that the call needs, the call waits for its sector to move there. Otherwise
+   * continues with `fail`.
+   */
   #afterUpgrade(cell: AgentCell, feature: string, fail: () => TurnResult): TurnEnd {
     const hasCaller = this.#outcomes.frameKind(cell) !== FrameKind.TELL;
     return this.#outcomes.after(cell, this.#awaitUpgrade(cell, feature, hasCaller), fail, fail);
@@ -265,7 +281,7 @@ export class ActionRunner implements TurnSteps {
       this.#outcomes.setListed(activation, false);
       return ready(0);
     }
-    // Only a call by name creates an agent.
+    // A call addressed to the whole kind must not recreate a destroyed agent. Only a call by name creates one.
     if (activation.isDestroyed && agentOf(call) === kind.name)
       return this.#outcomes.read(
         activation,
@@ -278,13 +294,19 @@ export class ActionRunner implements TurnSteps {
       : this.#runAfter(onDisk, transaction, call);
   }
 
-  /** Apart from {@link #run}, where its closure would cost every turn an allocation. */
+  /**
+   * Runs the action once `onDisk` resolves. This is a separate method because its closure would cost every turn an
+   * allocation in {@link #run}.
+   */
   #runAfter(onDisk: Promise<void>, transaction: Transaction, call: Call): TurnEnd {
     const run = (): TurnResult => this.runAction(transaction, call);
     return this.#outcomes.after(transaction.cell, onDisk, run, run);
   }
 
-  /** Undefined unless the action reads its `originId`, and a crash could still change that. */
+  /**
+   * If the action may read its call's `originId`, and a crash could still change that id, returns a promise that
+   * resolves when the id is safely on disk. Otherwise undefined.
+   */
   #waitForOrigin(
     { activation, kind, cell, scheduled }: Transaction,
     action: string,
@@ -300,7 +322,7 @@ export class ActionRunner implements TurnSteps {
     return new Promise((resolve) => origins.wait(code, resolve));
   }
 
-  /** For an agent that does not exist, and that this turn must not create. */
+  /** Makes sure that this turn does not create the agent, which does not exist yet. */
   #keepAbsent(activation: Activation): void {
     this.#outcomes.setListed(activation, false);
     if (!activation.isAbsent) activation.setRecord(undefined);
@@ -315,7 +337,8 @@ export class ActionRunner implements TurnSteps {
     const { ticket } = header as HeaderFields;
     if (ticket === undefined || !activation.exists)
       return this.#outcomes.fail(transaction, call, error);
-    // A call that is resent was admitted if it has a result, and may itself have removed its user.
+    // If a resent call has a stored result, return that: the call was allowed the first time, and may itself have
+    // removed its user's access.
     const resent = onceByTicket(this.#parts, transaction, ticket, false, () => {
       throw error;
     });
@@ -336,7 +359,7 @@ export class ActionRunner implements TurnSteps {
   runAgain(transaction: Transaction, call: Call, message: Call): TurnResult {
     const { view, plan } = this.#thread;
     const { cell } = transaction;
-    // Otherwise a call that kills its worker would stay due, and do so without end.
+    // Fail a call that keeps killing its worker. Otherwise it would stay due, and kill workers forever.
     if (view.custody.words[cell.slot + SLOT_DEATHS] >= Math.max(1, plan.maxDeliveries - 1))
       return this.#outcomes.fail(transaction, message, new Error("its worker died while it ran"));
     if (!isWake(message)) return this.runAction(transaction, call, message);
@@ -352,7 +375,7 @@ export class ActionRunner implements TurnSteps {
     const isOperation = this.#outcomes.frameKind(cell) === FrameKind.OPERATION;
     if (isOperation)
       activation.isPrepared = !this.#thread.sectorCoordinator.isActing(cell.slot, activation.row);
-    // A `prepare` and its `act` are one call.
+    // Count a `prepare` and its `act` as one call.
     if (!isOperation || !activation.isPrepared) this.#observe(transaction);
     let result: unknown;
     try {
@@ -391,7 +414,8 @@ export class ActionRunner implements TurnSteps {
     }
     const [call] = schedule.calls;
     const { action, args, failures, dueMs, createdMs = 0 } = call;
-    // Nothing records that a call has begun, so any that was due before this thread had the agent may have.
+    // Nothing records that a scheduled call has begun, so any call that was due before this thread took over the agent
+    // may already have begun elsewhere.
     const mayRepeat = failures > 0 || Math.max(dueMs, createdMs) < wakeups.takenOverMs;
     activation.scheduledRun = transaction;
     transaction.scheduled = { call, mayRepeat };
@@ -403,7 +427,10 @@ export class ActionRunner implements TurnSteps {
     return onDisk === undefined ? run() : this.#outcomes.after(transaction.cell, onDisk, run, run);
   }
 
-  /** `message` is what the turn received: `call`, or the wake that made it run. */
+  /**
+   * Runs the action of `call`. `message` is what the turn received: `call` itself, or the wake message for a scheduled
+   * call.
+   */
   runAction(transaction: Transaction, call: Call, message: Call = call): TurnResult {
     const interrupts = transaction.kind.interrupts?.has(actionOf(call) as string);
     return interrupts && transaction.run === undefined
@@ -411,7 +438,10 @@ export class ActionRunner implements TurnSteps {
       : this.#callAction(transaction, call, message);
   }
 
-  /** Apart from {@link runAction}, where its closure would cost every turn an allocation. */
+  /**
+   * Runs an interrupting action. This is a separate method because its closure would cost every turn an allocation in
+   * {@link runAction}.
+   */
   #interruptAndRun(transaction: Transaction, call: Call, message: Call): TurnResult {
     const run = (): TurnResult => this.#callAction(transaction, call, message);
     return this.#runs.interruptInTurn(transaction, call, run);
@@ -452,7 +482,8 @@ export class ActionRunner implements TurnSteps {
   }
 
   #builtIn(transaction: Transaction, name: unknown): ActionFunction | undefined {
-    // Without an open run, as after the undo of a reset, it only leaves the schedule.
+    // A RESUME gets here only if no run is open, as after the undo of a reset. It then does nothing, and leaves the
+    // schedule.
     if (name === RESUME) return () => {};
     return (
       this.#findReset(name, transaction) ??

@@ -1,4 +1,7 @@
-/** `ctx.all` on named agents. In a run it takes effect once at each agent, and ends before a cancelled run continues. */
+/**
+ * `ctx.all` on named agents. In a run, the call takes effect once at each agent, and a cancelled run waits for all
+ * those calls to end before it continues.
+ */
 import { MeshStoppedError } from "../../api/actor/errors.ts";
 import type { AllForecastOptions, AllOptions, AllOutcome, AllResult } from "../../api/named/all.ts";
 import { readArrivalTime } from "../../coordination/planning/arrival-time.ts";
@@ -15,7 +18,10 @@ import { thawed } from "../thread.ts";
 
 /** How often a run on several nodes repeats an `all` that some agents have not answered. */
 const NODE_REPEATS = 2;
-/** Maximum size of the keys that a run stores for one `all`, bytes. A larger selection is made again by a replay. */
+/**
+ * Maximum size of the agent keys that a run stores for one `all`, bytes. A larger selection is not stored, so a replay
+ * selects again.
+ */
 const MAX_SELECTION_BYTES = 8 * 1024 * 1024;
 
 type Parts = RunParts & { readonly newId: () => string };
@@ -23,14 +29,15 @@ type Parts = RunParts & { readonly newId: () => string };
 /** What differs between the requests that one `all` sends to main. */
 type Changes = Pick<GroupCall, "key" | "keys" | "onlySelects">;
 
-/** The operation for a call. Nothing else may refer to its arguments. */
+/** The history operation for a call of `ctx.all`. The call's arguments must be a copy that nothing else changes. */
 export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string): Operation {
   const { kind, action } = call;
   const { signal: given, ...options } = call.options as AllOptions;
   const isForecast = (call.options as AllForecastOptions).forecast === true;
   const defaultTimeoutMs = parts.catalog.find(kind)?.outline.timeoutMs;
   const ownTimeoutMs = options.timeoutMs === defaultTimeoutMs ? undefined : options.timeoutMs;
-  // With a T, an agent that has not answered may only be slow, and must not act late.
+  // Repeat only a call without a T. With a T, an agent that has not answered may only be slow, and a repeat would make
+  // it act late.
   let nodeRepeats = run.hasNodes && (options.at ?? "now") === "now" ? NODE_REPEATS : 0;
 
   function send(changes: Changes, own: AllOptions): Promise<unknown> {
@@ -51,7 +58,8 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
       if (selection !== undefined)
         return callAgents(entry, key, selection, optionsOfRepeat(), signal);
       selection = await select(entry, signal);
-      // Without keys, the first attempt reaches the active agents in one operation, which is faster.
+      // Pass no keys unless `where` needs them: without keys, the active agents are reached in one operation, which is
+      // faster.
       const keys = options.where === undefined ? undefined : selection;
       return callAgents(entry, key, keys, options, signal);
     })();
@@ -64,7 +72,8 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
     run.children.addGroup(wait, { kind, action, close });
     const [{ status }] = await ended;
     cancel();
-    // The interruption settles the wait, once the agents have ended their calls.
+    // The run is being cancelled, so never settle here. The interruption rejects the wait once the agents have ended
+    // their calls.
     if (run.children.isStopping(entry)) return new Promise(() => {});
     if (status === "rejected" && given?.aborted === true) await run.children.stop(entry);
     const result = await work;
@@ -72,7 +81,10 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
     return result;
   }
 
-  /** Stores the selection before any agent is called: by a replay, agents may have unloaded, appeared or stopped matching. */
+  /**
+   * Selects the agents, and stores their keys before any is called. By the time of a replay, agents may have been
+   * unloaded or created, or may no longer match.
+   */
   async function select(entry: Entry, signal: AbortSignal): Promise<string[]> {
     const keys = (await send({ onlySelects: true }, { ...options, signal })) as string[];
     if (keys.reduce((sum, key) => sum + Buffer.byteLength(key), 0) > MAX_SELECTION_BYTES)
@@ -83,7 +95,10 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
     return keys;
   }
 
-  /** If the runtime's trouble has outlasted T, the agents that have not acted do so at once. */
+  /**
+   * The options for a repeat of the call. If T has passed meanwhile, they have no T, so the agents that have not acted
+   * do so at once.
+   */
   function optionsOfRepeat(): AllOptions {
     const { at = "now", ...rest } = options;
     const nowMs = run.wallMs();
@@ -91,7 +106,10 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
     return arrival.kind === "time" && arrival.atMs <= nowMs ? rest : options;
   }
 
-  /** Whether an agent was restarted during its call, which has continued. Its failure is then not the call's outcome. */
+  /**
+   * Whether an agent reported as failed was only restarted, and its call has continued. That failure is then not the
+   * call's outcome.
+   */
   async function hasRestarted(entry: Entry, result: AllResult<unknown>): Promise<boolean> {
     if (result.failed === 0) return false;
     for (const [key, outcome] of result.outcomes) {
@@ -129,7 +147,8 @@ export function allRequest(parts: Parts, run: Run, call: GroupCall, name: string
         if (leftMs < 1 || nodeRepeats-- <= 0) return result;
         if (ownTimeoutMs !== undefined) own = { ...own, timeoutMs: leftMs };
       }
-      // Not a new selection: the agents of a lost node are not active, and those that have acted may no longer match.
+      // Repeat with the same agents. A new selection would miss those of a lost node, which are not active, and those
+      // that no longer match after acting.
       keys = [...result.outcomes.keys()];
     }
   }

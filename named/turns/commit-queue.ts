@@ -13,7 +13,7 @@ export function commitQueue(thread: NamedThread): EnqueueCommit {
 
   function poll(): void {
     while (attempts.at(0)?.() === true) attempts.shift();
-    // Callers learn of a failing disk at once, wherever they are in the line.
+    // If the disk is failing, try every waiting commit, so that all their callers get the error at once.
     if (thread.journal?.fault !== undefined) {
       const waiting = attempts.toArray();
       attempts = new Fifo();

@@ -35,16 +35,21 @@ import type { TurnAnswer } from "./turn-result.ts";
 
 /** MessagePack's header of the binary that a record is in a snapshot, bytes. */
 const BINARY_HEADER_BYTES = 5;
-/** Records up to this size use slots so small that custody's reserve always has one, bytes. */
+/**
+ * A record up to this size, bytes, needs no check for space, because custody always has a slot that small in reserve.
+ */
 const SMALL_RECORD_BYTES = 256;
-/** The most that a record has besides its rows, schedule and state, bytes. */
+/** Upper limit on the size of a record's header and name, bytes. */
 const MAX_HEAD_BYTES = 1024;
 const NOTHING = new Uint8Array(0);
 
 /** A commit that has to wait for the store or the disk. */
 export class PendingCommit {
   readonly transaction: Transaction;
-  /** The new whole record, and the snapshot that stands for it; undefined if there are only sends. */
+  /**
+   * The new whole record, and the snapshot to commit for it: the record itself, or only its header if the body goes to
+   * the store. Both are undefined if the transaction only sends messages.
+   */
   readonly record: Buffer | undefined;
   readonly snapshot: Buffer | undefined;
 
@@ -69,10 +74,11 @@ export interface CommitterParts extends Pick<WorkerParts, "thread" | "codec" | "
 }
 
 /**
- * Turns transactions into the {@link Commit} that their turn returns. A change has the record as its snapshot; a read
- * writes nothing.
+ * Turns transactions into the {@link Commit} that their turn returns. A transaction that changes the agent commits the
+ * new record as its snapshot. One that only reads writes nothing.
  *
- * A commit never waits for another agent: sends overflow, and a state that does not fit into custody goes to the store.
+ * A commit never waits for another agent: sends to a full mailbox go to the overflow storage, and a state that does not
+ * fit into custody goes to the store.
  */
 export class Committer implements SnapshotListener {
   readonly #parts: CommitterParts;
@@ -80,7 +86,9 @@ export class Committer implements SnapshotListener {
   readonly #codec: StateCodec;
   readonly #maxSnapshotBytes: number;
   readonly #isDurable: boolean;
-  /** The latest cycle whose snapshots are on disk, and the latest for which that is being watched. */
+  /**
+   * The latest cycle whose snapshots are on disk, and the latest cycle for which an `onDisk` callback is registered.
+   */
   #syncedCycle = 0;
   #watchedCycle = 0;
 
@@ -93,7 +101,10 @@ export class Committer implements SnapshotListener {
     this.#isDurable = thread.journal !== undefined;
   }
 
-  /** What a turn that changes nothing returns. Its answer waits for a change that it may have seen to reach the disk. */
+  /**
+   * The result of a turn that changes nothing. If the agent's last change is not on disk yet, the answer waits for
+   * that, because it may reveal the change.
+   */
   read(activation: Activation, answer: TurnAnswer): TurnAnswer | Commit {
     if (this.isOnDisk(activation)) return answer;
     return new Commit(answer, undefined, undefined, true, undefined);
@@ -125,8 +136,9 @@ export class Committer implements SnapshotListener {
   }
 
   /**
-   * Gives what the turn must return without yielding, or a {@link PendingCommit} if it has to wait. Throws, with nothing
-   * committed, if the state cannot be encoded or is too large, or with MESH_OVERFLOW_FULL.
+   * Commits a transaction. Returns a result that the turn must return without awaiting anything first, or a {@link
+   * PendingCommit} if the commit has to wait. Throws, with nothing committed, if the state cannot be encoded or is too
+   * large, or with MESH_OVERFLOW_FULL.
    */
   commitTransaction(transaction: Transaction): CommitResult {
     const { activation, hasState, newSchedule, isDestroying } = transaction;
@@ -149,7 +161,7 @@ export class Committer implements SnapshotListener {
       const at = stateAt(before);
       const length = this.#codec.encode(activation.state, "state");
       isChanged = !this.#codec.equals(length, before, at);
-      // The usual change keeps the rest of the record as it is.
+      // Fast path: if only the state has changed, overwrite it in the existing record.
       const keepsRest = length <= MAX_STATE_BYTES && activation.rows?.isTrimmed !== true;
       if (isChanged && keepsRest && this.#fits(transaction, at + length))
         return this.#overwriteState(transaction, length);
@@ -172,7 +184,10 @@ export class Committer implements SnapshotListener {
     return this.#apply(transaction, record, record);
   }
 
-  /** Throws if `index` fails for a state that the action has made. A stored one must remain readable. */
+  /**
+   * Computes the agent's index fields. If the kind's `index` throws, so does this, unless the state is unchanged: a
+   * stored state must remain readable.
+   */
   #index(transaction: Transaction): void {
     const { activation, kind, hasState, isDestroying } = transaction;
     this.#parts.lists.beforeCommit(activation, kind);
@@ -217,7 +232,10 @@ export class Committer implements SnapshotListener {
     return this.#thread.view.names?.peersReadPatches !== false;
   }
 
-  /** The state's `length` bytes are in the codec's scratch buffer; undefined destroys the agent. */
+  /**
+   * Commits a changed record. The new state is the first `length` bytes of the codec's scratch buffer. An undefined
+   * `length` destroys the agent.
+   */
   #change(
     transaction: Transaction,
     schedule: Uint8Array,
@@ -252,7 +270,7 @@ export class Committer implements SnapshotListener {
     return this.#commitRecord(transaction, record);
   }
 
-  /** The record of a transaction whose state is the committed one, with its `stateChange`. */
+  /** Builds a transaction's new record from the committed state plus the transaction's `stateChange`, if any. */
   #recordWith(transaction: Transaction): Buffer {
     const { activation, kind, newSchedule, stateChange } = transaction;
     const { name, revision } = activation;
@@ -277,9 +295,10 @@ export class Committer implements SnapshotListener {
   }
 
   /**
-   * Commits rows, subscriptions and the schedule in the middle of a turn, without the changes of its action. `change`
-   * makes them when the commits before it are done. Rejects with what it throws, with MESH_ACTION_ENDED, and unless
-   * the turn waits those out with the error of the store or the disk.
+   * Commits table rows, subscriptions and the schedule in the middle of a turn, without the running action's changes.
+   * `change` is called with a separate transaction once earlier such commits are done. Rejects with what `change`
+   * throws, or with MESH_ACTION_ENDED. It also rejects with an error of the store or the disk, unless the turn waits
+   * for outages to end.
    */
   commitDuring(during: Transaction, change: (side: Transaction) => void): Promise<void> {
     const commit = (): Promise<void> => this.#commitSide(during, change);
@@ -288,7 +307,10 @@ export class Committer implements SnapshotListener {
     return done;
   }
 
-  /** Commits a migrated state at the start of a turn. `migrate` may give another result next time. Rejects as {@link commitDuring} does. */
+  /**
+   * Commits a migrated state at the start of a turn, because running `migrate` again might give another result. Rejects
+   * as {@link commitDuring} does.
+   */
   commitMigration(activation: Activation, kind: KindEntry, cell: AgentCell): Promise<void> {
     return this.commitDuring(new Transaction(activation, kind, cell), () => {});
   }
@@ -329,7 +351,10 @@ export class Committer implements SnapshotListener {
     this.onSnapshot(activation);
   }
 
-  /** Writes the body of a record that is not its own snapshot to the store. Nothing refers to it until the commit. Rejects with MESH_STORE. */
+  /**
+   * Writes the record's body to the store, if the snapshot has only the header. Nothing refers to that body until the
+   * commit. Rejects with MESH_STORE.
+   */
   async saveBody({ transaction, record, snapshot }: PendingCommit): Promise<void> {
     if (record === undefined || record === snapshot) return;
     const { name, revision } = transaction.activation;
@@ -346,7 +371,10 @@ export class Committer implements SnapshotListener {
     }
   }
 
-  /** Like {@link commit}, for what had to wait and has its body saved. Returns `pending` itself while the disk is busy. */
+  /**
+   * Retries a pending commit. Returns `pending` itself while the disk is busy, or a new {@link PendingCommit} if the
+   * body must first be saved to the store.
+   */
   retry(pending: PendingCommit): CommitResult {
     const { transaction, record, snapshot } = pending;
     if (record !== undefined && snapshot === record && !this.#fitsCustody(record.length))
@@ -355,7 +383,10 @@ export class Committer implements SnapshotListener {
     return this.#apply(transaction, record, snapshot);
   }
 
-  /** Whether a snapshot of `length` bytes, 0 for none, and the sends can be taken now. */
+  /**
+   * Whether custody and the journal can accept, right now, a snapshot of `length` bytes (0 for none) and the
+   * transaction's sends.
+   */
   #fits({ sends }: Transaction, length: number): boolean {
     const { journal, inbox, freezeBarrier } = this.#thread;
     if (freezeBarrier.isFrozen || !this.#fitsCustody(length)) return false;
@@ -385,7 +416,8 @@ export class Committer implements SnapshotListener {
     if (activation.snapshot === undefined) activation.isUnsaved = true;
     if (activation.subscribers !== undefined) {
       this.#parts.events.apply(transaction);
-      // Volatile events may come without a snapshot.
+      // Publish here, because a transaction with only volatile events has no snapshot, so `onSnapshot` will not be
+      // called.
       if (record === undefined) this.#parts.events.publish(activation.subscribers);
     }
     if (transaction.fields !== activation.fields || transaction.isDestroying) {
@@ -424,14 +456,17 @@ export class Committer implements SnapshotListener {
       activation.dueMs = hasRecord ? dueAfter(activation, newSchedule) : Number.POSITIVE_INFINITY;
       wakeups.arm(activation);
     }
-    // The store then deletes the agent's earlier bodies, or the agent.
+    // Save soon, so that the store deletes the destroyed agent, or the agent's earlier bodies.
     if (isDestroying || snapshot !== record) writeBehind.save(activation);
     if (isDestroying) activation.isLeaving = true;
     writeBehind.checkPressure();
   }
 }
 
-/** The store takes no patches. */
+/**
+ * A pending commit whose body goes to the store. A patched record is made whole first, because the store does not
+ * accept patches.
+ */
 function withBodyInStore(transaction: Transaction, record: Buffer): PendingCommit {
   const { tracked, stateChange } = transaction;
   const whole =

@@ -146,7 +146,8 @@ export class ActionContext implements KindContext {
     const sender = address !== undefined && { senderName: address };
     if (scheduled === undefined && run?.stored === undefined && key === undefined)
       return Object.assign(envelope, sender);
-    // The turn's message is one of many that this call may come in, or only a wake.
+    // The turn's message is only one of several deliveries of this call, or only a wake message, so override the fields
+    // that must describe the call.
     const isOwn = scheduled === undefined && run?.stored === undefined;
     const origins = this.#parts.thread.journal?.origins;
     const originId =
@@ -212,7 +213,7 @@ export class ActionContext implements KindContext {
 
   async #callMain(call: GroupCall | TaskCall, what: string): Promise<unknown> {
     const run = runOf(this.#parts, this.#transaction);
-    // It leaves later, when the action may have changed its arguments.
+    // Copy the arguments, because the call is sent later, and the action may change them before that.
     const copy = this.#parts.codec.clone(
       "args" in call ? { args: call.args } : { task: call.task },
     );
@@ -234,7 +235,7 @@ export class ActionContext implements KindContext {
       const copy = this.#parts.thread.replyRouter.copyOf(message, "message") as M;
       const send = (signal: AbortSignal | undefined): Promise<unknown> =>
         cell.ask(target, copy, signal === undefined ? options : { ...options, signal });
-      // A ref may change with a restart.
+      // The entry's name leaves out the target, because a target's ref may differ after a restart.
       return perform(run, requesting(run, "ask", options?.signal, send)) as Promise<Answer<A>>;
     } catch (error) {
       return Promise.reject(error);
@@ -277,7 +278,10 @@ export class ActionContext implements KindContext {
     if (!this.#transaction.isOver) this.#transaction.cell.measured(rttMs, processingMs);
   }
 
-  /** Watches are told now, for an action that goes on to await something, and again at its end. */
+  /**
+   * Gives access to `ctx.local`. Watches are notified now, in case the action goes on to await something, and again
+   * when the action ends.
+   */
   #openLocal(): Transaction["activation"] {
     const { activation } = this.#transaction;
     this.#transaction.hasLocal = true;
@@ -315,7 +319,7 @@ class ActionCaller implements Caller {
     const transaction = this.#transaction;
     const run = runOf(parts, transaction);
     if (typeof actionOf(withoutHeader(call)) === "number") return this.#pull(target, call, options);
-    // It leaves later, when the action may have changed its arguments.
+    // Copy the arguments, because the call is sent later, and the action may change them before that.
     const { codec } = parts.thread;
     const copy = call.every(isPrimitive) ? call : codec.decodeOwn(codec.encode(call, "message"));
     return {
@@ -324,7 +328,10 @@ class ActionCaller implements Caller {
     };
   }
 
-  /** A stream cannot be continued after a crash, so its values are no part of a history. */
+  /**
+   * Reads from another agent's stream. A stream cannot be continued after a crash, so its values are not recorded in
+   * the history.
+   */
   async #pull(target: number, call: Call, options: AskOptions): Promise<Answer> {
     const transaction = this.#transaction;
     transaction.openWaits++;
@@ -343,7 +350,8 @@ class ActionCaller implements Caller {
     signal?.throwIfAborted();
     this.#transaction.checkOpen();
     const durable = thread.journal !== undefined;
-    // The fast path does not look at the agent's own mailbox, which any other overflow policy must.
+    // Only a plain send may use the fast path, which skips the check of the target's mailbox that every overflow policy
+    // but "block" needs.
     const isPlain =
       priority === DEFAULT_PRIORITY && thread.plan.bounds.overflow[priority] === "block";
     const options = !isPlain ? { durable, priority } : durable ? DURABLE_CALL : undefined;
@@ -356,7 +364,10 @@ class ActionCaller implements Caller {
   }
 }
 
-/** Throws if the message cannot be sent. A handle's own array of primitives needs no copy: nothing can change it. */
+/**
+ * Checks and copies a message that is sent at the commit. Throws if it cannot be sent. A call from a handle (`isTuple`)
+ * with only primitive arguments is not copied, because nothing can change it.
+ */
 function pendingSend(
   { codec, plan }: NamedThread,
   target: number,

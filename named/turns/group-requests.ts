@@ -18,7 +18,10 @@ type DelegateOptions = Pick<ChildOptions, "priority" | "signal"> & {
   readonly idempotent?: boolean;
 };
 
-/** The operation for a call. Nothing else may refer to its arguments. */
+/**
+ * The history operation for a call of `ctx.all` or `ctx.delegate`. The call's arguments must be a copy that nothing
+ * else changes.
+ */
 export function groupRequest(
   parts: Parts,
   run: Run,
@@ -29,7 +32,7 @@ export function groupRequest(
   if (call.verb === "all" && !isRemote) return allRequest(parts, run, call, name);
   const plain = mainRequest(parts, run, call, name);
   if (call.verb !== "delegate" || isRemote) return plain;
-  // The program has said that several agents may get the call.
+  // With `idempotent`, it is harmless if several agents get the call, so the chosen agent need not be stored.
   if ((call.options as DelegateOptions).idempotent) return plain;
   return delegation(parts, run, call, plain);
 }

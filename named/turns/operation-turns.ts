@@ -18,19 +18,25 @@ import { ActionContext, type ContextParts } from "./context.ts";
 import { hasUnloadedRuns } from "./run-turns.ts";
 import type { TurnResult, TurnSteps } from "./turn-result.ts";
 
-/** A record up to this size is decoded without a turn of its agent, bytes. */
+/** Maximum size of a record whose state is decoded ahead of T without a turn of its agent, bytes. */
 const SMALL_RECORD_BYTES = 1024;
-/** The flags of an operation that lets one agent stand in for another. */
+/**
+ * The flags of an operation that may send one agent's message to another agent instead, which named agents do not
+ * support.
+ */
 const STANDS_IN = OperationFlag.HEDGE | OperationFlag.LOOKS;
 
 /**
- * Runs a named agent's turns of an operation. An agent that holds for T gets two. The first loads it and runs `prepare`,
- * and changes nothing; it is left out if it has neither to do. The second, at T, is the action's transaction. It commits
- * after the other agents' actions.
+ * Runs a named agent's turns of an operation. An agent that waits for T gets two turns. The first loads the agent and
+ * runs `prepare`, and changes nothing; it is skipped if neither is needed. The second, at T, is the action's
+ * transaction, which commits after the actions of the other agents have run.
  */
 export class OperationTurns {
   readonly #parts: ContextParts;
-  /** What `prepare` returned, by row. After a worker's death it runs again, at T. */
+  /**
+   * For each operation, what `prepare` returned, by row. If a worker's death loses these values, `prepare` runs again
+   * at T.
+   */
   readonly #prepared = new WeakMap<SectorOperation, Map<number, unknown>>();
   #latest: SharedCall | undefined;
 
@@ -40,14 +46,17 @@ export class OperationTurns {
       this.#prepareAtOnce(part, state as Activation);
   }
 
-  /** Does what the first turn of a plain action would. False if that needs a turn: to load the agent, or to refuse. */
+  /**
+   * Prepares an agent for an action without a `prepare`, without giving it a turn. Returns false if a turn is needed,
+   * to load the agent or to refuse the call.
+   */
   #prepareAtOnce(part: SectorOperation, activation: Activation): boolean {
     if ((activation.record?.length ?? 0) > SMALL_RECORD_BYTES) return false;
     let payload: Call;
     try {
       payload = this.#parts.thread.sectorCoordinator.payloadOf(part) as Call;
     } catch {
-      // The turn reports a payload that is gone.
+      // The payload cannot be read. Leave it to the agent's turn to report that.
       return false;
     }
     if (!this.#admit(part, activation, this.#shared(payload))) return false;
@@ -55,7 +64,10 @@ export class OperationTurns {
     return true;
   }
 
-  /** Marks the agent as used and returns true, if it is loaded and the call is a plain one that it need not refuse. */
+  /**
+   * Whether the fast path applies: the agent is loaded, the action has no `prepare`, and nothing calls for a refusal.
+   * If so, marks the agent as used.
+   */
   #admit(part: SectorOperation, activation: Activation, shared: SharedCall): boolean {
     const { kind } = activation;
     if (!activation.isLoaded || activation.isMigrated || activation.record === undefined)
@@ -70,8 +82,8 @@ export class OperationTurns {
   }
 
   /**
-   * The fast path of {@link run}, for a plain action in a batch; undefined if it does not apply. It shares its checks
-   * with the step before T, so that V8 has compiled them by the first T.
+   * The fast path of {@link run}, for an action without a `prepare` in a batch; undefined if it does not apply. It
+   * shares `#admit` with the preparation before T, so that V8 has already optimized that code at the first T.
    */
   actAtOnce(steps: TurnSteps, activation: Activation, payload: Call, cell: AgentCell): TurnResult {
     const { part } = this.#parts.thread.sectorCoordinator.batch;
@@ -105,7 +117,7 @@ export class OperationTurns {
     return call;
   }
 
-  /** `message` is the operation's payload: a call, or one behind `Verb.LISTED`. */
+  /** Runs one turn of an operation. `message` is the operation's payload: a call, possibly wrapped in `Verb.LISTED`. */
   run(steps: TurnSteps, transaction: Transaction, message: Call): TurnResult {
     const { activation, kind, cell } = transaction;
     const { sectorCoordinator, view } = this.#parts.thread;
@@ -114,12 +126,12 @@ export class OperationTurns {
     this.open(transaction, message);
     if (isNewerThanList(activation, shared, part))
       return refuse(UNLOADED, "the agent was unloaded after it was selected");
-    // It may have been listed while it was loaded for a call that was then refused.
+    // The agent may have been selected while it had a row only for a call that was then refused, so it does not exist.
     const isUnlisted = activation.record === undefined && view.names?.kindOf(activation.row) === -1;
     const isAdmitted =
       admits(this.#parts, activation, shared.header, shared.call) ||
       this.#parts.interrupts.wasAdmitted(transaction, shared.call);
-    // An agent that refuses a user looks absent to that user.
+    // If `allow` refuses the user, answer as if the agent did not exist, so that the user cannot discover it.
     if (activation.isDestroyed || isUnlisted || activation.isAbsent || !isAdmitted)
       return refuse(DESTROYED, `${activation.name} does not exist`);
     if (part.has(STANDS_IN)) {
@@ -132,7 +144,8 @@ export class OperationTurns {
     const plain = kind.phases.has(shared.action) ? undefined : kind.actions.get(shared.action);
     if (plain === undefined) return this.#runPhase(steps, transaction, shared, part, isActing);
     if (!isActing) return void decodeState(activation);
-    // A step would release the state that another operation's `prepare` still refers to.
+    // Use the full path if the agent is prepared: `#act` would release the state that another operation's `prepare`
+    // still refers to.
     if (activation.isPrepared || needsAllSteps(kind, shared))
       return steps.runAction(transaction, shared.call);
     return this.#act(steps, transaction, shared.call, plain, shared.args);
@@ -190,25 +203,31 @@ export class OperationTurns {
       end.result = error;
       end.hasThrown = true;
     }
-    // The rest of the batch is not this action's time.
+    // End the action's timing now, so that it does not include the rest of the batch.
     if (!isThenable(end.result)) transaction.endSample();
     return end;
   }
 }
 
-/** Whether a call interrupts or has a key, which only `runAction` attends to. */
+/** Whether the call needs the full path of `runAction`, because it interrupts or has a run's idempotency key. */
 function needsAllSteps({ interrupts }: KindEntry, { action, header }: SharedCall): boolean {
   return interrupts?.has(action) === true || (typeof header === "object" && !!header.isRunCall);
 }
 
 type Action = (ctx: ActionContext, ...args: unknown[]) => unknown;
 
-/** Apart from its caller, where the closure would cost every action an allocation. */
+/**
+ * Binds an action to its arguments. This is a separate function because the closure would cost every action an
+ * allocation in `#act`.
+ */
 function stepOf(action: Action, ctx: ActionContext, args: readonly unknown[]): () => unknown {
   return () => action(ctx, ...args);
 }
 
-/** What an action in a batch has returned or thrown. Thousands wait at once, so it is a single object. */
+/**
+ * The result or error of an action in a batch, kept until the batch commits. Thousands wait at once, so this is one
+ * object without closures.
+ */
 class DeferredCommit extends DeferredEnd {
   result: unknown = undefined;
   hasThrown = false;
@@ -249,6 +268,6 @@ function decodeState(activation: Activation): void {
   try {
     if (activation.record !== undefined) void activation.state;
   } catch {
-    // The action gets the same error, and it becomes the agent's outcome.
+    // Ignore the error here. The action gets the same error at T, and it then becomes the agent's outcome.
   }
 }

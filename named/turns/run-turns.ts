@@ -39,8 +39,9 @@ export async function loadRuns(parts: RunParts, activation: Activation): Promise
 }
 
 /**
- * The turns of an agent that has stored runs. Every way to start another attempt ends here: the run's own message after
- * a crash, a repeat of its key, the retry of its scheduled call, its dead letter, and an operator's command.
+ * The turns of an agent that has stored runs. Every new attempt of a run starts here: from the run's own message after
+ * a crash, a repeat of its idempotency key, the retry of its scheduled call, a replay of its dead letter, or an
+ * operator's command.
  */
 export class RunTurns {
   readonly #parts: OutcomeParts;
@@ -53,7 +54,10 @@ export class RunTurns {
     this.#steps = steps;
   }
 
-  /** Continues the run that a call belongs to, or puts the call back behind one that has to end first. */
+  /**
+   * Continues the run that a call belongs to, or puts the call back into the mailbox if another run must end first.
+   * Returns `NO_RUN` if the call needs an ordinary turn.
+   */
   take(transaction: Transaction, call: Call): TurnResult | typeof NO_RUN {
     const { activation, cell } = transaction;
     const header = fieldsOf(transaction.header);
@@ -93,7 +97,7 @@ export class RunTurns {
     );
   }
 
-  /** Ends the turn of a run's own call, if that must not start an attempt. */
+  /** Answers a repeat of a run's call, if the repeat must not start another attempt. Otherwise returns `NO_RUN`. */
   #answerRepeat(transaction: Transaction, call: Call, own: RunRecord): TurnResult | typeof NO_RUN {
     const { activation, cell } = transaction;
     const { codec, thread, suspensions } = this.#parts;
@@ -101,7 +105,7 @@ export class RunTurns {
     const frameKind = this.#outcomes.frameKind(cell);
     if (own.request !== undefined && own.request !== argumentsDigest(codec, argumentsOf(call)))
       return this.#steps.reject(transaction, call, keyReused(own.action, activation.name));
-    // It has failed since this delivery was sent, and has its dead letter.
+    // Drop a one-way delivery if the run has failed since it was sent, because the run already has a dead letter.
     const isDead = own.status === "failed" && (!idempotencyKey || own.isCompensationCut);
     if (frameKind === FrameKind.TELL && isDead) return undefined;
     if (own.isCompensationCut) {
@@ -111,13 +115,16 @@ export class RunTurns {
     const dueByMs = suspensions.isMeshStopping ? 0 : wallNowMs(cell.clock);
     if (parentRun !== undefined && (own.wakeMs ?? 0) > dueByMs)
       return this.#outcomes.read(activation, cell, ready(statusOfOpen(own)));
-    // The turn before T changes nothing.
+    // In a timed operation, do nothing in the turn before T. The run continues in the turn at T.
     const part =
       frameKind === FrameKind.OPERATION ? thread.sectorCoordinator.partIn(cell.slot) : undefined;
     return part?.holds && !part.isActing(activation.row - part.firstAgent) ? undefined : NO_RUN;
   }
 
-  /** A call with a key may come any number of times, and any other only once. */
+  /**
+   * Answers a call from its finished run. The record is kept if the call has a key, because the call may come again,
+   * and is deleted otherwise.
+   */
   #answerFinished(transaction: Transaction, call: Call, stored: StoredRun): TurnResult {
     const { activation, cell, header } = transaction;
     const result = stored.call?.result;
@@ -151,7 +158,7 @@ export class RunTurns {
   interruptInTurn(transaction: Transaction, call: Call, run: () => TurnResult): TurnResult {
     const { activation, cell } = transaction;
     const { interrupts, thread } = this.#parts;
-    // Its cancellation has taken effect, so the rest must not fail for its caller's timeout.
+    // If the call has already cancelled something, run its action even though its caller has timed out.
     const isLate = this.#outcomes.frameKind(cell) === FrameKind.ASK && !cell.isAwaited;
     if (isLate && interrupts.hasHit(activation, thread.view.overflow.rankOf(cell.slot)))
       cell.detach(() => {});
@@ -174,8 +181,8 @@ export class RunTurns {
   }
 
   /**
-   * Whether `allow` and `create: false` must not refuse a call yet: it was admitted before, or an open run may change the
-   * state first.
+   * Whether to skip the checks of `allow` and `create: false` for now: the call passed them before, or an open run must
+   * end first and may change the state that they depend on.
    */
   precedesRule(transaction: Transaction, call: Call): boolean {
     const { runs } = transaction.activation;
@@ -221,7 +228,8 @@ export class RunTurns {
     const { name } = activation;
     const { schedule } = transaction;
     const scheduled = schedule.calls.find(originIn(activation, record));
-    // A client's repeat has a newer ticket.
+    // Use the stored header, unless the turn's message is a repeat of the call, whose header has the client's newer
+    // ticket.
     if (!isMessage) transaction.header = call.header;
     transaction.action = record.action;
     if (scheduled !== undefined) {
@@ -244,7 +252,10 @@ export class RunTurns {
   }
 }
 
-/** A dead letter or a command is for one attempt. It does nothing once there has been another. */
+/**
+ * Whether a dead letter, command or notice still applies to the run. A dead letter or command is for one attempt, and
+ * does nothing after a later one.
+ */
 function isMeant(
   record: RunRecord | undefined,
   { failures, isChildNotice }: HeaderFields,
@@ -253,7 +264,10 @@ function isMeant(
   return record !== undefined && record.status !== "finished" && record.failures === failures;
 }
 
-/** Calls that need not wait for a run. A reset must reach an agent whose run never ends. */
+/**
+ * Whether a call may run without waiting for the agent's open run. That includes a reset, which must reach an agent
+ * whose run never ends.
+ */
 function changesNothing({ kind }: Transaction, action: Call[1]): boolean {
   if (action === SUBSCRIBE) return kind.definition.onSubscribe === undefined;
   return action === Verb.LOAD || action === RESET || kind.reads?.has(action as string) === true;

@@ -10,12 +10,15 @@ import { ownCopy, stateAt } from "../state/record.ts";
 import type { StateCodec } from "../state/state-codec.ts";
 import type { Transaction } from "../transaction.ts";
 
-/** Resets that can be undone. */
+/** How many of the latest resets can be undone. */
 export const MAX_RESETS = 100;
-/** Bytes of copies beyond which the oldest resets are forgotten. */
+/** Maximum total size of the copies kept for undoing resets, bytes. Beyond it, the oldest resets are forgotten. */
 const MAX_COPY_BYTES = 64 * 1024 * 1024;
 
-/** The rows of one agent must fit into the transaction of an undo, along with the deletion of newer ones, bytes. */
+/**
+ * Maximum size of the table rows of an agent that is reset, bytes. An undo must fit them into one transaction, along
+ * with the deletion of newer rows.
+ */
 const MAX_ROW_BYTES = 4 * 1024 * 1024;
 
 /** An agent's encoded state, the encoded lists of its tables, and its schedule. */
@@ -36,11 +39,11 @@ function listsOf(ctx: KindContext): Promise<Lists> {
 export type FindReset = (action: unknown, transaction: Transaction) => ActionFunction | undefined;
 
 /**
- * Resets named agents, and keeps copies for an undo. A reset is a transaction that destroys the agent: dropping the
- * row's snapshot would bring back an older state from the store.
+ * Resets named agents, and keeps copies for an undo. A reset is a transaction that destroys the agent, because merely
+ * dropping the row's snapshot would bring back an older state from the store.
  */
 export function stateResets(codec: StateCodec): FindReset {
-  /** By reset id and name, the oldest reset first. */
+  /** The copies, by reset id and then by agent name. The oldest reset is first. */
   const resets = new Map<unknown, Map<string, Copy>>();
   let keptBytes = 0;
 
@@ -79,7 +82,7 @@ export function stateResets(codec: StateCodec): FindReset {
       for (const [key, value] of lists[i]) table.set(key, value);
     }
     ctx.state = codec.decode(ownCopy(state));
-    // The runs that it had are gone.
+    // The reset deleted the agent's earlier runs, so the restored schedule must not refer to them.
     transaction.schedule = withRuns(schedule, Boolean(transaction.activation.runs?.byId.size));
     return true;
   }

@@ -18,13 +18,16 @@ import { GRACE_MS } from "./action-deadline.ts";
 import { ActionContext, type ContextParts } from "./context.ts";
 import type { TurnResult, TurnSteps } from "./turn-result.ts";
 
-/** Open streams of one agent. */
+/** Maximum number of open streams of one agent. */
 const MAX_STREAMS = 1000;
-/** Messages at the front of a mailbox among which calls pass steps, so that a long backlog is not scanned each time. */
+/**
+ * Maximum number of messages at the front of a mailbox that are reordered to let calls overtake stream steps, so that a
+ * long backlog is not scanned each time.
+ */
 const MAX_REORDERED = 4096;
 /** After a step that took this long, the agent's waiting calls run before its waiting steps, ms. */
 const SLOW_STEP_MS = 1;
-/** Least delay before an expired stream is cancelled again, ms. */
+/** Minimum delay before the message that cancels an expired stream is resent, ms. */
 const EXPIRE_AGAIN_MS = 1000;
 
 type AnyGenerator = AsyncGenerator<unknown, unknown> | Generator<unknown, unknown>;
@@ -32,25 +35,26 @@ type AnyGenerator = AsyncGenerator<unknown, unknown> | Generator<unknown, unknow
 /** A generator action between its first step and its last. */
 interface Stream {
   readonly id: string;
-  /** The call that opened it, about which `allow` is asked before each step. */
+  /** The call that opened the stream. `allow` checks this call again before each step. */
   readonly call: Call;
-  /** Reopened for each step, so that the generator keeps one `ctx`. */
+  /** The stream's transaction. It is reopened for each step, so that the generator keeps the same `ctx`. */
   readonly transaction: Transaction;
   readonly controller: AbortController;
   readonly idleMs: number;
   generator: AnyGenerator | undefined;
-  /** Runs between steps; 0 for none. */
+  /** The idle timer, which runs between steps; 0 if none is set. */
   timer: TimerId;
   isExpired: boolean;
-  /** It may refer to a state that was rolled back, and can only be cancelled. */
+  /** Whether the generator may refer to a state that was rolled back. Such a stream can only be cancelled. */
   isStale: boolean;
-  /** An `interrupts` action has cancelled it. */
+  /** Whether an `interrupts` action has cancelled the stream. */
   isInterrupted: boolean;
 }
 
 /**
- * The agent's end of streams. Each step of a generator, from one `yield` to the next, is a turn and a transaction of
- * its own. Between steps a stream costs no turn: it only keeps its agent loaded, until its caller has been away too long.
+ * The agent's side of streams. Each step of a generator, from one `yield` to the next, is a separate turn and
+ * transaction. Between steps a stream uses no turn. It only keeps its agent loaded, and expires if its reader does not
+ * ask for the next value in time.
  */
 export class StreamHost {
   readonly #parts: ContextParts;
@@ -96,14 +100,17 @@ export class StreamHost {
     return this.#resume(steps, stream, call, () => this.#close(stream));
   }
 
-  /** Cancels the stream whose step is `during`, or else the one that has taken the latest step. Its reader gets MESH_CANCELLED. */
+  /**
+   * Cancels the stream whose step is running in `during`, or else the agent's most recently active stream. The stream's
+   * reader gets MESH_CANCELLED.
+   */
   interrupt(activation: Activation, reason: MeshError, during?: Transaction): void {
     const stream = [...(this.#open.get(activation)?.values() ?? [])].findLast((each) =>
       during === undefined ? !each.isInterrupted : each.transaction === during,
     );
     if (stream === undefined) return;
     stream.isInterrupted = true;
-    // Through the turn's signal, which also limits the wait for a generator that ignores it.
+    // During a step, abort the turn's signal, because that also limits the wait for a generator that ignores the abort.
     (during?.cell.more.controller ?? stream.controller).abort(reason);
   }
 
@@ -152,7 +159,7 @@ export class StreamHost {
       this.#open.set(activation, streams.set(id, stream));
       return this.#step(stream, async () => {
         const made = start(new ActionContext(this.#parts, transaction), ...args);
-        // A promise if the input's schema is asynchronous.
+        // `start` returns a promise if the action's input schema is asynchronous.
         stream.generator = (made instanceof Promise ? await made : made) as AnyGenerator;
         return this.#next(stream);
       });
@@ -211,8 +218,8 @@ export class StreamHost {
   }
 
   /**
-   * Moves the agent's waiting steps behind its other messages. A call then waits for one slow step, however many streams
-   * are open, and a step only for the calls that are already there.
+   * Moves the agent's waiting stream steps behind its other messages. A call then waits for at most one slow step,
+   * however many streams are open, and a step waits only for the calls that are already in the mailbox.
    */
   #letCallsPass({ cell }: Transaction): void {
     if (!cell.alive || cell.slot === 0) return;
@@ -273,7 +280,10 @@ export class StreamHost {
     stream.timer = wheel.schedule(ports.clock.nowMs() + delayMs, { onTimer }, 0);
   }
 
-  /** The generator's `finally` needs a turn. The message for it may be dropped, so the timer continues. */
+  /**
+   * Expires an idle stream. The generator's `finally` needs a turn, so this sends the agent a message. That message may
+   * be dropped, so the timer is set again.
+   */
   #expire(stream: Stream): void {
     const { outbox, view, context } = this.#thread;
     const { cell, activation } = stream.transaction;
@@ -290,7 +300,10 @@ export class StreamHost {
     context.nudge();
   }
 
-  /** Ends a stream without a turn. Its `finally` can still release outside resources, but has no state. */
+  /**
+   * Ends a stream without a turn. The generator's `finally` can still release outside resources, but cannot use the
+   * state.
+   */
   #discard(stream: Stream): undefined {
     this.#forget(stream);
     stream.controller.abort();

@@ -15,12 +15,17 @@ export type TurnResult = TurnAnswer | Commit | Postponed | TurnEnd | DeferredEnd
 export interface TurnSteps {
   /** Runs the call's action, and commits or rolls back. */
   runAction(transaction: Transaction, call: Call): TurnResult;
-  /** The same for a call that may have run before, and may have killed its worker. `message` is `call`, or a wake. */
+  /**
+   * Like `runAction`, for a call that may have run before, and may have killed its worker. `message` is `call`, or the
+   * wake message of a scheduled call.
+   */
   runAgain(transaction: Transaction, call: Call, message: Call): TurnResult;
   /** Runs `step` in place of the action. */
   runStep(transaction: Transaction, call: Call, step: () => unknown): TurnResult;
   /** Gives the caller an error. */
   reject(transaction: Transaction, call: Call, error: unknown): TurnResult;
-  /** The same for an action that this node's code lacks, unless the call can wait for a node that has the action. */
+  /**
+   * Like `reject`, for an action that this node's code lacks. The call waits instead if another node has the action.
+   */
   rejectUnknown(transaction: Transaction, action: unknown, message: Call, error: Error): TurnResult;
 }

@@ -6,7 +6,7 @@ import { requestFeature } from "../calls/request-feature.ts";
 import { pause } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 
-/** Interval between reports of a sector that is still waiting, ms. */
+/** Interval at which a sector that is still waiting repeats its report to main, ms. */
 const REPORT_MS = 1000;
 
 /** One report of a missing feature to main. */
@@ -20,9 +20,10 @@ interface Report {
 export type AwaitUpgrade = (cell: AgentCell, feature: string, hasCaller: boolean) => Promise<void>;
 
 /**
- * Returns a function that holds a turn whose call needs a feature. The call then moves with its sector, unfinished. The
- * function resolves when the agent has left, when the call's deadline has passed, or when waiting cannot help. Only a
- * call without a caller waits for code that no node has yet.
+ * Returns a function that holds a turn whose call needs a feature (a kind, action or version) that this node lacks. The
+ * unfinished call then moves with its sector to another node. The function resolves when the agent has left, when the
+ * call's deadline has passed, or when waiting cannot help. If no node has the feature yet, only a call without a
+ * waiting caller keeps waiting.
  */
 export function upgradeWaits(parts: Pick<WorkerParts, "thread" | "callMain">): AwaitUpgrade {
   const { thread } = parts;
