@@ -44,7 +44,7 @@ export interface ThreadParts {
   readonly freezeBarrier: FreezeBarrier;
 }
 
-/** Those parts and what they share, in one object. */
+/** The {@link ThreadParts} together with the most used fields of the thread's context. */
 export interface NamedThread
   extends Omit<ThreadParts, "thread" | "hooks">,
     Pick<ThreadContext, "plan" | "view" | "ports" | "codec" | "wheel" | "counters" | "mailboxes"> {
@@ -87,7 +87,10 @@ export function wheelScheduler(
   };
 }
 
-/** The clock by which this run of the mesh converts delays to dates. Without a journal, no schedule outlives the run. */
+/**
+ * The clock with which this start of the mesh converts delays to dates. Without a journal `run` is 0, because no
+ * schedule survives a restart.
+ */
 export function scheduleClock(
   { plan, ports }: Pick<ThreadContext, "plan" | "ports">,
   offsetMs: number = wallOffsetMs(ports.clock),

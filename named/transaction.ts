@@ -24,15 +24,18 @@ import { scheduleClock } from "./thread.ts";
 import type { TurnAnswer } from "./turns/turn-result.ts";
 import { digestOf } from "./users.ts";
 
-/** Limits on the one-way calls and tells of one action, which must fit into the journal's ring together. */
+/** Maximum one-way calls and tells of one action. They must all fit into the journal's ring buffer together. */
 const MAX_SENDS = 10_000;
-/** This includes the caller's address in each call. */
+/** Maximum bytes of an action's one-way calls and tells, including the caller's address in each call. */
 const MAX_SEND_BYTES = 4 * 1024 * 1024;
-/** Limit on those of their arguments that travel through the store, bytes. */
+/** Maximum bytes of large arguments, which travel through the store, in one action's one-way calls. */
 const MAX_LARGE_SEND_BYTES = 64 * 1024 * 1024;
 /** Limit on the rows that one action writes, bytes. */
 const MAX_ROW_BYTES = 16 * 1024 * 1024;
-/** Room beyond that, so that the largest argument fits with its key and a few small rows. */
+/**
+ * Allowance above `MAX_ROW_BYTES`, so that a run can store an argument of the maximum size with its key and a few small
+ * rows.
+ */
 const SPARE_ROW_BYTES = 64 * 1024;
 
 /** What the end of a turn and its deadline need of a `Run`. */
@@ -40,9 +43,9 @@ export interface RunHandle {
   readonly running: ReadonlySet<RunningStep>;
   readonly hasEffects: boolean;
   readonly isCancellationDelivered: boolean;
-  /** Told of the action's changes, to find those that are made inside steps. */
+  /** Callbacks for the action's changes, which detect changes that are made inside a step. */
   readonly changes: { onChange(): void; onStateAccess(): void } | undefined;
-  /** Its caller has sent the call again, after it had failed. */
+  /** The run had failed, and its caller has sent the call again. */
   readonly isRepeat: boolean;
   readonly stored: { readonly call: { readonly originId: string } } | undefined;
 }
@@ -60,49 +63,55 @@ export class Transaction {
   header: CallHeader | undefined = undefined;
   /** The action has had access to the state, and so may have changed it. */
   hasState = false;
-  /** The same for `ctx.local`. */
+  /** The action has had access to `ctx.local`, and so may have changed it. */
   hasLocal = false;
-  /** Set by the commit of a large state: what its record was made from. */
+  /** Set when a large state commits: the tracked state and the change from which the new record was made. */
   tracked: TrackedState | undefined = undefined;
   stateChange: StateChange | undefined = undefined;
   isDestroying = false;
-  /** It destroys the agent, but leaves a record that does not create it, with its `rowWrites` and `newSchedule`. */
+  /**
+   * The transaction destroys the agent, but leaves a record that stores its `rowWrites` and `newSchedule`. The agent
+   * still counts as not existing.
+   */
   leavesAbsentRecord = false;
-  /** Undefined while it is the committed one. */
+  /** The schedule as the action has changed it; undefined if it is unchanged. */
   newSchedule: ScheduleTable | undefined = undefined;
   /** Set by the commit: the calls of {@link newSchedule} are stored as rows. */
   isScheduleLong = false;
   sends: PendingSend[] | undefined = undefined;
-  /** By id, the large arguments of {@link sends}. Each becomes undefined when the store has it. */
+  /** The large arguments of {@link sends}, by id. Each value becomes undefined once the store has saved it. */
   largeArguments: Map<string, Uint8Array | undefined> | undefined = undefined;
   rowWrites: RowWrites | undefined = undefined;
   rowWriteCount = 0;
   /** Undefined until the action awaits something through `ctx`. */
   run: RunHandle | undefined = undefined;
-  /** The JSON of the index fields that it commits. */
+  /** The JSON of the index fields of the state that this transaction commits. */
   fields: string | undefined = undefined;
-  /** In an operation: its call. */
+  /** The operation's call, if the action runs as part of an operation. */
   operation: Call | undefined = undefined;
-  /** Its caller is a run, and has to learn that it changed nothing. */
+  /** The caller is a run, and the reply must tell that run that this call changed nothing. */
   isUnchangedCall = false;
-  /** Set while its action awaits something. */
+  /** The action's deadline, which can end its turn. Set only while the action is awaiting. */
   deadline: { endTurn(reason: unknown): void } | undefined = undefined;
-  /** Only for a kind with its own `deadlineMs`: when that ends, ms since the epoch. */
+  /** When the action's time is up, ms since the epoch. Set only for a kind that declares `deadlineMs`. */
   deadlineAtMs: number | undefined = undefined;
   /** Its kind's deadline has passed. */
   isPastDeadline = false;
-  /** The commits that have been begun while its action awaits, which are made one at a time. */
+  /** The latest of the commits made while the action is awaiting, such as a step's result. They run one at a time. */
   sideCommits: Promise<unknown> | undefined = undefined;
   events: EventChanges | undefined = undefined;
-  /** They are no change, so they leave a call that has only read as it is. */
+  /**
+   * The volatile events emitted so far. They do not count as a change, so a call that has only read needs no commit for
+   * them.
+   */
   volatile: VolatileEvents | undefined = undefined;
-  /** Runs in a new transaction if this one fails. */
+  /** A call that runs in a new transaction if this one fails. */
   fallback: Call | undefined = undefined;
   /** What the turn answers if the transaction commits. */
   answer: TurnAnswer = undefined;
   /** The action has returned or thrown. */
   isOver = false;
-  /** For a stream: aborts when it is cancelled, in whichever step. */
+  /** For a stream: aborts when the stream is cancelled, during any of its steps. */
   signal: AbortSignal | undefined = undefined;
   /** The step runs the `finally` of a cancelled stream. */
   isCleaningUp = false;
@@ -110,20 +119,22 @@ export class Transaction {
   action = "";
   /** For a scheduled call: its entry, and whether it may have run before. */
   scheduled: { readonly call: ScheduleEntry; readonly mayRepeat: boolean } | undefined = undefined;
-  /** Set once its action has assigned `ctx.progress`: what has to be told of its commit or rollback. */
+  /** Set once the action has assigned `ctx.progress`. Its `end` must be called at the commit or rollback. */
   progress: { end(transaction: Transaction): void } | undefined = undefined;
   /** Runs in the cycle that commits the transaction. */
   onCommit: (() => void) | undefined = undefined;
   /** The turn has ended while the action still runs, and may still refer to the live state. */
   isAbandoned = false;
-  /** Calls and model requests that are in progress, and when the latest wait ends or has ended, ms. */
+  /**
+   * The number of calls and model requests in progress, and when the latest wait ends or ended, ms of the mesh clock.
+   */
   openWaits = 0;
   waitsUntilMs = 0;
   #isCounted = false;
   #endSample: (() => void) | undefined = undefined;
   #sendBytes = 0;
   #rowBytes = 0;
-  /** Made only for an action that asks for {@link ended}; null once it has ended. */
+  /** Created only when {@link ended} is first read; null once the action has ended. */
   #ending: AbortController | null | undefined = undefined;
 
   constructor(activation: Activation, kind: KindEntry, cell: AgentCell) {
@@ -132,7 +143,7 @@ export class Transaction {
     this.cell = cell;
   }
 
-  /** With its delays converted by the wall clock as it is now. */
+  /** The schedule as this transaction sees it, with delays converted to dates by the current wall clock. */
   get schedule(): ScheduleTable {
     this.checkOpen();
     const table = this.newSchedule ?? this.activation.schedule;
@@ -144,7 +155,10 @@ export class Transaction {
     this.newSchedule = table;
   }
 
-  /** The same for every delivery of its message, and every attempt of its scheduled call or run. */
+  /**
+   * An id of the call that stays the same for every delivery of its message, and every attempt of a scheduled call or
+   * run.
+   */
   get originId(): string {
     const { run, scheduled, activation, cell } = this;
     if (run?.stored !== undefined) return run.stored.call.originId;
@@ -152,7 +166,7 @@ export class Transaction {
     return cell.envelope.operation?.id ?? originIdAt(cell.host.thread.view, cell.slot);
   }
 
-  /** Whether its signal has aborted for another reason than its caller's timeout. */
+  /** Whether the action's signal has aborted for a reason other than the caller's timeout. */
   get isAborted(): boolean {
     const signal = this.signal ?? this.cell.extras?.controller?.signal;
     if (signal?.aborted !== true) return false;
@@ -205,7 +219,10 @@ export class Transaction {
     ending?.abort(this.endedError());
   }
 
-  /** Begins the next step of a stream. `hasState` stays, because the generator may have kept a reference. */
+  /**
+   * Resets the transaction for the next step of a stream. `hasState` stays set, because the generator may have kept a
+   * reference to the state.
+   */
   reopen(): void {
     this.isOver = false;
     this.isDestroying = false;
@@ -233,7 +250,10 @@ export class Transaction {
     return !this.isDestroying && change === undefined && !this.hasChangedState(codec);
   }
 
-  /** Whether it {@link isUnchanged}, and its call has awaited or interrupted nothing that may have changed anything else. */
+  /**
+   * Whether the action {@link isUnchanged}, and also had no indirect effect: no interruption, open wait, or run with
+   * effects.
+   */
   hasOnlyRead(codec: StateCodec): boolean {
     if (this.kind.interrupts?.has(this.action)) return false;
     return this.openWaits === 0 && this.run?.hasEffects !== true && this.isUnchanged(codec);
@@ -253,7 +273,7 @@ export class Transaction {
     }
   }
 
-  /** Throws MESH_SEND_LIMIT beyond 10,000 messages or 4 MiB. */
+  /** Queues a one-way call or tell for the commit. Throws MESH_SEND_LIMIT beyond 10,000 messages or 4 MiB. */
   addSend(send: PendingSend): void {
     if (this.sends?.length === MAX_SENDS || this.#sendBytes + send.bytes > MAX_SEND_BYTES) {
       const limit = `${MAX_SENDS} one-way calls of ${MAX_SEND_BYTES} bytes in all`;
@@ -275,14 +295,14 @@ export class Transaction {
       const text = `the one-way calls of an action of ${activation.name} may have ${MAX_LARGE_SEND_BYTES} bytes of large arguments; continue in a scheduled call`;
       throw new MeshError("MESH_SEND_LIMIT", text);
     }
-    // Not random, because a repeated turn recognizes its earlier sends by their bytes.
+    // The id is deterministic, because a repeated turn recognizes its earlier sends by their bytes.
     const place = [activation.name, activation.revision, originId, sends?.length];
     const id = digestOf(JSON.stringify([...place, digestOf(bytes)]));
     this.largeArguments = all.set(id, bytes);
     return id;
   }
 
-  /** Sets or deletes a row, until the commit. Throws MESH_TABLE_LIMIT beyond 16 MiB. */
+  /** Records a row's new value or its deletion, to be applied at the commit. Throws MESH_TABLE_LIMIT beyond 16 MiB. */
   writeRow(key: ByteString, value: Uint8Array | undefined): void {
     const writes = this.rowWrites ?? new Map();
     const replaced = writes.has(key) ? sizeOfWrite(key, writes.get(key)) : 0;
@@ -302,7 +322,7 @@ export class Transaction {
     if (this.isOver || !this.cell.alive) throw this.endedError();
   }
 
-  /** MESH_ACTION_ENDED */
+  /** The MESH_ACTION_ENDED error, for a use of `ctx` after the action has ended. */
   endedError(): MeshError {
     const text = `the action of ${this.activation.name} has ended; await its work, or use ctx.schedule`;
     return new MeshError("MESH_ACTION_ENDED", text);

@@ -12,7 +12,10 @@ export const MAX_RESULT_BYTES: number = 16 * 1024 * 1024;
 /** The code of the error for a user who is not allowed. */
 export const FORBIDDEN = "MESH_FORBIDDEN";
 
-/** The error for a user who may not call `action` of an agent, or without one subscribe to it. */
+/**
+ * The error for a user who may not call `action` of an agent, or, if `action` is undefined, may not subscribe to the
+ * agent.
+ */
 export function forbidden(name: string, action?: string): MeshError {
   const quoted = (text: string): string => JSON.stringify(text.slice(0, 80));
   const verb = action === undefined ? "subscribe to" : `call ${quoted(action)} of`;
@@ -24,7 +27,10 @@ export function hasUser(origin: CallOrigin | string | undefined): origin is Call
   return typeof origin === "object" && (origin.user !== undefined || origin.isAnonymous === true);
 }
 
-/** Marks a `user` that is present but undefined, which must not get the rights of the server. */
+/**
+ * Sets `isAnonymous` if the field `user` is present but undefined. Such a call must not get the server's unrestricted
+ * rights.
+ */
 export function markAnonymous<Origin extends CallOrigin>(origin: Origin): Origin {
   return origin.user === undefined && "user" in origin ? { ...origin, isAnonymous: true } : origin;
 }
@@ -35,7 +41,9 @@ export function userOf(origin: CallOrigin): CallOrigin {
   return isAnonymous ? { isAnonymous } : user === undefined ? {} : { user };
 }
 
-/** A user's `id` or `sub`, or else all of it, as text. Throws if that is not plain data. */
+/**
+ * A user's identity as text: its `id`, or else its `sub`, or else the whole value. Throws if that is not plain data.
+ */
 export function identityOf(user: unknown): string {
   const { id, sub } = Object(user);
   const identity = id ?? sub ?? user ?? "";

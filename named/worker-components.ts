@@ -48,7 +48,7 @@ import { WriteBehind } from "./write-behind.ts";
 export interface NamedHostOptions {
   /** The exports of the kinds' module, or any object of kinds by name; undefined if there are only remote kinds. */
   readonly kinds: object | undefined;
-  /** They need `callMain`, and a `table` of `withConnectionTableBytes`. */
+  /** The kinds of devices. They require `callMain`, and a `table` that is `withConnectionTableBytes` long. */
   readonly remoteKinds?: readonly RemoteKindSettings[] | undefined;
   /** Without it `ctx.llm` throws. */
   readonly model?: ThreadModel | undefined;
@@ -70,7 +70,7 @@ async function noMain(): Promise<never> {
 /** The components of named agents on one worker. */
 export interface WorkerComponents extends WorkerParts, RunnerParts {
   readonly unloader: Unloader;
-  /** By kind. */
+  /** The index builder of each kind that has an `index`, by kind name. */
   readonly indexes: ReadonlyMap<string, IndexBuilder>;
   readonly leases: KindLeases;
   readonly watches: WatchHost;
@@ -79,7 +79,7 @@ export interface WorkerComponents extends WorkerParts, RunnerParts {
   readonly suspensions: Suspensions;
 }
 
-/** Builds the components of one worker. They reach those after them only through callbacks. */
+/** Builds the components of one worker. A component uses those that are built after it only through callbacks. */
 export function buildComponents(
   options: NamedHostOptions,
   thread: NamedThread,
@@ -178,7 +178,8 @@ export function buildComponents(
   const contextParts = { ...runParts, stubs, events, model, newId };
   const streams: StreamHost = new StreamHost(contextParts);
   const leases = new KindLeases(thread, table);
-  // An operation addresses rows, so an agent that changed its row meanwhile could run it twice.
+  // Whether an agent must stay loaded. That includes one that an operation addresses: operations address rows, so an
+  // agent that got another row meanwhile could run the operation twice.
   const isNeeded = (activation: Activation): boolean =>
     streams.has(activation) ||
     leases.has(activation) ||

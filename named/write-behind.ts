@@ -11,17 +11,17 @@ import type { RowSnapshots } from "./tables/row-snapshots.ts";
 import { deleteStaleRows } from "./tables/stale-rows.ts";
 import { committed, type NamedThread, pause, retryDelayMs, thawed } from "./thread.ts";
 
-/** Limits of one transaction of the store. */
+/** Maximum agents and bytes in one transaction of the store. */
 const BATCH_AGENTS = 2048;
 const BATCH_BYTES = 1024 * 1024;
-/** Records that are completed from the store at a time. */
+/** Maximum records whose missing parts are read from the store at a time. */
 const READS = 32;
 /** Share of custody that snapshots may fill before they are moved to the store. */
 const SNAPSHOT_SHARE = 1 / 8;
 /** Space in the journal's ring for the entry that drops one snapshot, bytes. */
 const ENDED_BYTES = 64;
 
-/** Waits for the agents that were queued before it, or for those of a kind among them. */
+/** A caller that waits until the agents queued so far are saved; with `kind`, only the agents of that kind. */
 interface Listener {
   readonly kind: KindEntry | undefined;
   resolve(): void;
@@ -52,10 +52,13 @@ export class WriteBehind {
   #queue = new Set<Activation>();
   /** The rows of agents whose index fields may differ from those in the store. */
   readonly #changedFields = new Set<number>();
-  /** Settles with the running pass, or with its first failure. */
+  /** The callers that wait for the next pass over the queue. They are rejected at the first failure. */
   #listeners: Listener[] = [];
   #isRunning = false;
-  /** The records of the batch. Copies of their own would outlive the young generation, and pile up until a full collection. */
+  /**
+   * A reused buffer for the records of a batch. Separate copies would survive V8's young generation, and pile up until
+   * a full collection.
+   */
   readonly #records = Buffer.allocUnsafeSlow(BATCH_BYTES);
 
   constructor(parts: WriteBehindParts) {
@@ -64,7 +67,7 @@ export class WriteBehind {
     this.#maxSnapshotWords = parts.thread.view.custody.words.length * SNAPSHOT_SHARE;
   }
 
-  /** Whether the store lacks something of this agent. */
+  /** Whether the agent has a record or learned timing that the store does not have yet. */
   isBehind(activation: Activation): boolean {
     const { row, snapshot, record, isUnsaved } = activation;
     if (isUnsaved || this.#thread.checkpoints.has(row)) return true;
@@ -85,14 +88,14 @@ export class WriteBehind {
       if (checkpoints.has(activation.row)) this.save(activation);
   }
 
-  /** Frees custody before it is full. */
+  /** Starts saving snapshots if they fill more than their share of custody. */
   checkPressure(): void {
     if (this.#thread.checkpoints.words > this.#maxSnapshotWords) this.saveSnapshots();
   }
 
   /** Resolves when the store has these agents, by default all, as they are now. Rejects with the store's error. */
   flush(agents: Iterable<Activation> = this.#parts.directory.activations): Promise<void> {
-    // In the order of the store's indexes, so that a batch rewrites few of their pages.
+    // Sort by name, the order of the store's indexes, so that a batch rewrites few index pages.
     const behind = [...agents].filter((activation) => this.isBehind(activation));
     for (const activation of behind.sort((a, b) => (a.name < b.name ? -1 : 1)))
       this.save(activation);
@@ -104,7 +107,10 @@ export class WriteBehind {
     if (kind?.fields !== undefined) this.#changedFields.add(row);
   }
 
-  /** Saves those agents of a kind. Resolves to false if one has restarted or moved meanwhile. Rejects as `flush` does. */
+  /**
+   * Saves the agents of a kind whose index fields may have changed. Resolves to false if one has restarted or moved
+   * meanwhile. Rejects as `flush` does.
+   */
   async flushFields(kind: KindEntry): Promise<boolean> {
     const { directory } = this.#parts;
     const changed: Activation[] = [];
@@ -134,7 +140,8 @@ export class WriteBehind {
       const listeners = this.#listeners.splice(0);
       let pass = [...this.#queue];
       this.#queue = new Set();
-      // Agents with rows left to delete. Each pass deletes a page, so that other agents are saved in between.
+      // Destroyed agents that still have rows to delete. Each pass deletes one page, so that other agents are saved in
+      // between.
       const postponed: Activation[] = [];
       try {
         while (pass.length > 0) pass = pass.slice(await this.#writeBatch(pass, postponed));
@@ -166,10 +173,10 @@ export class WriteBehind {
     for (const { resolve } of this.#listeners.splice(0)) resolve();
   }
 
-  /** Saves the first of these agents; returns how many of them it has dealt with. */
+  /** Saves one batch from the start of `queued`, and returns how many of the queued agents it has handled. */
   async #writeBatch(queued: readonly Activation[], postponed: Activation[]): Promise<number> {
     const { directory, onSaved } = this.#parts;
-    // Also lets the turn that queued an agent end, and take its snapshot.
+    // Besides waiting out a freeze, this lets the turn that queued an agent end and take its snapshot.
     await thawed(this.#thread);
     const batch = new Map<Activation, StoredAgent>();
     const destroyed: Activation[] = [];
@@ -196,7 +203,8 @@ export class WriteBehind {
       }
       const complete = async ([activation, stored]: [Activation, StoredAgent]): Promise<void> => {
         const contents = await this.#parts.contentsOf(stored, activation.kind);
-        // Patches without their state stay where they are. The agent's next load reports them.
+        // Do not save a patched record whose base state is missing. It stays a snapshot, and the agent's next load
+        // reports the problem.
         if (isPatched(contents.record as Uint8Array)) batch.delete(activation);
         else batch.set(activation, contents);
       };
@@ -204,14 +212,14 @@ export class WriteBehind {
         ([{ kind }, { record }]) =>
           record && (hasRows(record) || isPatched(record) || kind?.fields),
       );
-      // After a crash, each may have to read its state from the store.
+      // Limit the concurrency: after a crash, each of these agents may have to read its state from the store.
       for (let at = 0; at < incomplete.length; at += READS)
         await Promise.all(incomplete.slice(at, at + READS).map(complete));
       await this.#parts.snapshots.preserve(batch.values());
       await thawed(this.#thread);
       const { revisions, saved } = this.#send(batch);
       batch.clear();
-      // Another node has their sector, and is about to take it from this one.
+      // The store refuses the agents of a sector that another node has taken over. Keep their snapshots.
       const refused = new Set(await saved);
       for (const activation of revisions.keys())
         if (refused.has(activation.name)) revisions.delete(activation);
@@ -222,8 +230,8 @@ export class WriteBehind {
   }
 
   /**
-   * Hands a batch to the store, and keeps only its revisions: −1 − revision for a destroyed agent. Objects for each agent
-   * would outlive the young generation while the store writes.
+   * Hands a batch to the store, and keeps only each agent's revision, encoded as −1 − revision for a destroyed agent.
+   * An object per agent would survive V8's young generation while the store writes.
    */
   #send(batch: ReadonlyMap<Activation, StoredAgent>): {
     readonly revisions: Map<Activation, number>;
@@ -232,7 +240,8 @@ export class WriteBehind {
     const revisions = new Map<Activation, number>();
     const agents: StoredAgent[] = [];
     for (const [activation, stored] of batch) {
-      // Its sector has left meanwhile, and the next holder may not have these changes.
+      // Skip an agent whose sector has moved away meanwhile, because the sector's next holder may not have these
+      // changes.
       if (this.#parts.directory.at(activation.row) === undefined) continue;
       const { revision, record, profile } = stored;
       revisions.set(activation, record === undefined ? -1 - revision : revision);
@@ -266,7 +275,8 @@ export class WriteBehind {
     const { revision, dueMs, isDestroyed } = readHead(bytes);
     if (isPatched(bytes) && tracked !== undefined && revision === activation.revision)
       bytes = withState(bytes, tracked.bytes);
-    // Not the literal itself: once V8 has seen a few batches of those survive, it puts all later ones into the old generation.
+    // Avoid returning an object literal: once V8 has seen a few batches of them survive, it allocates all later ones in
+    // the old generation.
     return Object.assign(new Object(), {
       name,
       hash: activation.hash >>> 0,
@@ -277,7 +287,10 @@ export class WriteBehind {
     });
   }
 
-  /** The journal must record each drop in the same cycle, or it would keep a record that the store has overtaken. */
+  /**
+   * Drops the snapshots of saved agents. The journal must record each drop in the same cycle, or it would keep a record
+   * older than the store's.
+   */
   async #dropSnapshots(batch: ReadonlyMap<Activation, number>): Promise<void> {
     const { journal, checkpoints, freezeBarrier } = this.#thread;
     while (freezeBarrier.isFrozen || journal?.hasRoomFor([batch.size * ENDED_BYTES]) === false)

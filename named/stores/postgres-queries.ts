@@ -13,20 +13,23 @@ const CURRENT = "mesh = $1 AND set_aside_at IS NULL";
 const SPACE = `(SELECT id FROM ${AGENTS}.spaces WHERE ${CURRENT})`;
 const COLUMNS = "name, hash, revision, due_ms, profile, record, fields";
 
-/** Those of the sectors `$2` that still have the tokens `$3`. Their fences cannot change until the commit. */
+/** Selects the sectors in `$2` whose fences still have the tokens `$3`, and locks those fences until the commit. */
 const OWNED = `
   SELECT sector FROM ${AGENTS}.fences
   WHERE space = ${SPACE} AND (sector, token) IN (SELECT * FROM unnest($2::int[], $3::text[]))
   ORDER BY sector FOR UPDATE`;
 
-/** Those of the agents from `$4` on that are in owned sectors. */
+/** Selects the agents given in the parameters from `$4` on, if their sectors are in `owned`. */
 const GIVEN = `
   SELECT ${SPACE} AS space, g.*
   FROM unnest($4::int[], $5::bytea[], $6::bytea[], $7::bigint[], $8::bigint[], $9::float8[], $10::bytea[],
     $11::bytea[], $12::bytea[]) AS g (sector, kind, ${COLUMNS})
   WHERE sector IN (SELECT sector FROM owned)`;
 
-/** Gives the agents in `changed` the index entries in two parameters, from {@link entryColumnsOf}. */
+/**
+ * SQL that replaces the index entries of the agents in `changed`. `names` and `entries` are the parameters filled by
+ * {@link entryColumnsOf}.
+ */
 const replaceEntries = (names: string, entries: string): string => `
   entries AS (SELECT * FROM unnest(${names}::bytea[], ${entries}::bytea[]) AS e (name, entry) JOIN changed USING (name)),
   unindexed AS (
@@ -68,7 +71,7 @@ type Statement =
 /** The statements by name. `save` and `saveBody` return the sectors that no fence refused. */
 export const SQL: Readonly<Record<Statement, string>> = {
   load: `SELECT ${COLUMNS} FROM ${AGENTS}.agents WHERE space = ${SPACE} AND name = ANY($2::bytea[])`,
-  /** Like `load`, but the record is null once those before it have `$3` bytes. */
+  /** Like `load`, but returns a null record for each agent once the earlier records add up to `$3` bytes. */
   loadFirst: `
     SELECT name, hash, revision, due_ms, profile, fields,
       CASE WHEN sum(octet_length(record)) OVER (ORDER BY place) - octet_length(record) < $3::bigint THEN record END AS record
@@ -80,7 +83,7 @@ export const SQL: Readonly<Record<Statement, string>> = {
   scanIndex: selectEntries("ASC"),
   scanIndexReversed: selectEntries("DESC"),
   countIndex: `SELECT count(*) AS n FROM (SELECT 1 FROM ${ENTRIES} ORDER BY entry LIMIT $4) found`,
-  /** From `$4` on, {@link columnsOf} and {@link entryColumnsOf} the agents. */
+  /** The parameters from `$4` on are the results of {@link columnsOf} and {@link entryColumnsOf}. */
   reindex: `
     WITH owned AS (${OWNED}),
     given AS (${GIVEN}),
@@ -104,7 +107,10 @@ export const SQL: Readonly<Record<Statement, string>> = {
   counts: `
     SELECT kind, sum(agents) AS agents FROM ${AGENTS}.counts WHERE space = ${SPACE}
     GROUP BY kind HAVING sum(agents) > 0`,
-  /** From `$4` on, the parameters are {@link saveColumnsOf} the agents. `xmax` is 0 in a row that was inserted. */
+  /**
+   * The parameters from `$4` on are the result of {@link saveColumnsOf}. `xmax` is 0 in a row that was inserted rather
+   * than updated.
+   */
   save: `
     WITH owned AS (${OWNED}),
     given AS (${GIVEN}),
@@ -147,7 +153,10 @@ export const SQL: Readonly<Record<Statement, string>> = {
       WHERE change <> 0 GROUP BY space, sector, kind
       ON CONFLICT (space, sector, kind) DO UPDATE SET agents = c.agents + excluded.agents)
     SELECT sector FROM owned`,
-  /** From `$2` on, {@link columnsOf} the records, the expected ones, and their entries. Returns the names that were swapped. */
+  /**
+   * The parameters from `$2` on are {@link columnsOf} the new records, then the expected records, then the index
+   * entries. Returns the names that were swapped.
+   */
   swap: `
     WITH given AS (
       SELECT ${SPACE} AS space, g.*
@@ -181,13 +190,16 @@ export const SQL: Readonly<Record<Statement, string>> = {
       ON CONFLICT (space, name, revision) DO UPDATE SET body = excluded.body)
     SELECT sector FROM owned`,
   fence: `SELECT token FROM ${AGENTS}.fences WHERE space = ${SPACE} AND sector = $2`,
-  /** Replaces the token `$4`, or none, of the sector `$2` with `$3`. */
+  /** Sets the fence token of sector `$2` to `$3`, if the sector has the token `$4` or has none. */
   moveFence: `
     INSERT INTO ${AGENTS}.fences AS f VALUES (${SPACE}, $2, $3)
     ON CONFLICT (space, sector) DO UPDATE SET token = excluded.token WHERE f.token = $4
     RETURNING sector`,
   lockSpace: "SELECT pg_advisory_xact_lock(hashtextextended('mesh-30k agents/' || $1, 30))",
-  /** `cut` names the cut whose agents the space has, until the first write. */
+  /**
+   * Describes the mesh's current space. `cut` names the mesh snapshot from which the space was filled, until the first
+   * write clears it.
+   */
   space: `
     SELECT cut, EXISTS (SELECT 1 FROM ${AGENTS}.agents WHERE space = s.id)
       OR EXISTS (SELECT 1 FROM ${AGENTS}.bodies WHERE space = s.id) AS is_used
@@ -217,7 +229,7 @@ export function columnsOf(agents: readonly StoredAgent[], sectors: number): PgVa
   ];
 }
 
-/** The names and the index entries of the agents. */
+/** Two parallel arrays with one element per index entry: the agent's name, and the entry. */
 export function entryColumnsOf(agents: readonly StoredAgent[]): PgValue[] {
   const all = agents.flatMap(({ name, fields }) =>
     entriesOf(name, fields).map((entry) => ({ name, entry })),
@@ -225,7 +237,10 @@ export function entryColumnsOf(agents: readonly StoredAgent[]): PgValue[] {
   return [all.map(({ name }) => Buffer.from(name)), all.map(({ entry }) => blobOf(entry))];
 }
 
-/** The parameters of `SQL.save`: the agents, their index entries, their row writes, and those that lose all earlier rows. */
+/**
+ * The parameters of `SQL.save`: the agents, their index entries, their row writes, and the names of agents whose
+ * earlier rows are all deleted.
+ */
 export function saveColumnsOf(agents: readonly StoredAgent[], sectors: number): PgValue[] {
   const writes = agents.flatMap(({ name, rows }) =>
     [...readWrites(rows)].map(([key, value]) => ({ name, key, value })),

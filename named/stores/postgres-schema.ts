@@ -52,7 +52,10 @@ const FIRST = `
   );
 `;
 
-/** The grant is for a database that already has the writer role. */
+/**
+ * The second migration, which adds table rows and the index. The grant applies if the database already has the writer
+ * role.
+ */
 const TABLES = `
   ALTER TABLE ${AGENTS}.agents ADD COLUMN fields BYTEA;
   CREATE TABLE ${AGENTS}.table_rows (

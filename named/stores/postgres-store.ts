@@ -48,7 +48,10 @@ const STATEMENT_MS = 60_000;
 const CLOSE_MS = 5_000;
 /** Agents in one page of a dump. */
 const PAGE = 512;
-/** JIT compilation would outlast these statements. Due times must come back exactly. */
+/**
+ * Session settings. JIT compilation would take longer than these statements do, and due times must be returned without
+ * rounding.
+ */
 const SETTINGS = { jit: "off", extra_float_digits: 3 };
 
 type Query = (text: string, ...values: PgValue[]) => Promise<readonly PgRow[]>;
@@ -60,7 +63,10 @@ export interface PostgresStoreOptions {
   readonly sectors: number;
   /** For the temporary file of a dump. Without it, dumps stay in memory. */
   readonly directory?: string;
-  /** Whether other nodes could recover all that this node's journal has on disk. Otherwise `save` rejects. */
+  /**
+   * Whether other nodes could recover everything that this node's journal has on disk. While this is false, `save`
+   * rejects.
+   */
   readonly isCopied?: () => boolean;
 }
 
@@ -71,9 +77,9 @@ export interface PostgresStoreOptions {
 export class PostgresStore implements AgentStore, SharedStore {
   readonly #options: PostgresStoreOptions;
   readonly #pool: PgPool;
-  /** By sector. */
+  /** The fence token of each sector that this node has acquired. */
   readonly #tokens = new Map<number, string>();
-  /** Settles with the latest write. Later calls wait for it, so that they take effect in order. */
+  /** Runs writes one at a time. Reads wait for it too, so that all calls take effect in order. */
   readonly #writes = new SerialTasks();
   #hasWritten = false;
 
@@ -121,7 +127,8 @@ export class PostgresStore implements AgentStore, SharedStore {
   }
 
   async save(agents: readonly StoredAgent[]): Promise<readonly string[]> {
-    // The next holder of a sector continues from the copy, and would repeat calls whose effects are stored.
+    // The store must not get ahead of the journal's shared copy: a sector's next holder continues from that copy, and
+    // would repeat calls whose effects are already stored.
     if (this.#options.isCopied?.() === false)
       throw new MeshError(
         "MESH_STORE",
@@ -263,7 +270,8 @@ export class PostgresStore implements AgentStore, SharedStore {
     const token = randomUUID();
     return this.#session(async (query) => {
       const [fence] = await query(SQL.fence, sector);
-      // Between the read and the swap: a later holder's token is then never the one that is replaced.
+      // Check the lease after reading the token and before replacing it, so that a later holder's token is never the
+      // one replaced.
       if (!isLeased()) return false;
       const moved = await query(SQL.moveFence, sector, token, (fence?.token as string) ?? null);
       if (moved.length > 0) this.#tokens.set(sector, token);
@@ -288,7 +296,10 @@ export class PostgresStore implements AgentStore, SharedStore {
     return this.#session((query) => query(text, ...values));
   }
 
-  /** Resolves to the sectors that were written. It uses the tokens of now, not those of when its turn comes. */
+  /**
+   * Runs a fenced write, and resolves to the sectors that were written. It uses the fence tokens as of this call, even
+   * if it has to wait for earlier writes.
+   */
   #write(text: string, sectors: readonly number[], values: PgValue[]): Promise<Set<number>> {
     const held = [...new Set(sectors)].filter((sector) => this.#tokens.has(sector));
     const tokens = held.map((sector) => this.#tokens.get(sector) as string);

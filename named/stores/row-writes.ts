@@ -15,7 +15,7 @@ export type RowWrite = readonly [key: ByteString, value: Uint8Array | undefined]
 
 const HEADER_BYTES = 6;
 
-/** No writes. */
+/** The encoding of an empty list of writes. */
 export const KEEP_ROWS: Uint8Array = Uint8Array.of(0);
 /** The deletion of all rows. */
 export const CLEAR_ROWS: Uint8Array = Uint8Array.of(1);
@@ -25,7 +25,10 @@ export function sizeOfWrite(key: ByteString, value: Uint8Array | undefined): num
   return HEADER_BYTES + key.length + (value?.length ?? 0);
 }
 
-/** A copy of `encoded` with writes of other keys. It may share a pool's memory. */
+/**
+ * Returns a copy of `encoded` with `writes` appended. Their keys must not be in `encoded`. The result may be part of
+ * Node's Buffer pool.
+ */
 export function appendWrites(encoded: Uint8Array, writes: readonly RowWrite[]): Buffer {
   let at = encoded.length;
   const bytes = Buffer.allocUnsafe(writes.reduce((sum, each) => sum + sizeOfWrite(...each), at));
@@ -60,7 +63,7 @@ export function* readWrites(encoded: Uint8Array = KEEP_ROWS): Iterable<RowWrite>
 /** A store's page of rows ends with the row that reaches this many bytes of values. */
 export const PAGE_BYTES: number = 4 * 1024 * 1024;
 
-/** How many rows with values of these sizes make a page. */
+/** How many of the first rows fit in one page, given the sizes of their values in bytes. */
 export function pageLength(sizes: readonly number[]): number {
   let count = 0;
   for (let bytes = 0; count < sizes.length && bytes < PAGE_BYTES; count++) bytes += sizes[count];

@@ -6,7 +6,7 @@ import { byteStringOf } from "./ordered-keys.ts";
 import { appendWrites, KEEP_ROWS, type Row } from "./row-writes.ts";
 import type { AgentSize, StoredAgent, Swap } from "./store.ts";
 
-/** A blob in memory of its own, so that posting it to a thread does not copy a whole pool. */
+/** A blob with a dedicated ArrayBuffer, so that posting it to a thread does not copy a whole Buffer pool. */
 export function bytesOf(blob: unknown): Uint8Array {
   const bytes = blob instanceof Uint8Array ? blob : new Uint8Array(blob as ArrayBuffer);
   return bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
@@ -30,27 +30,30 @@ export function agentOfRow(name: string, row: Readonly<Record<string, unknown>>)
   };
 }
 
-/** A row that has an agent's name and size. */
+/** Converts a result row with an agent's name and size. */
 export function sizeOfRow({ name, bytes }: Readonly<Record<string, unknown>>): AgentSize {
   return { name: textOf(name), bytes: Number(bytes) };
 }
 
-/** A page of rows, encoded as writes, in memory of its own. */
+/** Encodes a page of rows as writes, in a dedicated ArrayBuffer. */
 export function pageOf(rows: readonly Row[]): Uint8Array {
   return bytesOf(appendWrites(KEEP_ROWS, rows));
 }
 
-/** The same for rows of `table_rows`. */
+/** Like {@link pageOf}, for result rows of the SQL table `table_rows`. */
 export function pageOfRows(rows: readonly Readonly<Record<string, unknown>>[]): Uint8Array {
   return pageOf(rows.map(({ key, value }) => [byteStringOf(key), bytesOf(value)]));
 }
 
-/** A row of `index_entries` that is joined with its agent. */
+/** Converts a result row of `index_entries` that is joined with its agent. */
 export function hitOfRow({ entry, name, fields }: Readonly<Record<string, unknown>>): IndexHit {
   return [byteStringOf(entry), textOf(name), textOf(fields)];
 }
 
-/** Whether each swap is the first of its name, and expects the record in `found`. */
+/**
+ * For each swap, whether it takes effect: it is the first swap of its name, and its `expected` equals the record in
+ * `found`.
+ */
 export function matchSwaps(
   swaps: readonly Swap[],
   found: readonly (Pick<StoredAgent, "record"> | undefined)[],
@@ -63,7 +66,7 @@ export function matchSwaps(
   });
 }
 
-/** Whether an agent is stored, with this record. */
+/** Whether `found` exists and has the same record as the given agent. */
 export function hasSameRecord({ record }: StoredAgent, found: StoredAgent | undefined): boolean {
   return record !== undefined && isSame(record, found?.record);
 }
@@ -85,7 +88,10 @@ export function agentOfSwap({ name, record, fields }: Swap): StoredAgent {
   };
 }
 
-/** The names [from, to) of a kind that follow `after`, in byte order. A semicolon follows the colon. */
+/**
+ * The range [from, to) of a kind's names after `after`. It ends at `kind;` because the semicolon follows the colon in
+ * byte order.
+ */
 export function kindRange(kind: string, after: string | undefined): [from: Buffer, to: Buffer] {
   return [Buffer.from(after === undefined ? `${kind}:` : `${after}\0`), Buffer.from(`${kind};`)];
 }

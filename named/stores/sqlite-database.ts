@@ -34,13 +34,18 @@ import type { AgentSize, DueAgent, DueQuery, StoredAgent, Swap } from "./store.t
 
 /** The file's format, in `PRAGMA user_version`. */
 const FORMAT = 1;
-/** Its format from the first row or index field on. Until then, earlier releases can read it. */
+/**
+ * The file's format once it has a table row or an index field. Until then it keeps format 1, which earlier releases can
+ * read.
+ */
 const FORMAT_WITH_TABLES = 2;
 /** SQLite's page cache, KiB: a thousandth of the memory, up to 4 MiB. It does not grow with the file. */
 const CACHE_KIB = Math.min(4 * 1024, Math.ceil(memoryLimitBytes() / 2 ** 20));
 /** The write-ahead log shrinks to this size after a large transaction, bytes. */
 const WAL_BYTES = 16 * 1024 * 1024;
-/** Free space that the file keeps for reuse while it is open, bytes: two of the largest states. */
+/**
+ * Free space that the file keeps for reuse while it is open, bytes. That is room for two states of the maximum size.
+ */
 const SPARE_BYTES = 32 * 1024 * 1024;
 /** Pages that one step returns to the file system. */
 const SHRINK_PAGES = 512;
@@ -48,7 +53,10 @@ const SHRINK_PAGES = 512;
 const INCREMENTAL = 2;
 
 const KIND = (row: string): string => `substr(${row}.name, 1, instr(${row}.name, x'3a') - 1)`;
-/** Names are UTF-8 in blobs, because a key may contain NUL. `kinds` keeps the counts, so that none needs a scan. */
+/**
+ * Names are UTF-8 in blobs, because a key may contain NUL. The table `kinds` counts the agents of each kind, so that
+ * counting needs no scan.
+ */
 const SCHEMA = `
   CREATE TABLE agents (
     name BLOB NOT NULL UNIQUE,
@@ -97,13 +105,16 @@ export interface SqliteFile {
 }
 
 /**
- * The agents' SQLite file. Its methods are those of `AgentStore`, but all but `dump` block, so it runs on its own thread. A write
- * is synced before it returns. They throw SQLite's errors, after which nothing of the call is written.
+ * The agents' SQLite file. Its methods are those of `AgentStore`, but they block (except `dump`), so it runs on a
+ * dedicated thread. A write is synced before it returns. A method that throws SQLite's error has written nothing.
  */
 export class SqliteAgents {
   readonly #path: string;
   readonly #db: SqliteDatabase;
-  /** Idle connections for dumps; undefined while the file is locked exclusively. libsql cannot close one before its thread ends. */
+  /**
+   * Idle connections for dumps; undefined while the file is locked exclusively. They are reused because libsql cannot
+   * close a connection before its thread ends.
+   */
   #readers: SqliteDatabase[] | undefined;
   #sql: SqliteDatabase["prepare"];
   readonly #filter: NameFilter;
@@ -114,7 +125,7 @@ export class SqliteAgents {
   constructor({ path, mayCreate, filter }: SqliteFile) {
     this.#path = path;
     this.#filter = new NameFilter(filter);
-    // Before SQLite sees an empty file, because it would delete that file's log.
+    // Check this before SQLite opens the file: for an empty file, SQLite would delete the write-ahead log.
     if (!mayCreate && !statSync(path, { throwIfNoEntry: false })?.size) throw new Error(NO_STORE);
     this.#db = openPrivateSqlite(path);
     this.#sql = cachedPrepare(this.#db);
@@ -137,7 +148,7 @@ export class SqliteAgents {
   }
 
   load(names: readonly string[], maxBytes?: number): (StoredAgent | undefined)[] {
-    // libsql takes a lone buffer for an object of named parameters, hence the limit.
+    // The `LIMIT ?` only adds a second parameter: libsql mistakes a single Buffer for an object of named parameters.
     const select = this.#sql(
       `SELECT hash, revision, due_ms, profile, record${this.#hasTables ? ", fields" : ""} FROM agents WHERE name = ? LIMIT ?`,
     );
@@ -289,12 +300,13 @@ export class SqliteAgents {
     return Object.fromEntries(rows.map((row) => [textOf(row.kind), Number(row.agents)]));
   }
 
-  /** Reads the file as it is now, while later calls go on. `fd` is as for {@link DumpWriter}. */
+  /** Dumps the file as it is now, while later calls continue. `fd` is the temporary file for {@link DumpWriter}. */
   async dump(fd: number | undefined): Promise<readonly DumpPart[]> {
     const writer = new DumpWriter(fd);
     const reader = this.#beginReading();
     try {
-      // Without a second connection, no call may come in between.
+      // Yield between steps only with a second connection. Without one, another call could change the file during the
+      // dump.
       for (const _ of dumpSteps(cachedPrepare(reader ?? this.#db), writer, this.#hasTables))
         if (reader !== undefined) await turnOfEventLoop();
       return writer.flush();
@@ -304,7 +316,10 @@ export class SqliteAgents {
     }
   }
 
-  /** A connection that sees no later write. Undefined on a full disk, because it needs the log's index in a file. */
+  /**
+   * A read connection that sees no later write. Undefined on a full disk, because a second connection needs the log's
+   * index in a file.
+   */
   #beginReading(): SqliteDatabase | undefined {
     try {
       if (this.#readers === undefined) {
@@ -328,13 +343,16 @@ export class SqliteAgents {
     }
   }
 
-  /** Returns some free pages to the file system, once they take more than `spareBytes`. True while more follow. */
+  /**
+   * Returns some free pages to the file system, once the free pages exceed `spareBytes`. Returns true if more steps are
+   * needed.
+   */
   shrinkStep(spareBytes: number = SPARE_BYTES): boolean {
     try {
       const free = this.#pragma("freelist_count");
       if (!this.#isShrinking && free * this.#pragma("page_size") <= spareBytes) return false;
       if (this.#pragma("auto_vacuum") !== INCREMENTAL) return false;
-      // It frees one page for each row that is read.
+      // Read all result rows, because the pragma frees only one page for each row that is read.
       this.#sql(`PRAGMA incremental_vacuum(${SHRINK_PAGES})`).all();
       this.#isShrinking = free > SHRINK_PAGES;
       if (!this.#isShrinking) this.#sql("PRAGMA wal_checkpoint(TRUNCATE)").get();
@@ -352,7 +370,10 @@ export class SqliteAgents {
       throw new Error("another process is reading it, so its log still has deleted values");
   }
 
-  /** A file of an earlier release can shrink only after it has been rewritten once. */
+  /**
+   * Rewrites a file from an earlier release if at least half of it is free. Such a file can shrink only after one
+   * rewrite.
+   */
   #convertIfMostlyFree(): void {
     if (this.#pragma("auto_vacuum") === INCREMENTAL) return;
     if (this.#pragma("freelist_count") * 2 < this.#pragma("page_count")) return;

@@ -32,7 +32,7 @@ export function selectRows(
   );
 }
 
-/** Gives `writer` all that the file has. It yields after each short step. */
+/** Writes the whole contents of the file to `writer`, and yields after each short step. */
 export function* dumpSteps(sql: Sql, writer: DumpWriter, hasTables: boolean): Generator<void> {
   for (const page of pagesOf(sql, "agents", "record")) {
     for (const row of page) {

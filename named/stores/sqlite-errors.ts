@@ -1,6 +1,6 @@
 import { MeshError } from "../../api/actor/errors.ts";
 
-/** The reason for a file that should have had the agents. */
+/** The error text for a store file that should contain agents, but is missing or empty. */
 export const NO_STORE = "it is missing or empty";
 
 /** MESH_JOURNAL_CORRUPT for {@link NO_STORE}, MESH_STORE_FULL on a full disk, and otherwise MESH_STORE. */

@@ -27,7 +27,7 @@ export async function openSqliteStore(
   path: string,
   mayCreate = true,
 ): Promise<Required<AgentStore>> {
-  /** The thread adds each name that it saves. */
+  /** A Bloom filter of stored names, to which the database thread adds each name that it saves. */
   const filter = new NameFilter();
   let thread: DatabaseThread | undefined;
   let closed: Promise<void> | undefined;
@@ -88,7 +88,7 @@ export async function openSqliteStore(
       return dumping;
     },
     async compact() {
-      // A dump keeps the log from being emptied.
+      // Wait for all dumps, because a running dump keeps the write-ahead log from being emptied.
       for (let awaited: typeof dumps; awaited !== dumps; await awaited) awaited = dumps;
       await method("compact")();
     },

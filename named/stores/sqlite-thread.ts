@@ -15,7 +15,7 @@ type Request = DatabaseRequest<keyof SqliteAgents | "connect">;
 
 if (parentPort === null) throw new Error("sqlite-thread.ts runs as a worker");
 const file = workerData as SqliteFile;
-/** Main's, and one for each worker. */
+/** The open ports: one to the main thread, and one to each worker. */
 const ports = new Set<MessagePort>();
 let agents: SqliteAgents | undefined;
 let shrinking: NodeJS.Immediate | undefined;
@@ -42,13 +42,13 @@ async function serve(port: MessagePort, { id, method, args }: Request): Promise<
   for (const each of ports) closePort(each);
 }
 
-/** One step at a time, so that requests come in between. */
+/** Shrinks the file one step at a time, so that requests are served between the steps. */
 function shrink(): void {
   shrinking = agents?.shrinkStep() ? setImmediate(shrink) : undefined;
 }
 
 function connect(port: MessagePort): void {
-  // What a worker asked before it died comes before anything that its successor asks.
+  // First serve what is queued on older ports, so that a dead worker's requests run before those of its replacement.
   for (const earlier of ports) {
     if (earlier === parentPort) continue;
     for (let next = receiveMessageOnPort(earlier); next; next = receiveMessageOnPort(earlier))

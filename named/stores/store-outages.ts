@@ -10,12 +10,18 @@ export function isOneWay({ view }: NamedThread, { slot }: AgentCell): boolean {
   return view.custody.kindOf(slot) === FrameKind.TELL;
 }
 
-/** Whether the agent's present turn waits while the store or the disk fails: it has no caller, or is a run. */
+/**
+ * Whether the agent's current turn waits for a failing store or disk instead of failing. It does if it has no caller,
+ * or is a run.
+ */
 export function waitsOutOutages(thread: NamedThread, cell: AgentCell): boolean {
   return cell.isDetached || isOneWay(thread, cell);
 }
 
-/** Uses the store during a turn, which gets its error unless it {@link waitsOutOutages}. */
+/**
+ * Runs `work` on the store during a turn. During an outage, `work` is retried if the turn {@link waitsOutOutages}, and
+ * otherwise rejects.
+ */
 export async function fromStore<T>(
   thread: NamedThread,
   cell: AgentCell,

@@ -5,7 +5,7 @@ import { DatabaseClient } from "../../platform/databases/database-thread.ts";
 import { type PackedAgents, packAgents, unpackAgents } from "./packed-agents.ts";
 import type { StoreAccess } from "./store.ts";
 
-/** Holds a usual batch with its profiles, bytes. */
+/** Size of the reused buffer for saving agents, bytes. It fits a typical batch with its profiles. */
 const BATCH_MEMORY_BYTES = 2 * 1024 * 1024;
 
 type Method = keyof StoreAccess;
@@ -48,14 +48,15 @@ export function bypassMain(callMain: StoreCall): StoreCall {
   };
 }
 
-/** The worker's end, over a function that calls {@link serveStore} on main. */
+/** A worker's proxy of the store. `call` sends each request, for example to {@link serveStore} on main. */
 export function remoteStore(call: StoreCall): StoreAccess {
   const method =
     (name: Method) =>
     (...args: unknown[]): Promise<never> =>
       call({ type: "store", method: name, args }) as Promise<never>;
-  // Copies would pile up on the store's thread until a full collection. And the first transfer of a buffer makes V8
-  // discard all of a thread's code that uses typed arrays, and check every later access.
+  // The shared buffer for the next batch; undefined while a save uses it. Copying each batch instead would pile up
+  // garbage on the store's thread. Transferring it would make V8 discard and slow down all of the thread's code that
+  // uses typed arrays.
   let idle: Uint8Array | undefined;
   return {
     load: method("load"),
@@ -63,7 +64,7 @@ export function remoteStore(call: StoreCall): StoreAccess {
       const memory = idle ?? new Uint8Array(new SharedArrayBuffer(BATCH_MEMORY_BYTES));
       idle = undefined;
       return method("save")(packAgents(agents, memory)).then((refused) => {
-        // Not after an error, when the store may still be reading.
+        // Reuse the buffer only after success. After an error, the store may still be reading it.
         idle = memory;
         return refused;
       });
@@ -80,11 +81,11 @@ export function remoteStore(call: StoreCall): StoreAccess {
   };
 }
 
-/** Main's end: carries out one request. */
+/** Carries out a worker's store request on the main thread. */
 export function serveStore(store: StoreAccess, { method, args }: StoreRequest): Promise<unknown> {
   if (method === "save") {
     const packed = args[0] as PackedAgents;
-    // A store may keep the records, and the worker reuses their memory.
+    // Copy the bytes, because a store may keep the records and the worker reuses their memory.
     return store.save(unpackAgents({ ...packed, bytes: packed.bytes.slice() }));
   }
   const serve = store[method];

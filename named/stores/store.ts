@@ -15,7 +15,7 @@ export interface StoredAgent {
   readonly dueMs: number | undefined;
   /** See `record.ts`. In {@link AgentStore.save}, undefined deletes the agent. */
   readonly record: Uint8Array | undefined;
-  /** Its learned timing: see `profiles.ts`. */
+  /** The agent's learned timing: see `profiles.ts`. */
   readonly profile: Uint8Array | undefined;
   /** Its index fields, as a JSON object of scalars. */
   readonly fields?: string | undefined;
@@ -26,7 +26,10 @@ export interface StoredAgent {
 /** No kind begins with this. Such names are the mesh's own records, such as the keys of devices. */
 export const RESERVED_PREFIX = "#";
 
-/** A compare-and-set of a record with a reserved name. Undefined stands for no record, in at most one field. */
+/**
+ * A compare-and-set of a record with a reserved name. An undefined `expected` creates the record, and an undefined
+ * `record` deletes it; they must not both be undefined.
+ */
 export interface Swap {
   readonly name: string;
   /** The index fields of the new record. */
@@ -35,7 +38,7 @@ export interface Swap {
   readonly record: Uint8Array | undefined;
 }
 
-/** What an agent takes in a store: its record, body and rows, bytes. */
+/** The bytes that an agent occupies in a store: its record, body and rows. */
 export interface AgentSize {
   readonly name: string;
   readonly bytes: number;
@@ -47,7 +50,7 @@ export interface DueAgent {
   readonly dueMs: number;
 }
 
-/** One page of that index, for the agents with `fromHash` ≤ hash < `toHash`. */
+/** A query for one page of the index of scheduled calls, limited to agents with `fromHash` ≤ hash < `toHash`. */
 export interface DueQuery {
   readonly fromHash: number;
   readonly toHash: number;
@@ -59,8 +62,8 @@ export interface DueQuery {
 /** The part of a store that workers use. Calls take effect in the order in which they are made. */
 export interface StoreAccess {
   /**
-   * The agents in the order of `names`; undefined for one that is not stored. With `maxBytes`, `names` must differ, and the
-   * result may end early once its records have that size. It always has the first agent.
+   * The agents in the order of `names`; undefined for one that is not stored. With `maxBytes`, the names must be
+   * distinct, and the result may end early once its records reach that size. It always includes the first agent.
    */
   load(names: readonly string[], maxBytes?: number): Promise<readonly (StoredAgent | undefined)[]>;
   /**
@@ -84,8 +87,8 @@ export interface StoreAccess {
   /** Agents with scheduled calls, by `dueMs` and then by name. */
   due(query: DueQuery): Promise<readonly DueAgent[]>;
   /**
-   * The memory of a `NameFilter` that has every stored name from now on; undefined if there are too many. Only a store
-   * that nobody else writes has this. The first call reads all names.
+   * The memory of a `NameFilter` that contains every stored name, now and later; undefined if there are too many names.
+   * Only a store with a single writer has this method. The first call reads all names.
    */
   nameFilter?(): Promise<SharedArrayBuffer | undefined>;
   /** A port to the store's own thread, if it has one. See `store-rpc.ts`. */
@@ -97,13 +100,13 @@ export interface StoreAccess {
  * never has a change that the journal lacks, except for a body that no record refers to yet.
  */
 export interface AgentStore extends StoreAccess {
-  /** The sizes of the agents that `names` lists. */
+  /** Like `names`, but with the size of each agent. */
   sizes(kind: string, after: string | undefined, limit: number): Promise<readonly AgentSize[]>;
   /** A range of the index: see `stores/index-entries.ts`. */
   scanIndex(range: KeyRange): Promise<readonly IndexHit[]>;
   /**
-   * Durably replaces each record that is as expected, and resolves to which were. Any node may, without a fence. Of
-   * several swaps of one name, at most the first takes effect.
+   * Durably replaces each record that equals its `expected`, and resolves to whether each swap took effect. Any node
+   * may call this, without a fence. Of several swaps of one name, at most the first takes effect.
    */
   swap(swaps: readonly Swap[]): Promise<readonly boolean[]>;
   /** All agents, rows and bodies as of this call. Rejects with MESH_STORE_TOO_LARGE if neither the disk nor 1 GiB of memory can hold them. */
@@ -115,7 +118,7 @@ export interface AgentStore extends StoreAccess {
 
 /** What the nodes of a mesh need of the store that they share. */
 export interface SharedStore extends Pick<AgentStore, "dump"> {
-  /** Why the database refuses this node new connections or its statements; undefined while it does not. */
+  /** The reason why the database is refusing this node's connections or statements; undefined while it accepts them. */
   readonly refusal?: string | undefined;
   /**
    * Makes this node the only writer of a sector, and fences off the previous one. Resolves with false if another node
@@ -125,8 +128,9 @@ export interface SharedStore extends Pick<AgentStore, "dump"> {
   /** Refuses this node's further writes to a sector. */
   release(sector: number): void;
   /**
-   * Sets all agents aside, and begins again with those of the cut of this name, or with none. Does nothing if another
-   * node has just done the same, or if `isWanted` is false once it is this node's turn.
+   * Archives all stored agents, and starts again with those in `dump`, which comes from the mesh snapshot named `cut`;
+   * without `cut`, starts empty. Does nothing if another node has just done the same, or if `isWanted` returns false
+   * once this node has the lock.
    */
   reset(cut: string | undefined, dump: Dump, isWanted: () => boolean): Promise<void>;
 }

@@ -21,14 +21,14 @@ export interface TableParts {
 export interface TableScope {
   readonly activation: Pick<Activation, "name" | "rows">;
   readonly rowWrites?: RowWrites | undefined;
-  /** With it, the table shows one commit instead of the latest. */
+  /** If set, the table shows this snapshot's commit instead of the latest one. */
   readonly snapshot?: RowSnapshot | undefined;
   writeRow?(key: ByteString, value: Uint8Array | undefined): void;
   /** Runs a read of the store, and decides whether to repeat one that fails. */
   readStore?<T>(read: () => Promise<T>): Promise<T>;
 }
 
-/** By table. Their names are declared in code, so there are few. */
+/** The encoded key prefix of each table name. Table names are declared in code, so this cache stays small. */
 const prefixes = new Map<string, ByteString>();
 
 function prefixOf(name: string): ByteString {
@@ -39,7 +39,9 @@ function prefixOf(name: string): ByteString {
   return prefix;
 }
 
-/** One table of a loaded agent. The runtime's own have names that begin with `#`, and need no declaration. */
+/**
+ * One table of a loaded agent. The runtime's internal tables have names that begin with `#`, and need no declaration.
+ */
 export class AgentTable<Key extends TableKey = TableKey, Value = unknown>
   implements Table<Key, Value>
 {

@@ -17,15 +17,21 @@ export type RowWrites = Map<ByteString, Uint8Array | undefined>;
  */
 export class PendingRows {
   readonly writes: RowWrites = new Map();
-  /** The record still carries writes that the store has taken. */
+  /**
+   * True if the record still carries writes that the store has saved since, so the next record must be encoded from
+   * scratch.
+   */
   isTrimmed = false;
-  /** The agent was destroyed, and the store may still have more of its rows than one transaction should delete. */
+  /** The agent was destroyed, and the store may still have too many of its rows to delete in one transaction. */
   hasStaleRows = false;
-  /** The same as {@link isTrimmed} for the latest result of {@link encodeWith}, whose commit may have had to wait. */
+  /**
+   * The value of {@link isTrimmed} once the latest result of {@link encodeWith} commits. A save may finish before that
+   * commit.
+   */
   #isNextTrimmed = false;
   /** By key, the revision that wrote it. */
   readonly #revisions = new Map<ByteString, number>();
-  /** The revision that deleted all earlier rows, until the store has it. */
+  /** The revision that deleted all earlier rows; undefined once the store has saved that revision. */
   #replacedIn: number | undefined;
 
   /** `encoded` are the writes in the record of this revision. */
@@ -40,7 +46,10 @@ export class PendingRows {
     return this.#replacedIn !== undefined;
   }
 
-  /** The writes for the next record. `encoded` are those in the present one. */
+  /**
+   * Encodes the writes for the next record: the pending ones plus `next`. `encoded` is the encoded writes in the
+   * current record.
+   */
   encodeWith(encoded: Uint8Array | undefined, next: RowWrites | undefined): Uint8Array {
     this.#isNextTrimmed = false;
     const all: RowWrite[] = [...(next ?? [])];
@@ -50,7 +59,7 @@ export class PendingRows {
     return appendWrites(this.isComplete ? CLEAR_ROWS : KEEP_ROWS, all);
   }
 
-  /** Takes the writes of a commit. */
+  /** Adds the writes of a commit to the pending writes. */
   add(writes: Iterable<RowWrite>, revision: number): void {
     this.isTrimmed = this.#isNextTrimmed;
     for (const [key, value] of writes) {

@@ -5,9 +5,12 @@ import { appendWrites, CLEAR_ROWS } from "../stores/row-writes.ts";
 import type { Transaction } from "../transaction.ts";
 import { PendingRows } from "./pending-rows.ts";
 
-/** Pending writes move to the store above this size, because every commit copies them, bytes. */
+/**
+ * When an agent's unsaved row writes exceed this many bytes, they are saved to the store, because every commit copies
+ * them.
+ */
 const SAVE_BYTES = 2048;
-/** Limit on them while the store takes none, bytes. */
+/** Maximum bytes of unsaved rows for one agent while the store is unavailable. */
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 
 /** The row writes in a transaction's record; undefined if the agent has never had rows. Throws MESH_STORE. */
@@ -27,7 +30,9 @@ export function nextRows({
   throw new MeshError("MESH_STORE", text);
 }
 
-/** Makes the writes of a committed transaction pending. Returns whether it is time to save the agent. */
+/**
+ * Adds a committed transaction's row writes to the agent's unsaved rows. Returns whether the agent should be saved now.
+ */
 export function adoptWrites(
   { activation, rowWrites, isDestroying, leavesAbsentRecord }: Transaction,
   record: Buffer,

@@ -11,8 +11,8 @@ const PAGE_ROWS = 4096;
 const MAX_LIST_BYTES = 64 * 1024 * 1024;
 
 /**
- * A range of an agent's rows: those in the store, overlaid with its pending writes and then with `own`. Rejects with
- * MESH_STORE or MESH_TABLE_LIMIT.
+ * A range of an agent's rows: those in the store, overlaid with the agent's unsaved writes and then with `own`, the
+ * running action's writes. Rejects with MESH_STORE or MESH_TABLE_LIMIT.
  */
 export async function readRows(
   store: StoreAccess,
@@ -21,7 +21,7 @@ export async function readRows(
   own?: RowWrites,
 ): Promise<Row[]> {
   const { from, to, reverse, limit } = range;
-  // Copied before the store is read, because a save removes them meanwhile.
+  // Copy the unsaved writes before reading the store, because a save may remove them during the read.
   const overlay: RowWrites = new Map();
   for (const writes of [pending?.writes, own])
     for (const [key, value] of writes ?? []) if (key >= from && key < to) overlay.set(key, value);

@@ -10,7 +10,10 @@ import { storedRow, storedRows } from "./row-reader.ts";
 export class RowSnapshot {
   readonly name: string;
   readonly revision: number;
-  /** The writes that the store lacked then, and the earlier values of the rows that it has overwritten since. */
+  /**
+   * Values that override the store's: the writes that were unsaved at that commit, and the old values of rows saved
+   * since.
+   */
   readonly overlay: RowWrites;
   /** The store is not read, because the overlay has all rows. */
   readonly isComplete: boolean;
@@ -26,7 +29,7 @@ export class RowSnapshot {
     this.isComplete = rows?.isComplete !== false;
   }
 
-  /** Rejects with MESH_STORE. */
+  /** The value of a row; undefined if there is none. Rejects with MESH_STORE. */
   async get(key: ByteString): Promise<Uint8Array | undefined> {
     if (this.isComplete || this.overlay.has(key)) return this.overlay.get(key);
     const stored = await storedRow(this.#store, this.name, key);
@@ -45,7 +48,7 @@ export class RowSnapshot {
         : await storedRows(this.#store, this.name, { ...range, limit: wanted });
       const rows = new Map<ByteString, Uint8Array | undefined>(stored);
       const present = stored.filter(([key]) => !this.overlay.has(key) || this.overlay.get(key));
-      // Rows that were added meanwhile have taken the places of some that belong in the list.
+      // Read again if rows that were added to the store meanwhile have displaced rows that belong in the list.
       if (stored.length === wanted && present.length < limit) continue;
       for (const [key, value] of this.overlay) if (key >= from && key < to) rows.set(key, value);
       return ([...rows].filter(([, value]) => value !== undefined) as Row[])
@@ -55,10 +58,13 @@ export class RowSnapshot {
   }
 }
 
-/** The open snapshots of one worker. The store has only the latest rows, so a save first gives them what it overwrites. */
+/**
+ * The open row snapshots of one worker. The store keeps only the latest rows, so before each save the old values are
+ * copied into the snapshots.
+ */
 export class RowSnapshots {
   readonly #store: StoreAccess;
-  /** By agent, those that read the store. */
+  /** By agent: the open snapshots that depend on the store. */
   readonly #open = new Map<string, Set<RowSnapshot>>();
 
   constructor(store: StoreAccess) {
@@ -77,13 +83,19 @@ export class RowSnapshots {
     if (open?.delete(snapshot) && open.size === 0) this.#open.delete(snapshot.name);
   }
 
-  /** Call it before the rows of an agent are deleted, or without a name when other nodes may change any. */
+  /**
+   * Marks an agent's open snapshots as lost. Call it before the agent's rows are deleted, or without a name when other
+   * nodes may change any agent's rows.
+   */
   lose(name?: string): void {
     for (const open of name === undefined ? this.#open.values() : [this.#open.get(name)])
       for (const snapshot of open ?? []) snapshot.isLost = true;
   }
 
-  /** Call it before the store gets these agents. Rejects with MESH_STORE. */
+  /**
+   * Copies into open snapshots the rows that saving these agents will overwrite. Call it before the save. Rejects with
+   * MESH_STORE.
+   */
   async preserve(agents: Iterable<StoredAgent>): Promise<void> {
     if (this.#open.size === 0) return;
     for (const { name, revision, record, rows } of agents) {

@@ -6,8 +6,9 @@ import type { StoreAccess } from "../stores/store.ts";
 const PAGE_ROWS = 1024;
 
 /**
- * Deletes a page of the stored rows of an agent whose destruction is on disk, unless the store's own deletion can take the
- * rest. Resolves to whether more may remain. Rejects with the store's error.
+ * Deletes one page of the stored rows of an agent whose destruction is on disk. Does nothing if less than a page is
+ * left, because deleting the agent removes that. Resolves to whether more rows may remain. Rejects with the store's
+ * error.
  */
 export async function deleteStaleRows(store: StoreAccess, name: string): Promise<boolean> {
   const page = await store.rows(name, {

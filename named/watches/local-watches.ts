@@ -24,7 +24,7 @@ export class LocalWatches {
   readonly #port: () => WatchPort;
   readonly #later: Scheduler;
   readonly #codec = new StateCodec();
-  /** For each watch, what opens it at the hub. */
+  /** For each open watch, the function that registers it with the `WatchHub`. */
   readonly #open = new Map<LiveValue, () => void>();
 
   constructor(port: () => WatchPort, later: Scheduler) {
@@ -50,7 +50,7 @@ export class LocalWatches {
     );
   }
 
-  /** Opens the watches again, at the hub of a test mesh's next process. */
+  /** Registers all open watches again. A test mesh calls this after a simulated restart. */
   reopen(): void {
     for (const [live, open] of this.#open) {
       try {

@@ -1,18 +1,25 @@
 /**
- * What hubs and workers say about watches. A worker only tells a hub that an agent has changed, once. The hub then asks
- * with a `WatchRequest`, one at a time, so the commits in between are merged and no value goes back.
+ * The messages between hubs and workers about watches. A hub is a node's main thread, where watchers listen. A worker
+ * only notifies a hub, once, that an agent has changed. The hub then sends a `WatchRequest`, one at a time, so several
+ * commits merge into one update and a watcher never returns to an older value.
  */
 import type { ErrorReply, LargeReply } from "../../api/named/call.ts";
 
-/** A hub asks at least this often, which also repairs a lost notice, ms. */
+/** A hub asks the worker at least this often, ms, which also makes up for a lost notice. */
 export const RENEW_MS = 10_000;
 /** The longest that a watched read may await, ms. */
 export const READ_MS = 10_000;
 
-/** One evaluation of a read, which several watchers may share. It has its encoded edits or its error if it has changed. */
+/**
+ * A view: one evaluation of a read, which several watchers may share. `edits` or `error` is set only if the result has
+ * changed.
+ */
 export interface ViewReport {
   readonly id: number;
-  /** From no value, if the view is new or has had an error. */
+  /**
+   * The encoded edits to the view's previous value. They contain the whole value if the view is new or last had an
+   * error.
+   */
   readonly edits?: Uint8Array;
   readonly error?: ErrorReply;
 }
@@ -21,7 +28,7 @@ export interface ViewReport {
 export interface WatchReport {
   /** All views that are in use. */
   readonly views: readonly ViewReport[];
-  /** The watchers that have a new view. */
+  /** The watchers that now use a different view, each with that view's id. */
   readonly moved: readonly (readonly [watcher: number, view: number])[];
   /** The watchers that the kind's `allow` has refused, and that the worker has forgotten. */
   readonly refused: readonly number[];

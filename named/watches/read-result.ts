@@ -2,7 +2,10 @@ import type { WatchedResult } from "../../api/named/client-port.ts";
 import { applyFrozen, type Edit, EditType } from "../../api/protocol/edits.ts";
 import { diffValues } from "../../api/protocol/value-diff.ts";
 
-/** One result of a watched read at a hub. It never changes, and shares its parts with the one before. */
+/**
+ * One result of a watched read, on the main thread. It is immutable, and shares unchanged parts with the previous
+ * result.
+ */
 export class ReadResult implements WatchedResult {
   readonly value: unknown;
   readonly #whole: readonly Edit[];

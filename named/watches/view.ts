@@ -16,7 +16,7 @@ const NO_VALUE = Symbol("no value");
 
 /** The `ctx` of a watched read. */
 export class WatchContext extends SnapshotContext {
-  /** The read has asked for its caller, so other users cannot share its result. */
+  /** The read has used `ctx.caller`, so other users cannot share its result. */
   isPersonal = false;
   hasReadProgress = false;
   /** The read has used `ctx.local` or `ctx.clock`, which change without a commit. */
@@ -54,14 +54,17 @@ export class WatchContext extends SnapshotContext {
   }
 }
 
-/** The result of a read as one hub has it. */
+/**
+ * A worker's record of the last result of a read that it sent to one hub (a node's main thread). New results are sent
+ * as edits to it.
+ */
 export class WatchView {
   readonly id: number;
-  /** It has failed for a reason that may pass without a commit. */
+  /** The read has failed for a reason that may go away without a commit, such as a store outage. */
   isTroubled = false;
-  /** Its latest read has used `ctx.progress`. Any other need not run again when only that changes. */
+  /** The latest read has used `ctx.progress`. If not, it need not run again when only the progress changes. */
   showsProgress = false;
-  /** See {@link WatchContext.isVolatile}. It runs again whenever the hub asks. */
+  /** See {@link WatchContext.isVolatile}. A volatile read runs again at each request of the hub. */
   isVolatile = false;
   readonly #thread: NamedThread;
   readonly #sendsAppends: boolean;
@@ -74,7 +77,7 @@ export class WatchView {
     this.id = id;
   }
 
-  /** What the hub needs to have this result. */
+  /** Records a new result, and returns the report that brings the hub up to date. */
   succeed(result: unknown): ViewReport {
     try {
       if (isRefusal(result)) throw result;
@@ -90,7 +93,7 @@ export class WatchView {
     }
   }
 
-  /** The same for an error. */
+  /** Records an error, and returns a report that contains it unless the hub already has the same error. */
   fail(thrown: unknown): ViewReport {
     const error = errorReply(thrown, Number.POSITIVE_INFINITY);
     const { name, code, message = String(thrown) } = Object(thrown);

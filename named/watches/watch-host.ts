@@ -26,7 +26,7 @@ import {
 } from "./protocol.ts";
 import { WatchContext, WatchView } from "./view.ts";
 
-/** The watches of a hub that has not asked for one such period are dropped, ms. */
+/** A hub's watches are dropped if it sends no request for a whole period of this length, ms. */
 const EXPIRY_MS = 4 * RENEW_MS;
 /** Reads give the thread back to other work after this time, ms. */
 const SLICE_MS = 20;
@@ -50,17 +50,17 @@ interface Watcher {
   readonly id: number;
   readonly call: Call;
   readonly origin: CallOrigin;
-  /** The encodings of the two. */
+  /** The encoded `call` and `origin`, as strings for grouping equal watchers. */
   readonly callKey: string;
   readonly userKey: string;
-  /** Undefined until it has been evaluated. */
+  /** The view that has this watcher's result; undefined until its read has run. */
   view: WatchView | undefined;
 }
 
-/** The watches that one hub has of one agent. */
+/** The watches that one hub (a node's main thread) has of one agent. */
 class HubWatches {
   readonly watchers = new Map<number, Watcher>();
-  /** By the key of the call, followed by that of the user if the read asks for its caller. */
+  /** The views, by `callKey`. If a read uses `ctx.caller`, its key is `callKey` followed by `userKey`. */
   views = new Map<string, WatchView>();
   lastView = 0;
   /** The id of the hub's latest request. */
@@ -68,7 +68,7 @@ class HubWatches {
   isUsed = true;
   /** The agent has committed since the last evaluation began, and the hub has been told. */
   hasChanged = false;
-  /** The same for a change of `ctx.progress` or `ctx.local`. */
+  /** `ctx.progress` or `ctx.local` has changed since the last evaluation began, and the hub has been told. */
   hasNewProgress = false;
   /** One of its reads has used `ctx.local`. */
   readsLocal = false;
@@ -77,7 +77,10 @@ class HubWatches {
   readsAppends = false;
 }
 
-/** A worker's end of watches. They are kept by name and only in memory, so they neither create an agent nor keep it loaded. */
+/**
+ * Evaluates watched reads on a worker. Watches are kept by agent name and only in memory, so they neither create an
+ * agent nor keep it loaded.
+ */
 export class WatchHost {
   readonly #parts: WatchParts;
   /** By agent and hub. */
@@ -118,7 +121,7 @@ export class WatchHost {
   async answer(request: WatchRequest): Promise<WatchReply> {
     const { thread, directory, results, callMain } = this.#parts;
     const { agent } = request;
-    // Not within the cycle that has brought the request.
+    // Wait, so that this does not run inside the cycle that delivered the request.
     await thawed(thread);
     const sector = sectorOfName(agent, thread.view.topology.sectors);
     if (!directory.isOpen(sector)) throw new Error("the sector is moving");
@@ -157,7 +160,10 @@ export class WatchHost {
     );
   }
 
-  /** The feature of a newly watched read that this node's code lacks, if there is one. */
+  /**
+   * If a newly watched read is missing from this node's code, the feature name with which to ask for a node that has
+   * it.
+   */
   #missingRead(agent: string, { watchers, hasNewWatchers }: HubWatches): string | undefined {
     const kind = hasNewWatchers ? this.#parts.catalog.find(kindOfName(agent)) : undefined;
     if (kind === undefined) return undefined;
@@ -167,7 +173,9 @@ export class WatchHost {
     return undefined;
   }
 
-  /** Sends the hubs after a sector that leaves, and forgets its watches. */
+  /**
+   * Forgets the watches of a sector that moves away, and notifies their hubs so that they ask the sector's new host.
+   */
   release(sector: number): void {
     const { sectors } = this.#parts.thread.view.topology;
     for (const agent of this.#agents.keys()) {
@@ -177,7 +185,10 @@ export class WatchHost {
     }
   }
 
-  /** Undefined if the worker does not have what the hub has told it before. */
+  /**
+   * Applies a request's added and removed watchers. Returns undefined if this worker has not seen the hub's previous
+   * request.
+   */
   #register(request: WatchRequest): HubWatches | undefined {
     const { agent, hub, id, after, added, removed } = request;
     const { codec } = this.#parts;
@@ -236,10 +247,13 @@ export class WatchHost {
     watches.views = new Map([...earlier].filter(([, view]) => isCurrent(view)));
     const views: ViewReport[] = Array.from(watches.views.values(), ({ id }) => ({ id }));
     const moved: [number, number][] = [];
-    /** Runs the read for the first of watchers with equal arguments. Returns those that cannot share its result. */
+    /**
+     * Runs the read once for a group of watchers with equal arguments. Returns the watchers that cannot share the
+     * result, because it depends on the user.
+     */
     const share = async (given: readonly Watcher[]): Promise<Watcher[]> => {
       while (thread.ports.clock.nowMs() > this.#sliceEndMs) await this.#nextSlice();
-      // The rule is asked about the commit that the read sees.
+      // If the agent has committed meanwhile, check `allow` again, so that the rule and the read see the same commit.
       if (directory.find(activation.name) !== activation)
         throw new Error("the agent has restarted");
       if (activation.revision !== checkedRevision) {
@@ -256,7 +270,8 @@ export class WatchHost {
       let outcome = this.#read(ctx, activation, call);
       if (outcome instanceof Promise) outcome = await outcome;
       if ("result" in outcome && outcome.result === COMMIT_LOST) return share(group);
-      // A read that asks for one user's identity may, after a commit, not ask for the next one's.
+      // Also add the user if the plain key is taken: a read may use `ctx.caller` for one user and, after a commit, not
+      // for the next.
       const key = ctx.isPersonal || watches.views.has(callKey) ? callKey + userKey : callKey;
       const view =
         earlier.get(key) ?? new WatchView(thread, ++watches.lastView, watches.readsAppends);

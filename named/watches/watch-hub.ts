@@ -15,9 +15,11 @@ import { userOf } from "../users.ts";
 import { READ_MS, type WatchReply } from "./protocol.ts";
 import { WatchedAgent, type WatchMember } from "./watched-agent.ts";
 
-/** The watches of one agent on one node, and the encoded name, arguments and user of each, bytes. */
+/**
+ * Maximum watches of one agent on one node, and maximum encoded bytes of one watch's action name, arguments and user.
+ */
 const [MAX_WATCHES, MAX_WATCH_BYTES] = [100_000, 16 * 1024];
-/** What a request has besides its watchers, bytes. */
+/** Bytes reserved in a request for everything other than its watchers. */
 const REQUEST_BYTES = 768;
 const REQUEST_MS = READ_MS + 2000;
 
@@ -25,7 +27,7 @@ const REQUEST_MS = READ_MS + 2000;
 export interface WatchHubParts extends MainParts {
   /** The id by which workers know this hub. */
   hubId(): string;
-  /** The `ListHub`, which shares this hub's notices and its end. */
+  /** The `ListHub` of watched queries. This hub forwards notices to it, and closes it. */
   readonly lists: {
     kinds(): string[];
     refresh(link?: number): void;
@@ -52,7 +54,9 @@ export class WatchHub {
     return ++this.#lastId;
   }
 
-  /** Resolves with a reply whose report has been fetched. */
+  /**
+   * Sends a request to the agent's worker, and resolves with the reply once any large report in it has been fetched.
+   */
   async ask(request: Omit<WatchRequest, "verb" | "hub">): Promise<WatchReply> {
     const { main, fetchResult, hubId } = this.parts;
     const target = coordinatorOfName(main.thread.view.topology, request.agent);
@@ -79,7 +83,7 @@ export class WatchHub {
     return resultOf(answer as never, [agent, "its load"]);
   }
 
-  /** The agent has no watchers any more, and its worker has been told. */
+  /** Forgets an agent. Called once it has no watchers left and its worker has been told. */
   onIdle(agent: string): void {
     this.#agents.delete(agent);
   }

@@ -12,28 +12,31 @@ import type { WatchHub } from "./watch-hub.ts";
 
 const RETRY = { firstMs: 20, mostMs: 2000 };
 const LOAD_POLL = { firstMs: 2, mostMs: 250 };
-/** An outage becomes the watchers' error when it has lasted this long, ms. */
+/** An outage is reported to the watchers as an error once it has lasted this long, ms. */
 const PATIENCE_MS = 20_000;
-/** A read may be what kills its worker. After this many restarts during a request, the next waits long. */
+/**
+ * A watched read may be what crashes its worker. After this many restarts during requests, retries back off by
+ * `AFTER_RESTARTS`.
+ */
 const MAX_RESTARTS = 3;
 const AFTER_RESTARTS = { firstMs: 10_000, mostMs: 600_000 };
-/** What a watcher's id and the headers of its parts take in a request, bytes. */
+/** Bytes that a watcher needs in a request in addition to its call and origin: its id and their headers. */
 const ENTRY_BYTES = 24;
 
 type News = Pick<WatchRequest, "added" | "removed">;
 
-/** One watch at its hub. */
+/** One watch, as the main thread keeps it. */
 export interface WatchMember {
   readonly id: number;
-  /** The session whose calls wait for it. */
+  /** The client's session. Answers to that session's calls are held back until this watch shows their changes. */
   readonly session: string;
   readonly action: string;
-  /** Encoded. */
+  /** The encoded call of the read, and the encoded user. */
   readonly call: Uint8Array;
   readonly origin: Uint8Array;
   readonly listener: WatchListener;
   view: number | undefined;
-  /** What its listener got last. */
+  /** The result or error that the listener got last. */
   shown: ReadResult | Error | undefined;
 }
 
@@ -44,17 +47,17 @@ export class WatchedAgent {
   readonly #hub: WatchHub;
   /** The number of watches of each session. */
   readonly #sessions = new Map<string, number>();
-  /** What the worker has not been told yet. */
+  /** The added watchers, and the ids of removed ones, that the worker has not been told about yet. */
   #added = new Set<WatchMember>();
   #removed: number[] = [];
   #views = new Map<number, ReadResult | Error>();
-  /** The id of the last request that was answered; 0 makes the worker begin again. */
+  /** The id of the last request that was answered; 0 makes the worker discard its watchers and start again. */
   #after = 0;
-  /** Calls that wait for a request that begins after their answer. */
+  /** Resolvers for held-back answers. Each waits for a request that began after its answer arrived. */
   #waiting: (() => void)[] = [];
   #isDue = false;
   #isAsking = false;
-  /** What the watchers have been told of an outage. */
+  /** The error that the watchers were given for the current outage; undefined if there is none. */
   #outage: Error | undefined;
   #restarts = 0;
   /** Ends the present wait. */
@@ -65,7 +68,7 @@ export class WatchedAgent {
   constructor(agent: string, hub: WatchHub) {
     this.#agent = agent;
     this.#hub = hub;
-    // After the first watchers have been added.
+    // Start in a microtask, so that the first watchers have been added by then.
     queueMicrotask(() => void this.#run());
   }
 
@@ -150,7 +153,8 @@ export class WatchedAgent {
       if (reply.status === "changed") this.#take(reply.report as Uint8Array);
       else if (reply.status === "forgotten") this.#forgetWorker();
       else if (reply.status === "unloaded") {
-        // The load may wait behind a long action, which has loaded the agent by then.
+        // Keep polling during the load: the load call may wait behind a long action, although that action has already
+        // loaded the agent.
         loading ??= this.#hub.load(this.#agent).finally(() => {
           loading = undefined;
         });
@@ -165,7 +169,7 @@ export class WatchedAgent {
     this.#isDue ||= this.#waiting.length + this.#added.size + this.#removed.length > 0;
   }
 
-  /** As many of the watchers that have come and gone as fit one request. */
+  /** Removes and returns as many of the unreported added and removed watchers as fit in one request. */
   #takeNews(): News {
     const { roomBytes } = this.#hub;
     const removed = this.#removed.splice(0, roomBytes / ENTRY_BYTES);
@@ -226,7 +230,7 @@ export class WatchedAgent {
       if (member.view !== undefined) show(member, this.#views.get(member.view));
   }
 
-  /** The next request begins again, with all watchers. */
+  /** Assumes that the worker knows nothing, so that the next request sends all watchers again. */
   #forgetWorker(): void {
     this.#after = 0;
     this.#added = new Set(this.members.values());
@@ -246,7 +250,7 @@ export class WatchedAgent {
     for (const resolve of this.#waiting.splice(0, count)) resolve();
   }
 
-  /** Ends early when it is woken, or when `work` settles. */
+  /** Waits for `delayMs`, or until `#wake` is called or `work` settles. */
   #sleep(delayMs: number, work?: Promise<unknown>): Promise<unknown> {
     let cancel: () => void;
     return new Promise((resolve, reject) => {

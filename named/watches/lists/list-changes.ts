@@ -1,4 +1,7 @@
-/** Decides, on a worker, whether agents belong in lists. It neither activates them nor takes their turns. */
+/**
+ * Decides, on a worker, whether agents belong in lists (watched queries), without activating the agents or taking their
+ * turns.
+ */
 import { keyOfName, kindOfName } from "../../../api/named/name.ts";
 import { attempt } from "../../../coordination/primitives/values.ts";
 import { NO_ACTION, RuleScope } from "../../access/rule.ts";
@@ -14,21 +17,24 @@ import { pause } from "../../thread.ts";
 import type { WorkerParts } from "../../worker-parts.ts";
 import type { ListChange } from "./protocol.ts";
 
-/** Agents that are judged before the thread's other work gets its turn. */
+/** How many agents are checked before yielding to the thread's other work. */
 const BATCH = 256;
-/** The fields of an agent whose `index` fails, as the store has them. */
+/** The fields of an agent whose `index` function throws, matching what the store has for that agent. */
 export const NO_FIELDS = "{}";
 
-/** A list at a worker. */
+/** A list (a watched query), as a worker knows it. */
 export interface HostedList {
   readonly id: number;
   readonly conditions: readonly Condition[];
-  /** The kind's `allow` has to admit {@link user}. */
+  /** If true, an agent belongs in the list only if the kind's `allow` admits {@link user}. */
   readonly isRestricted: boolean;
   readonly user: unknown;
 }
 
-/** The present entry of each agent in each of its lists. Rejects with the store's error. */
+/**
+ * For each changed agent and each list that it concerns: the agent's current fields, or null if it does not belong
+ * there. Rejects with the store's error.
+ */
 export async function changesOf(
   parts: Pick<WorkerParts, "thread" | "codec" | "catalog" | "store" | "directory" | "progress">,
   changed: ReadonlyMap<string, ReadonlySet<HostedList>>,
@@ -44,7 +50,7 @@ export async function changesOf(
         key: keyOfName(name),
         name,
       };
-      // A state that cannot be read admits no user, as in `find`.
+      // An agent whose state cannot be read is left out of every list, as in `find`.
       const committed = attempt(() => committedOf(parts, agent, record));
       const json =
         committed && attempt(() => agent.kind.fields?.encode(committed.state), NO_FIELDS);
@@ -67,7 +73,10 @@ export async function changesOf(
   return changes;
 }
 
-/** Undefined if the agent does not exist. `stored` is its record, unless it is loaded. */
+/**
+ * An agent's committed state; undefined if the agent does not exist. `stored` supplies the record of an agent that is
+ * not loaded.
+ */
 function committedOf(
   parts: Pick<WorkerParts, "thread" | "codec" | "store" | "directory" | "progress">,
   { kind, name }: { readonly kind: KindEntry; readonly name: string },

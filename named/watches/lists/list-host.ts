@@ -17,9 +17,11 @@ import { changesOf, type HostedList, NO_FIELDS } from "./list-changes.ts";
 import type { ListDefinition, ListReply } from "./protocol.ts";
 import { WhereIndex } from "./where-index.ts";
 
-/** The lists of a hub that has not asked for one such period are dropped, ms. */
+/** A hub's lists are dropped if it sends no request for a whole period of this length, ms. */
 const EXPIRY_MS = 4 * RENEW_MS;
-/** Changed entries that wait for one hub. With more, it runs its queries again instead. */
+/**
+ * Maximum changed entries that wait for one hub. Beyond that the link is dropped, and the hub runs its queries again.
+ */
 const MAX_CHANGES = 200_000;
 const FORGOTTEN: ListReply = { status: "forgotten" };
 const NO_LISTS: readonly LinkedList[] = [];
@@ -39,12 +41,15 @@ interface LinkedList extends HostedList {
   readonly link: HubLink;
 }
 
-/** The lists that one hub has at this worker. */
+/** The lists (watched queries) that one hub has registered with this worker. A hub is a node's main thread. */
 interface HubLink {
   readonly hub: string;
   readonly id: number;
   readonly lists: Map<number, LinkedList>;
-  /** By agent, the lists that its commits since the last request concern. The hub has been told if there are any. */
+  /**
+   * By agent: the lists affected by its commits since the hub's last request. The hub is notified when the first is
+   * added.
+   */
   changed: Map<string, Set<LinkedList>>;
   changes: number;
   isUsed: boolean;
@@ -54,19 +59,22 @@ interface HubLink {
 interface Listing {
   /** The JSON of its index fields; undefined if it does not exist. */
   fields: string | undefined;
-  /** The lists that those match, as of {@link ListHost}'s `version`. */
+  /** The lists whose conditions `fields` meets. Valid while `version` equals that of the {@link ListHost}. */
   lists: readonly LinkedList[];
   version: number;
 }
 
-/** A worker's end of lists. A commit whose agent matches none costs a lookup if its fields change, and otherwise nothing. */
+/**
+ * Tracks, on a worker, which commits affect lists (watched queries). A commit of an agent in no list costs one lookup
+ * if its fields change, and otherwise nothing.
+ */
 export class ListHost {
   readonly #parts: ListHostParts;
-  /** By hub. */
+  /** The link of each hub, by hub id. */
   readonly #links = new Map<string, HubLink>();
-  /** By the index of a kind; undefined while it has no lists. */
+  /** The lists of each kind, by the kind's position; undefined while a kind has none. */
   readonly #indexes: (WhereIndex<LinkedList> | undefined)[] = [];
-  /** Grows when a list comes or goes. */
+  /** Incremented whenever a list is added or removed. */
   #version = 0;
   #isSweeping = false;
 
@@ -77,22 +85,27 @@ export class ListHost {
   /** Call it before a commit changes the record of an agent whose kind has an index. */
   beforeCommit(activation: Activation, kind: KindEntry): void {
     if (activation.listing !== undefined || this.#indexes[kind.index] === undefined) return;
-    // Not `activation.fields`: the store's may be those of earlier code.
+    // Compute the fields again, because `activation.fields` may come from the store and an earlier version of `index`.
     const fields = activation.exists ? committedFields(activation) : undefined;
     activation.listing = { fields, lists: NO_LISTS, version: -1 } satisfies Listing;
   }
 
-  /** Call it when that commit has been applied. `isChange`: it has a new record. */
+  /**
+   * Call it after the commit announced by {@link beforeCommit} has been applied. `isChange` says whether it made a new
+   * record.
+   */
   afterCommit({ activation, kind, hasState }: Transaction, isChange: boolean): void {
     const index = this.#indexes[kind.index];
     const listing = activation.listing as Listing | undefined;
     if (index === undefined || listing === undefined) {
       activation.listing = undefined;
-      // The first list has come while the commit waited, so the earlier fields are not known.
+      // The kind's first list was added while the commit waited. The earlier fields are unknown, so report the agent to
+      // every list.
       if (index !== undefined) this.#note(activation.name, index.items, false);
       return;
     }
-    // Only a commit of runs, or one that destroys the agent, can end its existence.
+    // Skip the costly `exists` for an agent without runs that existed before: only its destruction, which drops the
+    // record, can end it.
     const hadPlainCommit = listing.fields !== undefined && activation.runs === undefined;
     const exists = hadPlainCommit ? activation.record !== undefined : activation.exists;
     const known = hasState ? activation.fields : listing.fields;
@@ -108,7 +121,10 @@ export class ListHost {
     if (listing.lists.length > 0) this.#note(activation.name, listing.lists, false);
   }
 
-  /** With `onlyRestricted` the fields are the same, so only access can have changed. */
+  /**
+   * Marks an agent as changed in these lists. Pass `onlyRestricted` if its fields are the same, so that only access can
+   * have changed.
+   */
   #note(agent: string, lists: Iterable<LinkedList>, onlyRestricted: boolean): void {
     for (const list of lists) {
       if (onlyRestricted && !list.isRestricted) continue;
@@ -127,7 +143,7 @@ export class ListHost {
   /** Answers a hub. Rejects if the sector is not here, the store fails, or the commits cannot be confirmed. */
   async answer(request: ListRequest): Promise<ListReply> {
     const { thread, directory, catalog, codec, results, callMain } = this.#parts;
-    // Not within the cycle that has brought the request.
+    // Wait, so that this does not run inside the cycle that delivered the request.
     await thawed(thread);
     if (!directory.isOpen(request.sector)) throw new Error("the sector is moving");
     const link = this.#register(request);
@@ -152,7 +168,10 @@ export class ListHost {
     return { status: "linked", sectors, timedKinds, changes: fitted };
   }
 
-  /** Call it when a sector has come or left. The hubs then find out again which worker has which sectors. */
+  /**
+   * Call it when this worker has gained or lost a sector. It drops all links, so the hubs learn again which worker has
+   * which sectors.
+   */
   onSectorsChanged(): void {
     for (const link of this.#links.values()) {
       this.#tell(link);
@@ -160,7 +179,9 @@ export class ListHost {
     }
   }
 
-  /** Undefined if the worker does not have the link. */
+  /**
+   * Applies a request's added and removed lists, and returns its link; undefined if this worker does not know the link.
+   */
   #register({ hub, link: id, isNew, added, removed }: ListRequest): HubLink | undefined {
     const { codec, catalog } = this.#parts;
     let link = this.#links.get(hub);

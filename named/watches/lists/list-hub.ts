@@ -14,13 +14,16 @@ import { type LinkOwner, WorkerLink } from "./worker-link.ts";
 
 const DEFAULT_LIMIT = 100;
 const MAX_LIMIT = 1000;
-/** The lists of one node. */
+/** Maximum lists (watched queries) on one node. */
 const MAX_LISTS = 100_000;
-/** What a request has besides its lists, bytes. */
+/** Bytes reserved in a request for everything other than its lists. */
 const REQUEST_BYTES = 384;
-/** Queries that run at a time, as after a worker's restart, when all lists need theirs. */
+/** Maximum queries that run at a time. After a worker's restart, for example, every list needs its query run again. */
 const RUNNING_QUERIES = 16;
-/** The period in which a list is checked if its rule reads the clock, and what each open list adds beyond that, ms. */
+/**
+ * How often a list's query is rerun if its `allow` rule reads the clock, ms: the minimum period, and the period per
+ * open list if that is longer.
+ */
 const RECHECK_MS = 2000;
 const RECHECK_MS_PER_LIST = 20;
 
@@ -40,7 +43,10 @@ interface OpenList {
   readonly definition: Uint8Array;
 }
 
-/** The lists that are open on this node, on its main thread. It has a link to each worker of the mesh while there are any. */
+/**
+ * Keeps the lists (watched queries) of this node, on its main thread. While any list is open, it has a link to each
+ * worker of the mesh.
+ */
 export class ListHub implements LinkOwner, ListOwner {
   readonly parts: LinkOwner["parts"];
   readonly roomBytes: number;
@@ -89,7 +95,7 @@ export class ListHub implements LinkOwner, ListOwner {
     return Array.from(this.#lists.values(), ({ list }) => list.query.outline.name);
   }
 
-  /** A worker has changes for the link with this id; without one, any worker may have. */
+  /** Asks for changes over the link with this id, or over all links if `id` is undefined. */
   refresh(id?: number): void {
     for (const link of this.#links) if ((id ?? link.id) === link.id) link.refresh();
   }
@@ -113,7 +119,7 @@ export class ListHub implements LinkOwner, ListOwner {
       const text = "watchFind needs a newer mesh-30k on every node; finish the upgrade";
       throw new MeshError("MESH_UNSUPPORTED", text);
     }
-    // One worker at a time, because only its answer says which other sectors it has.
+    // Link one worker at a time, because only a worker's answer says which other sectors it has.
     for (let sector = this.#firstUnlinked(); sector !== undefined; sector = this.#firstUnlinked()) {
       this.#linking ??= this.#link(sector).finally(() => {
         this.#linking = undefined;
@@ -124,7 +130,7 @@ export class ListHub implements LinkOwner, ListOwner {
     await Promise.all(Array.from(this.#links, (link) => link.sync()));
   }
 
-  /** Undefined if every sector has a link, or none needs one. */
+  /** The first sector without a link; undefined if every sector has one, or no list is open. */
   #firstUnlinked(): number | undefined {
     const linked = new Set([...this.#links].flatMap((link) => link.sectors));
     let sector = 0;
@@ -163,7 +169,7 @@ export class ListHub implements LinkOwner, ListOwner {
   }
 }
 
-/** Throws InvalidOptionError, MESH_NO_INDEX or MESH_UNSUPPORTED. */
+/** Validates the arguments of `watchFind`. Throws InvalidOptionError, MESH_NO_INDEX or MESH_UNSUPPORTED. */
 function listQueryOf(
   outline: KindOutline,
   where: unknown,
@@ -180,7 +186,7 @@ function listQueryOf(
   checkOptions(options, RULES);
   const conditions = parseWhere(where);
   const { reverse = false, limit = DEFAULT_LIMIT } = options;
-  // A limit needs an order. This is the one in which `find` scans a single condition.
+  // A limit needs an order. Default to the first condition's field, as `find` does for a single condition.
   const orderBy =
     options.orderBy === undefined ? conditions[0]?.field : checkedField("orderBy", options.orderBy);
   const query = { kind, conditions, orderBy, reverse, after: cursorOf(options), signal: undefined };

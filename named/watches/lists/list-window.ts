@@ -2,7 +2,7 @@ import { firstAfter } from "../../../coordination/primitives/quantile.ts";
 import { type Found, positionOf, type Query } from "../../queries/index-scan.ts";
 import { type ByteString, utf8Of } from "../../stores/ordered-keys.ts";
 
-/** What decides the order of a list. Without `orderBy`, the keys do. */
+/** The options that determine the order of a list. Without `orderBy`, it is ordered by key. */
 export type ListOrder = Pick<Query, "orderBy" | "reverse" | "after">;
 
 interface Entry {
@@ -10,13 +10,15 @@ interface Entry {
   readonly position: ByteString;
 }
 
-/** The first matches of a query, in order. It has every match up to its end, and knows nothing beyond that. */
+/**
+ * The first matches of a query, in order. The window contains every match up to its end position, and none beyond it.
+ */
 export class ListWindow {
   readonly #order: ListOrder;
   readonly #capacity: number;
   readonly #entries: Entry[] = [];
   readonly #byKey = new Map<string, Entry>();
-  /** The last position that it covers; undefined if it has all matches. */
+  /** The last position that the window covers; undefined if it contains all matches. */
   #end: ByteString | undefined;
 
   /** `last` is where the scan of the index has stopped, unless it reached the end. */
@@ -42,7 +44,7 @@ export class ListWindow {
     this.#end = (this.#entries.at(-1) as Entry).position;
   }
 
-  /** Whether a match has its place in the window. */
+  /** Whether a match falls within the range that the window covers. */
   covers(found: Found): boolean {
     const { orderBy, after } = this.#order;
     if (orderBy !== undefined && !Object.hasOwn(found.fields, orderBy)) return false;

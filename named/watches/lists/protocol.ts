@@ -1,7 +1,8 @@
 /**
- * What hubs and workers say about lists, which are watched queries. A hub registers each list with every worker. A worker
- * notes the agents whose commits concern a list, and tells the hub once. The hub then asks for those agents' present
- * fields, one request at a time, so commits merge and no entry goes back.
+ * The messages between hubs and workers about lists, which are watched queries. A hub is a node's main thread, and
+ * registers each list with every worker. A worker notes the agents whose commits affect a list, and notifies the hub
+ * once. The hub then asks for those agents' current fields, one request at a time, so several commits merge into one
+ * update and no entry returns to an older value.
  */
 import type { LargeReply } from "../../../api/named/call.ts";
 import type { CallOrigin } from "../../../api/named/client-port.ts";

@@ -14,12 +14,15 @@ import { ListWindow } from "./list-window.ts";
 
 /** Matches that are kept beyond the limit, so that not every removal runs the query again. */
 const SPARE_MATCHES = 32;
-/** The most that a list keeps if its matches keep moving away while the query runs. */
+/**
+ * Maximum matches that a list keeps. Its capacity doubles, up to this, whenever too many matches leave it while its
+ * query runs.
+ */
 const MAX_CAPACITY = 16_384;
-/** Changes that wait for one list. With more, it runs its query again instead. */
+/** Maximum changes that wait for one list. Beyond that, the list runs its query again instead. */
 const MAX_PENDING = 100_000;
 const RETRY = { firstMs: 20, mostMs: 2000 };
-/** An outage becomes the watcher's error when it has lasted this long, ms. */
+/** An outage is reported to the watcher as an error once it has lasted this long, ms. */
 const PATIENCE_MS = 10_000;
 
 /** A valid watched query. */
@@ -35,23 +38,32 @@ export interface ListOwner {
   readonly parts: MainParts;
   /** Resolves when every worker has all lists, and the lists have been given all changes up to now. */
   sync(): Promise<void>;
-  /** Runs a query when few others are running. */
+  /** Runs a query, after waiting if too many others are running. */
   inTurn<T>(query: () => Promise<T>): Promise<T>;
-  /** The delay after which a user's list of this kind has to be checked although nothing has committed, ms. */
+  /**
+   * The delay after which a user's list of this kind must be rechecked without any commit, ms; undefined unless the
+   * kind's `allow` reads the clock.
+   */
   recheckMs(kind: string): number | undefined;
 }
 
-/** One list at its hub. It runs its query once, and then applies the workers' changes. */
+/**
+ * One list (watched query) on the main thread. It runs its query once, and then applies the changes that workers
+ * report.
+ */
 export class WatchedList {
   readonly query: ListQuery;
   readonly #owner: ListOwner;
   readonly #listener: WatchListener;
-  /** Undefined if the query has to run. */
+  /** The current matches; undefined if the query has to run. */
   #window: ListWindow | undefined;
   /** Grows whenever changes may have been missed. */
   #generation = 0;
   #capacity: number;
-  /** The changes that the window lacks: see `ListChange`. */
+  /**
+   * The changes not yet applied to the window: by key, the agent's fields as JSON, or null if it no longer belongs in
+   * the list.
+   */
   #pending = new Map<string, string | null>();
   #shown: ReadResult | undefined;
   #hasFailed = false;
@@ -136,8 +148,7 @@ export class WatchedList {
   }
 
   /**
-   * Runs the query. Whatever commits meanwhile is among the pending changes afterwards, at least as new as the query
-   * has seen it.
+   * Runs the query. Commits made meanwhile arrive as pending changes, which are at least as new as what the query saw.
    */
   async #load(): Promise<ListWindow> {
     const { parts } = this.#owner;
@@ -189,7 +200,7 @@ export class WatchedList {
     if (delayMs === undefined || this.#isClosed) return;
     this.#cancelRecheck ??= this.#owner.parts.later(delayMs, () => {
       this.#cancelRecheck = undefined;
-      // A query that is running is recent enough, and must get to its end.
+      // Do not restart a query that is running: it is recent enough, and restarting could keep it from ever finishing.
       if (this.#window !== undefined) this.invalidate();
     });
   }

@@ -13,7 +13,9 @@ interface Range<Item> {
   readonly from: ByteString;
   readonly to: ByteString;
   readonly item: Item;
-  /** The highest `to` of the ranges up to this one, by `from`. */
+  /**
+   * The highest `to` of this range and all earlier ones, in the order of `from`. It lets a backward search stop early.
+   */
   reach: ByteString;
 }
 
@@ -125,7 +127,10 @@ export class WhereIndex<Item extends Filter> {
     return this.#fields.find((index) => index.field === field);
   }
 
-  /** How many items ask for the same values already. Many lists share a status, and few an owner. */
+  /**
+   * How many items are already filed under this condition's values. The least shared condition is the most selective,
+   * such as an owner rather than a status.
+   */
   #crowdOf(condition: Condition): number {
     if (!isByValue(condition)) return Number.MAX_SAFE_INTEGER;
     const byValue = this.#indexOf(condition)?.byValue;

@@ -7,7 +7,7 @@ import { RENEW_MS } from "../protocol.ts";
 import type { ListChange, ListReply } from "./protocol.ts";
 
 const REQUEST_MS = 12_000;
-/** What a list's id and the header of its definition take in a request, bytes. */
+/** Bytes that a list needs in a request in addition to its definition: its id and a header. */
 const ENTRY_BYTES = 16;
 
 /** What a link needs of its hub. */
@@ -15,7 +15,7 @@ export interface LinkOwner {
   readonly parts: MainParts & { hubId(): string };
   /** The space for lists in one request, bytes. */
   readonly roomBytes: number;
-  /** Takes a worker's reply. */
+  /** Receives the changes in a worker's reply. */
   onChanges(changes: readonly ListChange[], timedKinds: readonly string[]): void;
   /** The link has ended, so commits of its sectors may have been missed. */
   onLost(link: WorkerLink): void;
@@ -24,17 +24,19 @@ export interface LinkOwner {
 /** Keeps one worker informed of a hub's lists, and gets their changes from it. Any failure ends the link. */
 export class WorkerLink {
   readonly id: number;
-  /** The sectors of its worker; empty until that has answered. */
+  /** The sectors of the link's worker; empty until the worker has answered. */
   sectors: readonly number[] = [];
-  /** The sector through which it reaches its worker. */
+  /** The sector whose coordinator this link addresses to reach its worker. */
   readonly sector: number;
   readonly #owner: LinkOwner;
-  /** What the worker has not been told yet: definitions by id, and ids. */
+  /** What the worker has not been told yet: the definitions of added lists by id, and the ids of removed lists. */
   readonly #added: Map<number, Uint8Array>;
   readonly #removed: number[] = [];
-  /** The lists that the worker has or will have. */
+  /** The number of lists that the worker has or is about to get. */
   #lists: number;
-  /** Settle when the request that is on its way, and the next one, have been answered. */
+  /**
+   * Promises for {@link sync}: one settles when the request in flight is answered, the other when the next request is.
+   */
   #current: Deferred<void> | undefined;
   #next: Deferred<void> | undefined;
   #isDue = false;
@@ -93,12 +95,13 @@ export class WorkerLink {
       this.#current?.resolve();
       this.#current = undefined;
       if (this.#lists + this.#removed.length === 0) this.end();
-      // The renewal keeps the lists at the worker, and repairs a lost notice. It runs no query.
+      // Ask again periodically. That keeps the worker from dropping the lists, and makes up for a lost notice. It runs
+      // no query.
       else if (!this.#isDue && this.#ended === undefined) await this.#sleep(RENEW_MS);
     }
   }
 
-  /** As many of the lists that have come and gone as fit one request. */
+  /** Removes and returns as many of the unreported added and removed lists as fit in one request. */
   #takeNews(): Pick<ListRequest, "added" | "removed"> {
     const { roomBytes } = this.#owner;
     const removed = this.#removed.splice(0, roomBytes / ENTRY_BYTES);
