@@ -403,7 +403,8 @@ export class NamedClient implements NamedAgents {
   async stop(timeoutMs: number): Promise<void> {
     if (timeoutMs <= 0) return;
     await this.#flush(true, timeoutMs).catch((error: Error) => {
-      const text = "named agents stay in the journal until the next start";
+      const text =
+        "some named agents were not written to the store before the stop; they stay in the journal until the next start";
       this.#parts.main.thread.ports.log.warn({ error: error.message }, text);
     });
   }
@@ -443,7 +444,7 @@ export class NamedClient implements NamedAgents {
     const workers = Array.from(this.#workerTargets(), async ([worker, target]) => {
       const request = { verb: "flush-named", isFinal } as const;
       if ((await this.#parts.main.requests.ask(target, request, timeoutMs)) !== undefined) return;
-      const text = `worker-${worker} did not store its agents within ${timeoutMs} ms`;
+      const text = `worker-${worker} did not write its named agents to the store within ${timeoutMs} ms; check the store, and retry`;
       throw new MeshError("MESH_TIMEOUT", text);
     });
     await Promise.all([

@@ -276,8 +276,8 @@ export class Transaction {
   /** Queues a one-way call or tell for the commit. Throws MESH_SEND_LIMIT beyond 10,000 messages or 4 MiB. */
   addSend(send: PendingSend): void {
     if (this.sends?.length === MAX_SENDS || this.#sendBytes + send.bytes > MAX_SEND_BYTES) {
-      const limit = `${MAX_SENDS} one-way calls of ${MAX_SEND_BYTES} bytes in all`;
-      const text = `an action of ${this.activation.name} may make ${limit}; continue in a scheduled call`;
+      const limit = `${MAX_SENDS} one-way calls, or ${MAX_SEND_BYTES} bytes in all`;
+      const text = `an action of ${this.activation.name} exceeded its limit of ${limit}; continue in a scheduled call`;
       throw new MeshError("MESH_SEND_LIMIT", text);
     }
     this.run?.changes?.onChange();
@@ -292,7 +292,7 @@ export class Transaction {
     const all = this.largeArguments ?? new Map<string, Uint8Array | undefined>();
     const total = [...all.values()].reduce((sum, each) => sum + (each?.length ?? 0), bytes.length);
     if (total > MAX_LARGE_SEND_BYTES) {
-      const text = `the one-way calls of an action of ${activation.name} may have ${MAX_LARGE_SEND_BYTES} bytes of large arguments; continue in a scheduled call`;
+      const text = `the one-way calls of an action of ${activation.name} exceeded their limit of ${MAX_LARGE_SEND_BYTES} bytes of large arguments; continue in a scheduled call`;
       throw new MeshError("MESH_SEND_LIMIT", text);
     }
     // The id is deterministic, because a repeated turn recognizes its earlier sends by their bytes.
@@ -308,7 +308,7 @@ export class Transaction {
     const replaced = writes.has(key) ? sizeOfWrite(key, writes.get(key)) : 0;
     const bytes = this.#rowBytes - replaced + sizeOfWrite(key, value);
     if (bytes > MAX_ROW_BYTES + SPARE_ROW_BYTES) {
-      const text = `an action of ${this.activation.name} may write ${MAX_ROW_BYTES} bytes to its tables; continue in a scheduled call`;
+      const text = `an action of ${this.activation.name} exceeded its limit of ${MAX_ROW_BYTES} bytes written to its tables; continue in a scheduled call`;
       throw new MeshError("MESH_TABLE_LIMIT", text);
     }
     this.run?.changes?.onChange();
@@ -324,7 +324,7 @@ export class Transaction {
 
   /** The MESH_ACTION_ENDED error, for a use of `ctx` after the action has ended. */
   endedError(): MeshError {
-    const text = `the action of ${this.activation.name} has ended; await its work, or use ctx.schedule`;
+    const text = `the action of ${this.activation.name} has ended, so its ctx can no longer be used; await its work, or use ctx.schedule`;
     return new MeshError("MESH_ACTION_ENDED", text);
   }
 }

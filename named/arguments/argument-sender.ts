@@ -151,14 +151,14 @@ export class ArgumentSender {
     if (timeoutMs === undefined || !(timeoutMs > 0 && Number.isFinite(timeoutMs)))
       return wanted.then(() => options);
     const untilMs = thread.ports.clock.nowMs() + timeoutMs;
-    const text = `a call of ${agent} did not run, because the store did not take large arguments within ${timeoutMs} ms (timeoutMs)`;
+    const text = `a call of ${agent} did not run, because the store did not save its or an earlier call's large arguments within ${timeoutMs} ms (timeoutMs); check the store, or raise timeoutMs`;
     await withDeadline(wanted, timeoutMs, () => new MeshError("MESH_TIMEOUT", text), later);
     return { ...options, timeoutMs: Math.max(1, untilMs - thread.ports.clock.nowMs()) };
   }
 
   async #store(id: string, bytes: Uint8Array, isOneWay: boolean): Promise<void> {
     if (this.#unstoredBytes + bytes.length > MAX_UNSTORED_BYTES) {
-      const text = `large arguments of ${this.#unstoredBytes} bytes wait for the store; await some calls, and retry`;
+      const text = `this call's large arguments (${bytes.length} bytes) would exceed the limit of ${MAX_UNSTORED_BYTES} bytes waiting to be stored; await earlier calls, and retry`;
       throw new MeshError("MESH_BUSY", text);
     }
     this.#unstoredBytes += bytes.length;

@@ -156,7 +156,8 @@ export class ArgumentStore implements ArgumentWriter {
 
   #warn(error: unknown): void {
     const { isRunning, thread } = this.#parts.main;
-    const text = "a call's large arguments stay in the store until they expire";
+    const text =
+      "a call's large arguments could not be deleted; they stay in the store until they expire";
     if (isRunning) thread.ports.log.warn({ error: thrownMessage(error, 500) }, text);
   }
 }
@@ -175,6 +176,6 @@ async function recordOf(store: StoreAccess, name: string): Promise<Uint8Array | 
 }
 
 function storeFailed(cause: unknown): never {
-  const text = `a call's large arguments could not pass through the store: ${thrownMessage(cause, 500)}`;
+  const text = `a call's large arguments could not be written to or read from the store: ${thrownMessage(cause, 500)}`;
   throw new MeshError("MESH_STORE", text, { cause });
 }

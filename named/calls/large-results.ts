@@ -113,7 +113,7 @@ export class LargeResults {
     // Equal results share one copy, because many browser pages that open at once read the same value.
     if (this.#latest?.bytes.equals(bytes) !== true) {
       if (this.#bytes > MAX_KEPT_BYTES) {
-        const text = `large results of ${MAX_KEPT_BYTES} bytes wait for their callers; retry later`;
+        const text = `this worker reached its limit of ${MAX_KEPT_BYTES} bytes of large results that callers have not fetched yet; retry later`;
         throw new MeshError("MESH_BUSY", text);
       }
       this.#latest = { id: this.#newId(), bytes: Buffer.from(bytes), readers: 0, isUsed: true };
@@ -179,7 +179,8 @@ export function resultFetcher(
         const request = { verb: "result-part", id, from, to: next } as const;
         const { bytes } = Object(await requests.ask(target, request, PART_MS));
         if (bytes === undefined) {
-          const text = "the call has run, but its large result was lost in a restart or a move";
+          const text =
+            "the call has run, but its large result was lost because its worker restarted or its agent moved; read the result again";
           throw new MeshError("MESH_CALL_UNCERTAIN", text);
         }
         whole.set(bytes, from);

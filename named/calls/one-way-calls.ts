@@ -24,7 +24,7 @@ export function oneWaySender(main: NamedMain): SendOneWay {
 
   function whyRejected(): string {
     return main.thread.view.gauge.fill >= 1
-      ? "it is behind, and the overflow is full; try again later, or raise overflowBytes"
+      ? "the agent has a backlog, and the overflow is full; try again later, or raise overflowBytes"
       : "the mesh is overloaded; await each call before sending many more";
   }
 
@@ -67,7 +67,7 @@ export function oneWaySender(main: NamedMain): SendOneWay {
     if (!main.isRunning) throw new MeshStoppedError();
     throw new UndeliverableError(
       agentOf(call),
-      status === "dropped" ? "it is a dead letter" : whyRejected(),
+      status === "dropped" ? "the call was dropped, and is a dead letter" : whyRejected(),
     );
   };
 }

@@ -271,7 +271,7 @@ function addVolatile(transaction: Transaction, event: EventNotice): void {
 }
 
 function tooManyEvents(agent: string): MeshError {
-  const text = `an action of ${agent} may emit ${MAX_ACTION_BYTES} bytes of events; continue in a scheduled call`;
+  const text = `an action of ${agent} exceeded its limit of ${MAX_ACTION_BYTES} bytes of emitted events; continue in a scheduled call`;
   return new MeshError("MESH_SEND_LIMIT", text);
 }
 

@@ -111,7 +111,7 @@ export class SubscriptionActions {
     const { user, isAnonymous } = fieldsOf(header);
     const bytes = codec.copyOf(user, "user");
     if ((known === undefined && byId.size >= MAX_SUBSCRIBERS) || bytes.length > MAX_USER_BYTES) {
-      const text = `${activation.name} takes ${MAX_SUBSCRIBERS} subscribers, with users of ${MAX_USER_BYTES} bytes; it has ${byId.size}, and this user has ${bytes.length}`;
+      const text = `${activation.name} allows at most ${MAX_SUBSCRIBERS} subscribers (it has ${byId.size}), each with a user of at most ${MAX_USER_BYTES} bytes (this one has ${bytes.length}); close subscriptions, or pass a smaller user`;
       throw new MeshError("MESH_SUBSCRIBER_LIMIT", text);
     }
     // A resumed subscription gets the user of the new login, whose rights may differ from the old one's.

@@ -31,7 +31,9 @@ export async function checkKeys(
   const kind = catalog.find(kindName);
   if (kind === undefined) {
     if ((await requestFeature(parts, sector, kindName)) === "available") return askAgain();
-    throw new Error(`the sector's node has no kind ${kindName}`);
+    throw new Error(
+      `the node that runs sector-${sector} has no kind ${kindName}; deploy that kind on every node`,
+    );
   }
   let request = asked;
   if (storedArguments !== undefined && asked.action !== undefined) {

@@ -157,7 +157,7 @@ export class ConcurrentReads {
     const late = (): Error =>
       new MeshError(
         "MESH_TIMEOUT",
-        `a read of ${activation.name} took more than ${CALL_TIMEOUT_MS} ms`,
+        `a read of ${activation.name} took more than ${CALL_TIMEOUT_MS} ms; move slow work into a plain action`,
       );
     const during = activation.awaiting as Transaction;
     let reply: unknown;

@@ -51,7 +51,10 @@ export class SnapshotContext extends CommittedContext {
 
   async #outcomeOf(result: Promise<unknown>, limitMs: number): Promise<unknown> {
     const late = (): Error =>
-      new MeshError("MESH_TIMEOUT", `a read of ${this.address} took more than ${limitMs} ms`);
+      new MeshError(
+        "MESH_TIMEOUT",
+        `a read of ${this.address} took more than ${limitMs} ms; move slow work into a plain action`,
+      );
     const outcome = withDeadline(result, limitMs, late, this.#parts.thread.later);
     try {
       // Capture the state and tables now, so that the read cannot see a later commit when it looks at them after an

@@ -104,7 +104,10 @@ export class DeviceTurns implements TimerTarget {
     if (part !== undefined && isCalled && isForEarlierAgent(activation, payload, part))
       return refuse(UNLOADED, "the agent was unloaded after it was selected");
     if (part?.hedges.has(row - part.firstAgent) === true)
-      return refuse("MESH_INVALID_OPTION", "no other agent can stand in for a joined one");
+      return refuse(
+        "MESH_INVALID_OPTION",
+        "a device cannot be hedged: no other agent can act in its place",
+      );
     if (this.#isAborted({ part, isCalled }))
       return refuse("MESH_ABORTED", "the operation was aborted");
     const isActing = part !== undefined && sectorCoordinator.isActing(slot, row);
@@ -411,7 +414,7 @@ export class DeviceTurns implements TimerTarget {
     if (cell.deadlineMs <= this.#thread.context.nowMs) throw deadlineError();
     if (this.#isAborted(wait)) return refuse("MESH_ABORTED", "the operation was aborted");
     const why = this.#isLeftBehind(wait)
-      ? "is offline, and the mesh stops"
+      ? "is offline, and the mesh is stopping"
       : `has not answered for ${activation.kind?.idleMs} ms (idleMs)`;
     const message = `${activation.name} ${why}`;
     return this.#failure(wait, { code: "MESH_DEVICE_OFFLINE", message });

@@ -258,7 +258,7 @@ export class MemoryStore implements AgentStore {
 
   #reserve(bytes: number): void {
     if (bytes > 0 && this.#bytes + bytes > this.#maxBytes) {
-      const text = `named agents take more than ${this.#maxBytes} bytes of memory; give the mesh a dataDir`;
+      const text = `named agents exceed the in-memory store's limit of ${this.#maxBytes} bytes; give the mesh a dataDir`;
       throw new MeshError("MESH_STORE_FULL", text);
     }
     this.#bytes += bytes;

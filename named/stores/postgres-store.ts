@@ -178,7 +178,10 @@ export class PostgresStore implements AgentStore, SharedStore {
     const sectors = columns[0] as number[];
     const owned = await this.#write(SQL.reindex, sectors, columns);
     if (!sectors.every((sector) => owned.has(sector)))
-      throw new MeshError("MESH_STORE_FENCED", "another node has some of these agents");
+      throw new MeshError(
+        "MESH_STORE_FENCED",
+        "the index was not updated, because another node has taken over some of its agents",
+      );
   }
 
   async countIndex(range: KeyRange): Promise<number> {

@@ -108,7 +108,8 @@ export class AgentTable<Key extends TableKey = TableKey, Value = unknown>
   }
 
   #write(key: Key, value: Uint8Array | undefined): void {
-    if (this.#scope.writeRow === undefined) throw new Error(`${this.#name} was opened for reading`);
+    if (this.#scope.writeRow === undefined)
+      throw new Error(`the table ${this.#name} is read-only here`);
     this.#scope.writeRow(this.#rowKey("key", key), value);
   }
 

@@ -26,7 +26,7 @@ export function nextRows({
     return rowWrites && appendWrites(CLEAR_ROWS, [...rowWrites]);
   const encoded = rows.encodeWith(rowsIn(record as Buffer), rowWrites);
   if (encoded.length <= MAX_PENDING_BYTES) return encoded;
-  const text = `${name} was rolled back, because the store has not taken ${encoded.length} bytes of its rows yet`;
+  const text = `an action of ${name} was rolled back, because ${encoded.length} bytes of its rows are not in the store yet (at most ${MAX_PENDING_BYTES}); check the store, and retry`;
   throw new MeshError("MESH_STORE", text);
 }
 

@@ -66,7 +66,7 @@ export async function storedRows(
     rows.push(...page);
     bytes += encoded.length;
     if (bytes > MAX_LIST_BYTES) {
-      const text = `a list of ${name} exceeds ${MAX_LIST_BYTES} bytes; read it in pages, with from and limit`;
+      const text = `the result of list() on a table of ${name} exceeds ${MAX_LIST_BYTES} bytes; read it in pages, with from and limit`;
       throw new MeshError("MESH_TABLE_LIMIT", text);
     }
     if (page.length < limit && encoded.length < PAGE_BYTES) break;

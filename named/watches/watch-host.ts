@@ -142,7 +142,7 @@ export class WatchHost {
     if (!this.#parts.isOnDisk(activation)) await committed(thread);
     if (thread.plan.hasNodes) await callMain({ type: "confirm" });
     if (this.#agents.get(agent)?.get(request.hub) !== watches)
-      throw new Error("the sector has left");
+      throw new Error("the agent's sector has moved to another node");
     const bytes = this.#parts.codec.copyOf(report, "result");
     const fits = bytes.length <= thread.plan.maxPayloadBytes - ENVELOPE_BYTES;
     return { status: "changed", report: fits ? bytes : results.keep(bytes) };

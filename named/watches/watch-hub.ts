@@ -112,7 +112,7 @@ export class WatchHub {
     checkKey(key);
     if (!kind.remote && !Object.hasOwn(kind.actions, action)) throw unknownAction(kind, action);
     if (kind.actions[action]?.reads !== true) {
-      const text = `${kind.name}.${action} cannot be watched, because it is no read; write it as { read: (ctx) => … }`;
+      const text = `${kind.name}.${action} cannot be watched, because it is not a read action; write it as { read: (ctx) => … }`;
       throw new MeshError("MESH_NOT_A_READ", text);
     }
     const member: WatchMember = {
@@ -129,7 +129,7 @@ export class WatchHub {
     const maxBytes = Math.min(MAX_WATCH_BYTES, this.roomBytes);
     const count = this.#agents.get(agent)?.members.size ?? 0;
     if (bytes > maxBytes || count >= MAX_WATCHES) {
-      const text = `${agent} takes ${MAX_WATCHES} watches on a node, each with ${maxBytes} bytes of arguments and user; it has ${count}, and this one has ${bytes}`;
+      const text = `${agent} allows at most ${MAX_WATCHES} watches on a node (it has ${count}), each with at most ${maxBytes} bytes of arguments and user (this one has ${bytes}); close watches, or pass less data`;
       throw new MeshError("MESH_WATCH_LIMIT", text);
     }
     const watched = this.#agents.get(agent) ?? new WatchedAgent(agent, this);

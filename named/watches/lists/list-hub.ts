@@ -76,7 +76,7 @@ export class ListHub implements LinkOwner, ListOwner {
     const given: ListDefinition = { kind: outline.name, where, origin: userOf(origin) };
     const definition = this.parts.codec.copyOf(given, "where");
     if (definition.length > this.roomBytes || this.#lists.size >= MAX_LISTS) {
-      const text = `a node takes ${MAX_LISTS} watched queries, each with ${this.roomBytes} bytes of where and user; it has ${this.#lists.size}, and this one has ${definition.length}`;
+      const text = `a query of ${outline.name} cannot be watched: a node allows at most ${MAX_LISTS} watched queries (it has ${this.#lists.size}), each with at most ${this.roomBytes} bytes of where and user (this one has ${definition.length}); close watches, or pass less data`;
       throw new MeshError("MESH_WATCH_LIMIT", text);
     }
     const id = ++this.#lastId;
