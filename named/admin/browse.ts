@@ -43,7 +43,7 @@ export async function browse(
   )
     throw new MeshError(
       "MESH_SECTOR_SILENT",
-      `${name} was not stored in time; its worker is blocked, or the mesh is frozen`,
+      `${name} was not written to the store within ${SAVE_MS} ms, because its worker is blocked or the mesh is frozen; retry later`,
     );
   const record = await storedRecord(store, name);
   if (record === undefined) throw new MeshError(NOT_FOUND, `${name} does not exist`);

@@ -33,7 +33,7 @@ export function withNames(parts: NamedAdminParts): ActorAccess {
       throw new InvalidOptionError(
         "action",
         action,
-        "one that is no stream; use mesh.get for those",
+        "an action that is not a stream; read a stream with mesh.get",
       );
     return [name, action, ...args];
   };

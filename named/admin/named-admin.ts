@@ -206,7 +206,7 @@ export function namedAdmin(
     if (remote)
       return new UnknownActorError(
         name,
-        "a device that has joined, and has not been away for idleMs",
+        "a device that has joined, and has not been offline for longer than idleMs",
       );
     return new UnknownActorError(
       name,

@@ -198,7 +198,7 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
     const needed = new Int32Array(sectors);
     const count = (name: string): void => {
       if (++needed[sectorOfName(name, sectors)] <= named / sectors) return;
-      const text = `stored: the agents of ${kind} cannot all be active at once; raise maxActive, or call them one by one`;
+      const text = `stored: the agents of ${kind} cannot all be active at once (at most ${named / sectors} in each sector); raise maxActive, or call them one by one`;
       throw new MeshError("MESH_TOO_MANY_AGENTS", text);
     };
     for (const name of active) count(name);
@@ -279,7 +279,7 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
   ): Promise<Forecast> {
     const [operation, gather] = settingsOf(options);
     if (roster.size === 0)
-      throw new MeshError("MESH_NOBODY", `forecast: ${kind} has no active agent`);
+      throw new MeshError("MESH_NOBODY", `forecast: ${kind} has no active agent; call some first`);
     const forecast = await main.orchestrator.forecast(
       { ...operation, payload: [kind, action] },
       { ...gather, select: selectionOf(roster) },

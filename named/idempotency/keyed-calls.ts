@@ -112,7 +112,7 @@ export function onceByKey(
     const used = (quota && (await usage.get(dayOf(nowMs) + quota.owner))) ?? 0;
     // The quota applies only to new calls, so that a resumed run is not refused halfway.
     if (quota !== undefined && used >= quota.maxBytes && transaction.run === undefined) {
-      const text = `limits.maxResultBytes: ${ctx.address} stores ${quota.maxBytes} bytes of results for one user's idempotency keys in a day; return less, or retry tomorrow (UTC)`;
+      const text = `limits.maxResultBytes: ${ctx.address} stores at most ${quota.maxBytes} bytes of results for one user's idempotency keys in a day; return less, or retry tomorrow (UTC)`;
       throw new MeshError("MESH_CLIENT_LIMIT", text);
     }
     const result = await action(ctx, ...args);
@@ -131,7 +131,7 @@ export function onceByKey(
 
 /** The error for an idempotency key that was already used with different arguments. */
 export function keyReused(action: string, name: string): MeshError {
-  const text = `idempotencyKey: ${action} of ${name} has had this key with other arguments; use a new key for each request`;
+  const text = `idempotencyKey: ${action} of ${name} was already called with this key and other arguments; use a new key for each request`;
   return new MeshError("MESH_KEY_REUSED", text);
 }
 

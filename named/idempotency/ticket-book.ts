@@ -128,7 +128,7 @@ export class TicketBook {
     if (own !== undefined && own.entries[0].last <= ticket.settled) {
       if (earlier === "") freed.push([own, own.entries[0]]);
     } else if (own !== undefined && own.rows.size >= MAX_UNSETTLED) {
-      const text = `an agent keeps the results of ${MAX_UNSETTLED} calls of one client; await its earlier calls first`;
+      const text = `this client has ${MAX_UNSETTLED} unfinished calls to one agent, which is the limit; await the earlier calls first`;
       throw new MeshError("MESH_CLIENT_LIMIT", text);
     }
     let { forgottenMs } = this;

@@ -58,11 +58,14 @@ function resultIn(codec: StateCodec, row: TicketRow | undefined, number: number)
 function refuseIfLate(book: TicketBook, ticket: TimedTicket, isOneWay: boolean): void {
   const { sentMs } = ticket;
   if (!isOneWay && book.isSettled(ticket))
-    throw new MeshError("MESH_TIMEOUT", "the client no longer waits for this call");
+    throw new MeshError(
+      "MESH_TIMEOUT",
+      "the call was not run, because its client no longer waits for the result",
+    );
   if (isOneWay && sentMs !== undefined && (book.isSettled(ticket) || sentMs < book.forgottenMs))
     throw new MeshError(
       "MESH_CALL_UNCERTAIN",
-      "this one-way call came too late to tell whether a copy of it has run; replay it if none has",
+      "this one-way call arrived so late that its agent cannot tell whether an earlier copy has run; check the agent's state, and replay the call if none has",
     );
 }
 

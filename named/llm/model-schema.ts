@@ -58,7 +58,7 @@ export class ModelSchema {
 
 function describe(field: string, schema: StandardSchema, givenField: string): JsonSchema {
   const { vendor, jsonSchema } = schema["~standard"] as StandardSchema["~standard"] & Describable;
-  let why = `one of ${vendor} that has none`;
+  let why = `a ${vendor} schema without a JSON Schema`;
   try {
     if (jsonSchema !== undefined) {
       const { $schema: _, ...described } = jsonSchema.input({ target: "draft-2020-12" });

@@ -143,7 +143,10 @@ async function* askOnce(
     if (isStreamed && text !== "" && earlier.length === 0) yield { type: "text", text };
     return recorded;
   }
-  let outcome: [isError: boolean, value: unknown] = [true, new Error("its reader has left")];
+  let outcome: [isError: boolean, value: unknown] = [
+    true,
+    new Error("the action stopped reading the model's answer"),
+  ];
   try {
     if (earlier.length > 0) {
       events?.add(RESTART);
@@ -254,6 +257,8 @@ function stepLimit(steps: number, calls: readonly ToolCall[]): MeshError {
 
 function invalidOutput(problem: string, { finish }: LlmAnswer, steps: number): MeshError {
   const why =
-    finish === "length" ? "was cut off; raise maxTokens" : `does not fit after ${steps} steps`;
+    finish === "length"
+      ? "was cut off; raise maxTokens"
+      : `does not fit the output schema after ${steps} steps`;
   return new MeshError("MESH_LLM_INVALID_OUTPUT", `the model's answer ${why}: ${problem}`);
 }

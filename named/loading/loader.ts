@@ -204,7 +204,8 @@ export function currentState(
       `${versions}; run the release that wrote it`,
       versionFeature(kindOfName(head.name), head.version),
     );
-  if (definition.migrate === undefined) throw new Error(`${versions} but no migrate`);
+  if (definition.migrate === undefined)
+    throw new Error(`${versions} but no migrate function; add one to the kind`);
   const state = definition.migrate(stored, head.version);
   if (state === undefined) throw new Error("migrate returned nothing; return the new state");
   return state;

@@ -14,7 +14,7 @@ export async function completed(
   const { name, revision, isBodyInStore, stateAt } = readHead(record);
   const own = Buffer.from(record.buffer, record.byteOffset, record.length);
   const lacks = (): never => {
-    throw new Error(`the store has no body of revision ${revision}`);
+    throw new Error(`the store lacks the state of ${name} for revision ${revision}`);
   };
   if (isBodyInStore) {
     const body = await store.loadBody(name, revision);

@@ -137,7 +137,7 @@ export function calling(
       return outlastTrouble(run, wait, () => ask(wait, call, retries), type === "read");
     const { attempts, isUnchanged } = wait.entry as Entry;
     if (attempts === 0 || isUnchanged) return ask(wait, call, retries);
-    const text = `${agent} may have run ${action} for an earlier attempt, and no longer knows; look at its state`;
+    const text = `${agent} may have run ${action} for an earlier attempt of this run, but has no record of that call; check the state of ${agent} before you repeat the call`;
     throw new MeshError("MESH_CALL_UNCERTAIN", text);
   };
 

@@ -169,7 +169,7 @@ export class ChildCall {
     const status = statusOf(reply);
     if (reply !== undefined && status?.child !== "none") return status ? RESEND : reply;
     const { agent, action } = this.#child;
-    const text = `${agent} may have run ${action} for an earlier attempt, and no longer knows; look at its state`;
+    const text = `${agent} may have run ${action} for an earlier attempt of this run, but has no record of that call; check the state of ${agent} before you repeat the call`;
     throw new MeshError("MESH_CALL_UNCERTAIN", text);
   }
 
@@ -259,7 +259,7 @@ export class ChildCall {
     const { agent, action } = this.#child;
     this.#abort.abort();
     this.#entry.isUnchanged = true;
-    const text = `${agent} did not begin ${action} within ${this.#options.beginMs} ms, and will not; it is busy, or waits for this run`;
+    const text = `${agent} did not begin ${action} within ${this.#options.beginMs} ms, so the call was withdrawn; ${agent} is busy, or is itself waiting for this run`;
     return new MeshError("MESH_TIMEOUT", text);
   }
 

@@ -291,7 +291,10 @@ export class EarlyCalls {
     for (const copy of children.values()) {
       if (copy.origin !== origin || copy.frameKind !== FrameKind.ASK) continue;
       if (!answerWaiting(thread, activation.row, copy, NO_CHILD))
-        throw new MeshError("MESH_STORE", "a waiting call could not be read from the overflow");
+        throw new MeshError(
+          "MESH_STORE",
+          `a call in the mailbox of ${activation.name} could not be read from the overflow storage; retry`,
+        );
     }
     return results.fit(await endedChildReply(this.#parts, activation, request), undefined);
   }

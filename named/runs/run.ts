@@ -431,7 +431,7 @@ export class Run {
     const { type } = operation;
     const isEffectful = isEffect(type);
     if (isEffectful && this.isRun && (this.size > MAX_ENTRIES || this.#bytes > MAX_BYTES)) {
-      const text = `a run of ${this.transaction.activation.name} may await ${MAX_ENTRIES} steps, calls and sleeps with ${MAX_BYTES} bytes of results; continue in a scheduled call`;
+      const text = `a run of ${this.transaction.activation.name} exceeded its history limit (${MAX_ENTRIES} steps, calls and sleeps, or ${MAX_BYTES} bytes of results); continue in a scheduled call`;
       history.settle(wait, true, new MeshError("MESH_STEP_LIMIT", text));
       return false;
     }
@@ -489,7 +489,7 @@ export class Run {
     const { codec } = this.#parts;
     const length = codec.encode(value, what);
     if (length <= MAX_OUTCOME_BYTES) return codec.decode(codec.view(length));
-    const text = `${what} has ${length} bytes, at most ${MAX_OUTCOME_BYTES}; return a reference to the data`;
+    const text = `${what} in ${this.transaction.activation.name} has ${length} bytes, and the limit is ${MAX_OUTCOME_BYTES}; return a reference to the data`;
     throw new MeshError("MESH_STEP_LIMIT", text);
   }
 
@@ -652,7 +652,7 @@ export class Run {
     const what = ({ type, name }: Operation | Entry): string =>
       type === "sleep" ? type : `${type} ${JSON.stringify(name)}`;
     const text =
-      `${action} of ${activation.name} has had the ${what(missing)}, but now ${instead ? `awaits the ${what(instead)}` : "returns"} ` +
+      `${action} of ${activation.name} has the ${what(missing)} in its history, but now ${instead ? `awaits the ${what(instead)}` : "returns"} ` +
       "without it; deploy code that follows the run's history and replay it, and give changed workflows a new action";
     this.#depart(text);
   }

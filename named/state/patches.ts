@@ -43,7 +43,9 @@ export function patchedState(
 ): unknown {
   const [since, ...commits] = codec.decode(patches) as [number, ...[number, ...Edit[]][]];
   if (revision < since)
-    throw new Error(`the store has revision ${revision}, and the changes begin after ${since}`);
+    throw new Error(
+      `the stored state is at revision ${revision}, but the unsaved changes apply to revision ${since}`,
+    );
   const edits = commits.flatMap(([each, ...own]) => (each > revision ? own : []));
   return applyEdits(codec.decode(state), edits);
 }

@@ -15,7 +15,7 @@ export const NodeType = { OBJECT: 0, ARRAY: 1, MAP: 2, LEAF: 3 } as const;
  * Thrown for a state that cannot be kept as a tree: it refers to one object twice, or has a value that only the codec
  * can store.
  */
-export const NOT_A_TREE: Error = new Error("the state is no tree of plain values");
+export const NOT_A_TREE: Error = new Error("the state is not a tree of plain values");
 
 const NO_KEYS: readonly unknown[] = [];
 

@@ -45,7 +45,8 @@ export class AgentCopies implements Disposable {
       [stored] = await this.#store.load([name]);
       if (stored?.record === undefined) return undefined;
       if (Buffer.compare(stored.record, head) !== 0) continue;
-      if (record === undefined) throw new Error("the store lacks its state");
+      if (record === undefined)
+        throw new Error("the store has the agent's record, but not its state");
       return { record, pages };
     }
     const earlier = this.#dump && (await fromDump(this.#dump, name, spool));
@@ -95,6 +96,6 @@ async function fromDump(dump: Dump, name: string, spool: Spool): Promise<AgentCo
   const { isBodyInStore, revision } = readHead(head);
   if (!isBodyInStore) return { record: head, pages };
   const body = bodies.get(revision);
-  if (body === undefined) throw new Error("the store lacks its state");
+  if (body === undefined) throw new Error("the store has the agent's record, but not its state");
   return { record: withBody(head, body), pages };
 }

@@ -258,5 +258,5 @@ function checkMs(field: string, value: unknown, min: number): asserts value is n
 
 function checkSize(field: string, bytes: number): void {
   if (bytes > MAX_STATE_BYTES)
-    throw new Error(`${field} takes ${bytes} bytes, at most ${MAX_STATE_BYTES}`);
+    throw new Error(`${field} takes ${bytes} bytes, and the limit is ${MAX_STATE_BYTES}`);
 }

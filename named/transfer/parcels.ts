@@ -15,7 +15,10 @@ export type Parcel = Uint8Array | string;
 export async function openParcel(store: StoreAccess, parcel: Parcel): Promise<Uint8Array> {
   const bytes = typeof parcel === "string" ? (await store.load([parcel]))[0]?.record : parcel;
   if (bytes !== undefined) return bytes;
-  throw new MeshError("MESH_IMPORT", "compact has removed its temporary copy; import it again");
+  throw new MeshError(
+    "MESH_IMPORT",
+    "compact removed the import's temporary copy of this agent; import the agent again",
+  );
 }
 
 /** Deletes a parcel from the store, if it is there. Rejects with the store's error. */

@@ -34,7 +34,7 @@ export class Spool implements Disposable {
       if (this.#fd === undefined) throw new Error("it cannot be created");
       scratchFile(this.#fd).write(bytes, length, this.#fileBytes);
     } catch (cause) {
-      const text = `a temporary file in ${this.#directory} is needed: ${thrownMessage(cause, 200)}; free some space there`;
+      const text = `a temporary file in ${this.#directory} could not be written: ${thrownMessage(cause, 200)}; free some space there`;
       throw new MeshError("MESH_STORE_FULL", text, { cause });
     }
     this.#fileBytes += length;

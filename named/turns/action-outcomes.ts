@@ -164,7 +164,8 @@ export class ActionOutcomes {
       const commit = this.#parts.committer.commitTransaction(next);
       return commit instanceof PendingCommit ? this.#commitLater(commit, message) : commit;
     } catch (cause) {
-      const text = "the end of a run's attempt was not stored, so it continues";
+      const text =
+        "the failure or suspension of a run could not be stored, so the run stays open and will be resumed";
       this.log(next.activation, message, cause, text);
       return next.answer;
     }

@@ -194,7 +194,10 @@ export class ActionRunner implements TurnSteps {
       !wanted.includes(":") ||
       this.#outcomes.frameKind(cell) !== FrameKind.TELL
     )
-      return refuse("MESH_WRONG_AGENT", `the call is for ${wanted}, and its row has ${name}`);
+      return refuse(
+        "MESH_WRONG_AGENT",
+        `the call is for ${wanted}, but reached ${name}; call the agent by its name`,
+      );
     const { coordinatorBase, sectors } = this.#thread.view.topology;
     const durable = this.#thread.journal !== undefined;
     cell.tell(coordinatorBase + sectorOfName(wanted, sectors), call, { durable });

@@ -480,6 +480,6 @@ function dueAfter(activation: Activation, schedule: Transaction["newSchedule"]):
 
 function checkSize(name: string, part: string, bytes: number): void {
   if (bytes <= MAX_STATE_BYTES) return;
-  const text = `the ${part} of ${name} would be ${bytes} bytes, at most ${MAX_STATE_BYTES}; the earlier one is kept`;
+  const text = `the ${part} of ${name} would be ${bytes} bytes, and the limit is ${MAX_STATE_BYTES}, so the action was rolled back; store less in the ${part}, and keep large data in tables`;
   throw new MeshError("MESH_STATE_TOO_LARGE", text);
 }

@@ -109,7 +109,7 @@ export class RunTurns {
     const isDead = own.status === "failed" && (!idempotencyKey || own.isCompensationCut);
     if (frameKind === FrameKind.TELL && isDead) return undefined;
     if (own.isCompensationCut) {
-      const text = `${own.action} of ${activation.name} was cancelled, and waits for an operator`;
+      const text = `${own.action} of ${activation.name} was cancelled during a step that may have been a compensation, and waits for an operator to replay or cancel the run`;
       return this.#steps.reject(transaction, call, new MeshError("MESH_CANCELLED", text));
     }
     const dueByMs = suspensions.isMeshStopping ? 0 : wallNowMs(cell.clock);

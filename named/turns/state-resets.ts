@@ -54,7 +54,7 @@ export function stateResets(codec: StateCodec): FindReset {
   ): Promise<boolean> {
     const rows = codec.copyOf(await listsOf(ctx), "tables");
     if (rows.length > MAX_ROW_BYTES) {
-      const text = `a reset of ${activation.name} could not be undone, because its tables exceed ${MAX_ROW_BYTES} bytes; use ctx.destroy() in an action`;
+      const text = `${activation.name} was not reset, because its tables exceed ${MAX_ROW_BYTES} bytes, which is the most that an undo can restore; use ctx.destroy() in an action`;
       throw new MeshError("MESH_TABLE_LIMIT", text);
     }
     const copies = resets.get(id) ?? new Map<string, Copy>();

@@ -141,7 +141,7 @@ export class StreamHost {
         : steps.rejectUnknown(transaction, action, call, error);
     }
     if (streams.size >= MAX_STREAMS) {
-      const text = `${activation.name} has ${MAX_STREAMS} open streams; finish or abort some`;
+      const text = `${activation.name} has ${MAX_STREAMS} open streams, which is the limit; finish or abort some`;
       return steps.reject(transaction, call, new MeshError("MESH_STREAM_LIMIT", text));
     }
     const controller = new AbortController();
@@ -255,7 +255,7 @@ export class StreamHost {
     return new Promise((resolve, reject) => {
       let cancelTimer: (() => void) | undefined;
       const onTimer = (): void => {
-        const text = `a stream of ${activation.name} ignored ctx.signal for ${GRACE_MS} ms, and was given up`;
+        const text = `a stream of ${activation.name} ignored ctx.signal for ${GRACE_MS} ms after it was aborted, and was abandoned; end the generator when ctx.signal aborts`;
         ports.log.warn({ actor: activation.name }, text);
         stream.transaction.isAbandoned = true;
         reject(new MeshError("MESH_STREAM_LOST", text));
