@@ -340,7 +340,7 @@ export function checkAllOptions(options: Omit<AllOptions, "forecast">, nowMs: nu
 
 /**
  * Whether the outcome proves that the action ran, and so that `allow` admitted the user. Any other outcome must be
- * hidden, because it could reveal an agent to a user whom `allow` refuses.
+ * hidden, because it could reveal an agent to a user that `allow` refuses.
  */
 function showsAdmission(outcome: AllOutcome<unknown> | undefined): boolean {
   if (outcome?.status === "failed") return !outcome.error.code.startsWith("MESH_");
