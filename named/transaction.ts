@@ -209,6 +209,8 @@ export class Transaction {
     this.isOver = true;
     this.endSample();
     if (this.activation.awaiting === this) this.activation.awaiting = undefined;
+    // Otherwise the agent would keep a finished or suspended run in memory.
+    if (this.activation.scheduledRun === this) this.activation.scheduledRun = undefined;
     if (this.signal === undefined) this.end();
   }
 

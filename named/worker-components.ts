@@ -174,7 +174,7 @@ export function buildComponents(
   );
   const stubs = new Stubs(outline, view.topology, table);
   const onRun = (run: Run): void => earlyCalls.onRun(run);
-  const runParts = { ...base, committer, errors, onRun, interrupts, suspensions };
+  const runParts = { ...base, memory, committer, errors, onRun, interrupts, suspensions };
   const contextParts = { ...runParts, stubs, events, model, newId };
   const streams: StreamHost = new StreamHost(contextParts);
   const leases = new KindLeases(thread, table);
@@ -199,7 +199,6 @@ export function buildComponents(
     results,
     subscriptions,
     inspectState,
-    memory,
     unloader,
     writeBehind,
     indexes,

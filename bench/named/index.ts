@@ -150,11 +150,12 @@ function peakBench(
 
 function sleeping(runs: number): Contestant {
   return async (measured) => {
-    const { rssBytes, callMs } = await withDirectory((dataDir) => {
+    const { rssBytes, peakBytes, callMs } = await withDirectory((dataDir) => {
       const question: SleepingQuestion = { dataDir, runs, calls: SLEEPING_CALLS };
       return askProcess<SleepingAnswer>("named/sleeping-process", question);
     });
     measured("rss", rssBytes / 2 ** 20);
+    measured("peak", peakBytes / 2 ** 20);
     measured("call", callMs);
   };
 }
@@ -242,7 +243,11 @@ export const NAMED: readonly Bench[] = [
   {
     name: "named.sleeping",
     question: "Do memory and another agent's calls grow with the number of sleeping runs?",
-    metrics: { rss: { unit: "MiB", better: "less" }, call: { unit: "ms", better: "less" } },
+    metrics: {
+      rss: { unit: "MiB", better: "less" },
+      peak: { unit: "MiB", better: "less" },
+      call: { unit: "ms", better: "less" },
+    },
     ours: sleeping(SLEEPING),
     peers: { "a tenth as many": sleeping(SLEEPING / 10), "no runs": sleeping(0) },
   },

@@ -16,6 +16,8 @@ export interface SleepingQuestion {
 /** Resident memory once all runs sleep, and the median time of the other agent's call. */
 export interface SleepingAnswer {
   readonly rssBytes: number;
+  /** The most that it was while they began. */
+  readonly peakBytes: number;
   readonly callMs: number;
 }
 
@@ -37,6 +39,8 @@ for (const untilMs = performance.now() + UNLOAD_WAIT_MS; runs > 0; await sleep(2
   assert.ok(performance.now() < untilMs, `${trial.active} runs are still loaded`);
 }
 await mesh.named.flush();
+// The workers return their memory once their agents have left.
+await sleep(2000);
 
 const counter = mesh.get("counter", "c");
 const times: number[] = [];
@@ -47,4 +51,9 @@ for (let i = 0; i < 2 * calls; i++) {
 }
 const rssBytes = liveBytes().resident;
 await mesh.stop();
-answer({ rssBytes, callMs: times.sort((a, b) => a - b)[calls >> 1] } satisfies SleepingAnswer);
+const peakBytes = process.resourceUsage().maxRSS * 1024;
+answer({
+  rssBytes,
+  peakBytes,
+  callMs: times.sort((a, b) => a - b)[calls >> 1],
+} satisfies SleepingAnswer);

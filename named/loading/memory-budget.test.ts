@@ -32,6 +32,18 @@ test("picks the least recently used of the idle agents", () => {
   expect(budget.isExceeded).toBe(false);
 });
 
+test("holds loads back while many runs wait for the journal", async () => {
+  const budget = new MemoryBudget(1024 * MIB, () => {});
+  for (let run = 0; run < 512; run++) budget.noteWritingRun(1);
+  expect(budget.backlog).toBeUndefined();
+  budget.noteWritingRun(1);
+  const { backlog } = budget;
+  expect(backlog).toBeDefined();
+  budget.noteWritingRun(-1);
+  await backlog;
+  expect(budget.backlog).toBeUndefined();
+});
+
 test("holds loads back for agents that wait for the store, but not for busy ones", async () => {
   const budget = new MemoryBudget(16 * MIB, () => {});
   const all = agents(20);

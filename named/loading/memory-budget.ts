@@ -21,6 +21,8 @@ const SPARE_SHARE = 1 / 8;
  * V8 would let over 100 MiB of garbage accumulate.
  */
 const GARBAGE_SHARE = 1 / 4;
+/** Runs that may wait for the journal before no further agent is loaded. Each takes about 25 KiB. */
+const MAX_WRITING_RUNS = 512;
 
 /**
  * The size of an agent's state, bytes. A patched record has only the changes, so the tracked state's size counts too.
@@ -49,6 +51,7 @@ export class MemoryBudget {
   #garbageBytes = 0;
   /** Memory of the commits that are waiting for the disk or the store, bytes. */
   #committingBytes = 0;
+  #writingRuns = 0;
   #isExceeded = false;
   /**
    * True if too many agents are waiting to be saved before they unload, or if the agents have grown well past the
@@ -82,6 +85,12 @@ export class MemoryBudget {
   /** Notes that the commit of a record of `bytes` has begun to wait, or with negative `bytes` that it has ended. */
   noteWaitingCommit(bytes: number): void {
     this.#committingBytes += COPIES * bytes;
+    this.#updateBacklog();
+  }
+
+  /** Notes that a run has begun to wait for the journal, or with −1 that it has stopped. */
+  noteWritingRun(change: 1 | -1): void {
+    this.#writingRuns += change;
     this.#updateBacklog();
   }
 
@@ -145,7 +154,9 @@ export class MemoryBudget {
   }
 
   #updateBacklog(): void {
-    if (this.#isUnloadingBehind || this.#committingBytes > this.#maxBytes * SPARE_SHARE) {
+    const isDiskBehind =
+      this.#committingBytes > this.#maxBytes * SPARE_SHARE || this.#writingRuns > MAX_WRITING_RUNS;
+    if (this.#isUnloadingBehind || isDiskBehind) {
       this.#backlog ??= new Deferred();
       return;
     }

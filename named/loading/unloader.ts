@@ -1,6 +1,7 @@
 import type { TimerTarget } from "../../actors/thread/timer-wheel.ts";
 import { ACTIVE, DEGRADED, STOPPED } from "../../coordination/registry/agent-state.ts";
 import { namedRowsOf, sectorOf } from "../../coordination/topology/topology.ts";
+import { shrinkHeap } from "../../platform/heap.ts";
 import type { Activation } from "../activation.ts";
 import type { SectorRows } from "../directory.ts";
 import { openRunOf } from "../runs/interrupts.ts";
@@ -30,6 +31,8 @@ const SHED_RETRY_MS = 250;
  * test's virtual time.
  */
 const RARE_SWEEP_MS = 3_600_000;
+/** After this many unloads, a worker that has at most a hundredth as many agents left returns its memory to the system. */
+const UNLOADS_FOR_SHRINK = 5000;
 const Timer = { SWEEP: 0, EVICT: 1, SHED: 2, SHED_RETRY: 3, RARE_SWEEP: 4 } as const;
 
 /**
@@ -70,6 +73,7 @@ export class Unloader implements TimerTarget {
   readonly #awaitedRuns = new WeakSet<Run>();
   /** The eviction state of each sector, indexed by sector. */
   readonly #evictions: (Evictions | undefined)[] = [];
+  #unloadsSinceShrink = 0;
 
   constructor(parts: UnloaderParts) {
     this.#parts = parts;
@@ -244,5 +248,9 @@ export class Unloader implements TimerTarget {
   #unload(activation: Activation): void {
     this.#parts.directory.unload(activation);
     this.#parts.wakeups.onUnloaded(activation);
+    const isNearlyEmpty = this.#parts.directory.size <= UNLOADS_FOR_SHRINK / 100;
+    if (++this.#unloadsSinceShrink < UNLOADS_FOR_SHRINK || !isNearlyEmpty) return;
+    this.#unloadsSinceShrink = 0;
+    void shrinkHeap();
   }
 }

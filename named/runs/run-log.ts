@@ -1,5 +1,6 @@
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { wallNowMs } from "../../platform/clock.ts";
+import type { MemoryBudget } from "../loading/memory-budget.ts";
 import { ActionScope } from "../tables/action-scope.ts";
 import { committed, committedSoon, pause, retryDelayMs } from "../thread.ts";
 import type { SideCommitter, Transaction } from "../transaction.ts";
@@ -32,6 +33,7 @@ export interface LogParts
     | "callMain"
   > {
   readonly committer: SideCommitter;
+  readonly memory: MemoryBudget;
 }
 
 /** Writes the table rows of one run while its action is running. Each flush writes all changes so far. */
@@ -86,12 +88,17 @@ export class RunLog {
   flush(): Promise<void> {
     const write = (): Promise<void> => {
       this.#next = undefined;
-      return this.#write().finally(() => this.#flushes--);
+      return this.#write().finally(() => this.#countFlush(-1));
     };
-    if (this.#next === undefined) this.#flushes++;
+    if (this.#next === undefined) this.#countFlush(1);
     this.#next ??= (this.#last ?? this.#loadLegacy()).then(write, write);
     this.#last = this.#next;
     return this.#next;
+  }
+
+  #countFlush(change: 1 | -1): void {
+    this.#flushes += change;
+    this.#parts.memory.noteWritingRun(change);
   }
 
   async #loadLegacy(): Promise<void> {

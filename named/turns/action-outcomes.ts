@@ -15,7 +15,7 @@ import { errorReply, resultReply } from "../calls/calls.ts";
 import type { LargeResults } from "../calls/large-results.ts";
 import type { KindEntry } from "../catalog.ts";
 import { isOutage } from "../events/notices.ts";
-import type { MemoryBudget } from "../loading/memory-budget.ts";
+import { FirstTurns } from "../loading/first-turns.ts";
 import type { ConcurrentReads } from "../reads/concurrent-reads.ts";
 import { statusOfOpen } from "../runs/child-answers.ts";
 import type { EarlyCalls } from "../runs/early-calls.ts";
@@ -57,7 +57,6 @@ export interface OutcomeParts extends ContextParts {
   readonly earlyCalls: EarlyCalls;
   readonly results: LargeResults;
   readonly committer: Committer;
-  readonly memory: MemoryBudget;
   readonly streams: StreamHost;
   /** Set only in a test mesh. */
   readonly inspectState: StateInspector | undefined;
@@ -72,12 +71,14 @@ export class ActionOutcomes {
   readonly #thread: NamedThread;
   readonly #steps: Pick<TurnSteps, "runAction">;
   readonly #enqueueCommit: EnqueueCommit;
+  readonly #firstTurns: FirstTurns;
   readonly #goneActions = new Set<string>();
 
   constructor(parts: OutcomeParts, steps: Pick<TurnSteps, "runAction">) {
     this.#parts = parts;
     this.#thread = parts.thread;
     this.#steps = steps;
+    this.#firstTurns = new FirstTurns(parts.thread, parts.memory);
     this.#enqueueCommit = commitQueue(parts.thread);
   }
 
@@ -422,6 +423,15 @@ export class ActionOutcomes {
       (value) => this.#resume(cell, end, () => onValue(value)),
       (error) => this.#resume(cell, end, () => onError(error)),
     );
+    return end;
+  }
+
+  /** Continues the turn that has loaded its agent: at once, or when the worker has memory for its action. */
+  whenMemoryAllows(cell: AgentCell, step: () => TurnResult): TurnResult {
+    if (this.#parts.memory.backlog === undefined) return step();
+    const end = new TurnEnd();
+    const isOneWay = this.frameKind(cell) === FrameKind.TELL;
+    this.#firstTurns.add(() => this.#resume(cell, end, step), isOneWay);
     return end;
   }
 

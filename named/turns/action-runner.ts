@@ -147,20 +147,12 @@ export class ActionRunner implements TurnSteps {
           ? loadRuns(this.#parts, activation)
           : this.#parts.events.load(activation);
       }),
-      () => this.#whenMemoryAllows(cell, () => this.#runLoaded(activation, kind, message, cell)),
+      () =>
+        this.#outcomes.whenMemoryAllows(cell, () =>
+          this.#runLoaded(activation, kind, message, cell),
+        ),
       (error) => this.#unloadable(activation, message, cell, error),
     );
-  }
-
-  /**
-   * Runs `step` once there is no memory backlog. The loads of a burst finish together, and each action may then build a
-   * large state.
-   */
-  #whenMemoryAllows(cell: AgentCell, step: () => TurnResult): TurnResult {
-    const { backlog } = this.#parts.memory;
-    if (backlog === undefined) return step();
-    const retry = (): TurnResult => this.#whenMemoryAllows(cell, step);
-    return this.#outcomes.after(cell, backlog, retry, retry);
   }
 
   #runLoaded(activation: Activation, kind: KindEntry, message: Call, cell: AgentCell): TurnResult {
@@ -354,7 +346,7 @@ export class ActionRunner implements TurnSteps {
     return this.#outcomes.after(
       cell,
       this.#parts.loadHooks.load(activation, kind, cell),
-      () => this.#whenMemoryAllows(cell, () => this.#run(activation, kind, message, cell)),
+      () => this.#outcomes.whenMemoryAllows(cell, () => this.#run(activation, kind, message, cell)),
       (error) => this.#unloadable(activation, message, cell, error),
     );
   }
