@@ -96,7 +96,7 @@ export class Activation {
   usedMs: number;
   /** When the agent got its row, ms of the mesh clock; 0 if that was before this worker started. */
   boundMs = 0;
-  /** The number of tasks that need the agent in memory. While it is above 0, the agent is not unloaded. */
+  /** While this count is above 0, the agent is not unloaded. */
   pins = 0;
   /** The agent will be unloaded as soon as it is saved, unless a call comes first. */
   isLeaving = false;

@@ -5,8 +5,9 @@
  *        ├ type ┼ name bytes ┼ revision ┼ due ───┼ profile bytes ┼ data bytes ┼ name ┼ profile ┼ data ┤
  *          u8     u16          f64        f64      u32             u32
  *
- * The data of an agent is its record, and `due` is Infinity if it has no scheduled call. That of a body is the body.
- * An agent's index fields, and then its rows, follow it as entries of their own. Rows are encoded as writes, in pages.
+ * In an agent's entry, `data` is the record, and `due` is Infinity if the agent has no scheduled call. In a body's
+ * entry, `data` is the body. An agent's index fields, and then its rows, follow the agent as separate entries. Rows are
+ * encoded as writes, in pages.
  */
 
 import { closeSync, writeSync } from "node:fs";
