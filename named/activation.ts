@@ -96,8 +96,6 @@ export class Activation {
   usedMs: number;
   /** When the agent got its row, ms of the mesh clock; 0 if that was before this worker started. */
   boundMs = 0;
-  /** While this count is above 0, the agent is not unloaded. */
-  pins = 0;
   /** The agent will be unloaded as soon as it is saved, unless a call comes first. */
   isLeaving = false;
   /** A `prepare` has finished and its `act` has not run yet. The prepared result may refer to the live state. */
@@ -252,8 +250,8 @@ export class Activation {
   }
 
   /** Copies from the previous activation the fields that must survive a restart of the agent. */
-  continueFrom({ dueMs, timer, pins, boundMs }: Activation): void {
-    Object.assign(this, { dueMs, timer, pins, boundMs });
+  continueFrom({ dueMs, timer, boundMs }: Activation): void {
+    Object.assign(this, { dueMs, timer, boundMs });
   }
 
   /** Replaces the record. The live state is kept: see {@link rollBack}. */

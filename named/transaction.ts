@@ -24,7 +24,7 @@ import { scheduleClock } from "./thread.ts";
 import type { TurnAnswer } from "./turns/turn-result.ts";
 import { digestOf } from "./users.ts";
 
-/** Maximum one-way calls and tells of one action, because the journal's ring buffer needs room for all at once. */
+/** Maximum one-way messages that one action sends, because the journal's ring buffer needs room for all at once. */
 const MAX_SENDS = 10_000;
 /** Maximum bytes of an action's one-way calls and tells, including the caller's address in each call. */
 const MAX_SEND_BYTES = 4 * 1024 * 1024;

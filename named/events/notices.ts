@@ -20,7 +20,7 @@ export const REVOKED = "\0revoked";
 /** The period of {@link SWEEP}, ms. */
 export const SWEEP_MS = 10_000;
 
-/** The first event position of a bare agent, which only its subscribers have stored, is a multiple of this. */
+/** A bare agent is stored only because it has subscribers. Its first event position is a multiple of this. */
 const BARE_STEP = 1024;
 
 /** Opens or resumes a subscription. */
@@ -133,7 +133,7 @@ export function firstPosition(least: number, isBare: boolean): number {
 }
 
 /**
- * Whether a position may be that of an agent which only its subscribers had stored (`bare-agents.ts`). If the agent is
+ * Whether a position may be that of a bare agent (`bare-agents.ts`). If the agent is
  * gone, a subscriber that resumes from there has a gap, and is not told that it was destroyed.
  */
 export function isBarePosition(position: number): boolean {

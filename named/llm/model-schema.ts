@@ -67,7 +67,11 @@ function describe(field: string, schema: StandardSchema, givenField: string): Js
   } catch (error) {
     why = (error as Error).message;
   }
-  throw new InvalidOptionError(field, why, `a schema with a JSON Schema, or \`${givenField}\` too`);
+  throw new InvalidOptionError(
+    field,
+    why,
+    `a schema that converts to JSON Schema, or else the JSON Schema itself in \`${givenField}\``,
+  );
 }
 
 function wrapped({ $defs, ...value }: JsonSchema): JsonSchema {

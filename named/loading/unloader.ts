@@ -226,10 +226,10 @@ export class Unloader implements TimerTarget {
 
   /** Whether an agent may be unloaded now. A quarantined agent may not, because unloading would end its quarantine. */
   #isIdle(activation: Activation): boolean {
-    const { row, pins } = activation;
+    const { row } = activation;
     const { view, mailboxes, turnRunner } = this.#thread;
     const state = view.registry.state[row];
-    if (pins > 0 || mailboxes.depth[row] > 0 || this.#parts.isNeeded(activation)) return false;
+    if (mailboxes.depth[row] > 0 || this.#parts.isNeeded(activation)) return false;
     return (
       state === STOPPED || ((state === ACTIVE || state === DEGRADED) && !turnRunner.isBusy(row))
     );

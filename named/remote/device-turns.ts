@@ -30,7 +30,7 @@ const NOISE_MS = 10;
  * mesh.
  */
 const WATCH_MS = 10;
-/** The polling interval grows by 1 ms for each this many busy devices, which limits the time spent polling. */
+/** The polling interval is 1 ms longer per this number of busy devices, which limits the time spent polling. */
 const WATCHED_PER_MS = 100;
 
 /** The dependencies of {@link DeviceTurns}. */
@@ -102,14 +102,20 @@ export class DeviceTurns implements TimerTarget {
     const part = sectorCoordinator.partIn(slot);
     const isCalled = isCallOf(payload, activation);
     if (part !== undefined && isCalled && isForEarlierAgent(activation, payload, part))
-      return refuse(UNLOADED, "the agent was unloaded after it was selected");
+      return refuse(
+        UNLOADED,
+        "the device left memory after it was selected, and did not get the call",
+      );
     if (part?.hedges.has(row - part.firstAgent) === true)
       return refuse(
         "MESH_INVALID_OPTION",
         "a device cannot be hedged: no other agent can act in its place",
       );
     if (this.#isAborted({ part, isCalled }))
-      return refuse("MESH_ABORTED", "the operation was aborted");
+      return refuse(
+        "MESH_ABORTED",
+        "the operation had ended or been cancelled, so the device was not sent this call",
+      );
     const isActing = part !== undefined && sectorCoordinator.isActing(slot, row);
     if (isActing) cell.remote.actedAt(undefined);
     const delivery =
@@ -412,7 +418,11 @@ export class DeviceTurns implements TimerTarget {
     const signal = cell.extras?.controller?.signal;
     if (signal?.aborted === true) throw signal.reason;
     if (cell.deadlineMs <= this.#thread.context.nowMs) throw deadlineError();
-    if (this.#isAborted(wait)) return refuse("MESH_ABORTED", "the operation was aborted");
+    if (this.#isAborted(wait))
+      return refuse(
+        "MESH_ABORTED",
+        "the operation had ended or been cancelled, so the device was not sent this call",
+      );
     const why = this.#isLeftBehind(wait)
       ? "is offline, and the mesh is stopping"
       : `has not answered for ${activation.kind?.idleMs} ms (idleMs)`;

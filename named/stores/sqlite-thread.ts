@@ -13,7 +13,7 @@ import { sqliteError } from "./sqlite-errors.ts";
 
 type Request = DatabaseRequest<keyof SqliteAgents | "connect">;
 
-if (parentPort === null) throw new Error("sqlite-thread.ts runs as a worker");
+if (parentPort === null) throw new Error("sqlite-thread.ts must be started as a worker thread");
 const file = workerData as SqliteFile;
 /** The open ports: one to the main thread, and one to each worker. */
 const ports = new Set<MessagePort>();

@@ -125,7 +125,10 @@ export class OperationTurns {
     const shared = this.#shared(message);
     this.open(transaction, message);
     if (isNewerThanList(activation, shared, part))
-      return refuse(UNLOADED, "the agent was unloaded after it was selected");
+      return refuse(
+        UNLOADED,
+        "the agent left memory after it was selected, and did not run the call; select it with stored: true",
+      );
     // The agent may have been selected while it had a row only for a call that was then refused, so it does not exist.
     const isUnlisted = activation.record === undefined && view.names?.kindOf(activation.row) === -1;
     const isAdmitted =
