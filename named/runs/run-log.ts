@@ -1,6 +1,5 @@
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { wallNowMs } from "../../platform/clock.ts";
-import type { MemoryBudget } from "../loading/memory-budget.ts";
 import { ActionScope } from "../tables/action-scope.ts";
 import { committed, committedSoon, pause, retryDelayMs } from "../thread.ts";
 import type { SideCommitter, Transaction } from "../transaction.ts";
@@ -33,7 +32,8 @@ export interface LogParts
     | "callMain"
   > {
   readonly committer: SideCommitter;
-  readonly memory: MemoryBudget;
+  /** The worker's memory budget, which loads no further agents while too many runs wait for the journal. */
+  readonly memory: { noteWritingRun(change: 1 | -1): void };
 }
 
 /** Writes the table rows of one run while its action is running. Each flush writes all changes so far. */

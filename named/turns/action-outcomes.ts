@@ -16,6 +16,7 @@ import type { LargeResults } from "../calls/large-results.ts";
 import type { KindEntry } from "../catalog.ts";
 import { isOutage } from "../events/notices.ts";
 import { FirstTurns } from "../loading/first-turns.ts";
+import type { MemoryBudget } from "../loading/memory-budget.ts";
 import type { ConcurrentReads } from "../reads/concurrent-reads.ts";
 import { statusOfOpen } from "../runs/child-answers.ts";
 import type { EarlyCalls } from "../runs/early-calls.ts";
@@ -57,6 +58,7 @@ export interface OutcomeParts extends ContextParts {
   readonly earlyCalls: EarlyCalls;
   readonly results: LargeResults;
   readonly committer: Committer;
+  readonly memory: MemoryBudget;
   readonly streams: StreamHost;
   /** Set only in a test mesh. */
   readonly inspectState: StateInspector | undefined;
