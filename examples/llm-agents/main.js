@@ -7,11 +7,11 @@ import { startEndpoint } from "./endpoint.js";
 const { OPENAI_BASE_URL, OPENAI_API_KEY, MODEL = "small" } = process.env;
 const BUDGET_TOKENS = 600;
 
-const endpoint = OPENAI_BASE_URL === undefined ? await startEndpoint() : undefined;
+const endpoint = OPENAI_BASE_URL ? undefined : await startEndpoint();
 const mesh = await createMesh({
   agent: {
     llm: {
-      url: OPENAI_BASE_URL ?? endpoint.url,
+      url: OPENAI_BASE_URL || endpoint.url,
       model: MODEL,
       ...(OPENAI_API_KEY !== undefined && { apiKey: OPENAI_API_KEY }),
       system: "You answer in one sentence.",

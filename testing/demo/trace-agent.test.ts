@@ -79,9 +79,11 @@ function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1];
 }
 
-test("an agent used before its traces are loaded says what is missing", () => {
+test("an agent used before its traces are loaded says what is missing", async () => {
+  // A copy of the module, because an earlier file in this process may have loaded the traces.
+  const { default: unconfigured } = await import("./trace-agent.ts?unconfigured");
   assert.throws(
-    () => agent(1, "CLASS_A_EDGE"),
+    () => unconfigured.init(new FakeContext(1, "CLASS_A_EDGE").context),
     /agent-1: the traces are not loaded yet.*configure/,
   );
 });
