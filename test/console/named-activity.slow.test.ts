@@ -85,7 +85,7 @@ test("find reads conditions, and inspect shows the details; both escape users' t
   await expect
     .poll(page, { timeout: 10_000 })
     .toMatch(
-      /current step +manager of approve, attempt 1\nindex .*\nschedule .* touch .*\ntable notes +1: /s,
+      /current step +manager of approve, attempt 1\nprogress +asked <b>Ada<\/b>\nindex .*\nschedule .* touch .*\ntable notes +1: /s,
     );
   expect(await page()).not.toContain("\u001b");
 });

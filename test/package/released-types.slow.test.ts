@@ -11,7 +11,7 @@ test("the typed programs of 0.3.0 compile against the built package", async () =
   const { directory, node } = projectWith({});
   const archive = join(ROOT, "test/fixtures/0.3.0/typed-programs.tar.gz");
   execFileSync("tar", ["-xzf", archive, "-C", directory]);
-  for (const name of ["zod", "react", "react-dom", "vite"])
+  for (const name of ["zod", "react", "react-dom", "vite", "@vitejs", "fastify"])
     symlinkSync(join(ROOT, "node_modules", name), join(directory, "node_modules", name));
   const fixtures = readdirSync(join(directory, "test/fixtures"));
   expect(fixtures).toHaveLength(7);

@@ -41,6 +41,7 @@ const LOADED = [
   "mailbox/cycle-counters.js",
   "actors/thread/context.js",
   "runtime/dispatch/dispatcher.js",
+  "runtime/dispatch/thread-components.js",
 ];
 
 /** Float64 offsets into the memory that models what survives a thread besides the rings. */
