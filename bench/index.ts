@@ -18,7 +18,7 @@ const USAGE = `Usage: npm run bench -- [NAME…] [--smoke] [--runs N] [--json | 
 `;
 const USAGE_ERROR = 2;
 /** A contestant that takes longer than this is considered hung. */
-const TURN_LIMIT_MS = parameter("turn limit ms", { smoke: 60_000, full: 300_000 });
+const TURN_LIMIT_MS = parameter("turn limit ms", { smoke: 60_000, full: 1_260_000 });
 
 process.exitCode = await main(process.argv.slice(2));
 

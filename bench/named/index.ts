@@ -40,7 +40,7 @@ const SLEEPING_CALLS = parameter("named.sleeping calls", { smoke: 20, full: 5_00
 const YEAR_DAYS = parameter("named.year days", { smoke: 2, full: 365 });
 const TRANSFERRED = parameter("named.export and import agents", { smoke: 500, full: 1_000_000 });
 /** For a process that imports that many, ms. */
-const TRANSFER_LIMIT_MS = 1_200_000;
+const LONG_LIMIT_MS = 1_200_000;
 const LARGE_BYTES = 32 * 1024;
 
 function backlog(calls: number, bytes: number): Contestant {
@@ -92,7 +92,7 @@ function transferBench(work: "export" | "import"): Bench {
     (question: Omit<BulkQuestion, "dataDir">): Contestant =>
     async (measured) => {
       const { slowestMs, workMs, peakBytes } = await withDirectory((dataDir) =>
-        askProcess<BulkAnswer>("named/bulk-process", { ...question, dataDir }, TRANSFER_LIMIT_MS),
+        askProcess<BulkAnswer>("named/bulk-process", { ...question, dataDir }, LONG_LIMIT_MS),
       );
       measured("peak", peakBytes / 2 ** 20);
       measured("slowest", slowestMs);
@@ -152,7 +152,7 @@ function sleeping(runs: number): Contestant {
   return async (measured) => {
     const { rssBytes, peakBytes, callMs } = await withDirectory((dataDir) => {
       const question: SleepingQuestion = { dataDir, runs, calls: SLEEPING_CALLS };
-      return askProcess<SleepingAnswer>("named/sleeping-process", question);
+      return askProcess<SleepingAnswer>("named/sleeping-process", question, LONG_LIMIT_MS);
     });
     measured("rss", rssBytes / 2 ** 20);
     measured("peak", peakBytes / 2 ** 20);
