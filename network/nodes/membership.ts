@@ -249,7 +249,7 @@ export function membership(ports: MembershipPorts): JoinedNode {
       case "lost": {
         report(
           leaseId,
-          "another node has taken over this sector: what this node has done in the sector since then is discarded",
+          "another node has taken over this sector's lease: what this node has done in the sector since then is discarded",
         );
         handovers.onLost(leaseId);
         sectorStates.outdated.add(leaseId);
