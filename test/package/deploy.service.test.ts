@@ -150,7 +150,7 @@ describe("the image", () => {
     const { devDependencies, peerDependencies } = JSON.parse(read("package.json"));
     const added = all.flatMap(({ rest }) => [...rest.matchAll(/((?:@[\w-]+\/)?[\w-]+)@([\d.]+)/g)]);
     for (const [, name, version] of added) assert.equal(version, devDependencies[name], name);
-    // Users who want telemetry install the SDK themselves, and React belongs to their pages.
+    // Users install the SDKs for telemetry and for chats themselves, and React belongs to their pages.
     const needed = Object.keys(peerDependencies).filter(
       (name) => !/^(@opentelemetry|react$)/.test(name),
     );
