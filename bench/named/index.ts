@@ -39,7 +39,7 @@ const SLEEPING = parameter("named.sleeping runs", { smoke: 200, full: 300_000 })
 const SLEEPING_CALLS = parameter("named.sleeping calls", { smoke: 20, full: 5_000 });
 const YEAR_DAYS = parameter("named.year days", { smoke: 2, full: 365 });
 const TRANSFERRED = parameter("named.export and import agents", { smoke: 500, full: 1_000_000 });
-/** For a process that imports that many, ms. */
+/** For a process that imports that many agents, or starts all sleeping runs, ms. */
 const LONG_LIMIT_MS = 1_200_000;
 const LARGE_BYTES = 32 * 1024;
 
