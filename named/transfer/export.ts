@@ -1,4 +1,4 @@
-/** Writes stored agents as lines of JSON. `docs/changing-an-app.md` describes the format. */
+/** Writes stored agents as lines of JSON. `docs/named-reference.md` describes the format. */
 
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
