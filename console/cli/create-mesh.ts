@@ -4,8 +4,26 @@ import type { UntypedKinds } from "../../api/named/handle.ts";
 import { startMesh } from "../../runtime/start-mesh.ts";
 import { warnOfUnloadedBackup } from "./unloaded-backup.ts";
 
+// Editors show the first overload until a call resolves, so it has the common case. `this: never` keeps calls from
+// resolving to it: options of type `any` match whichever overload is first, and would lose `devices`. The order of the
+// others matters too, because `ReturnType` and `Parameters` take the last overload, or the last generic one.
 /**
- * Starts a mesh and resolves when all its agents are ready.
+ * Starts a mesh with named agents. `kinds` is the module that exports their `defineKind` definitions. Give its type as
+ * `Kinds`, and calls are checked and their results inferred. With a `dataDir`, the agents outlive the process.
+ *
+ * Rejects with MESH_KINDS_MODULE if the module cannot be loaded or exports no kind.
+ *
+ * @example
+ * import type * as kinds from "./kinds.ts";
+ * await using mesh = await createMesh<typeof kinds>({ kinds: "./kinds.js", dataDir: ".mesh-30k" });
+ * await mesh.get("lamp", "porch").flash("red");
+ */
+export function createMesh<Kinds = UntypedKinds>(
+  this: never,
+  options: MeshOptions & { readonly kinds: string | URL },
+): Promise<MeshWithKinds<Kinds>>;
+/**
+ * Starts a mesh of fixed agents, and resolves when all of them are ready.
  *
  * An error that an agent module throws while it is loaded or configured is not retried: this rejects with
  * MESH_AGENT_MODULE, or with the code of the MeshError that `configure` threw. It also rejects when a worker dies five
@@ -18,6 +36,10 @@ import { warnOfUnloadedBackup } from "./unloaded-backup.ts";
 export function createMesh(
   options: MeshOptions & { readonly kinds?: undefined; readonly remoteKinds?: undefined },
 ): Promise<Mesh>;
+/** Starts a mesh with both named agents and devices. `Kinds` has the types of both. */
+export function createMesh<Kinds = UntypedKinds>(
+  options: MeshOptions & { readonly kinds: string | URL; readonly remoteKinds: object },
+): Promise<MeshWithKinds<Kinds> & { readonly devices: Devices }>;
 /**
  * Starts a mesh that devices can join once `serveMesh` serves it. `DeviceKind` types their actions.
  *
@@ -41,6 +63,7 @@ export function createMesh<Kinds = UntypedKinds>(
 export function createMesh<Kinds = UntypedKinds>(
   options: MeshOptions & { readonly kinds: string | URL },
 ): Promise<MeshWithKinds<Kinds>>;
+/** Starts a mesh from options whose type does not tell whether it has named agents or devices. */
 export function createMesh(options: MeshOptions): Promise<Mesh>;
 export async function createMesh(options: MeshOptions): Promise<Mesh> {
   warnOfUnloadedBackup(options);
