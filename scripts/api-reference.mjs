@@ -1,12 +1,14 @@
-// Writes docs/api.md from the declarations and doc comments that the entry points export, read with the compiler's own API.
-//   node scripts/api-reference.mjs           writes it, and docs/api-types.md; needs a current build
-//   node scripts/api-reference.mjs --print   prints both instead
+// Writes the API reference from the declarations and doc comments that the entry points export, read with the
+// compiler's own API: docs/api.md has what api-selection.mjs selects, api-more.md the rest, and api-types.md what they mention.
+//   node scripts/api-reference.mjs           writes the pages; needs a current build
+//   node scripts/api-reference.mjs --print   prints them instead
 import { writeFileSync } from "node:fs";
 import { relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { SyntaxKind } from "typescript/unstable/ast";
 import { API, SymbolFlags } from "typescript/unstable/sync";
 import * as built from "../dist/index.js";
+import { SELECTION } from "./api-selection.mjs";
 
 const ROOT = fileURLToPath(new URL("../", import.meta.url));
 /** Entry points besides index.ts, by the specifier that users import. Each gets one section. */
@@ -17,17 +19,24 @@ const SUBPATHS = new Map([
   ["mesh-30k/ai", "ai/index.ts"],
   ["mesh-30k/ai/react", "ai/react.ts"],
   ["mesh-30k/client/nats", "client/nats.ts"],
+  ["mesh-30k/coordination", "coordination/index.ts"],
 ]);
 const HEAD = `# API reference
 
-The names that you can import, by task. [Supporting types](api-types.md) has the other declarations that they mention, and
+What an app with kinds uses, in the order in which you meet it. [More of the API](api-more.md) has every other export, and
 [Error codes](errors.md) the errors. A name that ends in \`Ms\` is in milliseconds. \`npm run api\` generates this page.
+
+`;
+const MORE_HEAD = `# More of the API
+
+The exports that the [API reference](api.md) leaves out or shortens, by task. [Supporting types](api-types.md) has the other
+declarations that they mention. \`npm run api\` generates this page.
 
 `;
 const TYPES_HEAD = `# Supporting types
 
-The declarations in the [API reference](api.md) mention these, but they are not for import. Types that serve only the compiler or the
-runtime are left out. \`npm run api\` generates this page.
+The declarations in the [API reference](api.md) and [its second page](api-more.md) mention these, but they are not for import.
+Types that serve only the compiler or the runtime are left out. \`npm run api\` generates this page.
 
 ## Declarations
 
@@ -37,25 +46,7 @@ const OPAQUE_FILES = /^api\/mesh\/cut\.ts|actor-resource/;
 /** Types that no program reads or writes: they check `defineKind` and `defineAgent`, or connect `attachMesh` to a mesh. */
 const INTERNAL_NAMES =
   /^(Checked.*|ActionsOf|ActorTypes|AgentDefinition|PlainAction|AnyGenerator|KindAt|ReadyOf|ClientPort)$/;
-/** The names that the guides use. They also come first in their sections. */
-const MAX_USED = new Map([
-  ["defineKind", "define the state and actions of named agents"],
-  ["KindContext", "use `ctx` in an action"],
-  ["createMesh", "start a mesh"],
-  ["MeshOptions", "configure it"],
-  ["NamedAccess", "call agents"],
-  ["event", "declare an event"],
-  ["table", "declare a table"],
-  ["defineTool", "give a language model a tool"],
-  ["attachMesh", "serve clients on an HTTP server"],
-  ["connectMesh", "connect from a browser or another process"],
-  ["WatchAccess", "watch a read"],
-  ["meshHooks", "use React"],
-  ["defineChat", "let an agent talk to a person"],
-  ["joinMesh", "join as a device"],
-  ["testMesh", "test in virtual time"],
-]);
-/** The sections of index.ts. A name goes into the first whose pattern matches its file. */
+/** The sections of api-more.md for index.ts. A name goes into the first whose pattern matches its file. */
 const TASKS = [
   ["Define and call named agents", /named\/(kind|handle|named-agents|standard-schema)/],
   ["Start and stop a mesh", /create-mesh|mesh-api|deploys|value-modes/],
@@ -151,7 +142,9 @@ class Reference {
     const exported = this.#exportsOf("index.ts").filter(isImportable);
     const known = new Map(exported.map((entry) => [entry.key, entry]));
     const subpaths = [...SUBPATHS].map(([specifier, file]) => {
-      const entries = this.#exportsOf(file).filter(({ key }) => !known.has(key));
+      const entries = this.#exportsOf(file).filter(
+        ({ key, name }) => known.get(key)?.name !== name,
+      );
       for (const entry of entries) known.set(entry.key, entry);
       return [specifier, entries];
     });
@@ -208,14 +201,48 @@ function isOurs(path) {
   return path.startsWith(ROOT) && !relative(ROOT, path).startsWith("node_modules");
 }
 
+const codeBlock = (code) => `\`\`\`typescript\n${code}\n\`\`\`\n`;
+
+/** A declaration's doc comment as Markdown, followed by a blank line; "" without one. */
+function description(node) {
+  const comment = commentOf(holder(node), node.getSourceFile());
+  return comment === "" ? "" : `${prose(comment)}\n\n`;
+}
+
+/** A declaration with its description. An overload that is only for display loses the `this` that makes it so. */
+function described(node) {
+  const code = signature(node, node.getSourceFile()).replace("  this: never,\n", "");
+  return description(node) + codeBlock(code);
+}
+
+/** An entry in full: each of its declarations or overloads, with its own description. */
 function written({ name, nodes }) {
-  const comment = nodes.map((node) => commentOf(holder(node), node.getSourceFile())).find(Boolean);
   // The last declaration of an overloaded function is the implementation signature, which callers cannot use.
   const isOverloaded = nodes.length > 1 && nodes.at(-1).body !== undefined;
   const shown = isOverloaded ? nodes.slice(0, -1) : nodes;
-  const code = shown.map((node) => signature(node, node.getSourceFile())).join("\n");
-  const text = comment === undefined ? "" : `${prose(comment)}\n\n`;
-  return `### ${name}\n\n${text}\`\`\`typescript\n${code}\n\`\`\`\n`;
+  const callable = shown.filter(({ parameters }) => parameters?.[0]?.name.text !== "this");
+  return `### ${name}\n\n${(isOverloaded ? callable : shown).map(described).join("\n")}`;
+}
+
+/** An interface with only the members of these names, in that order. */
+function withMembers(node, names) {
+  const { text } = node.getSourceFile();
+  const members = names.flatMap((wanted) => {
+    const found = node.members.filter(({ name }) => name?.text === wanted);
+    if (found.length === 0) throw new Error(`${node.name.text} has no member ${wanted}`);
+    return found.map(({ pos, end }) => text.slice(pos, end));
+  });
+  const opening = text.slice(node.getStart(node.getSourceFile()), node.members.pos);
+  return description(node) + codeBlock(`${opening}${members.join("")}\n}`);
+}
+
+/** The `part` of an entry that api-selection.mjs asks for, with a link to the whole at `anchor`. */
+function shortened({ name, nodes: [first] }, part, anchor) {
+  const link = (label) => `[${label}](api-more.md#${anchor})\n`;
+  if (part === "description") return `### ${name}\n\n${description(first)}${link("Signature")}`;
+  if (part === "first overload")
+    return `### ${name}\n\n${described(first)}\n${link("All overloads")}`;
+  return `### ${name}\n\n${withMembers(first, part)}\n${link("All members")}`;
 }
 
 /** A constant's doc comment is attached to its statement. */
@@ -223,16 +250,30 @@ function holder(node) {
   return node.kind === SyntaxKind.VariableDeclaration ? node.parent.parent : node;
 }
 
-/** The entries by heading: the tasks, then the other entry points. */
-function sectionsOf({ exported, subpaths }) {
+/** The sections of api.md by heading. Each entry has the `part` to show, unless it is shown whole. */
+function selectedSections({ exported, subpaths }) {
+  const all = [...exported, ...subpaths.flatMap(([, entries]) => entries)];
+  const select = ([name, part]) => {
+    const entry = all.find((each) => each.name === name);
+    if (entry === undefined) throw new Error(`api-selection.mjs: ${name} is not exported`);
+    return { ...entry, part };
+  };
+  return new Map(
+    SELECTION.map(({ heading, names }) => [heading, Object.entries(names).map(select)]),
+  );
+}
+
+/** The sections of api-more.md by heading: the tasks, then the other entry points. Leaves out what api.md shows whole. */
+function remainingSections({ exported, subpaths }, selected) {
   const sections = new Map([...TASKS.map(([task]) => [task, []]), ...subpaths]);
   for (const entry of exported)
     sections.get(TASKS.find(([, files]) => files.test(entry.file))[0]).push(entry);
-  const names = [...sections.values()].flat().map(({ name }) => name);
-  const order = [...MAX_USED.keys(), ...names.sort()];
-  for (const entries of sections.values())
-    entries.sort((a, b) => order.indexOf(a.name) - order.indexOf(b.name));
-  return sections;
+  const whole = [...selected.values()].flat().filter(({ part }) => part === undefined);
+  const remaining = (entries) =>
+    entries
+      .filter((entry) => !whole.some(({ key }) => key === entry.key))
+      .sort((a, b) => (a.name < b.name ? -1 : 1));
+  return new Map([...sections].map(([heading, entries]) => [heading, remaining(entries)]));
 }
 
 /** GitHub's anchors for all headings, in order: a repeated name gets a numeric suffix. */
@@ -249,37 +290,48 @@ function anchors(headings) {
   });
 }
 
-function page(reference) {
-  const sections = sectionsOf(reference);
-  const headings = [...sections].flatMap(([heading, entries]) => [
-    heading,
-    ...entries.map(({ name }) => name),
-  ]);
-  // The page title and the contents heading come first.
-  const links = anchors(["API reference", "Contents", ...headings]).slice(2);
-  const mostUsed = [...MAX_USED].map(
-    ([name, task]) => `| ${task} | [${name}](#${links[headings.indexOf(name)]}) |\n`,
-  );
+/** The anchors of a page with these sections: of each section by its heading, and of each entry by its key. */
+function anchorsOf(sections) {
+  const headings = [...sections].flatMap(([name, entries]) => [{ name, key: name }, ...entries]);
+  const slugs = anchors(["Contents", ...headings.map(({ name }) => name)]).slice(1);
+  return new Map(headings.map(({ key }, at) => [key, slugs[at]]));
+}
+
+/** A table of contents and the sections. `bodyOf(heading, entries)` returns a section's text. */
+function page(sections, bodyOf) {
+  const links = anchorsOf(sections);
   const contents = [...sections].map(([heading, entries]) => {
-    const [own, ...others] = links.splice(0, entries.length + 1);
-    const names = entries.map(({ name }, at) => `[${name}](#${others[at]})`);
-    return `- **[${heading}](#${own})**: ${names.join(", ")}\n`;
+    const names = entries.map(({ name, key }) => `[${name}](#${links.get(key)})`);
+    return `- **[${heading}](#${links.get(heading)})**: ${names.join(", ")}\n`;
   });
   const bodies = [...sections].map(
-    ([heading, entries]) => `\n## ${heading}\n\n${entries.map(written).join("\n")}`,
+    ([heading, entries]) => `\n## ${heading}\n\n${bodyOf(heading, entries)}`,
   );
-  return `${HEAD}| To | See |\n| --- | --- |\n${mostUsed.join("")}\n## Contents\n\n${contents.join("")}${bodies.join("")}`;
+  return `## Contents\n\n${contents.join("")}${bodies.join("")}`;
+}
+
+/** The text of each page, by its file name. */
+function pagesOf(reference) {
+  const selected = selectedSections(reference);
+  const remaining = remainingSections(reference, selected);
+  const inFull = anchorsOf(remaining);
+  const shown = (entry) =>
+    entry.part === undefined ? written(entry) : shortened(entry, entry.part, inFull.get(entry.key));
+  const introductions = new Map(SELECTION.map(({ heading, text }) => [heading, text]));
+  const short = (heading, entries) =>
+    `${introductions.get(heading)}\n\n${entries.map(shown).join("\n")}`;
+  return {
+    "api.md": HEAD + page(selected, short),
+    "api-more.md": MORE_HEAD + page(remaining, (_, entries) => entries.map(written).join("\n")),
+    "api-types.md": TYPES_HEAD + reference.named.map(written).join("\n"),
+  };
 }
 
 const api = new API({ cwd: ROOT });
 try {
   const snapshot = api.updateSnapshot({ openProjects: [`${ROOT}tsconfig.build.json`] });
   const reference = new Reference(snapshot.getProjects()[0]).read();
-  const pages = {
-    "api.md": page(reference),
-    "api-types.md": TYPES_HEAD + reference.named.map(written).join("\n"),
-  };
-  for (const [name, text] of Object.entries(pages)) {
+  for (const [name, text] of Object.entries(pagesOf(reference))) {
     if (process.argv.includes("--print")) process.stdout.write(text);
     else writeFileSync(`${ROOT}docs/${name}`, text);
   }

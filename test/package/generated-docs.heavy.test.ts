@@ -4,7 +4,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { assert, test } from "vitest";
+import { API, SymbolFlags } from "typescript/unstable/sync";
+import { assert, onTestFinished, test } from "vitest";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
 
@@ -17,22 +18,59 @@ function run(args: readonly string[]): string {
 
 const written = (name: string): string => readFileSync(join(ROOT, "docs", name), "utf8");
 
-test("docs/api.md matches the doc comments", () => {
+const REFERENCE = ["api.md", "api-more.md"].map(written).join("");
+const entriesOf = (text: string): string[] => text.match(/(?<=^### )\w+$/gm) ?? [];
+
+test("the API reference matches the doc comments", () => {
   const now = run(["scripts/api-reference.mjs", "--print"]);
-  assert.isTrue(
-    now === written("api.md") + written("api-types.md"),
-    "docs/api.md is out of date: npm run api",
-  );
-  for (const name of ["createMesh", "defineAgent", "MeshOptions", "CircuitEvent", "readCut"])
-    assert.include(now, `\n### ${name}\n`);
+  assert.isTrue(now === REFERENCE + written("api-types.md"), "docs/api*.md: npm run api");
 });
 
-test("the values that docs/api.md lists for mesh-30k are exactly its exports", async () => {
-  const [main] = written("api.md").split("\n## mesh-30k/");
-  const listed = [...main.matchAll(/^export (?:function|const|class) (\w+)/gm)]
-    .map(([, name]) => name)
-    .filter((name) => main.includes(`\n### ${name}\n`));
-  assert.sameMembers([...new Set(listed)], Object.keys(await import("../../dist/index.js")));
+test("docs/api.md is short, and begins with a mesh of kinds", () => {
+  const page = written("api.md");
+  assert.isBelow(page.split(/\s+/).length, 6000, "select less in scripts/api-selection.mjs");
+  assert.equal(entriesOf(page)[0], "createMesh");
+  assert.match(/^export function createMesh.*?\): /ms.exec(page)?.[0] ?? "", /kinds: string/);
+});
+
+test("the API reference has every value and type of every entry point", async () => {
+  const { exports } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+  const listed = entriesOf(REFERENCE);
+  const api = new API({ cwd: ROOT });
+  onTestFinished(() => api.close());
+  const snapshot = api.updateSnapshot({ openProjects: [`${ROOT}tsconfig.build.json`] });
+  const [{ checker, program }] = snapshot.getProjects();
+  for (const [subpath, target] of Object.entries<string | Record<string, string>>(exports)) {
+    // These are the manifest, and other builds of the client.
+    if (/\.js(on)?$/.test(subpath)) continue;
+    const built = typeof target === "string" ? target : (target.node ?? target.default);
+    const source = program.getSourceFile(join(ROOT, built.replace(/dist\/(.*)js$/, "$1ts")));
+    const types = checker
+      .getExportsOfModule(checker.getSymbolAtLocation(source))
+      .filter((symbol) => {
+        const { flags } =
+          symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
+        return (flags & SymbolFlags.Value) === 0;
+      })
+      .map(({ name }) => name);
+    const names = [...Object.keys(await import(join(ROOT, built))), ...types];
+    assert.isNotEmpty(names, subpath);
+    assert.deepEqual(
+      names.filter((name) => !listed.includes(name)),
+      [],
+      subpath,
+    );
+  }
+});
+
+test("the API reference lists no value for mesh-30k that it does not export", async () => {
+  const [main] = written("api-more.md").split("\n## mesh-30k/");
+  const listed = main.match(/(?<=^export (?:function|const|class) )\w+/gm) ?? [];
+  assert.include(listed, "defineAgent");
+  assert.includeMembers(
+    Object.keys(await import("../../dist/index.js")),
+    listed.filter((name) => entriesOf(main).includes(name)),
+  );
 });
 
 test("docs/errors.md describes every error code in the source", () => {
