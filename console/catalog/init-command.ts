@@ -2,12 +2,12 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { packageUrl } from "../../platform/package-files.ts";
-import { packageVersion } from "../../platform/version.ts";
 import { type FrontEndCommand, frontEndCommand } from "../command/command.ts";
 import { flagOption } from "../command/parameters.ts";
 import { text } from "../command/values.ts";
 import { ConsoleError, errorMessageOf } from "../terminal/exit.ts";
 import { escapeControls } from "../terminal/text-width.ts";
+import { listedDependency, ownDependency } from "./own-dependency.ts";
 
 /** The files of each project, under `examples/`, and what its package.json has besides. */
 const KINDS = ["starter/kinds.js", "starter/kinds.test.js"];
@@ -79,14 +79,11 @@ export const initCommand: FrontEndCommand = frontEndCommand({
     try {
       const { manifest, sources, dockerfile } = args.chat ? CHAT : args.react ? REACT : PLAIN;
       const files = writeProject(directory, sources, dockerfile, manifest);
-      const { dependencies, devDependencies }: Partial<typeof REACT.manifest> = manifest;
-      const packages = Object.keys({ ...dependencies, ...devDependencies });
-      const isListed = packages.length > 0 && files.includes("package.json");
-      const install = isListed ? "" : ` ${[...packages, "mesh-30k"].join(" ")}`;
+      const packages = files.includes("package.json") ? [] : packagesToAdd(directory, manifest);
       return {
         directory,
         files,
-        next: `npm install${install} && node --test && node --watch server.js`,
+        next: `${["npm install", ...packages].join(" ")} && node --test && node --watch server.js`,
       };
     } catch (error) {
       throw new ConsoleError("CONSOLE_INIT", `init: ${directory}: ${errorMessageOf(error)}`);
@@ -96,6 +93,13 @@ export const initCommand: FrontEndCommand = frontEndCommand({
     `wrote ${files.join(", ")} in ${escapeControls(directory)}\n` +
     `next, in that directory: ${next}`,
 });
+
+/** The arguments of `npm install` that complete a package.json which `init` has kept. */
+function packagesToAdd(directory: string, more: Partial<typeof REACT.manifest>): string[] {
+  const names = Object.keys({ ...more.dependencies, ...more.devDependencies });
+  if (listedDependency(directory) !== undefined) return names;
+  return [...names, `"mesh-30k@${ownDependency(directory)}"`];
+}
 
 /** Returns the names of the files that it wrote. */
 function writeProject(
@@ -122,7 +126,7 @@ function writeProject(
       test: "node --test",
       ...more.scripts,
     },
-    dependencies: { "mesh-30k": `^${packageVersion()}`, ...more.dependencies },
+    dependencies: { "mesh-30k": ownDependency(directory), ...more.dependencies },
     devDependencies: more.devDependencies,
   };
   const files = [

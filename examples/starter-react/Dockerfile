@@ -1,9 +1,9 @@
 FROM node:24-slim
 WORKDIR /app
-COPY package*.json ./
+COPY package*.json *.tgz ./
 RUN npm ci
 COPY . .
-RUN npm run build && npm prune --omit=dev
+RUN npx vite build && npm prune --omit=dev
 ENV NODE_ENV=production HOST=0.0.0.0 PORT=3000 MESH_DATA=/data
 RUN mkdir /data && chown node:node /data
 USER node

@@ -1,6 +1,6 @@
 FROM node:24-slim
 WORKDIR /app
-COPY package*.json ./
+COPY package*.json *.tgz ./
 RUN npm ci --omit=dev
 COPY . .
 ENV NODE_ENV=production HOST=0.0.0.0 PORT=3000 MESH_DATA=/data
