@@ -10,7 +10,8 @@ import type { IndexFields, Where } from "./queries.ts";
 export interface AllOptions<Fields = IndexFields> {
   /**
    * Selects the agents whose index fields match, as `find` does, including unloaded ones. Without `at`, they are called
-   * in batches, and by default each call gets 30 s. With `at`, they are loaded first, as with `stored`.
+   * in batches, and by default each call gets 30 s, or ten minutes with a model. With `at`, they are loaded first, as
+   * with `stored`.
    */
   readonly where?: Where<Fields>;
   /** T, the moment at which the agents run the action. Default "now": each as soon as it can. */

@@ -75,8 +75,8 @@ export interface Kind<
    * signal aborts and an incident is recorded, and 2 s later the action is rolled back. A direct call gets at least its
    * `timeoutMs`.
    *
-   * The default is 300,000, counted from the end of the action's last `ctx.sleep`, call or model request. For a
-   * workflow, a deadline that is set here is stored with the run, and cancels it with MESH_DEADLINE.
+   * The default is 300,000, counted from the end of the action's last step, `ctx.sleep`, call or model request.
+   * For a workflow, a deadline that is set here is stored with the run, and cancels it with MESH_DEADLINE.
    */
   readonly deadlineMs?: number;
   /** The version of the state's layout, from 1. Default 1. */
