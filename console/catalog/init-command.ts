@@ -62,7 +62,7 @@ export const initCommand: FrontEndCommand = frontEndCommand({
   name: "init",
   help: "Write a small project: a stored agent, a server, a web page, a test and a Dockerfile.",
   details:
-    "Overwrites nothing, and installs nothing. An existing package.json, Dockerfile or ignore file is kept as it is.",
+    "Overwrites nothing, and installs nothing. An existing package.json, Dockerfile, AGENTS.md or ignore file is kept as it is.",
   parameters: {
     directory: {
       schema: text("the path of a directory").optional(),
@@ -130,7 +130,7 @@ function writeProject(
     devDependencies: more.devDependencies,
   };
   const files = [
-    ...[...sources, dockerfile].map((path) => [
+    ...[...sources, dockerfile, "starter/AGENTS.md"].map((path) => [
       basename(path),
       readFileSync(packageUrl(`examples/${path}`), "utf8"),
     ]),

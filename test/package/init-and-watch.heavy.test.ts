@@ -18,6 +18,17 @@ test("init writes the kinds that the guide shows, and keeps an existing package.
   expect(readFileSync(join(cwd, "package.json"), "utf8")).toBe('{"type":"module"}');
 });
 
+test("init points a coding assistant to llms.txt, and keeps an existing AGENTS.md", async () => {
+  const cwd = temporaryDirectory();
+  expect((await run(cwd, "init", "chat", "--chat")).code).toBe(0);
+  const notes = readFileSync(join(cwd, "chat/AGENTS.md"), "utf8");
+  expect(notes).toContain("`node_modules/mesh-30k/llms.txt`");
+
+  writeFileSync(join(cwd, "AGENTS.md"), "mine");
+  expect((await run(cwd, "init")).code).toBe(0);
+  expect(readFileSync(join(cwd, "AGENTS.md"), "utf8")).toBe("mine");
+});
+
 test.each([
   ["server.js", /already has server\.js/],
   ["package.json", /npm pkg set type=module/],

@@ -169,6 +169,13 @@ describe("the package, installed in an empty project", () => {
     ]);
   });
 
+  test("it has llms.txt with the pages that it lists, and the guide in llms-full.txt", () => {
+    const read = (path: string): string =>
+      readFileSync(join(project, "node_modules/mesh-30k", path), "utf8");
+    for (const [, page] of read("llms.txt").matchAll(/\]\((\S+)\)/g)) assert.isNotEmpty(read(page));
+    assert.include(read("llms-full.txt"), "\n# Named agents\n");
+  });
+
   test("its types compile in strict mode", () => {
     writeFileSync(join(project, "user.ts"), TYPED_USER);
     const options = ["--strict", "--noEmit", "--module", "nodenext", "--target", "es2023"];
