@@ -289,6 +289,23 @@ describe("the connection", () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
+  test.each([
+    [2_000, [2_000, 2_000, 2_000, 2_000, 2_000, 15_000]],
+    [undefined, [15_000, 15_000, 15_000, 15_000, 15_000, 15_000]],
+  ])("after a silence, with answerMs %s, attempts last %j ms", async (answerMs, expected) => {
+    const { mesh } = await joined({}, Object.assign(new ScriptedMesh(), { answerMs }));
+    const lastedMs = [];
+    const { connect } = mesh;
+    // A node that hangs takes each new connection, and answers nothing.
+    mesh.connect = () => {
+      const begunMs = Date.now();
+      return { send() {}, close: () => lastedMs.push(Date.now() - begunMs) };
+    };
+    await pass(180_000);
+    expect(lastedMs.slice(0, 6)).toEqual(expected);
+    mesh.connect = connect;
+  });
+
   test("a retry waits as long as the mesh asks, and a stale ticket is followed by a signature", async () => {
     const { mesh, link } = await joined();
     const accept = mesh.answerJoin;

@@ -157,7 +157,7 @@ export class HubConnection extends Reconnector<WelcomeFrame, MeshFrame, JoinErro
       if (++checks > 2 && silent === 0) this.#mostSilentChecks = SILENT_CHECKS;
       if (silent < this.#mostSilentChecks) return;
       this.#mostSilentChecks = Math.min(2 * silent, 16 * SILENT_CHECKS);
-      this.unreachable(`nothing arrived for ${silent * intervalMs} ms`);
+      this.replaceSilent(`nothing arrived for ${silent * intervalMs} ms`);
     };
     this.#cancelWatch?.();
     this.#cancelWatch = this.timing.after(intervalMs, check);

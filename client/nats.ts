@@ -25,6 +25,8 @@ export interface NatsTransportOptions {
 }
 
 const NAME = /^[\w-]+$/;
+/** NATS keeps a node that hangs in the queue group, so any `hello` may go to that node. */
+const ANSWER_MS = 2_000;
 const NOTHING = new Uint8Array(0);
 
 /**
@@ -51,6 +53,7 @@ export function natsTransport(
   });
   return {
     name: `the NATS subject ${subjects.connect}`,
+    answerMs: ANSWER_MS,
     connect(events) {
       const reply = `${subjects.device}${inbox}.${crypto.randomUUID()}`;
       const sequence = new Sequence();

@@ -7,6 +7,8 @@ import type { Channel, Transport } from "./transport.ts";
 const RETRY: BackOff = { firstMs: 250, mostMs: 10_000, jitter: 0.75 };
 /** How long a connection may take to open and be welcomed. */
 const WELCOME_MS = 15_000;
+/** Attempts after a silence that get only the transport's `answerMs`. Later ones allow for a mesh that is slow. */
+const QUICK_ATTEMPTS = 5;
 /** How long `stop` waits for the mesh to confirm. */
 const GOODBYE_MS = 1_000;
 
@@ -32,6 +34,7 @@ export abstract class Reconnector<Welcome, Frame, Failure extends Error = Error>
   /** The one timer: for the next attempt, the greeting or the next heartbeat. Undefined while stopped. */
   #cancelTimer: Cancel | undefined;
   #onClosed: (() => void) | undefined;
+  #quickAttemptsLeft = 0;
   protected outbox: string[] = [];
 
   constructor(transport: Transport, timing: Timing) {
@@ -96,6 +99,12 @@ export abstract class Reconnector<Welcome, Frame, Failure extends Error = Error>
     this.lose(this.unreachableError(`${what} ${this.#transport.name}: ${cause}`), givesUp);
   }
 
+  /** Replaces a connection on which nothing arrives, and whose node may therefore hang. */
+  protected replaceSilent(cause: string): void {
+    this.#quickAttemptsLeft = QUICK_ATTEMPTS;
+    this.unreachable(cause);
+  }
+
   protected lose(error: Failure, isFinal: boolean, retryAfterMs?: number): void {
     this.detach()?.close(false);
     if (!isFinal) {
@@ -112,7 +121,9 @@ export abstract class Reconnector<Welcome, Frame, Failure extends Error = Error>
   }
 
   #connect(): void {
-    this.setTimer(WELCOME_MS, () => this.unreachable("no mesh answered"));
+    const answerMs = this.#quickAttemptsLeft > 0 ? this.#transport.answerMs : undefined;
+    if (answerMs !== undefined) this.#quickAttemptsLeft--;
+    this.setTimer(answerMs ?? WELCOME_MS, () => this.unreachable("no mesh answered"));
     try {
       const channel = this.#transport.connect({
         open: () => channel === this.channel && this.greet(channel),
@@ -128,6 +139,7 @@ export abstract class Reconnector<Welcome, Frame, Failure extends Error = Error>
 
   #onText(text: string): void {
     this.heardMs = this.timing.clock.nowMs();
+    this.#quickAttemptsLeft = 0;
     const { channel } = this;
     this.sleeps.check();
     let frames: Frame[];

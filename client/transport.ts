@@ -4,6 +4,11 @@
 export interface Transport {
   /** Names the mesh in error messages. */
   readonly name: string;
+  /**
+   * How long a working node takes to answer a new connection, ms. Set it if a new connection may reach a node that hangs.
+   * After a connection has gone silent, the next five attempts are given up after this time instead of after 15 s.
+   */
+  readonly answerMs?: number | undefined;
   /** Starts a connection, and is called again for each reconnect. Must not call `events` before it has returned. */
   connect(events: ChannelEvents): Channel;
 }
