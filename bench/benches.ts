@@ -25,10 +25,12 @@ import { arrival } from "./operations/arrival.ts";
 import { operations } from "./operations/operations.ts";
 import { punctuality } from "./operations/punctuality.ts";
 import { release } from "./operations/release.ts";
+import { STORED_ACTORS } from "./stored-actors/index.ts";
 import { WORKLOADS } from "./workloads/index.ts";
 
 /** All benchmarks, in the order in which they run. */
 export const BENCHES: readonly Bench[] = [
+  ...STORED_ACTORS,
   ...WORKLOADS,
   ...NODE_BENCHES,
   ...NAMED,

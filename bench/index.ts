@@ -4,7 +4,7 @@ import { type Bench, type Figure, parameter, parametersOf, runBench } from "./ha
 import { jsonLine, machine, markdown, table } from "./harness/report.ts";
 
 const USAGE = `Usage: npm run bench -- [NAME…] [--smoke] [--runs N] [--json | --markdown]
-                              [--traces DIR] [--tuning] [--against DIR] [--help]
+                              [--traces DIR] [--tuning] [--against DIR] [--peers DIR] [--help]
 
   NAME        a bench, or the first part of several (workload); all without one
   --smoke     small sizes and one run, to check that the benchmarks work
@@ -12,6 +12,7 @@ const USAGE = `Usage: npm run bench -- [NAME…] [--smoke] [--runs N] [--json | 
   --traces D  measured delays for the bench arrival, see bench/README.md
   --tuning    the bench arrival on the half of the traces that constants are chosen on
   --against D the bench named.start also measures the built clone in D
+  --peers D   stored-actors also measures workerd, Rivet and Restate, which it installs in D (540 MB)
   --json      one line of JSON a metric on stdout
   --markdown  the table as Markdown
 
@@ -76,6 +77,8 @@ function parse(args: readonly string[]): Options | string {
         tuning: { type: "boolean", default: false },
         // Read by named/index.ts.
         against: { type: "string" },
+        // Read by stored-actors/index.ts.
+        peers: { type: "string" },
         runs: { type: "string" },
         help: { type: "boolean", default: false },
       },

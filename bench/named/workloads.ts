@@ -10,6 +10,7 @@ import {
   rate,
 } from "../workloads/contestants.ts";
 import type { NamedWorkload, Workload } from "../workloads/workload.ts";
+import type { WorkloadQuestion } from "../workloads/workload-process.ts";
 import type { StateName } from "./states.ts";
 
 const size = (name: string, smoke: number, full: number): number =>
@@ -25,6 +26,8 @@ const HOPS = size("hops hops", 200, 50_000);
 const TOKENS = size("chains-disk tokens", 4, 100);
 const CHAIN = size("chains-disk hops", 20, 1_000);
 const [CHANGING, CHANGES] = [size("changes agents", 4, 50), size("changes each", 5, 50)];
+/** Of 2,500 calls each. */
+const WARM_UP_RUNS = size("changes warm-up runs", 2, 16);
 const AGENTS = size("all agents", 200, 29_000);
 const ROUNDS = size("all rounds", 2, 5);
 /** Of 300 actors each. */
@@ -54,15 +57,26 @@ const asks: Workload = { kind: "asks", actors: OUTSTANDING, each: EACH };
 const all: NamedWorkload = { kind: "all", agents: AGENTS, rounds: ROUNDS };
 const cascade: Workload = { kind: "cascade", sectors: ERLANG_SECTORS, rounds: ROUNDS };
 
+/** `cold` is timed while V8 still compiles the process's code, and `warm` afterwards. */
 function changes(name: string, state: StateName, what: string): Bench {
   const workload = { kind: "changes", state, agents: CHANGING, each: CHANGES } as const;
-  const reading = rate(CHANGING * CHANGES);
+  const cold = { ...rate(CHANGING * CHANGES), name: "cold" };
+  const warm = { ...cold, name: "warm" };
+  const coldAndWarm =
+    (questionOf: (dataDir: string) => WorkloadQuestion): Contestant =>
+    async (measured) => {
+      await withDirectory((dataDir) => inNode(questionOf(dataDir), cold)(measured));
+      await withDirectory((dataDir) =>
+        inNode({ ...questionOf(dataDir), warmUpRuns: WARM_UP_RUNS }, warm)(measured),
+      );
+    };
+  const isOnDisk = name.endsWith("-disk");
   return {
     name: `named.${name}`,
     question: `How many calls a second ${what}?`,
-    metrics: metricsOf(reading),
-    ours: (name.endsWith("-disk") ? onDisk : inMemory)(workload, reading),
-    peers: { "a JSON round trip": inNode({ runtime: "JSON", workload }, reading) },
+    metrics: { ...metricsOf(cold), ...metricsOf(warm) },
+    ours: coldAndWarm((dataDir) => ({ runtime: "named", workload, ...(isOnDisk && { dataDir }) })),
+    peers: { "a JSON round trip": coldAndWarm(() => ({ runtime: "JSON", workload })) },
   };
 }
 

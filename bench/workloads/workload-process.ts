@@ -5,13 +5,20 @@ import { answer, question } from "../harness/processes.ts";
 import type { NamedWorkload, Prepared, Workload } from "./workload.ts";
 
 /** What to run. The answer is the median time of one run, in ms. */
-export type WorkloadQuestion =
-  | {
-      readonly runtime: "mesh" | "unsigned mesh" | "nact" | "bare loop";
-      readonly workload: Workload;
-    }
-  | { readonly runtime: "named"; readonly workload: NamedWorkload; readonly dataDir?: string }
-  | { readonly runtime: "JSON"; readonly workload: NamedWorkload & { kind: "changes" } };
+export type WorkloadQuestion = WarmUp &
+  (
+    | {
+        readonly runtime: "mesh" | "unsigned mesh" | "nact" | "bare loop";
+        readonly workload: Workload;
+      }
+    | { readonly runtime: "named"; readonly workload: NamedWorkload; readonly dataDir?: string }
+    | { readonly runtime: "JSON"; readonly workload: NamedWorkload & { kind: "changes" } }
+  );
+
+interface WarmUp {
+  /** Runs before the three that are timed. Default: 1. */
+  readonly warmUpRuns?: number;
+}
 
 async function prepare(asked: WorkloadQuestion): Promise<Prepared> {
   if (asked.runtime === "named")
@@ -24,9 +31,10 @@ async function prepare(asked: WorkloadQuestion): Promise<Prepared> {
   return onMesh(workload, runtime === "mesh" ? {} : { trust: "off" });
 }
 
-const prepared = await prepare(question<WorkloadQuestion>());
+const asked = question<WorkloadQuestion>();
+const prepared = await prepare(asked);
 const bench = new Bench({
-  warmupIterations: 1,
+  warmupIterations: asked.warmUpRuns ?? 1,
   warmupTime: 0,
   iterations: 3,
   time: 0,

@@ -35,6 +35,8 @@ async function bench(...args: string[]): Promise<Ended> {
 function programsOf(bench: string): ProgramName[] {
   if (bench.startsWith("nodes.")) return ["nats-server", "postgresql"];
   if (bench.startsWith("link.")) return ["nats-server"];
+  if (bench === "stored-actors.calls") return ["ps"];
+  if (bench === "stored-actors.sync") return ["ps", "strace"];
   return bench === firstPaint.name ? ["chromium"] : [];
 }
 
@@ -82,7 +84,9 @@ for (const subject of BENCHES)
         expect(figure.value).toBeLessThanOrEqual(figure.max);
         expect(figure.runs).toBe(1);
         // On a short trace, a predictor can have a share or a median error of 0.
-        const least = subject.name === "arrival" ? 0 : Number.MIN_VALUE;
+        // No call of a mesh without a disk waits for a sync.
+        const least =
+          subject.name === "arrival" || figure.metric === "waited" ? 0 : Number.MIN_VALUE;
         for (const theirs of Object.values(figure.peers))
           expect(theirs, figure.metric).toBeGreaterThanOrEqual(least);
       }

@@ -17,8 +17,10 @@ export type ProgramName =
   | "openssl"
   | "pgbouncer"
   | "postgresql"
+  | "ps"
   | "python3"
   | "python3-websockets"
+  | "strace"
   | "systemd-analyze";
 
 function onPath(program: string, name: string, installer = "apt-get install"): () => void {
@@ -52,8 +54,10 @@ const FINDERS: Readonly<Record<ProgramName, () => unknown>> = {
   openssl: onPath("openssl", "openssl"),
   pgbouncer: pgbouncerProgram,
   postgresql: postgresDirectory,
+  ps: onPath("ps", "procps"),
   python3: onPath("python3", "python3"),
   "python3-websockets": devicePython,
+  strace: onPath("strace", "strace"),
   "systemd-analyze": onPath("systemd-analyze", "systemd"),
 };
 

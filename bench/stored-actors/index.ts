@@ -1,0 +1,131 @@
+/** The same stored objects on the mesh and on the systems that users would pick instead, called from this process. */
+import assert from "node:assert/strict";
+import { withDirectory } from "../capacity/directory.ts";
+import {
+  argument,
+  type Bench,
+  type Contestant,
+  type Measured,
+  median,
+  parameter,
+} from "../harness/harness.ts";
+import { type Client, OUTSTANDING, type System, whenStarted } from "./contestant.ts";
+import { meshByPost, meshByWebSocket, meshInMemory } from "./on-mesh.ts";
+import { peersIn } from "./on-peers.ts";
+import { Servers } from "./servers.ts";
+import type { UnitKind } from "./unit.ts";
+
+const WARM_UP_MS = parameter("stored-actors.calls warm-up ms", { smoke: 20, full: 3000 });
+const LOAD_MS = parameter("stored-actors.calls load ms", { smoke: 50, full: 4000 });
+const SINGLE_CALLS = parameter("stored-actors.calls single calls", { smoke: 5, full: 300 });
+const SYNC_DELAY_MS = parameter("stored-actors.sync delay ms", { smoke: 20, full: 50 });
+const SYNCED_CALLS = parameter("stored-actors.sync calls", { smoke: 5, full: 40 });
+const RATE = { unit: "1/s", better: "more" } as const;
+const TIME = { unit: "ms", better: "less" } as const;
+
+/** A started system that has answered once. */
+interface Running {
+  readonly client: Client;
+  readonly servers: Servers;
+  readonly firstAnswerMs: number;
+}
+
+type Measure = (running: Running, measured: Measured) => Promise<void>;
+
+function contestants(
+  measure: Measure,
+  syncDelayMs: number,
+  controls: Record<string, System> = {},
+): Pick<Bench, "ours" | "peers"> {
+  const on =
+    (system: System): Contestant =>
+    (measured) =>
+      withDirectory(async (directory) => {
+        const start = await system();
+        await using servers = new Servers(directory, syncDelayMs);
+        const startMs = performance.now();
+        await using client = await start(servers);
+        await whenStarted(() => client.stepOnce("first"));
+        await measure({ client, servers, firstAnswerMs: performance.now() - startMs }, measured);
+      });
+  const parent = argument("--peers");
+  const others = {
+    "mesh-30k by POST": meshByPost,
+    ...controls,
+    ...(parent !== undefined && peersIn(parent)),
+  };
+  const peers = Object.entries(others).map(([name, system]) => [name, on(system)]);
+  return { ours: on(meshByWebSocket), peers: Object.fromEntries(peers) };
+}
+
+/** Keeps {@link OUTSTANDING} calls running for `ms`, and returns the calls a second. */
+async function rateOf(call: (caller: number) => Promise<void>, ms: number): Promise<number> {
+  const startMs = performance.now();
+  let calls = 0;
+  const callers = Array.from({ length: OUTSTANDING }, async (_, caller) => {
+    for (; performance.now() < startMs + ms; calls++) await call(caller);
+  });
+  await Promise.all(callers);
+  return (1000 * calls) / (performance.now() - startMs);
+}
+
+/** Each caller has its own object, and checks every answer. */
+async function warmRateOf(client: Client, kind: UnitKind): Promise<number> {
+  const counts = new Array<number>(OUTSTANDING).fill(0);
+  const call = async (caller: number): Promise<void> =>
+    assert.equal(await client.step(kind, `busy-${caller}`), ++counts[caller]);
+  await rateOf(call, WARM_UP_MS);
+  return rateOf(call, LOAD_MS);
+}
+
+/** The times of `calls` calls of one object, one after another, ms. */
+async function singleCallTimes(client: Client, calls: number): Promise<number[]> {
+  const times: number[] = [];
+  for (let count = 1; count <= calls; count++) {
+    const startMs = performance.now();
+    assert.equal(await client.step("counter", "alone"), count);
+    times.push(performance.now() - startMs);
+  }
+  return times;
+}
+
+const measureCalls: Measure = async ({ client, servers, firstAnswerMs }, measured) => {
+  measured("firstAnswer", firstAnswerMs);
+  measured("empty", servers.residentMiB);
+  measured("counter", await warmRateOf(client, "counter"));
+  measured("board", await warmRateOf(client, "board"));
+  measured("oneCall", median(await singleCallTimes(client, SINGLE_CALLS)));
+  let keys = 0;
+  const create = async (): Promise<void> => assert.equal(await client.stepOnce(`new-${keys++}`), 1);
+  measured("newKeys", await rateOf(create, LOAD_MS));
+};
+
+/** A call that is faster than the delay cannot have waited for a sync that covers its change. */
+const measureSyncs: Measure = async ({ client }, measured) => {
+  const times = await singleCallTimes(client, SYNCED_CALLS);
+  measured("waited", (100 * times.filter((ms) => ms >= SYNC_DELAY_MS).length) / times.length);
+  measured("oneCall", median(times));
+};
+
+/** `--peers DIR` adds the other systems. */
+export const STORED_ACTORS: readonly Bench[] = [
+  {
+    name: "stored-actors.calls",
+    question: "How fast are durable calls over WebSocket, compared with other stored actors?",
+    metrics: {
+      counter: RATE,
+      board: RATE,
+      newKeys: RATE,
+      oneCall: TIME,
+      firstAnswer: TIME,
+      empty: { unit: "MiB", better: "less" },
+    },
+    ...contestants(measureCalls, 0),
+  },
+  {
+    name: "stored-actors.sync",
+    question: "When every sync of the disk is delayed, how many calls wait for one?",
+    metrics: { waited: { unit: "%", better: "more", goal: 100 }, oneCall: TIME },
+    ...contestants(measureSyncs, SYNC_DELAY_MS, { "mesh-30k without a dataDir": meshInMemory }),
+  },
+];
