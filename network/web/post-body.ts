@@ -1,32 +1,44 @@
 /** Reads the body of a POST as the arguments of a call. */
 
 import type { IncomingMessage } from "node:http";
-import { InvalidOptionError } from "../../api/actor/errors.ts";
+import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { valueText } from "../../client/mesh/values.ts";
 import { parseJson } from "../../coordination/primitives/values.ts";
 import type { ClientLimits } from "./api.ts";
 import { limitError } from "./limits.ts";
 
 /** The encodings of byte order marks, which overrule a declared charset, as they do in browsers. */
-const MARKS = [
-  ["efbbbf", "utf-8"],
-  ["fffe", "utf-16le"],
-  ["feff", "utf-16be"],
+const MARKS: readonly (readonly [mark: readonly number[], charset: string])[] = [
+  [[0xef, 0xbb, 0xbf], "utf-8"],
+  [[0xff, 0xfe], "utf-16le"],
+  [[0xfe, 0xff], "utf-16be"],
 ];
 
-/** Rejects with MESH_PAYLOAD_TOO_LARGE. */
-export async function readBody(request: IncomingMessage, limits: ClientLimits): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
-    bytes += chunk.length;
-    if (bytes > limits.maxMessageBytes) break;
-    chunks.push(chunk);
-  }
-  if (bytes <= limits.maxMessageBytes) return Buffer.concat(chunks);
-  // The rest is discarded, because many clients read no answer until they have sent it.
-  request.resume();
-  throw limitError(limits, "maxMessageBytes");
+const UTF_8 = new TextDecoder("utf-8", { fatal: true });
+
+/**
+ * Rejects with MESH_PAYLOAD_TOO_LARGE, or if the sender has gone. It listens to events, because an async iterator
+ * would cost more than the call.
+ */
+export function readBody(request: IncomingMessage, limits: ClientLimits): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    const chunks: Buffer[] = [];
+    let bytes = 0;
+    request.on("data", function onData(chunk: Buffer) {
+      bytes += chunk.length;
+      if (bytes <= limits.maxMessageBytes) return void chunks.push(chunk);
+      // The stream keeps flowing, which discards the rest: many clients read no answer until they have sent it.
+      request.off("data", onData);
+      chunks.length = 0;
+      reject(limitError(limits, "maxMessageBytes"));
+    });
+    request.on("end", () => resolve(chunks.length === 1 ? chunks[0] : Buffer.concat(chunks)));
+    // Over HTTP/2 this comes before an `end`, which must not count.
+    request.on("aborted", () =>
+      reject(new MeshError("MESH_DISCONNECTED", "the request ended before its body")),
+    );
+    request.on("error", reject);
+  });
 }
 
 /** A JSON array is the arguments, and a JSON object the only one. Throws InvalidOptionError and MESH_UNSUPPORTED_VALUE. */
@@ -42,12 +54,12 @@ export function parseArguments(body: Buffer, contentType = ""): unknown[] {
 }
 
 function decode(body: Buffer, contentType: string): string {
-  const start = body.toString("hex", 0, 3);
   const charset =
-    MARKS.find(([mark]) => start.startsWith(mark))?.[1] ??
+    MARKS.find(([mark]) => mark.every((byte, index) => body[index] === byte))?.[1] ??
     /;\s*charset\s*=\s*"?([^\s";]+)/i.exec(contentType)?.[1] ??
     "utf-8";
   try {
+    if (charset.toLowerCase() === "utf-8") return UTF_8.decode(body);
     const decoder = new TextDecoder(charset, { fatal: true });
     // As a stream, because the fast path of some Node versions takes windows-1252 for Latin-1, and loses the euro sign.
     return decoder.decode(body, { stream: true }) + decoder.decode();

@@ -142,6 +142,23 @@ describe("a POST", () => {
     expect(await text(session.request(headers).end("[7]"))).toBe("7");
     expect(await text(session.request({ ":path": "/mesh/client.js" }))).toContain("connectMesh");
   });
+
+  test("makes no call if its sender leaves before the end of the body", async () => {
+    const bodies = [];
+    const server = http2.createServer();
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const authenticate = ({ body }) => bodies.push(String(body));
+    await using _ = await attachMesh(mesh, server, { ...POLICY, authenticate });
+    const session = http2.connect(`http://127.0.0.1:${server.address().port}`);
+    onTestFinished(() => void [session.destroy(), server.close()]);
+    const headers = { ":method": "POST", ":path": "/mesh/room/a/echo" };
+    const unfinished = session.request(headers);
+    const [stream] = await once(server, "stream");
+    unfinished.on("error", () => {}).destroy(new Error("the sender has gone"));
+    await new Promise((resolve) => stream.once("close", resolve));
+    expect(await text(session.request(headers).end("[7]"))).toBe("7");
+    expect(bodies).toEqual(["[7]"]);
+  });
 });
 
 describe("disconnect", () => {
