@@ -95,6 +95,8 @@ export const CONTROL_LAMPORT_F64 = 24;
 export const CONTROL_TRACED = 50;
 /** The thread's `threadId`; 0 until it starts. */
 export const CONTROL_THREAD_ID = 47;
+/** The operating system's id of the thread, or 0; see `platform/core-waits.ts`. */
+export const CONTROL_SYSTEM_THREAD_ID = 51;
 /** What main asks of the thread: a {@link Command}. */
 export const CONTROL_COMMAND = 64;
 /** Number of the freeze that COMMAND refers to, from 1. */

@@ -19,6 +19,7 @@ import type { AbortReports } from "../network/devices/hub/abort-reports.ts";
 import type { LocalDevices } from "../network/devices/hub/hub.ts";
 import type * as MultiNode from "../network/nodes/node-layer.ts";
 import { systemClock } from "../platform/clock.ts";
+import { coreWaitMs } from "../platform/core-waits.ts";
 import { createLog, droppedLinesCounter } from "../platform/logging/log.ts";
 import { RecentLog, recentLogMemory } from "../platform/logging/recent-log.ts";
 import { openTelemetry } from "../platform/logging/telemetry.ts";
@@ -232,7 +233,10 @@ export class ThreadedMesh extends MeshFacade implements Mesh {
     this.connect(main, this.#services);
     const onHang = workerSupervisor.onHang.bind(workerSupervisor);
     const { watchdogMs } = settings;
-    this.#watchdog = new Watchdog(this.#plan, systemClock, watchdogMs, onHang, systemDebugger);
+    this.#watchdog = new Watchdog(this.#plan, systemClock, watchdogMs, onHang, {
+      debug: systemDebugger,
+      coreWaitMs,
+    });
   }
 
   #trustService(

@@ -19,7 +19,7 @@ const EVERY_MS = 50;
 const options = { sectors: 1, clustersPerSector: 1, agentsPerCluster: 4, spawnCapacity: 0 };
 
 /** A running thread, and a watchdog that polls when the clock advances. */
-function watched(): {
+function watched(waitingShare = 0): {
   control: Int32Array;
   since: Float64Array;
   hangs: Hang[];
@@ -31,7 +31,9 @@ function watched(): {
   const doubles = controlDoublesOf(plan.memory.control, 1);
   const hangs: Hang[] = [];
   let nowMs = 0;
-  const dog = new Watchdog(plan, { nowMs: () => nowMs }, LIMIT_MS, (hang) => hangs.push(hang));
+  const dog = new Watchdog(plan, { nowMs: () => nowMs }, LIMIT_MS, (hang) => hangs.push(hang), {
+    coreWaitMs: () => 7_000 + nowMs * waitingShare,
+  });
   control[CONTROL_STATE] = ThreadState.RUNNING;
   const to = (ms: number): void => {
     for (; nowMs + EVERY_MS <= ms; dog.check()) nowMs += EVERY_MS;
@@ -143,4 +145,25 @@ test("a thread that makes progress is left alone, whatever it does", () => {
     to(atMs + EVERY_MS);
   }
   expect(hangs).toEqual([]);
+});
+
+test("the time in which a thread waits for a core does not count, and its hang is still found", () => {
+  const { control, since, hangs, to } = watched(0.9);
+  to(500);
+  begin(control, since, 501);
+  to(501 + 8 * LIMIT_MS);
+  expect(hangs).toEqual([]);
+  to(501 + 10 * LIMIT_MS + EVERY_MS);
+  expect(hangs).toMatchObject([{ thread: 1, agent: 2, sinceMs: 501 }]);
+});
+
+test("waits for a core and suspensions of the process overlap, so together they cannot hide a hang", () => {
+  const { control, since, hangs, to, suspend } = watched(0.5);
+  to(500);
+  begin(control, since, 501);
+  for (let nowMs = 500; nowMs < 20 * LIMIT_MS; nowMs += 500) {
+    suspend(400);
+    to(nowMs + 500);
+  }
+  expect(hangs).not.toEqual([]);
 });

@@ -12,6 +12,7 @@ import {
   CONTROL_RESUMED,
   CONTROL_SINCE_F64,
   CONTROL_STATE,
+  CONTROL_SYSTEM_THREAD_ID,
   CONTROL_THREAD_ID,
   CONTROL_TURNS,
   ThreadState,
@@ -33,6 +34,13 @@ export interface Hang {
   readonly watchdogMs: number;
 }
 
+/** What the machine can tell about a thread that makes no progress. A simulation has neither. */
+export interface WatchdogPorts {
+  readonly debug?: DebuggerPort;
+  /** The total time for which a thread has waited for a core, ms, by its system id. Undefined if that is unknown. */
+  readonly coreWaitMs?: (systemThreadId: number) => number | undefined;
+}
+
 interface Seen {
   turns: number;
   cycles: number;
@@ -43,6 +51,8 @@ interface Seen {
   intervalMs: number;
   /** Time since `movedMs` for which the process was suspended, ms. */
   pausedMs: number;
+  /** The thread's `coreWaitMs` at the first poll that saw no progress. */
+  firstCoreWaitMs?: number;
   /** Whether a debugger held the thread when the inspector was last asked; undefined before its first answer. */
   isDebugged?: boolean;
   /** When to query the inspector again, ms; Infinity while a query is pending. */
@@ -64,8 +74,9 @@ const START_LIMIT_FACTOR = 5;
 /**
  * Polls each thread's control words. Reports a thread that has started no turn or cycle within the limit, or that hangs
  * in an agent's `init` during startup. The only cost to the threads is an occasional doorbell, which makes a sleeping
- * thread prove that it can wake. Time in which the whole process was suspended, or a debugger held the thread, does not
- * count. An idle mesh is polled less often; a turn records its own start, so its limit is as exact as before.
+ * thread prove that it can wake. Time in which the whole process was suspended, a debugger held the thread, or the
+ * thread waited for a core does not count. An idle mesh is polled less often; a turn records its own start, so its limit
+ * is as exact as before.
  */
 export class Watchdog {
   readonly #plan: MeshPlan;
@@ -77,6 +88,7 @@ export class Watchdog {
   readonly #pauses: StallLog;
   readonly #main: Float64Array;
   readonly #debugger: DebuggerPort | undefined;
+  readonly #coreWaitMs: WatchdogPorts["coreWaitMs"];
   #intervalMs: number;
   /** When a thread was last seen to work, or to need watching, ms. */
   #activeMs: number;
@@ -87,7 +99,7 @@ export class Watchdog {
     clock: Clock,
     limitMs: number,
     onHang: (hang: Hang) => void,
-    debug?: DebuggerPort,
+    { debug, coreWaitMs }: WatchdogPorts = {},
   ) {
     this.#plan = plan;
     this.#clock = clock;
@@ -97,6 +109,7 @@ export class Watchdog {
     this.#activeMs = clock.nowMs();
     this.#onHang = onHang;
     this.#debugger = debug;
+    this.#coreWaitMs = coreWaitMs;
     this.#main = controlDoublesOf(plan.memory.control, 0);
     this.#pauses = new StallLog(this.#main);
   }
@@ -167,7 +180,9 @@ export class Watchdog {
     const earliestMs = current === 0 || starting ? seen.movedMs : seen.movedMs - seen.intervalMs;
     const movedMs = Math.min(seen.movedMs, Math.max(sinceMs, earliestMs));
     if (debug !== undefined && this.#mayBeDebugged(debug, control, seen, movedMs, nowMs)) return;
-    const stillMs = nowMs - movedMs - seen.pausedMs;
+    // Not their sum: on an overloaded machine, this thread and the worker wait for a core at the same time.
+    const excusedMs = Math.max(seen.pausedMs, this.#starvedMs(control, seen));
+    const stillMs = nowMs - movedMs - excusedMs;
     const limitMs = this.#limitMs * (starting ? START_LIMIT_FACTOR : 1);
     if (stillMs < limitMs) {
       // An idle thread proves that it is alive by waking.
@@ -178,6 +193,7 @@ export class Watchdog {
     }
     seen.movedMs = nowMs;
     seen.pausedMs = 0;
+    delete seen.firstCoreWaitMs;
     this.#onHang({
       thread,
       agent: (current === 0 ? Atomics.load(control, CONTROL_RESUMED) : current) - 1,
@@ -186,6 +202,14 @@ export class Watchdog {
       sinceMs: current === 0 ? nowMs - stillMs : sinceMs,
       watchdogMs: this.#limitMs,
     });
+  }
+
+  /** How long a thread has waited for a core since it was first seen without progress, ms. */
+  #starvedMs(control: Int32Array, seen: Seen): number {
+    const totalMs = this.#coreWaitMs?.(Atomics.load(control, CONTROL_SYSTEM_THREAD_ID));
+    if (totalMs === undefined) return 0;
+    seen.firstCoreWaitMs ??= totalMs;
+    return totalMs - seen.firstCoreWaitMs;
   }
 
   /** True if a thread without progress since `movedMs` is at a breakpoint, or the inspector has not answered yet. */

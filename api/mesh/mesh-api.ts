@@ -633,7 +633,10 @@ export interface MeshOptions {
   readonly maxDeliveries?: number;
   /** Heartbeat period, ms. Default 5,000. */
   readonly heartbeatMs?: number;
-  /** A turn that has not yielded for this long is reported and its worker replaced, ms. Default 2,000. */
+  /**
+   * A turn that has not yielded for this long is reported and its worker replaced, ms. On Linux, the time in which the
+   * worker waits for a core does not count. Default 2,000.
+   */
   readonly watchdogMs?: number;
   readonly supervision?: SupervisionOptions;
   /** The method that predicts how long each agent needs to be READY. Default "arrival". */

@@ -10,12 +10,14 @@ import {
   CONTROL_ARRIVAL_F64,
   CONTROL_BOOTED,
   CONTROL_COMMAND,
+  CONTROL_SYSTEM_THREAD_ID,
   CONTROL_THREAD_ID,
   CONTROL_TURNS,
   Command,
 } from "../../mailbox/layout.ts";
 import { seededRandom, systemClock } from "../../platform/clock.ts";
 import { traceContinuations } from "../../platform/continuation-tracer.ts";
+import { systemThreadId } from "../../platform/core-waits.ts";
 import { shrinkHeap } from "../../platform/heap.ts";
 import { createLog, type LogOptions } from "../../platform/logging/log.ts";
 import { openTelemetry } from "../../platform/logging/telemetry.ts";
@@ -169,6 +171,7 @@ async function serve(task: ShardTask): Promise<ShardEnd> {
   });
   Atomics.store(control, CONTROL_BOOTED, 0);
   Atomics.store(control, CONTROL_THREAD_ID, threadId);
+  Atomics.store(control, CONTROL_SYSTEM_THREAD_ID, systemThreadId());
   const hostOf = (place: number): AgentHost => ({
     thread,
     topology: view.topology,

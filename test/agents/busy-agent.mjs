@@ -1,4 +1,5 @@
 // Healthy agents that can be told to compute, to fail, to fall silent or to end their worker.
+import { setPriority } from "node:os";
 import { defineAgent, ready } from "../../dist/index.js";
 
 const compute = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
@@ -34,6 +35,12 @@ const actions = {
     debugger;
     await ctx.timers.sleep(5);
     return ready(signal.aborted);
+  },
+  spinAtLowPriority({ ms }) {
+    // On Linux, this sets the priority of the calling thread alone.
+    setPriority(12);
+    const endMs = performance.now() + ms;
+    while (performance.now() < endMs);
   },
   spin() {
     for (;;);

@@ -1,8 +1,11 @@
 // Workers that die, cannot start, or are paused by a debugger: only the agent at fault is affected.
 import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { availableParallelism } from "node:os";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { expect, test } from "vitest";
+import { Worker } from "node:worker_threads";
+import { expect, onTestFinished, test } from "vitest";
 import { startMesh, until } from "../support/mesh.ts";
 
 const ONE_WORKER = {
@@ -80,3 +83,27 @@ test("a breakpoint costs neither the worker nor a deadline; a hang still does, a
     hang: expect.stringContaining("watchdogMs is 2000"),
   });
 }, 90_000);
+
+test.runIf(process.platform === "linux")(
+  "a worker that other threads keep from its core is not replaced",
+  async () => {
+    await using mesh = await startMesh("busy", { ...ONE_WORKER, watchdogMs: 1000 });
+    const rivals = Array.from(
+      { length: 2 * availableParallelism() },
+      () => new Worker("for (;;);", { eval: true }),
+    );
+    const stopRivals = async () =>
+      void (await Promise.all(rivals.map((rival) => rival.terminate())));
+    onTestFinished(stopRivals);
+    await Promise.all(rivals.map((rival) => once(rival, "online")));
+    const answer = await mesh.ask(
+      mesh.select("all")[0],
+      { do: "spinAtLowPriority", ms: 2500 },
+      PATIENT,
+    );
+    await stopRivals();
+    expect(answer.state).toBe(1);
+    expect(mesh.status().restarts.workers).toBe(0);
+  },
+  90_000,
+);

@@ -1,0 +1,21 @@
+/** How long threads have waited for a core, from Linux's scheduler. Other systems do not report it. */
+import { readFileSync, readlinkSync } from "node:fs";
+import { attempt } from "../coordination/primitives/values.ts";
+
+/** The operating system's id of the calling thread, or 0 where {@link coreWaitMs} cannot be known. */
+export function systemThreadId(): number {
+  const path = attempt(() => readlinkSync("/proc/thread-self"));
+  return Number(path?.split("/").at(-1) ?? 0);
+}
+
+/**
+ * The total time for which a thread of this process could have run but got no core, ms. Undefined if the system does
+ * not report it, or the thread has ended.
+ */
+export function coreWaitMs(threadId: number): number | undefined {
+  if (threadId === 0) return undefined;
+  const text = attempt(() => readFileSync(`/proc/self/task/${threadId}/schedstat`, "latin1"));
+  // The fields are the time on a core and the time in the run queue, in ns, and the number of time slices.
+  const waitedNs = Number(text?.split(" ")[1]);
+  return Number.isFinite(waitedNs) ? waitedNs / 1e6 : undefined;
+}
