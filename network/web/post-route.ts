@@ -121,6 +121,7 @@ export function postRoute(access: Access, allowHeaders: readonly string[]): Post
 }
 
 function decodeSegment(segment: string): string {
+  if (!segment.includes("%")) return segment;
   try {
     return decodeURIComponent(segment);
   } catch {
@@ -130,6 +131,7 @@ function decodeSegment(segment: string): string {
 
 /** The header is a quoted string by its specification, and most senders leave it bare. */
 function unquoted(header: unknown): unknown {
+  if (header === undefined) return undefined;
   const quoted = /^"((?:[^"\\]|\\["\\])*)"$/.exec(String(header))?.[1];
   return quoted?.replaceAll(/\\(.)/g, "$1") ?? header;
 }

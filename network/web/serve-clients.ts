@@ -85,7 +85,8 @@ export function serveClients(
     request(request) {
       const { method, url = "" } = request;
       if (!url.startsWith(prefix)) return undefined;
-      const [rest] = url.slice(prefix.length).split("?", 1);
+      const queryAt = url.indexOf("?");
+      const rest = url.slice(prefix.length, queryAt < 0 ? url.length : queryAt);
       if (method === "GET" && rest === "client.js")
         return (response) => sendClientScript(request, response);
       const segments = rest.split("/");
