@@ -263,12 +263,12 @@ export class Transaction {
 
   /** Whether the live state differs from the committed one. */
   hasChangedState(codec: StateCodec): boolean {
-    const { record, tracked, revision } = this.activation;
+    const { record, tracked } = this.activation;
     if (!this.hasState) return false;
     if (record === undefined) return true;
     try {
       const { state } = this.activation;
-      if (tracked !== undefined) return tracked.compare(state, revision) !== undefined;
+      if (tracked !== undefined) return tracked.differs(state);
       return !codec.equals(codec.encode(state, "state"), record, stateAt(record));
     } catch {
       return true;

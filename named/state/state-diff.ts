@@ -47,6 +47,9 @@ const path: unknown[] = [];
 /** The index of the next copy that {@link isUntouched} expects. */
 let cursor = 0;
 let edits: Edit[] = [];
+/** While this is set, the first edit ends the comparison by throwing {@link FIRST_EDIT}. */
+let stopsAtFirstEdit = false;
+const FIRST_EDIT = new Error("the state differs from its tree");
 
 /**
  * The difference between the committed tree `root` and the action's `state`; undefined if there is none. `made` has the
@@ -69,6 +72,24 @@ export function diffTree(
     copies = [];
     if (moved.size > 0) moved = new Set();
   }
+}
+
+/** Whether {@link diffTree} would find a difference. It looks no further than the first one. Throws {@link NOT_A_TREE}. */
+export function differsFromTree(root: StateNode, state: unknown, made: readonly object[]): boolean {
+  stopsAtFirstEdit = true;
+  try {
+    return diffTree(root, state, made) !== undefined;
+  } catch (error) {
+    if (error === FIRST_EDIT) return true;
+    throw error;
+  } finally {
+    stopsAtFirstEdit = false;
+  }
+}
+
+function addEdit(edit: Edit): void {
+  if (stopsAtFirstEdit) throw FIRST_EDIT;
+  edits.push(edit);
 }
 
 function hasSharedObject(): boolean {
@@ -103,7 +124,7 @@ function compare(old: unknown, value: unknown, at: number, depth: number): unkno
   if (node.type === NodeType.ARRAY) return compareList(node, value as unknown[], at, depth);
   if (node.type === NodeType.MAP) return compareByKey(node, value, at, depth, node.values, 0);
   if (isSameLeaf(node.values[0] as object, value)) return node;
-  edits.push([SET, ...path.slice(0, depth), value]);
+  addEdit([SET, ...path.slice(0, depth), value]);
   return treeOf(value, new Set(), depth);
 }
 
@@ -133,7 +154,7 @@ function isUntouched(old: object, value: unknown): boolean {
 }
 
 function replace(value: unknown, depth: number): unknown {
-  edits.push([SET, ...path.slice(0, depth), value]);
+  addEdit([SET, ...path.slice(0, depth), value]);
   return treeOf(value, moved, depth);
 }
 
@@ -201,7 +222,7 @@ function compareByKey(
   let old = done;
   const skipDeleted = (): void => {
     for (; old < node.keys.length && !has(node.keys[old]); at += sizeOf(values[old++])) {
-      edits.push([DELETE, ...path.slice(0, depth), node.keys[old]]);
+      addEdit([DELETE, ...path.slice(0, depth), node.keys[old]]);
       isChanged = true;
     }
   };
@@ -316,6 +337,6 @@ function splice(
   deleted: number,
   items: unknown[],
 ): void {
-  edits.push([SPLICE, ...path.slice(0, depth), index, deleted, items]);
+  addEdit([SPLICE, ...path.slice(0, depth), index, deleted, items]);
   for (const item of items) next.push(treeOf(item, moved, depth + 1));
 }

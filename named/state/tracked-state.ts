@@ -1,7 +1,7 @@
 import { joinPatches, patchedState } from "./patches.ts";
 import { isPatched, MAX_STATE_BYTES, ownCopy, stateAt } from "./record.ts";
 import type { StateCodec } from "./state-codec.ts";
-import { diffTree } from "./state-diff.ts";
+import { differsFromTree, diffTree } from "./state-diff.ts";
 import { copyTree, frozenTree, isObject, type StateNode, treeOf } from "./state-tree.ts";
 import type { CachedTree, TreeCache } from "./tree-cache.ts";
 
@@ -172,6 +172,21 @@ export class TrackedState implements CachedTree {
       // The state is not a tree. The codec below encodes it whole, or throws with the path of the value that cannot be
       // stored.
     }
+    return this.#compareEncoded(state);
+  }
+
+  /** Whether {@link compare} would find a change, at a fraction of its cost if so. Throws UnsupportedValueError. */
+  differs(state: unknown): boolean {
+    try {
+      if (this.#tree !== undefined) return differsFromTree(this.#tree, state, this.#copies);
+    } catch {
+      // The state is not a tree, as in `compare`.
+    }
+    return this.#compareEncoded(state) !== undefined;
+  }
+
+  #compareEncoded(state: unknown): StateChange | undefined {
+    const codec = this.#codec;
     const { bytes } = this;
     const length = codec.encode(state, "state");
     return codec.equals(length, bytes, 0) ? undefined : { bytes: Buffer.from(codec.view(length)) };
