@@ -12,7 +12,7 @@ const USAGE = `Usage: npm run bench -- [NAME…] [--smoke] [--runs N] [--json | 
   --traces D  measured delays for the bench arrival, see bench/README.md
   --tuning    the bench arrival on the half of the traces that constants are chosen on
   --against D the bench named.start also measures the built clone in D
-  --peers D   stored-actors also measures workerd, Rivet and Restate, which it installs in D (540 MB)
+  --peers D   stored-actors also measures workerd, Rivet and Restate, from D; npm run bench:peers sets it
   --json      one line of JSON a metric on stdout
   --markdown  the table as Markdown
 

@@ -15,7 +15,7 @@ import { peersIn } from "./on-peers.ts";
 import { Servers } from "./servers.ts";
 import type { UnitKind } from "./unit.ts";
 
-const WARM_UP_MS = parameter("stored-actors.calls warm-up ms", { smoke: 20, full: 3000 });
+const WARM_UP_MS = parameter("stored-actors.calls warm-up ms", { smoke: 20, full: 10_000 });
 const LOAD_MS = parameter("stored-actors.calls load ms", { smoke: 50, full: 4000 });
 const SINGLE_CALLS = parameter("stored-actors.calls single calls", { smoke: 5, full: 300 });
 const SYNC_DELAY_MS = parameter("stored-actors.sync delay ms", { smoke: 20, full: 50 });
@@ -107,7 +107,7 @@ const measureSyncs: Measure = async ({ client }, measured) => {
   measured("oneCall", median(times));
 };
 
-/** `--peers DIR` adds the other systems. */
+/** `npm run bench:peers` adds the other systems. */
 export const STORED_ACTORS: readonly Bench[] = [
   {
     name: "stored-actors.calls",

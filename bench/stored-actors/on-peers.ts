@@ -1,12 +1,9 @@
 /** Other systems of stored actors as contestants. Their programs are in `peers/`. */
-import { execFileSync } from "node:child_process";
-import { cpSync, mkdirSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { packageUrl } from "../../platform/package-files.ts";
+import { pathToFileURL } from "node:url";
 import { freePort } from "../harness/nats-server.ts";
-import { moduleUrl } from "../harness/threads.ts";
 import {
   type Client,
   JsonClient,
@@ -16,28 +13,14 @@ import {
   whenStarted,
 } from "./contestant.ts";
 
-const INSTALL_LIMIT_MS = 600_000;
-
-/** The peers, by their names in the report. The first one that is used installs all in a directory below `parent`. */
-export function peersIn(parent: string): Record<string, System> {
-  const directory = resolve(parent, "mesh-30k-peers");
-  let isInstalled = false;
-  function installed(load: (directory: string) => Start | Promise<Start>): System {
-    return async () => {
-      if (!isInstalled) install(directory);
-      isInstalled = true;
-      return load(directory);
-    };
-  }
-  return { workerd: installed(workerd), Rivet: installed(rivet), Restate: installed(restate) };
-}
-
-/** Without install scripts, one of which would report the download. The binaries come in packages of their own. */
-function install(directory: string): void {
-  cpSync(fileURLToPath(packageUrl("bench/stored-actors/peers")), directory, { recursive: true });
-  cpSync(fileURLToPath(moduleUrl("stored-actors/unit")), join(directory, "unit.js"));
-  const flags = ["--ignore-scripts", "--engine-strict", "--no-audit", "--no-fund"];
-  execFileSync("npm", ["install", ...flags], { cwd: directory, timeout: INSTALL_LIMIT_MS });
+/** The peers, by their names in the report. `with-peers.sh` has installed them in `installed`. */
+export function peersIn(installed: string): Record<string, System> {
+  const directory = resolve(installed);
+  return {
+    workerd: async () => workerd(directory),
+    Rivet: () => rivet(directory),
+    Restate: async () => restate(directory),
+  };
 }
 
 function workerd(directory: string): Start {
