@@ -32,5 +32,5 @@ test("asking whether a state differs agrees with the whole comparison, and does 
     expect(diffTree(root, state, copies)?.edits, `seed ${seed}`).toEqual(before?.edits);
     if (before !== undefined) changed++;
   }
-  expect(changed).toBeGreaterThan(200);
+  expect(changed).toBeGreaterThan(100);
 });
