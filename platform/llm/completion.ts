@@ -224,6 +224,7 @@ export function runCompletion(
       leave = await transport.enter(signal);
       // A call that was refused has waited its turn once.
       slot = await takeSlot?.(2 * (call.priority ?? 1) + Math.min(1, refusals), signal);
+      await transport.untilFree?.();
       await waitOutPause();
       const result = await sendPaid(maxTokens, slot);
       outcome = "error" in result ? noteFailure(result.error) : { type: "answered" };

@@ -1,4 +1,5 @@
 // The model client against a local endpoint that imitates what real services send.
+import { setMaxListeners } from "node:events";
 import { createServer, type IncomingHttpHeaders, type ServerResponse } from "node:http";
 import { createServer as createTcpServer } from "node:net";
 import { afterEach, assert, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -39,7 +40,7 @@ async function listen(server) {
 }
 
 /** A client whose endpoint gives these replies in turn, and then repeats the last one. */
-async function endpoint(replies, { path = "/v1", ...more } = {}) {
+async function endpoint(replies, { path = "/v1", hasFreeSlots = false, ...more } = {}) {
   const requests: { url; headers: IncomingHttpHeaders; body; response: ServerResponse }[] = [];
   const host = await listen(
     createServer(async (request, response) => {
@@ -59,7 +60,10 @@ async function endpoint(replies, { path = "/v1", ...more } = {}) {
     name: "llm",
   });
   onTestFinished(() => service.close());
-  const call = async (request) => (request === "paused" ? onPause() : service.call(request));
+  const call = async (request) => {
+    if (request === "paused") return onPause();
+    return hasFreeSlots ? true : service.call(request);
+  };
   const client = openModel("llm", options, { ...ports, thread: 1, topology, call });
   const ask = (message = "hello", call = {}) => client.complete(message, { ...NEVER, ...call });
   const spent = () => new BudgetTree(shared, PAUSE_BYTES, topology, {}, 0).spentFrom(1);
@@ -407,6 +411,22 @@ describe("an error", () => {
     await ask();
     assert.isAtLeast(systemClock.nowMs() - beganMs, 199);
     assert.lengthOf(onPause.mock.calls, 1);
+  });
+
+  test("keeps back the requests that already have a slot when a quota is used up", async () => {
+    const usedUp = status(429, "Limit on requests per min (RPM)", { "retry-after": "50" });
+    const { ask, requests } = await endpoint([usedUp], { hasFreeSlots: true });
+    const stop = new AbortController();
+    setMaxListeners(0, stop.signal);
+    const paused = new Set();
+    const calls = Array.from({ length: 500 }, (_, call) => {
+      const waitsFor = (what) => /too many calls/.test(what) && paused.add(call);
+      return ask("hi", { signal: stop.signal, waitsFor });
+    });
+    await vi.waitUntil(() => paused.size === calls.length, 20_000);
+    stop.abort(new Error("enough"));
+    await Promise.allSettled(calls);
+    assert.isBelow(requests.length, 100);
   });
 
   test.each([

@@ -9,6 +9,7 @@ import { turnOfEventLoop } from "../scheduler.ts";
 import { EndpointError } from "./endpoint-error.ts";
 import { type Fields, fieldsOf } from "./json-fields.ts";
 import { CALLS } from "./llm-budget.ts";
+import { LoopBatches } from "./loop-batches.ts";
 import { responsesBody, responsesReader } from "./responses-api.ts";
 
 /** The limits and callbacks of one request. */
@@ -28,6 +29,11 @@ export interface ChatExchange {
 export interface ChatTransport {
   /** Resolves with a release function when a connection is available. */
   enter(signal: AbortSignal): Promise<() => void>;
+  /**
+   * Resolves when this thread has time to send. A busy thread would otherwise send all requests that have a slot before
+   * it reads the refusal of the first.
+   */
+  untilFree?(): Promise<unknown>;
   /**
    * Makes one request, and resolves whether the endpoint signalled the end of its response. Rejects with EndpointError
    * for an error that the endpoint reports, and otherwise with the network's error or the signal's reason.
@@ -60,6 +66,8 @@ export const NOT_A_COMPLETION = "MESH_LLM_NOT_A_COMPLETION";
 const TAIL = 4_096;
 /** Calls that begin in one turn of the event loop. */
 const CALLS_PER_BATCH = 64;
+/** Requests that leave in one turn of the event loop. */
+const SENDS_PER_BATCH = 4;
 /** The longest timer. The pool enforces the real timeout, which also covers the response body. */
 const NEVER_MS = 2 ** 31 - 1;
 
@@ -81,16 +89,15 @@ export function openAiTransport(endpoint: Endpoint): ChatTransport & Pick<HttpPo
   // Each request has its own size limit.
   const pool = new HttpPool({ connections: endpoint.connections ?? CALLS, maxResponseBytes: 0 });
   let loading: Promise<Sdk> | undefined;
-  let lastBatch: Promise<unknown> | undefined;
-  let calls = 0;
+  let calls: LoopBatches | undefined;
+  const sends = new LoopBatches(SENDS_PER_BATCH);
 
   /** Requests that got their slots while the packages load would all leave at once, so they wait here. */
   function untilLoaded(): Promise<unknown> {
     loading ??= loadSdk();
-    lastBatch ??= loading;
     // Thousands of calls that continued together would look like a hang to the watchdog.
-    if (++calls % CALLS_PER_BATCH === 0) lastBatch = lastBatch.then(turnOfEventLoop);
-    return lastBatch;
+    calls ??= new LoopBatches(CALLS_PER_BATCH, loading);
+    return calls.join();
   }
 
   async function loadSdk(): Promise<Sdk> {
@@ -136,6 +143,7 @@ export function openAiTransport(endpoint: Endpoint): ChatTransport & Pick<HttpPo
       // Without a ceiling calls wait only for their slots, where priorities apply.
       return endpoint.connections === undefined ? () => {} : pool.enter(endpoint.url, signal);
     },
+    untilFree: () => sends.join(),
     close: () => pool.close(),
     async send(body: Fields, exchange: ChatExchange): Promise<boolean> {
       loading ??= loadSdk();
