@@ -149,15 +149,20 @@ function peakBench(
 }
 
 function sleeping(runs: number): Contestant {
-  return async (measured) => {
-    const { rssBytes, peakBytes, callMs } = await withDirectory((dataDir) => {
-      const question: SleepingQuestion = { dataDir, runs, calls: SLEEPING_CALLS };
-      return askProcess<SleepingAnswer>("named/sleeping-process", question, LONG_LIMIT_MS);
+  return (measured) =>
+    withDirectory(async (dataDir) => {
+      const ask = (isRestart: boolean): Promise<SleepingAnswer> => {
+        const question: SleepingQuestion = { dataDir, runs, calls: SLEEPING_CALLS, isRestart };
+        return askProcess("named/sleeping-process", question, LONG_LIMIT_MS);
+      };
+      const first = await ask(false);
+      measured("rss", first.rssBytes / 2 ** 20);
+      measured("peak", first.peakBytes / 2 ** 20);
+      measured("call", first.callMs);
+      const restarted = await ask(true);
+      measured("rssRestarted", restarted.rssBytes / 2 ** 20);
+      measured("callRestarted", restarted.callMs);
     });
-    measured("rss", rssBytes / 2 ** 20);
-    measured("peak", peakBytes / 2 ** 20);
-    measured("call", callMs);
-  };
 }
 
 function year(action: YearQuestion["action"]): Contestant {
@@ -247,6 +252,8 @@ export const NAMED: readonly Bench[] = [
       rss: { unit: "MiB", better: "less" },
       peak: { unit: "MiB", better: "less" },
       call: { unit: "ms", better: "less" },
+      rssRestarted: { unit: "MiB", better: "less" },
+      callRestarted: { unit: "ms", better: "less" },
     },
     ours: sleeping(SLEEPING),
     peers: { "a tenth as many": sleeping(SLEEPING / 10), "no runs": sleeping(0) },

@@ -11,6 +11,8 @@ export interface SleepingQuestion {
   readonly dataDir: string;
   readonly runs: number;
   readonly calls: number;
+  /** An earlier process has started the runs. */
+  readonly isRestart: boolean;
 }
 
 /** Resident memory once all runs sleep, and the median time of the other agent's call. */
@@ -25,10 +27,10 @@ const DAY_MS = 86_400_000;
 const BATCH = 1000;
 const UNLOAD_WAIT_MS = 600_000;
 
-const { dataDir, runs, calls } = question<SleepingQuestion>();
+const { dataDir, runs, calls, isRestart } = question<SleepingQuestion>();
 const mesh = await createMesh({ kinds: moduleUrl("named/sleeping-kinds"), dataDir, log: "silent" });
 
-for (let from = 0; from < runs; from += BATCH) {
+for (let from = 0; !isRestart && from < runs; from += BATCH) {
   const start = (_: unknown, i: number): Promise<unknown> =>
     mesh.get("trial", `t${from + i}`, { oneWay: true }).sleep(DAY_MS);
   await Promise.all(Array.from({ length: Math.min(BATCH, runs - from) }, start));
