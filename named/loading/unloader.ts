@@ -31,8 +31,11 @@ const SHED_RETRY_MS = 250;
  * test's virtual time.
  */
 const RARE_SWEEP_MS = 3_600_000;
-/** After this many unloads, a worker that has at most a hundredth as many agents left returns its memory to the system. */
-const UNLOADS_FOR_SHRINK = 5000;
+/**
+ * A worker that had this many agents loaded at once returns its memory to the system when a hundredth of this number is
+ * left. That blocks the thread, so agents that only pass through, as in an import, do not count.
+ */
+const LOADED_FOR_SHRINK = 5000;
 const Timer = { SWEEP: 0, EVICT: 1, SHED: 2, SHED_RETRY: 3, RARE_SWEEP: 4 } as const;
 
 /**
@@ -73,7 +76,7 @@ export class Unloader implements TimerTarget {
   readonly #awaitedRuns = new WeakSet<Run>();
   /** The eviction state of each sector, indexed by sector. */
   readonly #evictions: (Evictions | undefined)[] = [];
-  #unloadsSinceShrink = 0;
+  #hadManyLoaded = false;
 
   constructor(parts: UnloaderParts) {
     this.#parts = parts;
@@ -246,11 +249,12 @@ export class Unloader implements TimerTarget {
   }
 
   #unload(activation: Activation): void {
-    this.#parts.directory.unload(activation);
-    this.#parts.wakeups.onUnloaded(activation);
-    const isNearlyEmpty = this.#parts.directory.size <= UNLOADS_FOR_SHRINK / 100;
-    if (++this.#unloadsSinceShrink < UNLOADS_FOR_SHRINK || !isNearlyEmpty) return;
-    this.#unloadsSinceShrink = 0;
+    const { directory, wakeups } = this.#parts;
+    this.#hadManyLoaded ||= directory.size >= LOADED_FOR_SHRINK;
+    directory.unload(activation);
+    wakeups.onUnloaded(activation);
+    if (!this.#hadManyLoaded || directory.size > LOADED_FOR_SHRINK / 100) return;
+    this.#hadManyLoaded = false;
     void shrinkHeap();
   }
 }
