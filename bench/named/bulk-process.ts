@@ -85,7 +85,8 @@ function* linesToImport(): Iterable<string> {
     yield `${JSON.stringify({ kind: "ledger", key: String(i), state })}\n`;
 }
 
-if (work === "import") await pipeline(linesToImport(), createWriteStream(file));
+// Synced, or the journal's first syncs would wait for the system to write this file.
+if (work === "import") await pipeline(linesToImport(), createWriteStream(file, { flush: true }));
 for (let from = 0; work !== "import" && from < size; from += BATCH) {
   const count = Math.min(BATCH, size - from);
   await (work === "destroy" ? large.append(count) : store(from, count));

@@ -10,11 +10,12 @@
  * encoded as writes, in pages.
  */
 
-import { closeSync, writeSync } from "node:fs";
+import { writeSync } from "node:fs";
 import { hashOf } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
 import { CutError } from "../../api/mesh/cut.ts";
 import {
+  closeInBackground,
   type FileRange,
   fileChunks,
   IN_MEMORY_BYTES,
@@ -73,7 +74,7 @@ export async function dumpThroughFile(
   try {
     return fileChunks(fd, await write(fd));
   } catch (error) {
-    closeSync(fd);
+    closeInBackground(fd);
     throw error;
   }
 }

@@ -1,8 +1,12 @@
-import { closeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { thrownMessage } from "../../api/actor/error-details.ts";
 import { MeshError } from "../../api/actor/errors.ts";
-import { type FileRange, openUnnamedFile, readRange } from "../../platform/files/file-chunks.ts";
+import {
+  closeInBackground,
+  type FileRange,
+  openUnnamedFile,
+  readRange,
+} from "../../platform/files/file-chunks.ts";
 import { scratchFile } from "../../platform/files/scratch-file.ts";
 
 /** Maximum bytes that a spool keeps in memory. Further blocks go to a temporary file. */
@@ -46,7 +50,7 @@ export class Spool implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    if (this.#fd !== undefined) closeSync(this.#fd);
+    if (this.#fd !== undefined) closeInBackground(this.#fd);
     this.#fd = undefined;
   }
 }

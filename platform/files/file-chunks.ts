@@ -1,7 +1,7 @@
 /** Lists of bytes that are too large for memory. They are arrays, whose items are read from an open file at each access. */
 
 import { randomUUID } from "node:crypto";
-import { closeSync, readSync } from "node:fs";
+import { close, readSync } from "node:fs";
 import { join } from "node:path";
 import { attempt } from "../../coordination/primitives/values.ts";
 import { createScratchFile } from "./scratch-file.ts";
@@ -17,11 +17,20 @@ export const IN_MEMORY_BYTES: number = 8 * 1024 * 1024;
 
 /** The descriptor of each list whose file is open. */
 const files = new WeakMap<readonly Uint8Array[], number>();
-const unused = new FinalizationRegistry<number>(closeSync);
+const unused = new FinalizationRegistry<number>(closeInBackground);
 
 /** Opens a private file that has no name, and so disappears when it is closed. Undefined if the directory takes none. */
 export function openUnnamedFile(directory: string): number | undefined {
   return attempt(() => createScratchFile(join(directory, `${randomUUID()}.part`), "wx+"));
+}
+
+/**
+ * Closes a file that is no longer needed, on another thread. Closing a file without a name frees its space, which takes
+ * most of a second for each gigabyte.
+ */
+export function closeInBackground(fd: number): void {
+  // An error could only concern data that will not be read.
+  close(fd, () => {});
 }
 
 /**
@@ -51,7 +60,7 @@ export function fileChunks(
 export function closeChunks(chunks: readonly Uint8Array[] = []): void {
   const fd = files.get(chunks);
   files.delete(chunks);
-  if (unused.unregister(chunks)) closeSync(fd as number);
+  if (unused.unregister(chunks)) closeInBackground(fd as number);
 }
 
 /** Reads a range of a file. Throws if the file ends before it does. */
