@@ -152,7 +152,7 @@ describe("the image", () => {
     for (const [, name, version] of added) assert.equal(version, devDependencies[name], name);
     // Users install the SDKs for telemetry and for chats themselves, and React belongs to their pages.
     const needed = Object.keys(peerDependencies).filter(
-      (name) => !/^(@opentelemetry|react$)/.test(name),
+      (name) => !/^(@opentelemetry|ai$|react$)/.test(name),
     );
     assert.sameMembers(
       added.map(([, name]) => name),
