@@ -14,6 +14,11 @@ const FIRST_SHARE = 0.97;
 const STEP_REQUESTS = 30;
 const STEP_MS = 2_000;
 const RISE_PER_STEP = 0.06;
+/**
+ * A single pause may be due to another user of the key, and its measurement far too low. If no second pause follows
+ * within {@link STEP_MS}, each further step takes only one request, and at least this time, ms.
+ */
+const UNCONFIRMED_STEP_MS = 200;
 /** A quota is assumed to save up no more than it renews in this time, ms. */
 const SAVED_UP_MS = 60_000;
 const MAX_GAP_MS = 20_000;
@@ -102,7 +107,10 @@ export class QuotaPace {
     const spaced = request + 1 - period.first - period.refused - this.#renewed(this.#ended, period);
     if (spaced < 0) return 0;
     period.spacedSinceMs ??= nowMs;
-    const steps = Math.min(spaced / STEP_REQUESTS, (nowMs - period.spacedSinceMs) / STEP_MS);
+    const spacedMs = nowMs - period.spacedSinceMs;
+    const steps = this.#ended.isFirst
+      ? Math.min(spaced, Math.max(0, spacedMs - STEP_MS) / UNCONFIRMED_STEP_MS)
+      : Math.min(spaced / STEP_REQUESTS, spacedMs / STEP_MS);
     return this.#gapMs(period) / (FIRST_SHARE * Math.exp(RISE_PER_STEP * steps ** 2));
   }
 

@@ -127,3 +127,18 @@ test("a swarm follows an unnamed quota that is renewed each minute", async () =>
   expect(240_000 / elapsedMs).toBeGreaterThan(0.85);
   expect(refusedShare).toBeLessThan(0.1);
 });
+
+test.each([
+  [0, 2000],
+  [100, 2000],
+  [400, 2000],
+  [1500, 5000],
+  [400, 30_000],
+])("one pause at %i ms for %i ms does not slow a swarm for long", async (fromMs, pauseMs) => {
+  // Another user of the same key has used the quota up once.
+  const quota = (nowMs: number) => (nowMs < fromMs ? 0 : Math.max(0, fromMs + pauseMs - nowMs));
+  const endpoint = { times: ANSWERS.equal, networkMs: 100 };
+  const without = await simulateSwarm(1000, endpoint, SEED);
+  const { elapsedMs } = await simulateSwarm(1000, { ...endpoint, quota }, SEED);
+  expect(elapsedMs - pauseMs - without.elapsedMs).toBeLessThan(10_000);
+});
