@@ -260,7 +260,7 @@ export class Access implements AccessPorts {
     if (!Array.isArray(args) || args.length > MAX_ARGUMENTS)
       throw new InvalidOptionError(
         "args",
-        typeof args,
+        Array.isArray(args) ? `${args.length} values` : typeof args,
         `an array of up to ${MAX_ARGUMENTS} values`,
       );
   }

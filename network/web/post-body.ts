@@ -1,6 +1,6 @@
 /** Reads the body of a POST as the arguments of a call. */
 
-import type { IncomingMessage } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { InvalidOptionError, MeshError } from "../../api/actor/errors.ts";
 import { valueText } from "../../client/mesh/values.ts";
 import { parseJson } from "../../coordination/primitives/values.ts";
@@ -42,8 +42,8 @@ export function readBody(request: IncomingMessage, limits: ClientLimits): Promis
 }
 
 /** A JSON array is the arguments, and a JSON object the only one. Throws InvalidOptionError and MESH_UNSUPPORTED_VALUE. */
-export function parseArguments(body: Buffer, contentType = ""): unknown[] {
-  const text = decode(body, contentType);
+export function parseArguments(body: Buffer, headers: IncomingHttpHeaders): unknown[] {
+  const text = decode(body, headers);
   const value = parseJson(text || "[]");
   if (typeof value !== "object" || value === null)
     throw new InvalidOptionError("body", text, "a JSON object, or a JSON array of arguments");
@@ -53,7 +53,8 @@ export function parseArguments(body: Buffer, contentType = ""): unknown[] {
   return args;
 }
 
-function decode(body: Buffer, contentType: string): string {
+function decode(body: Buffer, headers: IncomingHttpHeaders): string {
+  const { "content-type": contentType = "", "content-encoding": compression } = headers;
   const charset =
     MARKS.find(([mark]) => mark.every((byte, index) => body[index] === byte))?.[1] ??
     /;\s*charset\s*=\s*"?([^\s";]+)/i.exec(contentType)?.[1] ??
@@ -64,8 +65,10 @@ function decode(body: Buffer, contentType: string): string {
     // As a stream, because the fast path of some Node versions takes windows-1252 for Latin-1, and loses the euro sign.
     return decoder.decode(body, { stream: true }) + decoder.decode();
   } catch {
+    if (compression !== undefined && compression !== "identity")
+      throw new InvalidOptionError("Content-Encoding", compression, "an uncompressed body");
     const expected =
-      "a known encoding in which the body is valid; send UTF-8, or declare it in Content-Type";
+      "a known encoding in which the body's bytes are valid; send valid UTF-8, or declare the body's charset in Content-Type";
     throw new InvalidOptionError("charset", charset, expected);
   }
 }

@@ -91,7 +91,7 @@ export function postRoute(access: Access, allowHeaders: readonly string[]): Post
       const call = { user, type: "call", kind, key, action } as const;
       await access.authorize(call);
       refusedStatus = 422;
-      const args = parseArguments(body, headers["content-type"]);
+      const args = parseArguments(body, request.headers);
       const idempotencyKey = unquoted(headers["idempotency-key"]);
       const options = access.restrict(principal, { idempotencyKey, timeoutMs: access.timeoutMs });
       send(

@@ -73,6 +73,7 @@ export function serveClients(
   const sockets = new WebSocketRoute(endpoint);
   const answerPost = postRoute(access, allowHeaders);
   const prefix = `${path}/`;
+  let wasClosed = false;
   let refusal = refusalIn(nodes?.outage);
   const stopFollowing = mesh.on("outage", (outage) => {
     refusal = refusalIn(outage);
@@ -91,8 +92,11 @@ export function serveClients(
         return (response) => sendClientScript(request, response);
       const segments = rest.split("/");
       if ((method !== "POST" && method !== "OPTIONS") || segments.length !== 3) return undefined;
-      return (response) =>
-        answerPost(request, response, segments, trustOf(request, origins), refusal);
+      return (response) => {
+        // A closed server waits for its connections, and a client that keeps calling would keep its own open.
+        if (wasClosed && !server.listening) response.shouldKeepAlive = false;
+        return answerPost(request, response, segments, trustOf(request, origins), refusal);
+      };
     },
     upgrade(request) {
       const asked = request.url?.split("?", 1)[0];
@@ -100,7 +104,10 @@ export function serveClients(
       return (socket, head) =>
         sockets.accept(request, socket, head, trustOf(request, origins), refusal);
     },
-    onClose: () => sockets.dismiss(),
+    onClose() {
+      wasClosed = true;
+      sockets.dismiss();
+    },
   });
 
   let closing: Promise<void> | undefined;

@@ -1,9 +1,10 @@
 // What `attachMesh` needs real sockets for: webhooks, HTTP/2, proxies, and users who are disconnected while offline.
 import { createHmac } from "node:crypto";
 import { once } from "node:events";
-import { request } from "node:http";
+import { Agent, request } from "node:http";
 import http2 from "node:http2";
 import { text } from "node:stream/consumers";
+import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { WebSocket } from "ws";
 import { attachMesh, createMesh, refuse } from "../../dist/index.js";
@@ -62,6 +63,33 @@ describe("a POST", () => {
       expect(answer).toMatchObject([400, { message: expect.stringMatching(/^charset: /) }]);
     },
   );
+
+  test("says that a compressed body, or the number of arguments, is what it refuses", async () => {
+    const echo = `${(await serve(mesh)).url}/room/a/echo`;
+    const compressed = await post(echo, gzipSync("[1]"), { "content-encoding": "gzip" });
+    expect(compressed[1].message).toMatch(/^Content-Encoding: .*uncompressed.*"gzip"/);
+    const [, tooMany] = await post(echo, JSON.stringify(new Array(257).fill(0)));
+    expect(tooMany.message).toMatch(/up to 256 values, got "257 values"/);
+  });
+
+  test("on a connection that stays open does not keep a closed server waiting", async () => {
+    const authenticate = vi.fn(() => ({ id: "ada" }));
+    const { url, server } = await serve(mesh, { authenticate });
+    const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+    onTestFinished(() => agent.destroy());
+    const connectionOfAnswer = async () => {
+      const sent = request(`${url}/room/a/echo`, { method: "POST", agent }).end("[1]");
+      const [response] = await once(sent, "response");
+      expect(await text(response)).toBe("1");
+      return response.headers.connection;
+    };
+    const closed = once(server, "close");
+    // During a request, because `close` ends idle connections.
+    authenticate.mockImplementationOnce(() => server.close() && { id: "ada" });
+    expect(await connectionOfAnswer()).toBe("keep-alive");
+    expect(await connectionOfAnswer()).toBe("close");
+    await closed;
+  });
 
   test("takes a quoted and a bare idempotency key as one", async () => {
     const { url } = await serve(mesh);
