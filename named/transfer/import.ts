@@ -84,7 +84,7 @@ async function checkSource(
   }
 
   await ports.settle();
-  for await (const given of sourceLines(source)) {
+  for await (const given of sourceLines(source, signal)) {
     if (++line % LINES_PER_TURN === 0) await turnOfEventLoop();
     signal?.throwIfAborted();
     let parsed: ReturnType<LineParser["parse"]>;

@@ -3,6 +3,7 @@ import { createReadStream } from "node:fs";
 import { Readable } from "node:stream";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { ImportSource } from "../../api/named/transfer.ts";
+import { untilAborted } from "../../platform/until-aborted.ts";
 
 /** Longest line, bytes. The largest state takes less, even if all its characters are escaped. */
 const MAX_LINE_BYTES = 128 * 1024 * 1024;
@@ -12,10 +13,13 @@ const NEWLINE = 0x0a;
 export type SourceLine = Uint8Array | object | null;
 
 /**
- * Yields the lines of a source. Rejects with InvalidOptionError for an unsupported source, or with the source's own
- * error.
+ * Yields the lines of a source. Rejects with InvalidOptionError for an unsupported source, with the source's own
+ * error, or with the signal's reason.
  */
-export async function* sourceLines(given: ImportSource): AsyncGenerator<SourceLine> {
+export async function* sourceLines(
+  given: ImportSource,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<SourceLine> {
   const source =
     typeof given === "string" || given instanceof URL ? createReadStream(given) : given;
   if (!(Symbol.iterator in Object(source) || Symbol.asyncIterator in Object(source)))
@@ -29,7 +33,7 @@ export async function* sourceLines(given: ImportSource): AsyncGenerator<SourceLi
     [parts, length] = [[], 0];
     return line;
   };
-  for await (const item of source) {
+  for await (const item of signal === undefined ? source : abortable(source, signal)) {
     if (typeof item !== "string" && !(item instanceof Uint8Array)) {
       yield Object(item);
       continue;
@@ -48,4 +52,27 @@ export async function* sourceLines(given: ImportSource): AsyncGenerator<SourceLi
     if (typeof item === "string" && !isStream && !item.endsWith("\n")) yield endLine();
   }
   if (parts.length > 0) yield endLine();
+}
+
+/** Yields the items of `source`, and rejects when `signal` aborts, also while the source is silent. */
+async function* abortable(
+  source: Iterable<unknown> | AsyncIterable<unknown>,
+  signal: AbortSignal,
+): AsyncGenerator<unknown> {
+  const items = (async function* (): AsyncGenerator<unknown, void> {
+    yield* source;
+  })();
+  try {
+    for (;;) {
+      signal.throwIfAborted();
+      const { done, value } = await untilAborted(items.next(), [signal]);
+      if (done) return;
+      yield value;
+    }
+  } finally {
+    // A silent source can close only after its next item, so the abort does not wait for that.
+    const closing = items.return();
+    if (signal.aborted) closing.catch(() => {});
+    else await closing;
+  }
 }

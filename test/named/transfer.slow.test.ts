@@ -399,6 +399,19 @@ test("an aborted export ends within an agent's rows", async () => {
   await expect(lines.next()).rejects.toThrow(/^enough$/);
 });
 
+test("an aborted import does not wait for a silent source, and imports nothing", async () => {
+  const mesh = await openMesh({ kinds });
+  const controller = new AbortController();
+  async function* source() {
+    yield room("a");
+    setImmediate(() => controller.abort(new Error("enough")));
+    await new Promise(() => {});
+  }
+  const { signal } = controller;
+  await expect(mesh.named.import(source(), { signal })).rejects.toThrow(/^enough$/);
+  expect(await collect(mesh.named.export())).toEqual([]);
+});
+
 test.skipIf(process.platform === "win32")("export --to keeps a link and a pipe", async () => {
   const [dataDir, directory] = [newDirectory(), newDirectory()];
   const mesh = await openMesh({ kinds, dataDir });
