@@ -1,6 +1,7 @@
 // `node server.js` serves the page through Vite. With `--built`, it serves what `vite build` has written.
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { resolve } from "node:path";
 import express from "express";
 import { attachMesh, createMesh, meshMetrics, notifyReady } from "mesh-30k";
 // The workers load the kinds. This import lets `node --watch` see their changes.
@@ -23,13 +24,23 @@ app.get("/readyz", (_request, response) =>
 if (process.argv.includes("--built")) app.use(express.static("dist"));
 else {
   const vite = await import("vite");
+  // Vite serves every file of the project that no pattern denies.
+  const data = vite.normalizePath(resolve(MESH_DATA)).replaceAll(/[()[\]{}*?!+@|]/g, "\\$&");
+  const deny = [
+    `${data}/**`,
+    "**/.mesh-30k/**",
+    "**/.git/**",
+    ".env*",
+    ".npmrc",
+    "*.{crt,key,pem}",
+  ];
   const options = {
     // The default loader writes a file, which would make `node --watch` restart.
     configLoader: "native",
     server: {
       middlewareMode: true,
       ws: { server },
-      fs: { deny: ["**/.mesh-30k/**", "**/.git/**", ".env*", ".npmrc", "*.{crt,key,pem}"] },
+      fs: { deny },
     },
   };
   app.use((await vite.createServer(options)).middlewares);

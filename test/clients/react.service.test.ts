@@ -1,7 +1,7 @@
 // The React examples in a browser, served by Vite in development, where StrictMode runs each effect twice.
-import { cpSync, symlinkSync } from "node:fs";
+import { cpSync, existsSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { expect } from "vitest";
+import { expect, onTestFinished, vi } from "vitest";
 import { browse, startServer, textOf } from "../support/pages.ts";
 import { testWith } from "../support/programs.ts";
 import { projectWith, ROOT } from "../support/project.ts";
@@ -72,6 +72,10 @@ test("init --react writes a project that runs in development, and built", async 
   expect((await node(join(ROOT, "runtime/index.js"), "init", "--react")).stdout).toMatch(
     /main\.jsx/,
   );
+  // Inside the project, and with characters that mean something in a pattern.
+  const dataDir = "data (1)";
+  vi.stubEnv("MESH_DATA", dataDir);
+  onTestFinished(() => vi.unstubAllEnvs());
   const [built, open, server] = await Promise.all([
     node("node_modules/vite/bin/vite.js", "build"),
     browse(),
@@ -81,8 +85,9 @@ test("init --react writes a project that runs in development, and built", async 
   const page = await open(server.port);
   await page.getByText("attic").click();
   await textOf(page, "#lamps").toContain("attic: gold (1)");
-  const data = await fetch(`http://127.0.0.1:${server.port}/.mesh-30k/agents.sqlite`);
-  expect(await data.text()).not.toMatch(/^SQLite/);
+  const store = `${dataDir}/journal/agents.sqlite`;
+  expect(existsSync(join(directory, store))).toBe(true);
+  expect((await fetch(`http://127.0.0.1:${server.port}/${store}`)).status).toBe(403);
   await server.stop();
   const next = await open((await startServer(["server.js", "--built"], directory)).port);
   await next.click("#all");
