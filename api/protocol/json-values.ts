@@ -37,7 +37,7 @@ function isScalar(value: unknown): boolean {
 }
 
 /** Whether it is an array without holes or further properties. */
-function isDense(value: unknown): value is unknown[] {
+export function isDense(value: unknown): value is unknown[] {
   if (!Array.isArray(value)) return false;
   const keys = Object.keys(value);
   return keys.length === value.length && (keys.at(-1) ?? "-1") === `${value.length - 1}`;

@@ -65,3 +65,16 @@ test.each([
   expect(patched).toEqual(next);
   expect(patched.filter((it) => it.id >= 0 && !cards.includes(it))).toHaveLength(lost);
 });
+
+test("an array's holes and further properties are part of its value", () => {
+  const withHole = Object.assign([], { 0: 1, 2: 3 });
+  const lists = [[1, undefined, 3], [1, 2, 3], withHole, Object.assign([1, 2, 3], { extra: 1 })];
+  for (const old of lists) {
+    for (const next of lists) {
+      const [before, after] = [[{ list: old }], [{ list: structuredClone(next) }]];
+      const edits = diffValues(before, after);
+      expect(encodeValue(applyFrozen(before, edits), 9)).toBe(encodeValue(after, 9));
+      expect(edits.length === 0).toBe(old === next);
+    }
+  }
+});

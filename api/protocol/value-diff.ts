@@ -1,6 +1,6 @@
 /** Finds the edits between any two values. It is fastest if they share their unchanged parts. */
 import { type Edit, EditType, memberOf } from "./edits.ts";
-import { encodeValue } from "./json-values.ts";
+import { encodeValue, isDense } from "./json-values.ts";
 
 const { SET, DELETE, SPLICE, APPEND } = EditType;
 /** Budget of comparisons, per item of a list, for finding where items have moved. */
@@ -34,7 +34,7 @@ function compare(old: unknown, next: unknown, path: Path, edits: Edit[]): boolea
   }
   const from = edits.length;
   let keeps = false;
-  if (Array.isArray(old) && Array.isArray(next)) keeps = compareLists(old, next, path, edits);
+  if (isDense(old) && isDense(next)) keeps = compareLists(old, next, path, edits);
   else if (hasKeys(old) && hasKeys(next) && isPlain(old) === isPlain(next))
     keeps = compareKeyed(old, next, path, edits);
   else if (!isEqual(old, next)) edits.push([]);
@@ -125,7 +125,7 @@ function isEqual(a: unknown, b: unknown): boolean {
     const list = b as unknown[];
     if (a.length !== list.length) return false;
     for (let i = 0; i < a.length; i++) if (!isEqual(a[i], list[i])) return false;
-    return true;
+    if (isDense(a) && isDense(list)) return true;
   }
   if (isPlain(a)) {
     for (const key in a) if (!isEqual(memberOf(a, key), memberOf(b, key))) return false;
