@@ -5,4 +5,7 @@ import { attachMesh, createMesh } from "../../index.ts";
 const [port, dataDir] = process.argv.slice(2);
 const kinds = new URL("./kinds.js", import.meta.url);
 const mesh = await createMesh({ kinds, log: "silent", ...(dataDir && { dataDir }) });
-await attachMesh(mesh, createServer().listen(Number(port), "127.0.0.1"), {});
+const server = createServer();
+// Before it listens, because nothing else would answer a request that arrived in between.
+await attachMesh(mesh, server, {});
+server.listen(Number(port), "127.0.0.1");
