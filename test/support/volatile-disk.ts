@@ -109,7 +109,9 @@ export class VolatileDisk {
   /** Fills the disk; returns a function that frees the space again. */
   fill(): () => void {
     const { bavail, bsize } = statfsSync(this.at);
-    done([], "fallocate", "--length", `${bavail * bsize}`, this.#ballast);
+    const failed = tried([], "fallocate", "--length", `${bavail * bsize}`, this.#ballast);
+    // The writer may have taken some of that space meanwhile. The ballast then has the rest.
+    if (failed !== undefined && !failed.includes("No space left")) throw new Error(failed);
     return () => rmSync(this.#ballast);
   }
 
