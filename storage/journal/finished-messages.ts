@@ -51,6 +51,11 @@ export class FinishedMessages {
     return finished;
   }
 
+  /** Whether the journal has accepted this message, and has not finished it. */
+  isUnfinished(origin: number, sequence: number): boolean {
+    return this.#accepts.get(origin, sequence) !== undefined;
+  }
+
   /** Applies the entry at `word`, which has this ordinal. */
   apply({ words, doubles }: EntryMemory, word: number, ordinal: number): void {
     const kind = Frame.kind(words, word);

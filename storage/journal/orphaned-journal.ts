@@ -106,10 +106,22 @@ export class OrphanedJournal {
 
   /** Like {@link messages}, for the agents from `from` up to `to` and their `coordinator` only. */
   messagesFor(from: number, to: number, coordinator = -1): UnfinishedMessage[] {
-    this.#open ??= messagesOf(this.#journal.live);
-    return this.#open
-      .filter(({ target }) => (target >= from && target < to) || target === coordinator)
+    return this.#openFor(from, to, coordinator).map((message) => this.#withValue(message));
+  }
+
+  /** Like {@link messagesFor}, but only those whose unfinished turn has made durable sends. */
+  interruptedFor(from: number, to: number, coordinator: number): UnfinishedMessage[] {
+    const { sends } = this.#journal.live;
+    return this.#openFor(from, to, coordinator)
+      .filter(({ origin, sequence }) => sends.get(origin as number)?.has(sequence))
       .map((message) => this.#withValue(message));
+  }
+
+  #openFor(from: number, to: number, coordinator: number): CutMessage[] {
+    this.#open ??= messagesOf(this.#journal.live);
+    return this.#open.filter(
+      ({ target }) => (target >= from && target < to) || target === coordinator,
+    );
   }
 
   /** The messages that are unfinished or dead letters in `files`, a later version of the same journal. */

@@ -28,6 +28,10 @@ test("a node that is paused across a takeover and a loss of writes copies its jo
   expect((await storm(771185)).violation).toBeUndefined();
 });
 
+test("a turn that a handover cuts off repeats no send when its sender's node dies", async () => {
+  expect((await storm(3257362804)).violation).toBeUndefined();
+}, 60_000);
+
 test.each([771099, 771183])(
   "a second repair after a loss of data repeats nothing (seed %i)",
   async (seed) => {

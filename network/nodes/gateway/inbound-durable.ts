@@ -24,7 +24,7 @@ export type DurableName = readonly [origin: number, sequence: number];
  */
 export interface DurablePast {
   readonly finished: MessageNames;
-  /** Unhandled messages. Empty unless the previous node was lost: in a handover, that node sends them itself. */
+  /** Unhandled messages. After a handover only those of interrupted turns: the previous node sends the others itself. */
   readonly open: readonly UnfinishedMessage[];
   /** The previous node's clock minus ours, ms. */
   readonly offsetMs: number;

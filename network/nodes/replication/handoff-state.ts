@@ -1,5 +1,7 @@
+import { MAX_SENDS } from "../../../mailbox/sent-digests.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
 import type { MessageNames } from "../../../storage/journal/finished-messages.ts";
+import type { UnfinishedMessage } from "../../../storage/journal/orphaned-journal.ts";
 import { isEmptyChunk, type StateChunk } from "../gateway/sector-migration.ts";
 import type { NodeBus } from "../transport/node-bus.ts";
 
@@ -11,17 +13,31 @@ export interface Handoff {
   readonly chunks: readonly StateChunk[];
   /** The ids of the durable messages whose effects are already in these states, so that they are not handled again. */
   readonly finished: MessageNames;
+  /** Absent if there are none, and in a handoff of release 0.3.0 or earlier. */
+  readonly interrupted?: InterruptedTurns;
+}
+
+/**
+ * The durable messages whose turns the handover has cut off after they had made durable sends. The next holder takes
+ * them before any other message. Otherwise it could first get a sender's copy, which does not record those sends, and
+ * would repeat them.
+ */
+export interface InterruptedTurns {
+  readonly messages: readonly UnfinishedMessage[];
+  /** The time of the handover on the clock of the messages' deadlines, ms. */
+  readonly atMs: number;
 }
 
 /** Whether starting from this handoff is the same as starting a new sector. */
-export function isEmpty({ chunks, finished }: Handoff): boolean {
-  return finished.length === 0 && chunks.every(isEmptyChunk);
+export function isEmpty({ chunks, finished, interrupted }: Handoff): boolean {
+  return finished.length === 0 && interrupted === undefined && chunks.every(isEmptyChunk);
 }
 
 /** The server is reachable, but does not have the states. */
 export class StatesMissingError extends Error {}
 
 type Part = StateChunk | MessageNames;
+type Manifest = [parts: number, interruptedMessages?: number, interruptedAtMs?: number];
 
 /**
  * Stores the states of a sector's agents between two holders. They are tagged with the epoch of the lease that ended,
@@ -39,45 +55,59 @@ export class HandoffState {
    * Stores a handoff for the sector's next holder, tagged with the ending lease's `epoch`. Resolves with false on
    * failure.
    */
-  async leave(sector: number, epoch: number, { chunks, finished }: Handoff): Promise<boolean> {
+  async leave(sector: number, epoch: number, handoff: Handoff): Promise<boolean> {
+    const { chunks, finished, interrupted } = handoff;
     const parts: Part[] = [...chunks];
     for (let at = 0; at < finished.length; at += NAMES_PER_PART)
       parts.push(finished.slice(at, at + NAMES_PER_PART));
-    const kept = await Promise.all(
-      parts.map((part, i) =>
-        this.#bus.keep(nameOf(sector, i), this.#codec.encodeBytes([epoch, part])),
-      ),
-    );
+    const keep = (part: unknown, i: number): Promise<boolean> =>
+      this.#bus.keep(nameOf(sector, i), this.#codec.encodeBytes([epoch, part]));
+    // The messages come after the parts that the manifest counts, which is where release 0.3.0 stops reading.
+    const messages = (interrupted?.messages ?? []).map(storedForm);
+    const kept = await Promise.all([...parts, ...messages].map(keep));
     // The manifest commits the handoff, so write it last and only if all parts were stored.
     if (kept.includes(false)) return false;
-    return this.#bus.keep(`${sector + 1}`, this.#codec.encodeBytes([epoch, parts.length]));
+    const more = interrupted === undefined ? [] : [messages.length, interrupted.atMs];
+    return this.#bus.keep(`${sector + 1}`, this.#codec.encodeBytes([epoch, parts.length, ...more]));
   }
 
   /** The handoff stored under `epoch`. Rejects with StatesMissingError if it is incomplete. */
   async fetch(sector: number, epoch: number): Promise<Handoff> {
-    const manifest = await this.#read<number>(`${sector + 1}`, epoch);
-    const names = Array.from({ length: manifest ?? 0 }, (_, i) => nameOf(sector, i));
-    const read = await Promise.all(names.map((name) => this.#read<Part>(name, epoch)));
-    const parts = read.filter((part) => part !== undefined);
-    if (parts.length !== manifest)
+    const manifest = await this.#read<Manifest>(`${sector + 1}`, epoch);
+    const [count = 0, messageCount = 0, atMs] = manifest ?? [];
+    const names = Array.from({ length: count + messageCount }, (_, i) => nameOf(sector, i));
+    const read = await Promise.all(names.map((name) => this.#read<[unknown]>(name, epoch)));
+    const values = read.filter((part) => part !== undefined).map(([value]) => value);
+    if (manifest === undefined || values.length !== names.length)
       throw new StatesMissingError(
-        `the handoff of epoch ${epoch} is incomplete: the server has ${parts.length} parts`,
+        `the handoff of epoch ${epoch} is incomplete: the server has ${values.length} parts`,
       );
-    const chunks = parts.filter((part) => "states" in part);
-    return { chunks, finished: parts.flatMap((part) => ("states" in part ? [] : part)) };
+    const parts = values.slice(0, count) as Part[];
+    const messages = values.slice(count) as UnfinishedMessage[];
+    return {
+      chunks: parts.filter((part) => "states" in part),
+      finished: parts.flatMap((part) => ("states" in part ? [] : part)),
+      ...(atMs !== undefined && { interrupted: { messages, atMs } }),
+    };
   }
 
   /** Whether a handoff was stored under `epoch`. */
   async has(sector: number, epoch: number): Promise<boolean> {
-    return (await this.#read<number>(`${sector + 1}`, epoch)) !== undefined;
+    return (await this.#read<Manifest>(`${sector + 1}`, epoch)) !== undefined;
   }
 
-  async #read<T>(name: string, epoch: number): Promise<T | undefined> {
+  /** The values that follow the epoch in a stored list; undefined if there is no list with this epoch. */
+  async #read<Values extends unknown[]>(name: string, epoch: number): Promise<Values | undefined> {
     const bytes = await this.#bus.kept(name);
     if (bytes === undefined || bytes.length === 0) return undefined;
-    const [of, value] = this.#codec.decodeBytes(bytes) as [number, T];
-    return of === epoch ? value : undefined;
+    const [of, ...values] = this.#codec.decodeBytes(bytes) as [number, ...Values];
+    return of === epoch ? values : undefined;
   }
+}
+
+/** Without the payload's bytes, which `value` replaces, and without sends that no frame could carry. */
+function storedForm({ payload: _, sent, ...message }: UnfinishedMessage): object {
+  return { ...message, sent: sent.slice(0, MAX_SENDS) };
 }
 
 function nameOf(sector: number, part: number): string {

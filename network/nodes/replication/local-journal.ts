@@ -11,7 +11,7 @@ import { DiskSectors } from "./disk-sectors.ts";
 import { type Fence, FencedTurns, handledAgain, isSentAgain, lostAgents } from "./fenced-turns.ts";
 import { JournalRegister } from "./journal-register.ts";
 import { isBefore, JournalReplicator, type JournalReplicatorPorts } from "./journal-replicator.ts";
-import { type FinishedOfSector, localFinished } from "./local-finished.ts";
+import { localProgress, type ProgressOfSector } from "./local-progress.ts";
 import type { OrphanedJournals } from "./orphaned-journals.ts";
 import { SplitBrainRepair, type SplitBrainRepairPorts } from "./split-brain-repair.ts";
 
@@ -37,7 +37,7 @@ export class LocalJournal {
   readonly copy: JournalReplicator;
   readonly disk: DiskSectors;
   readonly splitBrain: SplitBrainRepair;
-  readonly finishedOf: FinishedOfSector;
+  readonly progressOf: ProgressOfSector;
   readonly #ports: LocalJournalPorts;
   readonly #register: JournalRegister;
   readonly #fenced: FencedTurns;
@@ -80,7 +80,7 @@ export class LocalJournal {
     endpoint.isCopied = () =>
       tail.isConfirmed && this.#sealing === 0 && !this.#fenced.isPending && isLeased();
     endpoint.confirmsAnswers = needsLease;
-    this.finishedOf = localFinished(ports);
+    this.progressOf = localProgress(ports);
     this.#register = new JournalRegister({
       ...ports,
       owns: (name) => this.copy.owns(name),

@@ -9,7 +9,7 @@ import { cutMarker, isCutMarker, type LeaseRecord } from "../leases/lease-record
 import type { NodeParts } from "../node-parts.ts";
 import type { CutStart } from "./cut-start.ts";
 import type { DiskSector, DiskSectors } from "./disk-sectors.ts";
-import { HandoffState, isEmpty, StatesMissingError } from "./handoff-state.ts";
+import { type Handoff, HandoffState, isEmpty, StatesMissingError } from "./handoff-state.ts";
 import type { JournalReplicator } from "./journal-replicator.ts";
 import { LocalJournal } from "./local-journal.ts";
 import { OrphanedJournals } from "./orphaned-journals.ts";
@@ -165,14 +165,17 @@ export class SectorStates {
           return found([]);
         }
         if (typeof states === "number") {
-          const { chunks, finished } = await this.#handoff.fetch(sector, states);
-          return found(chunks, finished);
+          const { chunks, finished, interrupted } = await this.#handoff.fetch(sector, states);
+          if (interrupted === undefined) return found(chunks, finished);
+          // The clocks' offset is unknown, so the messages keep the time that they had left at the handover.
+          const offsetMs = interrupted.atMs - clock.nowMs();
+          return { states: chunks, past: { finished, open: interrupted.messages, offsetMs } };
         }
         if (states === this.#copy?.name) {
           const { tail, endpoint } = this.#ports;
           if (tail && endpoint.store)
             this.#learnOperations(states, () => new OrphanedJournal(tail.files));
-          return found("own", await this.journal?.finishedOf(sector));
+          return found("own", (await this.journal?.progressOf(sector))?.finished);
         }
         if (this.#ports.cut !== undefined && states === cutMarker(this.#ports.cut.name))
           return found("cut");
@@ -340,7 +343,14 @@ export class SectorStates {
   ): Promise<number | undefined> {
     const { leases, clock } = this.#ports;
     const epoch = leases.epochOf(sector);
-    const left = { chunks, finished: (await this.journal?.finishedOf(sector)) ?? [] };
+    const { finished = [], interrupted = [] } = (await this.journal?.progressOf(sector)) ?? {};
+    const left: Handoff = {
+      chunks,
+      finished,
+      ...(interrupted.length > 0 && {
+        interrupted: { messages: interrupted, atMs: clock.nowMs() },
+      }),
+    };
     // The sector stays with this node until the server has the states.
     while (!isEmpty(left)) {
       // Other nodes will use the journal instead.
