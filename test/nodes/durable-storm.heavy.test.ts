@@ -32,6 +32,10 @@ test("a turn that a handover cuts off repeats no send when its sender's node die
   expect((await storm(3257362804)).violation).toBeUndefined();
 }, 60_000);
 
+test("nothing is lost when a stopping node cannot hand over the end of its journal", async () => {
+  expect((await storm(3257362805)).violation).toBeUndefined();
+}, 60_000);
+
 test.each([771099, 771183])(
   "a second repair after a loss of data repeats nothing (seed %i)",
   async (seed) => {

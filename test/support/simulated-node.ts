@@ -88,7 +88,12 @@ export class SimulatedNode {
     const isFree =
       nodes.find(({ here }) => here)?.sectors === 0 &&
       this.mesh.mainServices.nodes?.gateway.unfinishedInbound === 0;
-    if (isFree) await this.member.close();
+    try {
+      if (isFree) await this.member.close();
+    } catch (error) {
+      // The process of a node that could not hand over its journal ends too, and the others continue as after a crash.
+      if ((error as { code?: string }).code !== "MESH_HANDOVER") throw error;
+    }
     this.die();
   }
 
