@@ -139,10 +139,19 @@ function typedOf({ value, source, tag }: Yaml.Scalar): string | undefined {
   return value === null || typeof value === "string" || tag !== undefined ? undefined : source;
 }
 
-function readNode(given: unknown, expected: Expected, document: Yaml.Document): unknown {
+/** `parents` are the lists and mappings around the node. Throws if an alias refers to one of them. */
+function readNode(
+  given: unknown,
+  expected: Expected,
+  document: Yaml.Document,
+  parents: readonly unknown[] = [],
+): unknown {
   const yaml = loadYaml();
   const node = yaml.isAlias(given) ? given.resolve(document) : given;
-  if (yaml.isSeq(node)) return node.items.map((item) => readNode(item, expected, document));
+  if (parents.includes(node)) throw new Error(`the alias ${given} inside its own anchor's value`);
+  const read = (child: unknown, as: Expected): unknown =>
+    readNode(child, as, document, [...parents, node]);
+  if (yaml.isSeq(node)) return node.items.map((item) => read(item, expected));
   if (yaml.isScalar(node)) {
     const typed = typedOf(node);
     const isText = typed !== undefined && (expected === "text" || losesDigits(typed, node.value));
@@ -150,11 +159,11 @@ function readNode(given: unknown, expected: Expected, document: Yaml.Document): 
   }
   if (!yaml.isMap(node)) return null;
   const members: Record<string, unknown>[] = node.items.map(({ key, value }) => {
-    const name = String(readNode(key, "text", document) ?? "");
+    const name = String(read(key, "text") ?? "");
     // YAML 1.1 merges another mapping under this key.
     if (name === "<<" && document.directives?.yaml.version === "1.1")
-      return Object.assign({}, ...[readNode(value, expected, document)].flat().reverse());
-    return { [name]: readNode(value, expectedUnder(name, value, expected), document) };
+      return Object.assign({}, ...[read(value, expected)].flat().reverse());
+    return { [name]: read(value, expectedUnder(name, value, expected)) };
   });
   return Object.fromEntries(members.flatMap((member) => Object.entries(member)));
 }

@@ -320,6 +320,7 @@ describe("errors name the key, the value, what was expected and the source", () 
     ],
     ["a key given twice", { yaml: "sectors: 1\nsectors: 2" }, /^config: expected YAML, .*unique/],
     ["a file without keys", { yaml: "- 1\n" }, /^config: expected keys and values/],
+    ["an alias of itself", { yaml: "sectors: &a [x, *a]\n" }, /the alias \*a inside its own/],
     [
       "a bomb of aliases",
       {
