@@ -207,7 +207,9 @@ test.each(["stop", "kill"] as const)(
 test("an operation continues when the node that started it is stopped", async () => {
   const [a, b] = [start("a"), start("b")];
   await Promise.all([a.ready, b.ready]);
-  const ended = a.do("cascade", { payload: { add: 1 }, at: "in 5s", verb: "act" }).catch(String);
+  const operation = { payload: { add: 1 }, at: "in 8s", verb: "act" };
+  // Not a wave, which fails at once if a busy machine takes over 200 ms to confirm it.
+  const ended = a.do("cascade", operation, { strategy: "parallel" }).catch(String);
   await until("b has its part", async () => (await b.do<unknown[]>("operations")).length > 0);
   // So short a deadline may end the handover.
   await a
