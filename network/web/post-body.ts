@@ -14,6 +14,9 @@ const MARKS: readonly (readonly [mark: readonly number[], charset: string])[] = 
   [[0xfe, 0xff], "utf-16be"],
 ];
 
+/** Matches the parameter `charset`, or the quoted value of another parameter, so that the text in it is skipped. */
+const CHARSET_OR_QUOTED = /;\s*charset\s*=\s*"?([^\s";]+)|=\s*"(?:[^"\\]|\\.)*"?/gi;
+
 const UTF_8 = new TextDecoder("utf-8", { fatal: true });
 
 /**
@@ -57,7 +60,7 @@ function decode(body: Buffer, headers: IncomingHttpHeaders): string {
   const { "content-type": contentType = "", "content-encoding": compression } = headers;
   const charset =
     MARKS.find(([mark]) => mark.every((byte, index) => body[index] === byte))?.[1] ??
-    /;\s*charset\s*=\s*"?([^\s";]+)/i.exec(contentType)?.[1] ??
+    declaredCharset(contentType) ??
     "utf-8";
   try {
     if (charset.toLowerCase() === "utf-8") return UTF_8.decode(body);
@@ -71,4 +74,12 @@ function decode(body: Buffer, headers: IncomingHttpHeaders): string {
       "a known encoding in which the body's bytes are valid; send valid UTF-8, or declare the body's charset in Content-Type";
     throw new InvalidOptionError("charset", charset, expected);
   }
+}
+
+/** Unlike `util.MIMEType`, it accepts spaces around `=` and a malformed type, on which senders may rely. */
+function declaredCharset(contentType: string): string | undefined {
+  if (!contentType.includes(";")) return undefined;
+  for (const [, charset] of contentType.matchAll(CHARSET_OR_QUOTED))
+    if (charset !== undefined) return charset;
+  return undefined;
 }

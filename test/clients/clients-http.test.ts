@@ -48,6 +48,9 @@ describe("a POST", () => {
     [Buffer.from('\ufeff["Café €"]', "utf16le"), "; charset=utf-8"],
     [Buffer.from('\ufeff["Café €"]', "utf16le").swap16(), ""],
     [Buffer.from('["Café \x80"]', "latin1"), '; Charset="windows-1252"'],
+    [Buffer.from('["Café €"]'), '; a="; charset=latin1"; charset=utf-8'],
+    [Buffer.from('["Café €"]'), '; a="\\"; charset=latin1"'],
+    [Buffer.from('["Café \x80"]', "latin1"), '; a="; charset=utf-8\\\\"; charset = windows-1252'],
   ])("reads a byte order mark or a charset: %#", async (body, parameter) => {
     const { url } = await serve(mesh);
     const headers = { "content-type": `application/json${parameter}` };
