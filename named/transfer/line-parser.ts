@@ -24,6 +24,7 @@ const CALL_FIELDS = ["id", "action", "args", "dueMs", "everyMs", "cron", "timeZo
 const MAX_ROW_KEY_BYTES = 1024;
 /** The latest time that a Date can hold, ms. */
 const MAX_TIME_MS = 8.64e15;
+const ARRAY_ADVICE = "write one object on each line, as jq -c '.[]' does with an array";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -52,6 +53,7 @@ export class LineParser {
     this.#isText = given instanceof Uint8Array;
     const fields = given instanceof Uint8Array ? parseText(given) : given;
     if (fields === undefined) return undefined;
+    if (this.#isText && Array.isArray(fields)) throw new Error(`it is an array; ${ARRAY_ADVICE}`);
     if (!isPlainObject(fields))
       throw new Error(
         'expected one object on each line, such as {"kind":"room","key":"lobby","state":{}}',
@@ -195,12 +197,17 @@ function parseText(bytes: Uint8Array): unknown {
   try {
     value = text === "" ? undefined : JSON.parse(text);
   } catch (error) {
-    throw new Error(
-      `it is not JSON (${(error as Error).message}); write one object on each line, as jq -c does, or repeat the export if the file is cut off`,
-    );
+    throw new Error(`it is not JSON (${(error as Error).message}); ${syntaxAdvice(text)}`);
   }
   checkIntegers(text);
   return value;
+}
+
+/** How to fix a line that is not JSON. */
+function syntaxAdvice(text: string): string {
+  if (text.startsWith("[")) return ARRAY_ADVICE;
+  if (text.includes("}\r")) return "its lines end in CR alone, so save the file with LF or CRLF";
+  return "write one object on each line, as jq -c does, or repeat the export if the file is cut off";
 }
 
 /** Throws if valid JSON has an integer that `JSON.parse` rounds, such as a 64-bit id from another system. */
