@@ -1,6 +1,6 @@
 import { coordinatorOfName } from "../actors/thread/addresses.ts";
 import { NameTable } from "../actors/thread/name-table.ts";
-import { MeshError } from "../api/actor/errors.ts";
+import { MeshError, MeshStoppedError } from "../api/actor/errors.ts";
 import type { BrowsedPage, BrowseQuery } from "../api/named/browse.ts";
 import type { CallOrigin, ClientPort } from "../api/named/client-port.ts";
 import type { SubscribeOptions, Subscription } from "../api/named/events.ts";
@@ -116,6 +116,7 @@ export class NamedClient implements NamedAgents {
   readonly #caller: Caller;
   readonly #runGroup: RunGroupCall;
   readonly #serveGroup = groupServer((call) => this.#runGroup(call));
+  readonly #stopping = new AbortController();
   #kinds: readonly KindOutline[] = [];
   #stubs: Stubs | undefined;
   #onFeature: (request: FeatureRequest) => FeatureStatus = () => "unknown";
@@ -173,7 +174,12 @@ export class NamedClient implements NamedAgents {
       sync,
       details: (agent) => this.details(agent),
     });
-    const transfer = lazyTransfer({ ...parts, ask: askInAnyOrder, disk: options.disk });
+    const transfer = lazyTransfer({
+      ...parts,
+      ask: askInAnyOrder,
+      disk: options.disk,
+      stopping: this.#stopping.signal,
+    });
     this.export = transfer.export;
     this.import = transfer.import;
     this.destroy = transfer.destroy;
@@ -303,7 +309,7 @@ export class NamedClient implements NamedAgents {
     this.#onFeature = handler;
   }
 
-  /** Ends this process's subscriptions and watches, and suspends its waiting runs. Call it while the mesh still takes calls. */
+  /** Ends this process's subscriptions, watches and transfers, and suspends its waiting runs. Call it while the mesh still takes calls. */
   beginStop(): void {
     const { requests } = this.#parts.main;
     // A worker that misses this only delays the stop.
@@ -314,6 +320,7 @@ export class NamedClient implements NamedAgents {
     this.events.order.flush();
     this.#localWatches.closeAll();
     this.watches.close();
+    this.#stopping.abort(new MeshStoppedError());
   }
 
   async call(

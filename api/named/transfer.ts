@@ -77,12 +77,12 @@ export interface AgentTransfer {
   /**
    * Exports the selected agents, by default all, as lines of JSON that end in a newline. Each agent is exported as of
    * one commit, no earlier than the start of the iteration. Rejects with MESH_UNKNOWN_KIND, MESH_NOT_FOUND,
-   * MESH_STATE_UNREADABLE or the store's error.
+   * MESH_STATE_UNREADABLE, MESH_STOPPED or the store's error.
    */
   export(selection?: string, options?: ExportOptions): AsyncIterable<string>;
   /**
    * Checks the whole source, and then commits each agent. Rejects with MESH_IMPORT, which names the line, and says how
-   * many agents were written.
+   * many agents were written. Rejects with MESH_STOPPED if the mesh stops during the check.
    */
   import(source: ImportSource, options?: ImportOptions): Promise<ImportResult>;
   /**

@@ -43,7 +43,14 @@ export async function importAgents(
     throw new InvalidOptionError("replace", replace, "true, because force is given");
   const mode = force ? "force" : replace ? "replace" : "create";
   using spool = new Spool(ports.directory);
-  const { batches, ...counts } = await checkSource(ports, spool, source, mode, options);
+  // A stop ends the check, whose source may be silent. While writing, the calls fail, and the error counts the agents.
+  const signal = AbortSignal.any(
+    [options.signal, ports.stopping].filter((each) => each !== undefined),
+  );
+  const { batches, ...counts } = await checkSource(ports, spool, source, mode, {
+    ...options,
+    signal,
+  });
   if (options.dryRun) return counts;
   return { ...counts, replaced: await writeAgents(ports, spool, batches, mode, options) };
 }

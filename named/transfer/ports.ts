@@ -38,6 +38,8 @@ export interface TransferPorts {
   readonly codec: StateCodec;
   /** Where temporary files go; undefined for the system's directory. */
   readonly directory: string | undefined;
+  /** Only in a running mesh: aborts with MESH_STOPPED when the mesh begins to stop. */
+  readonly stopping?: AbortSignal;
   kinds(): Promise<readonly KindOutline[]>;
   /** Resolves when the store has every commit so far. */
   settle(): Promise<void>;

@@ -28,6 +28,8 @@ const PAGE_MS = 1000;
 export interface RunningTransferParts extends MainParts {
   readonly ask: Caller["ask"];
   readonly disk: { readonly dataDir: string; compactJournal(): Promise<void> } | undefined;
+  /** Aborts with MESH_STOPPED when the mesh begins to stop. */
+  readonly stopping: AbortSignal;
 }
 
 /** Makes the `AgentTransfer` of a running mesh. Use a new one for each export, import or destroy. */
@@ -126,6 +128,7 @@ export function runningTransfer(parts: RunningTransferParts): AgentTransfer {
     store,
     codec,
     directory: parts.disk?.dataDir,
+    stopping: parts.stopping,
     kinds: async () => parts.kinds(),
     settle,
     find: (kind, where) => findAgents(parts, outlineIn(parts.kinds(), kind), where),

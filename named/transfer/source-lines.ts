@@ -20,6 +20,8 @@ export async function* sourceLines(
   given: ImportSource,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<SourceLine> {
+  // A file that is opened and never read would stay open.
+  signal?.throwIfAborted();
   const source =
     typeof given === "string" || given instanceof URL ? createReadStream(given) : given;
   if (!(Symbol.iterator in Object(source) || Symbol.asyncIterator in Object(source)))

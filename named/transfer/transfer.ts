@@ -31,7 +31,11 @@ export function agentTransfer(ports: TransferPorts): AgentTransfer {
   return {
     async *export(selection, options = {}) {
       checkOptions(options, SELECTION);
-      yield* exportAgents(ports, selection, options);
+      for await (const line of exportAgents(ports, selection, options)) {
+        yield line;
+        // The store may have been closed while the reader was busy.
+        ports.stopping?.throwIfAborted();
+      }
     },
     async import(source, options = {}) {
       checkOptions(options, IMPORT);
