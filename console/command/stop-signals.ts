@@ -1,4 +1,5 @@
 /** SIGINT and SIGTERM: the first signal requests a graceful stop, the second exits immediately. */
+import { constants } from "node:os";
 import { EXIT } from "../terminal/exit.ts";
 import { type FrontEnd, say } from "./front-end.ts";
 
@@ -15,6 +16,31 @@ export function onStopSignals(
       for (const signal of SIGNALS) signals.off(signal, listener);
     },
   };
+}
+
+/**
+ * Until disposal, calls `cleanUp` before the process exits or a signal ends it. A signal that has another listener
+ * does not end the process, and so is left to that listener.
+ */
+export function beforeProcessEnds({ signals, exit }: FrontEnd, cleanUp: () => void): Disposable {
+  const ending = [...SIGNALS, "SIGHUP"] as const;
+  function onSignal(signal: NodeJS.Signals): void {
+    if (signals.listenerCount(signal) > 1) return;
+    cleanUp();
+    stopListening();
+    // A shell stops its script at Ctrl-C only if the signal itself has ended the command.
+    process.kill(process.pid, signal);
+    // Process 1 of a container survives that.
+    exit(128 + constants.signals[signal]);
+  }
+  function stopListening(): void {
+    for (const signal of ending) signals.off(signal, onSignal);
+    signals.off("exit", cleanUp);
+  }
+  // First in line, so that a listener that was added with `once` is still counted.
+  for (const signal of ending) signals.prependListener(signal, onSignal);
+  signals.on("exit", cleanUp);
+  return { [Symbol.dispose]: stopListening };
 }
 
 /** Aborts at the first stop signal, from construction until disposal. `abort` counts as a first signal. */

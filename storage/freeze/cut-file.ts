@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
 import { closeSync, constants, fstatSync, openSync, read } from "node:fs";
-import { open, readdir, rename, stat, unlink } from "node:fs/promises";
+import { open, rename, stat, unlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { type Cut, CutError } from "../../api/mesh/cut.ts";
+import { removeAbandonedParts } from "../../platform/files/abandoned-parts.ts";
 import { flushDirectory } from "../../platform/files/atomic-write.ts";
 import {
   closeChunks,
@@ -31,7 +32,6 @@ const CHUNK_BYTES = 1024 * 1024;
 const SYNC_BYTES = 16 * 1024 * 1024;
 /** Stored bytes between two reports of progress. */
 const PROGRESS_BYTES = 128 * 1024 * 1024;
-const PART = /\.(\d+)\.part$/;
 
 /** The path of a frozen file in a data directory, named after the time of the freeze. */
 export function frozenFile(dataDir: string, takenMs: number): string {
@@ -69,7 +69,7 @@ export async function writeCut(
   await assertReplaceable(path);
   const directory = dirname(path);
   await makeFolder(directory);
-  await sweep(directory);
+  await removeAbandonedParts(directory);
   const part = `${path}.${process.pid}.part`;
   // Owner only, because agent states are private.
   const file = await open(part, "w", 0o600);
@@ -154,22 +154,4 @@ async function sectionOf(chunks: readonly Uint8Array[]): Promise<StoredSection> 
     length += chunk.length;
   }
   return { chunks, length, digest: hash.digest() };
-}
-
-/** Removes temporary files left by dead processes. */
-async function sweep(directory: string): Promise<void> {
-  for (const name of await readdir(directory)) {
-    const pid = PART.exec(name)?.[1];
-    if (pid !== undefined && !isAlive(Number(pid)))
-      await unlink(join(directory, name)).catch(() => {});
-  }
-}
-
-function isAlive(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === "EPERM";
-  }
 }

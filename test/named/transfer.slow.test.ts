@@ -1,6 +1,7 @@
 // Export, import, destroy and compact, on a running mesh and on a stopped data directory.
 
-import { execFile } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import {
   cpSync,
   lstatSync,
@@ -13,10 +14,11 @@ import {
 } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { PassThrough } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import fc from "fast-check";
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { commandLine, newDirectory, openMesh } from "../support/embedded.ts";
 import { projectWith, ROOT } from "../support/project.ts";
 import { blocksOf, consoleOf } from "../support/snippets.ts";
@@ -49,6 +51,18 @@ function filesWith(directory: string, text: string): string[] {
     const path = join(directory, name);
     return statSync(path).isFile() && readFileSync(path).includes(text);
   });
+}
+
+/** Runs the command line in a separate process, whose stdin stays open. `ended` has its exit code and signal. */
+function spawnCommand(dataDir: string, ...words: string[]) {
+  const child = spawn(process.execPath, [
+    join(ROOT, "runtime/index.js"),
+    ...words,
+    "--data",
+    dataDir,
+  ]);
+  onTestFinished(() => void child.kill("SIGKILL"));
+  return { child, ended: once(child, "exit") };
 }
 
 test("random agents are equal after an export and an import into an empty mesh", async () => {
@@ -276,7 +290,10 @@ describe.each(["running", "stopped", "crashed"])("on a %s mesh", (condition) => 
       const good = Array.from({ length: 300 }, (_, i) => room(`k${i}`));
       for (const [bad, problem] of [
         ["{", "not JSON"],
-        ["[]", "one object"],
+        ["1", "one object"],
+        [[room("a")], "an array.*jq -c '\\.\\[]'"],
+        [JSON.stringify([room("a")], undefined, 2), "not JSON.*jq -c '\\.\\[]'"],
+        [jsonLines(room("a"), room("b")).replaceAll("\n", "\r"), "end in CR alone"],
         [
           '{"kind":"room","key":"\\"9007199254740995","state":[1e21,123456789012345670000,-9007199254740993]}',
           "-9007199254740993 would become",
@@ -410,6 +427,76 @@ test("an aborted import does not wait for a silent source, and imports nothing",
   const { signal } = controller;
   await expect(mesh.named.import(source(), { signal })).rejects.toThrow(/^enough$/);
   expect(await collect(mesh.named.export())).toEqual([]);
+});
+
+test("a stop ends the imports of silent sources, and an export whose reader is busy", async () => {
+  const dataDir = newDirectory();
+  const mesh = await openMesh({ kinds, dataDir });
+  await mesh.named.import([room("a"), room("b")]);
+  const lines = mesh.named.export()[Symbol.asyncIterator]();
+  await lines.next();
+  let reading = 0;
+  async function* silent() {
+    yield room("c");
+    reading++;
+    await new Promise(() => {});
+  }
+  const stream = new PassThrough().once("newListener", () => reading++);
+  const { signal } = new AbortController();
+  const imports = Promise.allSettled([
+    mesh.named.import(silent()),
+    mesh.named.import(silent(), { signal }),
+    mesh.named.import(stream),
+  ]);
+  await expect.poll(() => reading, { timeout: 30_000 }).toBe(3);
+  await mesh.stop();
+  expect(await imports).toMatchObject(new Array(3).fill({ reason: { code: "MESH_STOPPED" } }));
+  await expect(lines.next()).rejects.toMatchObject({ code: "MESH_STOPPED" });
+  expect((await commandLine(dataDir, "export")).stderr).toContain("2 agents");
+});
+
+test("an import command whose stdin is silent ends with the mesh", async () => {
+  const dataDir = newDirectory();
+  const mesh = await openMesh({ kinds, dataDir });
+  const { child, ended } = spawnCommand(dataDir, "import", "-");
+  // More than a pipe holds, so that the command is reading when this resolves.
+  await new Promise((written) => child.stdin.write(" ".repeat(1024 * 1024), written));
+  await mesh.stop();
+  expect((await ended)[0]).toBeGreaterThan(0);
+});
+
+describe.skipIf(process.platform === "win32")("an export --to that is ended by", () => {
+  /** Sends the signal to an export that has written a part of its file, and waits for the store. */
+  async function interrupt(signal: NodeJS.Signals) {
+    const [dataDir, directory] = [newDirectory(), newDirectory()];
+    const mesh = await openMesh({ kinds, dataDir });
+    await mesh.named.import([room("a", "x".repeat(300_000))]);
+    const file = join(directory, "all.jsonl");
+    writeFileSync(file, "earlier");
+    const { store } = mesh.named;
+    const { names } = store;
+    const { child, ended } = spawnCommand(dataDir, "export", "--to", file);
+    store.names = async (kind, after, limit) => {
+      if (after !== undefined && child.kill(signal)) await ended;
+      return names.call(store, kind, after, limit);
+    };
+    expect(await ended).toEqual([null, signal]);
+    expect(readFileSync(file, "utf8")).toBe("earlier");
+    return { dataDir, directory, file, pid: child.pid };
+  }
+
+  test.each(["SIGINT", "SIGTERM", "SIGHUP"] as const)("%s leaves no data", async (signal) => {
+    expect(readdirSync((await interrupt(signal)).directory)).toEqual(["all.jsonl"]);
+  });
+
+  test("SIGKILL leaves its data only until the next export to that file", async () => {
+    const { dataDir, directory, file, pid } = await interrupt("SIGKILL");
+    expect(filesWith(directory, "xxx")).toEqual([`all.jsonl.${pid}.part`]);
+    const kept = [`all.jsonl.${process.ppid}.part`, `other.${pid}.part`];
+    for (const name of kept) writeFileSync(join(directory, name), "");
+    expect((await commandLine(dataDir, `export --to ${file}`)).code).toBe(0);
+    expect(readdirSync(directory).sort()).toEqual(["all.jsonl", ...kept]);
+  });
 });
 
 test.skipIf(process.platform === "win32")("export --to keeps a link and a pipe", async () => {
