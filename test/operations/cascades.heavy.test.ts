@@ -49,6 +49,19 @@ describe("cascades", () => {
       expect(received).not.toContain(result.operationId);
   });
 
+  test("a wave fails at its sectors also if their worker still hangs when it ends", async () => {
+    await using mesh = await start({ topology: onlyFast(), watchdogMs: 60_000 });
+    mesh.tell("sector-4/cluster-1/agent-1", { do: "block", ms: 3_000 });
+    await pause(50);
+    const operation = { payload: { do: "work", ms: 0 }, at: "in 500ms" } as const;
+    const result = await mesh.cascade(operation, { windowMs: 50 });
+    expect(result).toMatchObject({ status: "FAILED_AT_SECTOR", ready: 0, selected: AGENTS });
+    expect(result.sectors).toMatchObject({ expected: 4, reached: 2 });
+    await settled(mesh);
+    for (const { received } of (await seenBy(mesh)).values())
+      expect(received).not.toContain(result.operationId);
+  });
+
   test("parallel needs no confirmation and 90 % of the agents", async () => {
     await using mesh = await start();
     const who = mesh

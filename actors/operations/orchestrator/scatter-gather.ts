@@ -207,7 +207,7 @@ export class ScatterGather {
     this.#thread.nudge();
     // All agents were skipped or had reported earlier. End in a later tick: the caller has no `gather` yet.
     if (gather.complete)
-      wheel.schedule(this.#thread.nowMs, { onTimer: () => this.#reportedAll(gather) }, 0);
+      wheel.schedule(this.#thread.nowMs, { onTimer: () => this.#finish(gather, "reported") }, 0);
     return gather;
   }
 
@@ -215,7 +215,7 @@ export class ScatterGather {
   #setTimeout(gather: Gather, leastMs: number): void {
     const { closeMs, deadlineMs } = gather.plan;
     const endMs = Math.max(closeMs, deadlineMs, leastMs) + REPORT_GRACE_MS;
-    const timeout = { onTimer: () => this.end(gather, "timeout") };
+    const timeout = { onTimer: () => this.#finish(gather, "timeout") };
     gather.timer = this.#thread.wheel.schedule(endMs, timeout, 0);
   }
 
@@ -385,13 +385,14 @@ export class ScatterGather {
 
   #reported({ gather, listener }: { gather: Gather; listener: GatherListener }): void {
     listener.onReport?.(gather);
-    if (gather.complete) this.#reportedAll(gather);
+    if (gather.complete) this.#finish(gather, "reported");
   }
 
-  #reportedAll(gather: Gather): void {
+  /** Ends an operation that ran its course. A failed gate is the outcome even if a hung sector never reported. */
+  #finish(gather: Gather, end: "reported" | "timeout"): void {
     const { gates } = this.#thread.view;
     const failed = gates.state(gather.gate, gather.operation) === GateState.FAILED;
-    this.end(gather, failed ? "gate-failed" : "reported");
+    this.end(gather, failed ? "gate-failed" : end);
   }
 
   /** Handles a RESPONSE frame: one agent's answer. */
