@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Mesh } from "../../index.ts";
+import type { Envelope, Mesh } from "../../index.ts";
 import { IsolatedProcess } from "../../network/adapters/isolated/isolated-process.ts";
 import { agentModule, call, createMesh, until } from "../support/mesh.ts";
 
@@ -55,6 +55,24 @@ describe("an agent in a separate process", () => {
     await call(mesh, hostile(1), { do: "tell", to: PUPPET, message: { do: "note", id: 5 } });
     await until("told", async () => ((await call(mesh, PUPPET, { do: "count" })) as number) === 1);
     await expect(call(mesh, hostile(1), { do: "fail" })).rejects.toThrow(/told to fail/);
+  });
+
+  test("draws new random numbers in each turn", async () => {
+    const numbers = new Set<unknown>();
+    for (let i = 0; i < 5; i++) numbers.add(await call(mesh, hostile(1), { do: "random" }));
+    expect(numbers.size).toBe(5);
+  });
+
+  test("has an idempotency key and a Lamport timestamp for each message", async () => {
+    const first = (await call(mesh, hostile(1), { do: "envelope" })) as Envelope;
+    const second = (await call(mesh, hostile(1), { do: "envelope" })) as Envelope;
+    expect(first.originId).toBeTypeOf("string");
+    expect(second.originId).not.toBe(first.originId);
+    expect(second.lamport).toBeGreaterThan(first.lamport);
+  });
+
+  test("gets a status when it awaits a receipt", async () => {
+    expect(await call(mesh, hostile(1), { do: "awaitTell", to: PUPPET })).toBe("accepted");
   });
 
   test("has no environment, no files outside its directory, no child processes and no threads", async () => {

@@ -126,6 +126,9 @@ const verbs = {
   tell: ({ to, message, options }, _state, ctx) => ctx.tell(to, message, options).status,
   ask: ({ to, message, options }, _state, ctx) => ctx.ask(to, message, options),
   priority: (_message, _state, ctx) => ctx.envelope.priority,
+  awaitTell: ({ to }, _state, ctx) => ctx.tell(to, { do: "envelope" }),
+  envelope: (_message, _state, ctx) => ctx.envelope,
+  random: (_message, _state, ctx) => ctx.random.next(),
   wrong: () => 42n,
 };
 

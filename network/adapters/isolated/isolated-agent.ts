@@ -87,7 +87,7 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
   const begin = (ctx: ActorContext, step: Step, signal?: AbortSignal): Promise<Done> =>
     new Promise((resolve, reject) => {
       const { self, address, impedanceClass } = ctx;
-      const who = { self, address, impedanceClass, seed: host.thread * 0x9e3779b1 + self };
+      const who = { self, address, impedanceClass, seed: ctx.random.next() * 2 ** 32 };
       const asks = new Map<number, AbortController>();
       const say = (childMessage: ChildMessage): void =>
         carryOut(childMessage, ctx, program, isCritical, asks);
@@ -116,8 +116,9 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
     message: unknown,
     ctx: ActorContext,
   ): Promise<Result | RefusalError> => {
-    await home(state, ctx);
+    // Before the first `await`, so that the runtime learns in the first turn that this code reads `originId`.
     const envelope = plainEnvelope(ctx);
+    await home(state, ctx);
     state.turned = true;
     const done = await begin(ctx, { kind, message, envelope }, ctx.signal);
     const isDropped = done.state === 0 && done.snapshot === undefined;
@@ -228,7 +229,7 @@ function picked(
 
 function plainEnvelope({ envelope }: ActorContext): Readonly<Record<string, unknown>> {
   const { sender, sequence, priority, createdMs, deadlineMs, redelivered, messageId } = envelope;
-  const { operation, granted } = envelope;
+  const { originId, causationId, lamport, operation, granted } = envelope;
   return {
     sender,
     sequence,
@@ -237,12 +238,16 @@ function plainEnvelope({ envelope }: ActorContext): Readonly<Record<string, unkn
     deadlineMs,
     redelivered,
     messageId,
+    originId,
+    causationId,
+    lamport,
     granted,
     ...(operation && {
       operation: {
         id: operation.id,
         verb: operation.verb,
         arrivalMs: operation.arrivalMs,
+        localArrivalMs: operation.localArrivalMs,
         acting: operation.acting,
       },
     }),

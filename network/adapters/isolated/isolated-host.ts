@@ -6,6 +6,7 @@ import type { Behavior, CleanupReason } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
 import { describeError, reviveError } from "../../../api/actor/error-details.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
+import { ACCEPTED } from "../../../api/actor/receipt.ts";
 import { isRefusal, RefusalError, reasonOf } from "../../../api/actor/refusal.ts";
 import { asResult } from "../../../api/actor/result.ts";
 import { UnsupportedValueError } from "../../../api/actor/unsupported-value.ts";
@@ -216,7 +217,7 @@ function contextOf(order: TurnOrder): ActorContext {
       checkOpen("tell");
       codec.check(message, "message");
       say({ kind: "tell", turn: number, to, message, options });
-      return { status: "accepted" };
+      return ACCEPTED;
     },
     ask,
     waitsFor() {},

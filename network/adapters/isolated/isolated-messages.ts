@@ -42,6 +42,7 @@ export interface Who {
   readonly self: number;
   readonly address: string;
   readonly impedanceClass: string;
+  /** Seeds `ctx.random` for this turn. */
   readonly seed: number;
 }
 
