@@ -162,6 +162,7 @@ export function buildComponents(
   const suspensions: Suspensions = new Suspensions({
     ...base,
     interrupts,
+    memory,
     hasStreams: (activation) => streams.has(activation),
   });
   const subscriptions = new SubscriptionActions({ ...base, committer }, events);

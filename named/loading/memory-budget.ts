@@ -21,7 +21,7 @@ const SPARE_SHARE = 1 / 8;
  * V8 would let over 100 MiB of garbage accumulate.
  */
 const GARBAGE_SHARE = 1 / 4;
-/** Runs that may wait for the journal before no further agent is loaded. Each takes about 25 KiB. */
+/** Runs that may wait for the journal or their suspension before no further agent is loaded. Each takes about 25 KiB. */
 const MAX_WRITING_RUNS = 512;
 
 /**
@@ -88,7 +88,7 @@ export class MemoryBudget {
     this.#updateBacklog();
   }
 
-  /** Notes that a run has begun to wait for the journal, or with −1 that it has stopped. */
+  /** Notes that a run has begun to wait for the journal or its suspension, or with −1 that it has stopped. */
   noteWritingRun(change: 1 | -1): void {
     this.#writingRuns += change;
     this.#updateBacklog();

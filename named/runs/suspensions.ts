@@ -46,6 +46,7 @@ export interface SuspensionParts extends Pick<WorkerParts, "thread" | "directory
    */
   hasStreams(activation: Activation): boolean;
   readonly interrupts: Pick<Interrupts, "hasHit">;
+  readonly memory: { noteWritingRun(change: 1 | -1): void };
 }
 
 interface Waiting {
@@ -91,7 +92,7 @@ export class Suspensions {
     if (this.#isStopping || this.#isShortOfRows()) this.suspendAll();
     for (const oldest of this.#waiting.keys()) {
       if (this.#waitingBytes <= MAX_WAITING_BYTES) break;
-      this.#tryAfter(oldest, 0);
+      this.#trySoon(oldest);
     }
   }
 
@@ -106,7 +107,7 @@ export class Suspensions {
 
   /** Suspends every run that can be, without waiting for its idle time. */
   suspendAll(): void {
-    for (const run of this.#waiting.keys()) this.#tryAfter(run, 0);
+    for (const run of this.#waiting.keys()) this.#trySoon(run);
   }
 
   /**
@@ -115,7 +116,7 @@ export class Suspensions {
    */
   beginStop(): void {
     this.#isStopping = true;
-    for (const run of [...this.#due.keys()]) this.#tryAfter(run, 0);
+    for (const run of [...this.#due.keys()]) this.#trySoon(run);
     this.suspendAll();
   }
 
@@ -128,6 +129,21 @@ export class Suspensions {
     // A step marked `isRepeated` would run again in a replay, with its effects. So suspend such a run only if its
     // memory is needed.
     if (!run.history.entries.some(({ isRepeated }) => isRepeated)) this.#try(run);
+  }
+
+  /**
+   * Tries to suspend a run in a later cycle. Until then it counts toward the memory backlog. A cycle fires only a few
+   * timers, so a burst would otherwise begin runs faster than it suspends them, and hold them all in memory.
+   */
+  #trySoon(run: Run): void {
+    const { thread, memory } = this.#parts;
+    this.forget(run);
+    const cancelTimer = thread.later(0, () => this.#try(run));
+    memory.noteWritingRun(1);
+    this.#due.set(run, () => {
+      cancelTimer();
+      memory.noteWritingRun(-1);
+    });
   }
 
   #tryAfter(run: Run, delayMs: number): void {
@@ -151,7 +167,7 @@ export class Suspensions {
     if (neededMs > 0) {
       if (neededMs < leftMs) this.#tryAfter(run, neededMs + 1);
     } else if (log.isNearlyWritten) transaction.deadline?.endTurn(new RunSuspension(wakeMs));
-    else void run.flushSoon().then(() => transaction.isOver || this.#tryAfter(run, 0));
+    else void run.flushSoon().then(() => transaction.isOver || this.#trySoon(run));
   }
 
   /**
