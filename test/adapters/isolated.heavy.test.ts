@@ -220,6 +220,74 @@ test("output from a restarted agent's old turn is ignored, and does not affect i
   expect(await call(one, neighbour, { do: "count" })).toBe(2);
 });
 
+describe("an isolated agent's mistake spares a neighbour in mid-turn", () => {
+  /** The answer to the message, or its error as text. */
+  async function outcomeOf(message: object): Promise<unknown> {
+    await using one = await createMesh({
+      agent: {
+        module: agentModule("careless"),
+        isolation: "process",
+        allowWithoutNamespaces: true,
+        turnMs: 30_000,
+      },
+      topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 4, spawnCapacity: 0 },
+      values: "exact",
+      workers: 1,
+      log: "silent",
+    });
+    const [agent, neighbour, receiver, other] = [1, 2, 3, 4].map(hostile);
+    const held = call(one, neighbour, { do: "hold", to: other }, 30_000);
+    await until("it is at it", () => call(one, other, { do: "holds" }));
+    const outcome = await call(one, agent, { ...message, to: receiver }, 30_000).catch(String);
+    await call(one, other, { do: "goOn" });
+    await held;
+    // Nothing has reached the receiver.
+    expect(await call(one, receiver, { do: "count" })).toBe(1);
+    return outcome;
+  }
+
+  test.each([
+    ["ttl", "MESH_INVALID_OPTION"],
+    ["priority", "MESH_INVALID_OPTION"],
+    ["tellUndefined", "MESH_UNKNOWN_ACTOR"],
+    ["askUndefined", "MESH_UNKNOWN_ACTOR"],
+    ["longTell", "MESH_PAYLOAD_TOO_LARGE"],
+    ["longAsk", "MESH_PAYLOAD_TOO_LARGE"],
+    ["longLine", "no error"],
+    ["manyLines", "MESH_ISOLATED"],
+    ["manyParts", "RangeError"],
+  ])("and its code goes on: %s", async (which, code) => {
+    expect(await outcomeOf({ do: "mistake", which })).toBe(code);
+  });
+
+  test.each([
+    ["tellNobodyFirst", /no actor .sector-9/],
+    ["longAnswer", /raise maxPayloadBytes/],
+    ["longRefusal", /raise maxPayloadBytes/],
+  ])("and fails its own turn: %s", async (verb, why) => {
+    expect(await outcomeOf({ do: verb })).toMatch(why);
+  });
+});
+
+test("a process that bypasses its host to flood a turn is killed", async () => {
+  // { kind: "abort", turn: 1, call: 1 } as a frame. A full pipe makes a write throw, and the loop tries again.
+  const frame = Buffer.from("\x18\0\0\0\x83\xa4kind\xa5abort\xa4turn\x01\xa4call\x01", "latin1");
+  const module = [
+    "data:text/javascript,import{writeSync}from'node:fs';",
+    `const frame=Buffer.from('${frame.toString("hex")}','hex');`,
+    "export default{init(){for(;;)try{writeSync(3,frame)}catch{}},receive(){}}",
+  ].join("");
+  const reach = { read: [], network: false, allowWithoutNamespaces: true, dataDir: undefined };
+  const limits = { memoryMb: 128, turnMs: 30_000, frameBytes: 1_024, reach };
+  const one = new IsolatedProcess(module, undefined, limits);
+  await one.ready();
+  const who = { self: 0, address: "a", impedanceClass: "CLASS_A_EDGE", seed: 1 };
+  const ended = new Promise((resolve, reject) =>
+    one.begin((turn) => ({ kind: "init", turn, who }), { resolve, reject, say() {} }),
+  );
+  await expect(ended).rejects.toThrow(/has ended: more than 10000 protocol messages/);
+});
+
 test("invalid isolation options are rejected by name", async () => {
   const options = {
     topology: { sectors: 1, clustersPerSector: 1, agentsPerCluster: 1 },

@@ -89,9 +89,27 @@ export function createAgent(options: Options, host: AgentHost): Behavior {
       const { self, address, impedanceClass } = ctx;
       const who = { self, address, impedanceClass, seed: ctx.random.next() * 2 ** 32 };
       const asks = new Map<number, AbortController>();
-      const say = (childMessage: ChildMessage): void =>
-        carryOut(childMessage, ctx, program, isCritical, asks);
-      program.begin((turn) => ({ ...step, turn, who }), { resolve, reject, say, signal });
+      // A `tell` that throws here has already returned in the process. The turn fails when its code ends, and sends
+      // nothing until then, as if the error had been thrown there.
+      let failure: MeshError | undefined;
+      const say = (childMessage: ChildMessage): void => {
+        if (failure !== undefined && childMessage.kind === "tell") return;
+        if (failure !== undefined && childMessage.kind === "ask") {
+          program.send(refusalOf(childMessage.call, failure));
+          return;
+        }
+        try {
+          carryOut(childMessage, ctx, program, isCritical, asks);
+        } catch (error) {
+          failure ??= error as MeshError;
+        }
+      };
+      program.begin((turn) => ({ ...step, turn, who }), {
+        resolve: (done) => (failure === undefined ? resolve(done) : reject(failure)),
+        reject: (error) => reject(failure ?? error),
+        say,
+        signal,
+      });
     });
 
   /** Ensures that the current process holds the agent's state, or fails the turn. */
@@ -170,7 +188,7 @@ function keepDebuggerShut(): void {
 
 function ignoreSignal(): void {}
 
-/** Performs a request from the process on behalf of the current agent. An invalid one throws and kills the process. */
+/** Performs a request from the process on behalf of the current agent. Throws what `ctx.tell` throws. */
 function carryOut(
   childMessage: ChildMessage,
   ctx: ActorContext,
@@ -206,13 +224,16 @@ function carryOut(
   };
   ctx.ask(to as ActorRef, message, options).then(
     (outcome) => answer({ kind: "answer", call, outcome }),
-    (error: MeshError) => {
-      const { code = "MESH_ASK", message: text } = error;
-      const cause =
-        error.cause === undefined ? undefined : withoutInternals(describeError(error.cause));
-      answer({ kind: "refusal", call, code, text, isByAgent: isRefusal(error), cause });
-    },
+    (error: MeshError) => answer(refusalOf(call, error)),
   );
+}
+
+/** The command that rejects an ask of the process with `error`. */
+function refusalOf(call: number, error: MeshError): Order {
+  const { code = "MESH_ASK", message: text } = error;
+  const cause =
+    error.cause === undefined ? undefined : withoutInternals(describeError(error.cause));
+  return { kind: "refusal", call, code, text, isByAgent: isRefusal(error), cause };
 }
 
 /** Keeps only the allowed send options. Lowers priority 3 to 2 unless the module is `critical`. */

@@ -5,11 +5,12 @@ import type { ValueMode } from "../../../mailbox/values/value-modes.ts";
 
 /** Maximum size of a written frame, bytes. The reader of an untrusted process uses a lower limit. */
 const MAX_FRAME_BYTES = 17 * 1024 * 1024;
-const LENGTH_BYTES = 4;
+/** Size of the length that begins each frame, bytes. */
+export const LENGTH_BYTES = 4;
 
 /** Writes frames. The returned function throws RangeError if an encoded value exceeds {@link MAX_FRAME_BYTES}. */
 export function frameWriter(
-  write: (bytes: Uint8Array) => void,
+  write: (bytes: Buffer) => void,
   mode: ValueMode = "convert",
 ): (value: unknown) => void {
   const codec = new PayloadCodec(undefined, { mode });

@@ -2,24 +2,32 @@
 // The checks in this file only help well-behaved agents; they are not a security boundary.
 
 import { Socket } from "node:net";
+import { checkTellOptions } from "../../../actors/sending/send-options.ts";
 import type { Behavior, CleanupReason } from "../../../api/actor/behavior.ts";
-import type { ActorContext } from "../../../api/actor/context.ts";
+import type { ActorContext, TellOptions } from "../../../api/actor/context.ts";
 import { describeError, reviveError } from "../../../api/actor/error-details.ts";
-import { MeshError } from "../../../api/actor/errors.ts";
+import { MeshError, UnknownActorError } from "../../../api/actor/errors.ts";
 import { ACCEPTED } from "../../../api/actor/receipt.ts";
 import { isRefusal, RefusalError, reasonOf } from "../../../api/actor/refusal.ts";
 import { asResult } from "../../../api/actor/result.ts";
 import { UnsupportedValueError } from "../../../api/actor/unsupported-value.ts";
 import { getOrCreate } from "../../../coordination/primitives/bounded-map.ts";
 import { PayloadCodec } from "../../../mailbox/values/payload.ts";
-import type { ValueMode } from "../../../mailbox/values/value-modes.ts";
 import { seededRandom, systemClock } from "../../../platform/clock.ts";
 import { enableSourceMaps, loadErrorText } from "../../../platform/modules/load-error.ts";
 import { exportsOf } from "../../../platform/modules/module-exports.ts";
 import { PendingRequests } from "../../../platform/pending-requests.ts";
 import { catchStrayErrors, reportStrayError } from "../../../platform/stray-errors.ts";
-import { frameReader, frameWriter } from "./isolated-frames.ts";
-import type { ChildMessage, Order } from "./isolated-messages.ts";
+import { frameReader, frameWriter, LENGTH_BYTES } from "./isolated-frames.ts";
+import {
+  type ChildMessage,
+  isTarget,
+  MAX_TEXT,
+  MESSAGES_PER_TURN,
+  type Order,
+  type Setup,
+} from "./isolated-messages.ts";
+import { checkExpansion, checkValues } from "./isolated-values.ts";
 
 const pipe = new Socket({ fd: 3, readable: true, writable: true });
 const write = (bytes: Uint8Array): void => void pipe.write(bytes);
@@ -44,14 +52,25 @@ let turns: Promise<void> | undefined;
 const take = frameReader((order) => hear(order as never));
 pipe.on("data", take);
 
-function hear(
-  order:
-    | Order
-    | { readonly module: string; readonly options: unknown; readonly values?: ValueMode },
-): void {
+/** Throws for a frame that the worker would kill this process for, so that only the agent that sends it is affected. */
+function checkFrame(frame: Buffer, maxBytes: number): void {
+  const bytes = frame.subarray(LENGTH_BYTES);
+  if (bytes.length > maxBytes)
+    throw new MeshError(
+      "MESH_PAYLOAD_TOO_LARGE",
+      `a message, or an answer with the snapshot, is ${bytes.length} bytes; an isolated agent may send at most ${maxBytes} (raise maxPayloadBytes)`,
+    );
+  checkValues(bytes);
+  checkExpansion(codec.decodeBytes(bytes));
+}
+
+function hear(order: Order | Setup): void {
   if ("module" in order) {
     const { values: mode = "convert" } = order;
-    say = frameWriter(write, mode);
+    say = frameWriter((frame) => {
+      checkFrame(frame, order.frameBytes);
+      write(frame);
+    }, mode);
     codec = new PayloadCodec(undefined, {
       mode,
       errorOf: (path, problem) => new UnsupportedValueError(path, problem),
@@ -95,7 +114,7 @@ async function load(url: string, options: unknown): Promise<void> {
       throw new TypeError("its default export is not a behavior (defineAgent({ init, receive }))");
     say({ kind: "ready", cleansUp: behavior.cleanup !== undefined });
   } catch (error) {
-    say({ kind: "unloadable", text: loadErrorText(error) });
+    say({ kind: "unloadable", text: loadErrorText(error).slice(0, MAX_TEXT) });
     // The worker kills this process when it receives the error.
     await new Promise(() => {});
   }
@@ -109,10 +128,12 @@ async function turn(order: TurnOrder): Promise<void> {
   const done = (state: 1 | 0 | -1, value?: unknown, snapshot?: Uint8Array): void =>
     say({ kind: "done", turn: order.turn, state, value, snapshot });
   openTurns.set(order.turn, new AbortController());
-  for (const text of lateLines.get(who.self) ?? []) say({ kind: "log", turn: order.turn, text });
-  lateLines.delete(who.self);
+  const fail = (error: unknown): void =>
+    say({ kind: "failed", turn: order.turn, error: describeError(error) });
   try {
     const ctx = contextOf(order);
+    for (const text of lateLines.get(who.self) ?? []) ctx.log.info({}, text);
+    lateLines.delete(who.self);
     if (order.kind === "cleanup") {
       const cause = order.error && { error: reviveError(order.error) };
       await cleanUp(who.self, { reason: order.reason, ...cause }, ctx);
@@ -143,9 +164,14 @@ async function turn(order: TurnOrder): Promise<void> {
       own.snapshot && codec.encodeBytes(own.snapshot(states.get(who.self)), "snapshot");
     done(state, value, snapshot);
   } catch (error) {
-    if ((isRefusal(error) || error instanceof UnsupportedValueError) && "message" in order)
-      done(0, reasonOf(error));
-    else say({ kind: "failed", turn: order.turn, error: describeError(error) });
+    try {
+      if ((isRefusal(error) || error instanceof UnsupportedValueError) && "message" in order)
+        done(0, reasonOf(error));
+      else fail(error);
+    } catch (unsendable) {
+      // The refusal's data cannot be sent. A turn that stayed open would time out and end the process.
+      fail(unsendable);
+    }
   } finally {
     openTurns.delete(order.turn);
   }
@@ -163,12 +189,28 @@ function logLate(agent: number, text: string): void {
   if (lines.length < MAX_LATE_LINES) lines.push(text);
 }
 
+function checkTarget(to: number | string): void {
+  if (!isTarget(to)) throw new UnknownActorError(to, "the ref or address of an agent");
+}
+
 /** The subset of the actor context that is available in an isolated process. */
 function contextOf(order: TurnOrder): ActorContext {
   const { who, turn: number } = order;
-  const log = (_: unknown, text = ""): void => {
-    if (openTurns.has(number)) say({ kind: "log", turn: number, text: String(text) });
-    else logLate(who.self, String(text));
+  // One message is kept for the end of the turn.
+  let messagesLeft = MESSAGES_PER_TURN - 1;
+  const request = (childMessage: ChildMessage): void => {
+    if (messagesLeft === 0)
+      throw new MeshError(
+        "MESH_ISOLATED",
+        `more than ${MESSAGES_PER_TURN} protocol messages in a turn: spread the sends and log lines over several turns`,
+      );
+    say(childMessage);
+    messagesLeft--;
+  };
+  const log = (_: unknown, given = ""): void => {
+    const text = String(given).slice(0, MAX_TEXT);
+    if (openTurns.has(number)) request({ kind: "log", turn: number, text });
+    else logLate(who.self, text);
   };
   /** Rejects calls made after the turn has ended, which could be attributed to another turn. */
   const checkOpen = (name: string): void => {
@@ -183,16 +225,18 @@ function contextOf(order: TurnOrder): ActorContext {
   const ask = (to: number | string, message: unknown, options?: object): Promise<unknown> =>
     new Promise((resolve, reject) => {
       checkOpen("ask");
+      checkTarget(to);
       const { signal, ...plain } = (options ?? {}) as { readonly signal?: AbortSignal };
       signal?.throwIfAborted();
       codec.check(message, "message");
       const abort = (): void => {
         calls.take(call)?.reject(signal?.reason);
-        if (openTurns.has(number)) say({ kind: "abort", turn: number, call });
+        if (openTurns.has(number) && messagesLeft > 0)
+          request({ kind: "abort", turn: number, call });
       };
       const cleanUp = (): void => signal?.removeEventListener("abort", abort);
       const call = calls.add({ resolve, reject, cleanUp }, (id) =>
-        say({ kind: "ask", turn: number, call: id, to, message, options: plain }),
+        request({ kind: "ask", turn: number, call: id, to, message, options: plain }),
       );
       signal?.addEventListener("abort", abort);
     });
@@ -213,10 +257,14 @@ function contextOf(order: TurnOrder): ActorContext {
       every: missing("timers.every"),
       sleep: (delayMs: number) => new Promise((resolve) => setTimeout(resolve, delayMs)),
     },
-    tell(to: number | string, message: unknown, options?: object) {
+    tell(to: number | string, message: unknown, given?: TellOptions) {
       checkOpen("tell");
+      checkTarget(to);
+      // The worker ignores `durable`, because a receipt here cannot wait for the disk.
+      const { durable: _, ...options } = given ?? {};
+      checkTellOptions(options);
       codec.check(message, "message");
-      say({ kind: "tell", turn: number, to, message, options });
+      request({ kind: "tell", turn: number, to, message, options });
       return ACCEPTED;
     },
     ask,

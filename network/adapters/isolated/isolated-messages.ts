@@ -4,6 +4,7 @@
 import type { CleanupReason } from "../../../api/actor/behavior.ts";
 import type { ErrorDetails } from "../../../api/actor/error-details.ts";
 import { isCount } from "../../../coordination/primitives/values.ts";
+import type { ValueMode } from "../../../mailbox/values/value-modes.ts";
 
 /** What the process is to do in a turn. */
 export type Step =
@@ -36,6 +37,15 @@ export type Order =
       /** What the asked agent threw, without its stack. */
       readonly cause: ErrorDetails | undefined;
     };
+
+/** The first command to a process. */
+export interface Setup {
+  readonly module: string;
+  readonly options: unknown;
+  readonly values: ValueMode | undefined;
+  /** Size limit of one message from the process, bytes. */
+  readonly frameBytes: number;
+}
 
 /** The agent that a turn belongs to. */
 export interface Who {
@@ -76,7 +86,9 @@ interface Send {
 }
 
 /** Texts are truncated to this many characters. */
-const MAX_TEXT = 1_000;
+export const MAX_TEXT = 1_000;
+/** Maximum messages from the process in one turn, including the one that ends it; more count as a flood. */
+export const MESSAGES_PER_TURN = 10_000;
 
 /** Validates a message from the process; undefined if it is malformed. */
 export function readChildMessage(given: unknown): ChildMessage | undefined {
@@ -117,7 +129,8 @@ function isSnapshot(value: unknown): value is Uint8Array | undefined {
   return value === undefined || value instanceof Uint8Array;
 }
 
-function isTarget(value: unknown): value is number | string {
+/** Whether a value has the form of a ref or an address. Only the worker knows whether it names an actor. */
+export function isTarget(value: unknown): value is number | string {
   return typeof value === "number" || (typeof value === "string" && value.length < 200);
 }
 

@@ -15,7 +15,13 @@ import { realPause } from "../../../platform/scheduler.ts";
 import { reportStrayError, STRAYS_PER_WINDOW } from "../../../platform/stray-errors.ts";
 import { isolatedCommand, type Reach } from "./isolated-command.ts";
 import { frameReader, frameWriter } from "./isolated-frames.ts";
-import { type ChildMessage, type Order, readChildMessage } from "./isolated-messages.ts";
+import {
+  type ChildMessage,
+  MESSAGES_PER_TURN,
+  type Order,
+  readChildMessage,
+  type Setup,
+} from "./isolated-messages.ts";
 import { checkExpansion, checkValues } from "./isolated-values.ts";
 
 /** Resource limits of the process. */
@@ -43,8 +49,6 @@ export interface TurnEnd {
 
 /** Baseline memory of a Node process, MiB. */
 const BASE_MIB = 160;
-/** Maximum messages from the process in one turn; more count as a flood. */
-const MESSAGES_PER_TURN = 10_000;
 /** Burst limit for stray errors. Each memory check allows one more, a rate that a well-behaved host stays under. */
 const STRAYS_AT_ONCE = 10 * STRAYS_PER_WINDOW;
 /** Interval between memory checks, ms. */
@@ -61,7 +65,7 @@ export class IsolatedProcess {
   readonly #limits: IsolationLimits;
   readonly #turns = new PendingRequests<TurnEnd & { cleanUp(): void; said: number }>();
   #child: ChildProcess | undefined;
-  #writer: ((order: Order) => void) | undefined;
+  #writer: ((order: Order | Setup) => void) | undefined;
   #ready: Promise<void> | undefined;
   /** Rejects the callers waiting for the current process to start. Has no effect once it is ready. */
   #failStart: ((error: Error) => void) | undefined;
@@ -122,7 +126,7 @@ export class IsolatedProcess {
   }
 
   /** Sends a command to the process. Does nothing if it has died. */
-  send(order: Order): void {
+  send(order: Order | Setup): void {
     this.#writer?.(order);
   }
 
@@ -170,8 +174,8 @@ export class IsolatedProcess {
       pipe.on("error", () => this.#kill(child, "its pipe broke"));
       child.on("error", (error) => this.#died(child, error.message));
       child.on("exit", (code, signal) => this.#died(child, signal ?? `exit ${code}`));
-      const { values } = this.#limits;
-      this.send({ module: this.#module, options: this.#options, values } as unknown as Order);
+      const { values, frameBytes } = this.#limits;
+      this.send({ module: this.#module, options: this.#options, values, frameBytes });
     });
   }
 
