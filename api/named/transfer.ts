@@ -82,7 +82,8 @@ export interface AgentTransfer {
   export(selection?: string, options?: ExportOptions): AsyncIterable<string>;
   /**
    * Checks the whole source, and then commits each agent. Rejects with MESH_IMPORT, which names the line, and says how
-   * many agents were written. Rejects with MESH_STOPPED if the mesh stops during the check.
+   * many agents were written. A stop or an abort while it writes is such an error too, with the reason as its `cause`.
+   * During the check they reject with MESH_STOPPED or the signal's reason, and nothing was written.
    */
   import(source: ImportSource, options?: ImportOptions): Promise<ImportResult>;
   /**

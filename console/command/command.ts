@@ -191,6 +191,8 @@ export interface MeshCommandSpec<P extends Parameters, Data> extends CommandWord
   readonly changed?: false | ((data: Data) => boolean);
   /** For a command that reads or writes in its user's process. It is not served over HTTP or MCP. */
   readonly streams?: (args: Arguments<P>) => StreamPaths;
+  /** What to tell the user if the command has read all its input, and then a signal or the loss of the mesh ends it. */
+  readonly ifInterrupted?: (args: Arguments<P>) => string | undefined;
   /** It runs until it is interrupted, which is no failure. */
   readonly isEndless?: boolean;
   /** Takes over the terminal instead of printing once. With `--json` it prints the documents itself. */

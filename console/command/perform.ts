@@ -19,6 +19,7 @@ import type { Command, MeshCommand } from "./command.ts";
 import { STANDARD_STREAM, withStreams } from "./file-streams.ts";
 import { type FrontEnd, print, printJson, say, styleOf } from "./front-end.ts";
 import { helpOf, overview, usageOf } from "./help.ts";
+import { withInterruptionNotice } from "./interruption-notice.ts";
 import type { CommandStreams, MeshConnection } from "./mesh-connection.ts";
 import type { TypedLine } from "./typed-line.ts";
 
@@ -64,8 +65,15 @@ export async function perform(frontEnd: FrontEnd, what: Performance): Promise<nu
     return finish(frontEnd, command, data, what);
   }
   const paths = command.streams?.(invocation.args);
+  const notice = command.ifInterrupted?.(invocation.args);
   const call = (task: (streams?: CommandStreams) => Promise<unknown>): Promise<unknown> =>
-    paths === undefined ? task() : withStreams(frontEnd, paths, task);
+    paths === undefined
+      ? task()
+      : withStreams(frontEnd, paths, (streams) =>
+          notice === undefined
+            ? task(streams)
+            : withInterruptionNotice(frontEnd, notice, what.signal, streams, task),
+        );
   // The summary must not become part of the command's output.
   const summary =
     paths?.output === STANDARD_STREAM ? { ...frontEnd, stdout: frontEnd.stderr } : frontEnd;

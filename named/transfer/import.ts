@@ -14,6 +14,7 @@ import { conflictOf } from "./replacement.ts";
 import { PAGE_AGENTS } from "./selection.ts";
 import { sourceLines } from "./source-lines.ts";
 import { Spool, type SpooledBlock } from "./spool.ts";
+import { HOW_TO_FINISH } from "./unfinished.ts";
 
 /** A batch of agents, and a page of one agent's rows, ends once it has this many bytes. */
 const BATCH_BYTES = 256 * 1024;
@@ -167,9 +168,7 @@ async function writeAgents(
   function* read(pages: readonly SpooledBlock[]): Iterable<Uint8Array> {
     for (const page of pages) yield spool.read(page);
   }
-  for (const block of batches) {
-    if (isBroken) break;
-    signal?.throwIfAborted();
+  async function writeBatch(block: SpooledBlock): Promise<void> {
     const entries = ports.codec.decode(spool.read(block)) as Entry[];
     const outcomes = await Promise.allSettled(
       entries.map(({ agent, pages }) => ports.write(agent, read(pages), mode)),
@@ -189,8 +188,24 @@ async function writeAgents(
     await ports.store.load([entries[0].agent.name]).catch(() => {});
     onProgress?.({ phase: "writing", agents: written });
   }
+  function failure(problem: string, cause: unknown): MeshError {
+    const rest = isBroken ? `, and the import stopped there. ${HOW_TO_FINISH}` : "";
+    const text = `${problem.replace(/\.$/, "")}. Agents imported: ${written}; failed: ${failed}${rest}`;
+    return new MeshError("MESH_IMPORT", text, { cause });
+  }
+  signal?.throwIfAborted();
+  try {
+    for (const block of batches) {
+      if (isBroken) break;
+      signal?.throwIfAborted();
+      await writeBatch(block);
+      // A stopped directory is written without waiting for I/O, which would keep Ctrl-C from being handled.
+      await turnOfEventLoop();
+    }
+  } catch (error) {
+    isBroken = true;
+    throw failure(thrownMessage(error, 1000), error);
+  }
   if (first === undefined) return replaced;
-  const rest = isBroken ? ", and the import stopped there" : "";
-  const text = `line ${first.line}: ${thrownMessage(first.error, 1000)}. Agents imported: ${written}; failed: ${failed}${rest}`;
-  throw new MeshError("MESH_IMPORT", text, { cause: first.error });
+  throw failure(`line ${first.line}: ${thrownMessage(first.error, 1000)}`, first.error);
 }

@@ -455,6 +455,57 @@ test("a stop ends the imports of silent sources, and an export whose reader is b
   expect((await commandLine(dataDir, "export")).stderr).toContain("2 agents");
 });
 
+const manyRooms = Array.from({ length: 3_000 }, (_, i) => room(`r${i}`, 1, { revision: 7 }));
+
+test("an import that is aborted while it writes counts its agents, and its advice finishes it", async () => {
+  const mesh = await openMesh({ kinds });
+  const controller = new AbortController();
+  const { signal } = controller;
+  const error = await mesh.named
+    .import(manyRooms, {
+      signal,
+      onProgress: ({ phase }) => phase === "writing" && controller.abort(),
+    })
+    .catch((thrown) => thrown);
+  const { length } = await collect(mesh.named.export());
+  expect(length).toBeLessThan(manyRooms.length);
+  expect(error).toMatchObject({ code: "MESH_IMPORT", cause: signal.reason });
+  expect(error.message).toMatch(new RegExp(`imported: ${length};.*--replace --force`));
+  await mesh.named.import(manyRooms, { replace: true, force: true });
+  expect(await collect(mesh.named.export())).toHaveLength(manyRooms.length);
+});
+
+describe.skipIf(process.platform === "win32")("an import command that is interrupted", () => {
+  test.each([
+    ["writing", "SIGINT", true],
+    ["writing", "a stop", true],
+    ["checking", "SIGINT", false],
+  ])("while %s, by %s, says whether agents may be written", async (when, by, isSaid) => {
+    const dataDir = newDirectory();
+    const mesh = await openMesh({ kinds, dataDir });
+    const { child } = spawnCommand(dataDir, "import", "-");
+    const stderr = collect(child.stderr);
+    const reached = new Promise<void>((resolve) => {
+      const original = mesh.named.import.bind(mesh.named);
+      mesh.named.import = async (source, options) => {
+        await original(source, {
+          ...options,
+          onProgress: ({ phase }) => phase === when && resolve(),
+        }).catch(() => {});
+        // The command gets no answer before it is interrupted.
+        await stderr;
+        throw new Error("interrupted");
+      };
+    });
+    child.stdin.on("error", () => {}).write(jsonLines(...manyRooms));
+    if (when === "writing") child.stdin.end();
+    await reached;
+    if (by === "SIGINT") child.kill(by);
+    else await mesh.stop();
+    expect(/may have been written.*--replace --force/.test((await stderr).join(""))).toBe(isSaid);
+  });
+});
+
 test("an import command whose stdin is silent ends with the mesh", async () => {
   const dataDir = newDirectory();
   const mesh = await openMesh({ kinds, dataDir });

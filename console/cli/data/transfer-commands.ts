@@ -5,6 +5,7 @@ import { MeshError } from "../../../api/actor/errors.ts";
 import type { Where } from "../../../api/named/queries.ts";
 import type { ExportProgress } from "../../../api/named/transfer.ts";
 import { defined } from "../../../coordination/primitives/values.ts";
+import { HOW_TO_FINISH } from "../../../named/transfer/unfinished.ts";
 import type { StoppedDirectory } from "../../../runtime/stopped-directory.ts";
 import {
   type Arguments,
@@ -220,6 +221,10 @@ export const importCommand: MeshCommand = dataCommand({
   changes: true,
   destroys: ({ replace }) => replace === true,
   streams: ({ file }) => ({ input: file }),
+  ifInterrupted: ({ dryRun }) =>
+    dryRun
+      ? undefined
+      : `The import was interrupted, and some agents may have been written. ${HOW_TO_FINISH}`,
   run: async ({ agents, streams, signal, tell }, { replace, force, as, dryRun = false }) => {
     async function* chunks(): AsyncIterable<Uint8Array> {
       for (let chunk = await streams?.read(); chunk !== undefined; chunk = await streams?.read())
