@@ -26,12 +26,10 @@ import { Activation, type ActivationParts } from "./activation.ts";
 import { errorReply, isNameAt, peekHash, peekName, quickHashOf } from "./calls/calls.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Profiles } from "./loading/profiles.ts";
+import { MAX_TIER, OUTSIDE_TIER, RowReserve } from "./row-reserve.ts";
 import { REQUEST_PRIORITY } from "./runs/child-protocol.ts";
 import { readHead } from "./state/record.ts";
 import type { NamedThread } from "./thread.ts";
-
-/** Share of a sector's rows in its reserve. */
-const RESERVE_SHARE = 1 / 32;
 
 /** The rows of one sector. */
 export interface SectorRows {
@@ -39,14 +37,9 @@ export interface SectorRows {
   readonly free: number[];
   /** Calls that wait for a free row: by name, oldest first. The coordinator's queue depth counts them. */
   readonly waiting: Map<string, MessageEntry[]>;
-  /**
-   * Free rows kept for the agents in `awaited`, at most `reserveSize`. Without them, calling agents could fill the
-   * sector and all wait for agents that get no row. The agents in `asked` may use half of the reserve.
-   */
-  readonly reserve: number[];
-  readonly reserveSize: number;
-  /** The names in `waiting` whose answer another agent awaits. */
-  readonly awaited: Set<string>;
+  readonly reserve: RowReserve;
+  /** By tier (see {@link RowReserve}): the names in `waiting` whose answer another agent awaits. */
+  readonly awaited: (Set<string> | undefined)[];
   /**
    * The names in `waiting` whose answer a caller outside the mesh awaits. They get rows before agents with only one-way
    * calls.
@@ -168,19 +161,14 @@ export class Directory {
         registry.state[row] = NOT_STARTED;
       this.begin(row);
     }
-    // A mesh with one sector has no rows beyond `maxActive`, so round down: a small sector then has no reserve.
-    const reserveSize = (topology.sectors > 1 ? Math.ceil : Math.floor)(
-      (to - from) * RESERVE_SHARE,
-    );
-    const reserve = free.splice(0, reserveSize);
+    const reserve = new RowReserve(free, to - from, topology.sectors === 1);
     registry.queueDepth[coordinatorOf(topology, sector)] = 0;
     this.#sectors.set(sector, {
       sector,
       free,
       waiting: new Map(),
       reserve,
-      reserveSize,
-      awaited: new Set(),
+      awaited: [],
       asked: new Set(),
     });
     this.#deliverEarly();
@@ -312,7 +300,7 @@ export class Directory {
     } else if (rows === undefined) {
       this.#early.push(slot);
     } else if (rows.free.length > 0 && rows.waiting.size === 0) {
-      this.#deliver(slot, this.#activate(name, rows.free));
+      this.#deliver(slot, this.#activate(name, rows.free.pop() as number, 0));
     } else {
       this.#waitForRow(rows, name, slot);
     }
@@ -330,7 +318,11 @@ export class Directory {
     if (entry !== slot)
       chargeProducer(this.#thread.context, source, coordinatorOf(view.topology, sector), 0);
     if (waiting.get(name)?.push(entry) === undefined) waiting.set(name, [entry]);
-    if (isAwaited) awaited.add(name);
+    if (isAwaited) {
+      const tier = Math.min(MAX_TIER, Math.max(OUTSIDE_TIER, this.#parts.table.tierOf(source)) + 1);
+      awaited[tier] ??= new Set();
+      awaited[tier].add(name);
+    }
     this.#countWaiting(sector, 1);
     this.#parts.onDemand(true);
   }
@@ -347,7 +339,7 @@ export class Directory {
     if (rows === undefined || !this.#isHere(rows.sector) || this.#rows.has(name)) return undefined;
     if (lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return undefined;
     if (rows.free.length === 0) return rows;
-    this.#admitOne(rows, name, rows.free);
+    this.#admitOne(rows, name, rows.free.pop() as number, 0);
     return undefined;
   }
 
@@ -356,13 +348,13 @@ export class Directory {
     return placement[coordinatorOf(topology, sector)] === thread;
   }
 
-  #activate(name: string, free: number[]): Activation {
+  #activate(name: string, row: number, tier: number): Activation {
     const { table, catalog, profiles } = this.#parts;
-    const row = free.pop() as number;
     // Read the clock before the name becomes visible to `kindLister`, which compares the two times.
     const boundMs = this.#thread.ports.clock.nowMs();
     this.#rows.set(name, row);
     table.bind(row, name, catalog.find(kindOfName(name))?.index ?? -1);
+    table.setTier(row, tier);
     table.startCount(row, this.#thread.view.registry.handled[row]);
     profiles.clear(row);
     this.#thread.view.gauge.clearRow(row);
@@ -382,6 +374,7 @@ export class Directory {
     const sequence = Frame.sequence(doubles, at);
     view.traces.noteCall(Frame.source(words, at), sequence, hash);
     const asker = this.#retarget(slot, row);
+    if (asker >= 0) this.#parts.table.inheritTier(row, asker);
     const { kind, awaiting } = activation;
     const mayPass = kind?.reads ?? kind?.interrupts ?? kind?.outline.events ?? awaiting;
     const mayActEarly = mayPass !== undefined || Frame.priority(words, at) >= REQUEST_PRIORITY;
@@ -460,8 +453,7 @@ export class Directory {
     this.#thread.lifecycle.leave(row);
     this.#unbind(row);
     const rows = this.#sectors.get(sectorOf(this.#thread.view.topology, row));
-    if (rows !== undefined)
-      (rows.reserve.length < rows.reserveSize ? rows.reserve : rows.free).push(row);
+    if (rows !== undefined && !rows.reserve.put(row)) rows.free.push(row);
   }
 
   #unbind(row: number): void {
@@ -476,36 +468,49 @@ export class Directory {
   }
 
   /**
-   * Gives a sector's free rows to waiting calls, oldest first: calls awaited by agents, then by outside callers, then
+   * Gives a sector's free rows to waiting calls, oldest first: calls awaited by agents, from the last tier, then by outside callers, then
    * one-way calls.
    */
   admit(rows: SectorRows): void {
     if (this.#thread.lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
     // Activate nothing in a sector that is moving away: its final states may have been read already.
     if (!this.#isHere(rows.sector)) return;
-    const { free, reserve, reserveSize, awaited, asked, waiting } = rows;
-    for (const name of awaited) {
-      if (free.length + reserve.length === 0) return;
-      this.#admitOne(rows, name, free.length > 0 ? free : reserve);
+    const { free, awaited, asked, waiting } = rows;
+    for (let tier = awaited.length - 1; tier > OUTSIDE_TIER; tier--) {
+      for (const name of awaited[tier] ?? []) if (!this.#admitAt(rows, name, tier)) return;
     }
     for (const name of asked) {
-      const mayUseReserve = waiting.size > asked.size && 2 * (reserve.length - 1) >= reserveSize;
-      if (free.length === 0 && !mayUseReserve) return;
-      this.#admitOne(rows, name, free.length > 0 ? free : reserve);
+      // Outside callers need the reserve only to pass other calls.
+      if (free.length === 0 && waiting.size === asked.size) return;
+      if (!this.#admitAt(rows, name, OUTSIDE_TIER)) return;
     }
     for (const name of waiting.keys()) {
       if (free.length === 0) return;
-      this.#admitOne(rows, name, free);
+      this.#admitOne(rows, name, free.pop() as number, 0);
     }
   }
 
-  #admitOne({ sector, waiting, awaited, asked }: SectorRows, name: string, free: number[]): void {
+  /** Gives an agent a free row, or else a reserved one. Returns false if there is none for its tier. */
+  #admitAt(rows: SectorRows, name: string, tier: number): boolean {
+    const freeRow = rows.free.pop();
+    const row = freeRow ?? rows.reserve.take(tier);
+    if (row === undefined) return false;
+    this.#admitOne(rows, name, row, freeRow === undefined ? tier : 0);
+    return true;
+  }
+
+  #admitOne(
+    { sector, waiting, awaited, asked }: SectorRows,
+    name: string,
+    row: number,
+    tier: number,
+  ): void {
     const entries = waiting.get(name) ?? [];
     waiting.delete(name);
-    awaited.delete(name);
+    for (const names of awaited) names?.delete(name);
     asked.delete(name);
     this.#countWaiting(sector, -entries.length);
-    const activation = this.#activate(name, free);
+    const activation = this.#activate(name, row, tier);
     for (const entry of entries) {
       if (isOverflowed(entry)) this.#thread.inbox.deliverOverflowed(activation.row, entry);
       else this.#deliver(entry, activation);

@@ -16,7 +16,9 @@ const KIND = 2;
 const HASH = 3;
 /** The row's `handled` in the registry when its agent came. */
 const HANDLED_BEFORE = 4;
-const ENTRY_WORDS = 5;
+/** The tier at which the row's agent holds a reserved row, or is awaited by one that does: see `named/row-reserve.ts`. */
+const TIER = 5;
+const ENTRY_WORDS = 6;
 /** Reads of an entry that keeps changing, or whose writer died, before it counts as empty. */
 const READ_ATTEMPTS = 100;
 
@@ -117,6 +119,22 @@ export class NameTable {
   ownCount(row: number, handled: number): number {
     if (!isNamedRow(this.#topology, row)) return handled;
     return (handled - this.#words[1 + this.#indexOf(row) * ENTRY_WORDS + HANDLED_BEFORE]) >>> 0;
+  }
+
+  /** The tier of a row's agent; 0 for a row of the fixed topology. */
+  tierOf(row: number): number {
+    if (!isNamedRow(this.#topology, row)) return 0;
+    return this.#words[1 + this.#indexOf(row) * ENTRY_WORDS + TIER];
+  }
+
+  setTier(row: number, tier: number): void {
+    this.#words[1 + this.#indexOf(row) * ENTRY_WORDS + TIER] = tier;
+  }
+
+  /** Raises the tier of a named row's agent to that of the agent which awaits it. */
+  inheritTier(row: number, asker: number): void {
+    const tier = this.tierOf(asker);
+    if (tier > 0 && tier > this.tierOf(row)) this.setTier(row, tier);
   }
 
   /** Empties a row. Until the next agent comes, its name stays for {@link nameOfHash}. */

@@ -182,7 +182,7 @@ export class Unloader implements TimerTarget {
     this.#evict(rows, rows.waiting.size + 1);
   }
 
-  #evict({ sector, free }: SectorRows, needed: number): void {
+  #evict({ sector, free, reserve }: SectorRows, needed: number): void {
     const { directory } = this.#parts;
     const { from, to } = namedRowsOf(this.#thread.view.topology, sector);
     const evictions = this.#evictionsOf(sector);
@@ -191,6 +191,10 @@ export class Unloader implements TimerTarget {
       if (!activation.isLeaving || directory.at(activation.row) !== activation)
         leaving.delete(activation);
     let wanted = needed - free.length - leaving.size;
+    // A mostly idle sector is not about to run out of rows for awaited calls, so it keeps its agents if it can.
+    if (wanted > 0 && reserve.canLend && this.#isMostlyIdle(from, to)) {
+      for (; wanted > 0 && reserve.canLend; wanted--) free.push(reserve.lend());
+    }
     if (wanted <= 0) return;
     wanted += Math.floor((to - from) * SPARE_SHARE);
     for (let isFresh = false; wanted > 0; ) {
@@ -205,6 +209,12 @@ export class Unloader implements TimerTarget {
         wanted--;
       }
     }
+  }
+
+  #isMostlyIdle(from: number, to: number): boolean {
+    let idle = 0;
+    for (let row = from; row < to; row++) if (this.#mayLeave(this.#parts.directory.at(row))) idle++;
+    return 2 * idle >= to - from;
   }
 
   #evictionsOf(sector: number): Evictions {

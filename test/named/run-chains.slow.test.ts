@@ -1,0 +1,61 @@
+// Chains of runs that await each other, among far more agents than may be active.
+import { expect, onTestFinished, test } from "vitest";
+import { defineKind } from "../../dist/index.js";
+import { testMesh } from "../../dist/testing/index.js";
+
+const HOUR_MS = 3_600_000;
+const CHAINS = 80;
+
+/** Begins chains of `depth` calls, whose last agents sleep for an hour. `onStep` is called in each agent's first step. */
+async function beginChains(depth, onStep = () => {}) {
+  const ended = [];
+  const job = defineKind({
+    state: () => ({}),
+    actions: {
+      async work(ctx, left) {
+        await ctx.step("begin", onStep);
+        const wait = left > 0 ? ctx.get("job", `${ctx.key}c`).work(left - 1) : ctx.sleep(HOUR_MS);
+        const outcome = await wait.then(
+          (inner) => inner ?? "slept",
+          (error) => error.code,
+        );
+        if (left === depth) await ctx.step("end", () => ended.push(outcome));
+        return outcome;
+      },
+      cancel: { interrupts: true, run: () => {} },
+    },
+  });
+  const mesh = await testMesh({ kinds: { job }, maxActive: 16, log: "silent", realWaitMs: 1 });
+  onTestFinished(() => mesh.stop());
+  const each = (call) =>
+    Promise.all(
+      Array.from({ length: CHAINS }, (_, i) => call(mesh.get("job", `j${i}`, { oneWay: true }))),
+    );
+  await each((agent) => agent.work(depth));
+  return { mesh, ended, each };
+}
+
+const allSlept = Array(CHAINS).fill("slept");
+
+test.each([1, 2])("chains of %i calls all begin, and all end", async (depth) => {
+  const { mesh, ended } = await beginChains(depth);
+  await mesh.advance(2 * HOUR_MS);
+  expect(ended).toEqual(allSlept);
+});
+
+test("chains of two calls can all be cancelled at once", async () => {
+  const { mesh, ended, each } = await beginChains(2);
+  await mesh.advance(600_000);
+  await each((agent) => agent.cancel());
+  await mesh.advance(600_000);
+  expect(ended).toHaveLength(CHAINS);
+});
+
+test.each([45, 120])("chains end after a crash at their step %i", async (crashAt) => {
+  let steps = 0;
+  const { mesh, ended } = await beginChains(2, () => ++steps);
+  for (let i = 0; steps < crashAt && i < 100_000; i++) await mesh.advance(1);
+  await mesh.crash();
+  await mesh.advance(2 * HOUR_MS);
+  expect(ended).toEqual(allSlept);
+});
