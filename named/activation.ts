@@ -100,6 +100,8 @@ export class Activation {
   isLeaving = false;
   /** A `prepare` has finished and its `act` has not run yet. The prepared result may refer to the live state. */
   isPrepared = false;
+  /** Its calls wait as if it had no row, so that it can be unloaded. See `Directory.requeue`. */
+  isRequeued = false;
   /** The timer for `dueMs`; 0 for none. */
   timer: TimerId = 0;
   /** When the agent was sent a call to run its due schedule, ms; 0 if no such call is pending. */
@@ -250,8 +252,8 @@ export class Activation {
   }
 
   /** Copies from the previous activation the fields that must survive a restart of the agent. */
-  continueFrom({ dueMs, timer, boundMs }: Activation): void {
-    Object.assign(this, { dueMs, timer, boundMs });
+  continueFrom({ dueMs, timer, boundMs, isRequeued }: Activation): void {
+    Object.assign(this, { dueMs, timer, boundMs, isRequeued });
   }
 
   /** Replaces the record. The live state is kept: see {@link rollBack}. */

@@ -28,6 +28,7 @@ import type { Catalog } from "./catalog.ts";
 import type { Profiles } from "./loading/profiles.ts";
 import { MAX_TIER, OUTSIDE_TIER, RowReserve } from "./row-reserve.ts";
 import { REQUEST_PRIORITY } from "./runs/child-protocol.ts";
+import { entriesOf } from "./runs/waiting-calls.ts";
 import { readHead } from "./state/record.ts";
 import type { NamedThread } from "./thread.ts";
 
@@ -45,6 +46,8 @@ export interface SectorRows {
    * calls.
    */
   readonly asked: Set<string>;
+  /** How many waiting agents have been given a row. */
+  admitted: number;
 }
 
 /** The dependencies of {@link Directory}. */
@@ -170,6 +173,7 @@ export class Directory {
       reserve,
       awaited: [],
       asked: new Set(),
+      admitted: 0,
     });
     this.#deliverEarly();
   }
@@ -281,8 +285,30 @@ export class Directory {
     }
     // This happens only if the agent has left with its sector, and `close` has not been called yet.
     if (Frame.target(words, at) === activation.row) return false;
-    this.#deliver(slot, activation);
+    if (activation.isRequeued) this.#waitForRow(this.#rowsOf(activation), activation.name, slot);
+    else this.#deliver(slot, activation);
     return true;
+  }
+
+  /**
+   * Moves an agent's calls from its mailbox to those that wait for a row, so that it can be unloaded. Later calls queue
+   * behind them. Returns false, and moves nothing, if the mailbox has other messages or is partly in the overflow.
+   */
+  requeue(activation: Activation): boolean {
+    const { row, name } = activation;
+    const entries = entriesOf(this.#thread, row);
+    if (entries.some((entry) => isOverflowed(entry) || this.#nameIn(entry) !== name)) return false;
+    for (const slot of entries) {
+      this.#thread.mailboxes.remove(row, (entry) => entry === slot);
+      this.toCoordinator(slot);
+      this.#waitForRow(this.#rowsOf(activation), name, slot);
+      activation.isRequeued = true;
+    }
+    return true;
+  }
+
+  #rowsOf({ row }: Activation): SectorRows {
+    return this.#sectors.get(sectorOf(this.#thread.view.topology, row)) as SectorRows;
   }
 
   #routeToNew(slot: number, name: string): boolean {
@@ -453,7 +479,7 @@ export class Directory {
     this.#thread.lifecycle.leave(row);
     this.#unbind(row);
     const rows = this.#sectors.get(sectorOf(this.#thread.view.topology, row));
-    if (rows !== undefined && !rows.reserve.put(row)) rows.free.push(row);
+    if (rows !== undefined) giveBack(rows, row);
   }
 
   #unbind(row: number): void {
@@ -499,21 +525,26 @@ export class Directory {
     return true;
   }
 
-  #admitOne(
-    { sector, waiting, awaited, asked }: SectorRows,
-    name: string,
-    row: number,
-    tier: number,
-  ): void {
+  #admitOne(rows: SectorRows, name: string, row: number, tier: number): void {
+    const { sector, waiting, awaited, asked } = rows;
+    rows.admitted++;
     const entries = waiting.get(name) ?? [];
     waiting.delete(name);
     for (const names of awaited) names?.delete(name);
     asked.delete(name);
     this.#countWaiting(sector, -entries.length);
-    const activation = this.#activate(name, row, tier);
+    // A requeued agent may still have its row.
+    const present = this.find(name);
+    if (present !== undefined) giveBack(rows, row);
+    const activation = present ?? this.#activate(name, row, tier);
+    activation.isRequeued = false;
     for (const entry of entries) {
       if (isOverflowed(entry)) this.#thread.inbox.deliverOverflowed(activation.row, entry);
       else this.#deliver(entry, activation);
     }
   }
+}
+
+function giveBack({ reserve, free }: SectorRows, row: number): void {
+  if (!reserve.put(row)) free.push(row);
 }

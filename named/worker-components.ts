@@ -25,6 +25,7 @@ import { deviceHost } from "./remote/device-host.ts";
 import type { RemoteKindSettings } from "./remote/protocol.ts";
 import { EarlyCalls } from "./runs/early-calls.ts";
 import { Interrupts } from "./runs/interrupts.ts";
+import { RowStalls } from "./runs/row-stalls.ts";
 import type { Run } from "./runs/run.ts";
 import { StoredErrors } from "./runs/stored-errors.ts";
 import { Suspensions } from "./runs/suspensions.ts";
@@ -103,7 +104,9 @@ export function buildComponents(
     trees: new TreeCache(thread.context),
     onDemand(isWaiting) {
       unloader.watch(isWaiting);
-      if (isWaiting) suspensions.suspendAll();
+      if (!isWaiting) return;
+      suspensions.suspendAll();
+      rowStalls.watch();
     },
     mayCloseCycle: (slot, activation) => earlyCalls.isFromParent(slot, activation),
     onEnd(activation) {
@@ -165,6 +168,7 @@ export function buildComponents(
     memory,
     hasStreams: (activation) => streams.has(activation),
   });
+  const rowStalls: RowStalls = new RowStalls({ ...base, suspensions });
   const subscriptions = new SubscriptionActions({ ...base, committer }, events);
   const reads = new ConcurrentReads({ ...base, committer, earlyCalls, results, subscriptions });
   const errors = new StoredErrors(codec, options.kinds, (className) =>

@@ -27,6 +27,8 @@ const OPEN_CANCELLATIONS = 512;
 export class Children {
   /** Resolves at the next notice that a child has ended. */
   notice: Deferred<void> = new Deferred();
+  /** How many messages of {@link ask} have no answer yet. */
+  openAsks = 0;
   readonly #parts: RunParts;
   readonly #run: Run;
   /**
@@ -213,12 +215,14 @@ export class Children {
     const { transaction } = this.#run;
     const target = coordinatorOfName(this.#parts.thread.view.topology, message[0]);
     transaction.openWaits++;
+    this.openAsks++;
     try {
       let answer = await this.#parts.largeArguments.ask(transaction.cell, target, message, options);
       const large = largeReplyOf(answer);
       if (large !== undefined) answer = await fetchedAnswer(this.#parts, target, large);
       return answer.state === 1 ? answer.value : NO_ANSWER;
     } finally {
+      this.openAsks--;
       transaction.endWait();
     }
   }

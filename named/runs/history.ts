@@ -191,13 +191,14 @@ export class RunHistory {
 
   /**
    * If every open operation only waits for a time: the earliest of those times, ms since the epoch. Otherwise
-   * undefined.
+   * undefined. `untilOf` can give a time for an operation that has none.
    */
-  get idleUntilMs(): number | undefined {
+  idleUntilMs(untilOf?: (wait: Wait) => number | undefined): number | undefined {
     const isBusy = this.isReplaying || this.#isDraining || this.#pauses.size > 0;
     if (isBusy || this.#settled.length + this.#held.length > 0) return undefined;
     let earliestMs: number | undefined;
-    for (const { idleUntilMs } of this.#open) {
+    for (const wait of this.#open) {
+      const idleUntilMs = wait.idleUntilMs ?? untilOf?.(wait);
       if (idleUntilMs === undefined) return undefined;
       earliestMs = Math.min(idleUntilMs, earliestMs ?? idleUntilMs);
     }

@@ -200,9 +200,29 @@ export class Run {
 
   /** If the run only waits for a time: when it must continue, ms since the epoch. Otherwise undefined. */
   get idleUntilMs(): number | undefined {
-    const { openWaits, isPastDeadline, deadlineAtMs = Number.POSITIVE_INFINITY } = this.transaction;
-    const untilMs = openWaits > 0 || isPastDeadline ? undefined : this.history.idleUntilMs;
-    return untilMs && Math.min(untilMs, deadlineAtMs, this.interruptDueMs);
+    return this.transaction.openWaits > 0 ? undefined : this.#wakeMsFor(this.history.idleUntilMs());
+  }
+
+  /**
+   * Like {@link idleUntilMs}, for a run that also awaits calls, if one of their agents has no row. It asks for the calls
+   * again at `retryMs`.
+   */
+  blockedUntilMs(retryMs: number): number | undefined {
+    const children = this.#children;
+    if (children?.openAsks !== this.transaction.openWaits) return undefined;
+    let isBlocked = false;
+    const untilMs = this.history.idleUntilMs(({ entry }) => {
+      if (entry?.type !== "call" || entry.child === undefined) return undefined;
+      isBlocked ||= this.#parts.table.rowOf(entry.child.agent) < 0;
+      return entry.isStopping ? retryMs : Math.min(retryMs, entry.dueMs ?? retryMs);
+    });
+    return isBlocked ? this.#wakeMsFor(untilMs) : undefined;
+  }
+
+  #wakeMsFor(untilMs: number | undefined): number | undefined {
+    const { isPastDeadline, deadlineAtMs = Number.POSITIVE_INFINITY } = this.transaction;
+    if (untilMs === undefined || isPastDeadline) return undefined;
+    return Math.min(untilMs, deadlineAtMs, this.interruptDueMs);
   }
 
   /**

@@ -17,6 +17,8 @@ import { readCall, type WaitingCall } from "./waiting-calls.ts";
  */
 const MIN_IDLE_MS = 1000;
 const MAX_IDLE_MS = 60_000;
+/** A run that is suspended because its child has no row is replayed after this time, ms. */
+const BLOCKED_RETRY_MS = 2000;
 /** A stopping mesh waits for runs that will continue within this time, ms, and suspends the others. */
 const STOP_WAIT_MS = 5000;
 /**
@@ -108,6 +110,20 @@ export class Suspensions {
   /** Suspends every run that can be, without waiting for its idle time. */
   suspendAll(): void {
     for (const run of this.#waiting.keys()) this.#trySoon(run);
+  }
+
+  /**
+   * Suspends a run that waits for a child without a row, so that its own row can be given to another agent. The calls
+   * behind the run then wait for a row too, because they would replay it at once.
+   */
+  suspendIfBlocked(run: Run): void {
+    const { thread, directory } = this.#parts;
+    const { activation, cell, deadline } = run.transaction;
+    const wakeMs = run.blockedUntilMs(run.wallMs() + BLOCKED_RETRY_MS);
+    if (wakeMs === undefined || run.log?.isNearlyWritten !== true || !cell.alive) return;
+    if (this.#parts.hasStreams(activation)) return;
+    if (this.#callerUntilMs(run) > thread.ports.clock.nowMs()) return;
+    if (directory.requeue(activation)) deadline?.endTurn(new RunSuspension(wakeMs));
   }
 
   /**

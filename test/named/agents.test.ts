@@ -295,6 +295,21 @@ test("callers that fill every row can still reach the agents that they await", a
   );
 });
 
+test("callers that fill every row can also reach agents through one other agent", async () => {
+  await using mesh = await startNamed({ maxActive: 16 });
+  const last = (ctx) => ctx.get("counter", ctx.key).add();
+  const first = (ctx, source) => ctx.get("puppet", `${ctx.key} next`).run(source);
+  const call = (key) => run(mesh, key, first, String(last));
+  expect(await Promise.all(keys(150).map(call))).toEqual(keys(150).map(() => 1));
+});
+
+test("idle agents may use all rows of a small sector but one", async () => {
+  await using mesh = await startNamed({ maxActive: 16 });
+  for (const key of keys(100)) await mesh.get("counter", key).add();
+  const { named, sectors } = mesh.topology;
+  expect((await mesh.named.counts()).counter.active).toBe(named - sectors);
+});
+
 test("kinds run alongside a fixed topology, whose selections exclude them", async () => {
   await using mesh = await createMesh({
     ...SMALL,

@@ -6,15 +6,15 @@ import { testMesh } from "../../dist/testing/index.js";
 const HOUR_MS = 3_600_000;
 const CHAINS = 80;
 
-/** Begins chains of `depth` calls, whose last agents sleep for an hour. `onStep` is called in each agent's first step. */
-async function beginChains(depth, onStep = () => {}) {
+/** Begins chains of `depth` calls, whose last agents sleep. `onStep` is called in each agent's first step. */
+async function beginChains(depth, onStep = () => {}, sleepMs = HOUR_MS) {
   const ended = [];
   const job = defineKind({
-    state: () => ({}),
+    state: () => ({ notes: [] }),
     actions: {
       async work(ctx, left) {
         await ctx.step("begin", onStep);
-        const wait = left > 0 ? ctx.get("job", `${ctx.key}c`).work(left - 1) : ctx.sleep(HOUR_MS);
+        const wait = left > 0 ? ctx.get("job", `${ctx.key}c`).work(left - 1) : ctx.sleep(sleepMs);
         const outcome = await wait.then(
           (inner) => inner ?? "slept",
           (error) => error.code,
@@ -22,6 +22,8 @@ async function beginChains(depth, onStep = () => {}) {
         if (left === depth) await ctx.step("end", () => ended.push(outcome));
         return outcome;
       },
+      note: (ctx, text) => void ctx.state.notes.push(text),
+      notes: (ctx) => ctx.state.notes,
       cancel: { interrupts: true, run: () => {} },
     },
   });
@@ -37,25 +39,39 @@ async function beginChains(depth, onStep = () => {}) {
 
 const allSlept = Array(CHAINS).fill("slept");
 
-test.each([1, 2])("chains of %i calls all begin, and all end", async (depth) => {
-  const { mesh, ended } = await beginChains(depth);
+test.each([1, 2, 5])("chains of %i calls all begin, and all end", async (depth) => {
+  let steps = 0;
+  const { mesh, ended } = await beginChains(depth, () => ++steps);
   await mesh.advance(2 * HOUR_MS);
-  expect(ended).toEqual(allSlept);
+  expect([ended, steps]).toEqual([allSlept, CHAINS * (depth + 1)]);
+  expect(await mesh.deadLetters.list()).toEqual([]);
 });
 
-test("chains of two calls can all be cancelled at once", async () => {
-  const { mesh, ended, each } = await beginChains(2);
+test.each([2, 5])("chains of %i calls can all be cancelled at once", async (depth) => {
+  const { mesh, ended, each } = await beginChains(depth);
   await mesh.advance(600_000);
   await each((agent) => agent.cancel());
   await mesh.advance(600_000);
-  expect(ended).toHaveLength(CHAINS);
+  expect(ended).toEqual(Array(CHAINS).fill("MESH_CANCELLED"));
 });
 
-test.each([45, 120])("chains end after a crash at their step %i", async (crashAt) => {
+test.each([41, 120])("chains end after a crash at their step %i", async (crashAt) => {
   let steps = 0;
   const { mesh, ended } = await beginChains(2, () => ++steps);
   for (let i = 0; steps < crashAt && i < 100_000; i++) await mesh.advance(1);
   await mesh.crash();
   await mesh.advance(2 * HOUR_MS);
   expect(ended).toEqual(allSlept);
+});
+
+test("calls behind a run that gives up its row run once, and in order", async () => {
+  const { mesh, ended, each } = await beginChains(5, undefined, 10);
+  for (const text of ["a", "b", "c"]) {
+    await each((agent) => agent.note(text));
+    await mesh.advance(400);
+  }
+  await mesh.advance(2 * HOUR_MS);
+  expect(ended).toEqual(allSlept);
+  for (let i = 0; i < CHAINS; i++)
+    expect(await mesh.get("job", `j${i}`).notes()).toEqual(["a", "b", "c"]);
 });
