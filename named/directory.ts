@@ -26,29 +26,11 @@ import { Activation, type ActivationParts } from "./activation.ts";
 import { errorReply, isNameAt, peekHash, peekName, quickHashOf } from "./calls/calls.ts";
 import type { Catalog } from "./catalog.ts";
 import type { Profiles } from "./loading/profiles.ts";
-import { MAX_TIER, OUTSIDE_TIER, RowReserve } from "./row-reserve.ts";
 import { REQUEST_PRIORITY } from "./runs/child-protocol.ts";
 import { entriesOf } from "./runs/waiting-calls.ts";
+import { SectorRows } from "./sector-rows.ts";
 import { readHead } from "./state/record.ts";
 import type { NamedThread } from "./thread.ts";
-
-/** The rows of one sector. */
-export interface SectorRows {
-  readonly sector: number;
-  readonly free: number[];
-  /** Calls that wait for a free row: by name, oldest first. The coordinator's queue depth counts them. */
-  readonly waiting: Map<string, MessageEntry[]>;
-  readonly reserve: RowReserve;
-  /** By tier (see {@link RowReserve}): the names in `waiting` whose answer another agent awaits. */
-  readonly awaited: (Set<string> | undefined)[];
-  /**
-   * The names in `waiting` whose answer a caller outside the mesh awaits. They get rows before agents with only one-way
-   * calls.
-   */
-  readonly asked: Set<string>;
-  /** How many waiting agents have been given a row. */
-  admitted: number;
-}
 
 /** The dependencies of {@link Directory}. */
 export interface DirectoryParts extends ActivationParts {
@@ -164,17 +146,8 @@ export class Directory {
         registry.state[row] = NOT_STARTED;
       this.begin(row);
     }
-    const reserve = new RowReserve(free, to - from, topology.sectors === 1);
     registry.queueDepth[coordinatorOf(topology, sector)] = 0;
-    this.#sectors.set(sector, {
-      sector,
-      free,
-      waiting: new Map(),
-      reserve,
-      awaited: [],
-      asked: new Set(),
-      admitted: 0,
-    });
+    this.#sectors.set(sector, new SectorRows(sector, free, to - from, topology.sectors === 1));
     this.#deliverEarly();
   }
 
@@ -333,22 +306,19 @@ export class Directory {
     return true;
   }
 
-  #waitForRow({ sector, waiting, awaited, asked }: SectorRows, name: string, slot: number): void {
+  #waitForRow(rows: SectorRows, name: string, slot: number): void {
+    const { sector } = rows;
     const { view, inbox } = this.#thread;
     const { words } = view.custody;
     const source = Frame.source(words, slot + SLOT_FRAME);
     // Only an agent's ask has an edge in the wait graph, which has to follow it to its row.
     const isAwaited = Frame.hash(words, slot + SLOT_FRAME) > 0;
-    if (!isAwaited && view.custody.kindOf(slot) === FrameKind.ASK) asked.add(name);
+    if (!isAwaited && view.custody.kindOf(slot) === FrameKind.ASK) rows.noteAsked(name);
     const entry = isAwaited || inbox.overflow.mayStay(slot) ? slot : inbox.overflow.put(slot);
     if (entry !== slot)
       chargeProducer(this.#thread.context, source, coordinatorOf(view.topology, sector), 0);
-    if (waiting.get(name)?.push(entry) === undefined) waiting.set(name, [entry]);
-    if (isAwaited) {
-      const tier = Math.min(MAX_TIER, Math.max(OUTSIDE_TIER, this.#parts.table.tierOf(source)) + 1);
-      awaited[tier] ??= new Set();
-      awaited[tier].add(name);
-    }
+    rows.add(name, entry);
+    if (isAwaited) rows.noteAwaited(name, this.#parts.table.tierOf(source));
     this.#countWaiting(sector, 1);
     this.#parts.onDemand(true);
   }
@@ -478,8 +448,7 @@ export class Directory {
   unload({ row }: Activation): void {
     this.#thread.lifecycle.leave(row);
     this.#unbind(row);
-    const rows = this.#sectors.get(sectorOf(this.#thread.view.topology, row));
-    if (rows !== undefined) giveBack(rows, row);
+    this.#sectors.get(sectorOf(this.#thread.view.topology, row))?.giveBack(row);
   }
 
   #unbind(row: number): void {
@@ -493,49 +462,21 @@ export class Directory {
     this.#parts.onEnd(activation);
   }
 
-  /**
-   * Gives a sector's free rows to waiting calls, oldest first: calls awaited by agents, from the last tier, then by outside callers, then
-   * one-way calls.
-   */
+  /** Gives a sector's free rows to waiting calls. */
   admit(rows: SectorRows): void {
     if (this.#thread.lifecycle.stoppedCode === DeadLetterCode.MESH_STOPPING) return;
     // Activate nothing in a sector that is moving away: its final states may have been read already.
     if (!this.#isHere(rows.sector)) return;
-    const { free, awaited, asked, waiting } = rows;
-    for (let tier = awaited.length - 1; tier > OUTSIDE_TIER; tier--) {
-      for (const name of awaited[tier] ?? []) if (!this.#admitAt(rows, name, tier)) return;
-    }
-    for (const name of asked) {
-      // Outside callers need the reserve only to pass other calls.
-      if (free.length === 0 && waiting.size === asked.size) return;
-      if (!this.#admitAt(rows, name, OUTSIDE_TIER)) return;
-    }
-    for (const name of waiting.keys()) {
-      if (free.length === 0) return;
-      this.#admitOne(rows, name, free.pop() as number, 0);
-    }
-  }
-
-  /** Gives an agent a free row, or else a reserved one. Returns false if there is none for its tier. */
-  #admitAt(rows: SectorRows, name: string, tier: number): boolean {
-    const freeRow = rows.free.pop();
-    const row = freeRow ?? rows.reserve.take(tier);
-    if (row === undefined) return false;
-    this.#admitOne(rows, name, row, freeRow === undefined ? tier : 0);
-    return true;
+    if (rows.waiting.size === 0) return;
+    rows.handOut((name, row, tier) => this.#admitOne(rows, name, row, tier));
   }
 
   #admitOne(rows: SectorRows, name: string, row: number, tier: number): void {
-    const { sector, waiting, awaited, asked } = rows;
-    rows.admitted++;
-    const entries = waiting.get(name) ?? [];
-    waiting.delete(name);
-    for (const names of awaited) names?.delete(name);
-    asked.delete(name);
-    this.#countWaiting(sector, -entries.length);
+    const entries = rows.take(name);
+    this.#countWaiting(rows.sector, -entries.length);
     // A requeued agent may still have its row.
     const present = this.find(name);
-    if (present !== undefined) giveBack(rows, row);
+    if (present !== undefined) rows.giveBack(row);
     const activation = present ?? this.#activate(name, row, tier);
     activation.isRequeued = false;
     for (const entry of entries) {
@@ -543,8 +484,4 @@ export class Directory {
       else this.#deliver(entry, activation);
     }
   }
-}
-
-function giveBack({ reserve, free }: SectorRows, row: number): void {
-  if (!reserve.put(row)) free.push(row);
 }

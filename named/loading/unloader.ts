@@ -3,10 +3,10 @@ import { ACTIVE, DEGRADED, STOPPED } from "../../coordination/registry/agent-sta
 import { namedRowsOf, sectorOf } from "../../coordination/topology/topology.ts";
 import { shrinkHeap } from "../../platform/heap.ts";
 import type { Activation } from "../activation.ts";
-import type { SectorRows } from "../directory.ts";
 import { openRunOf } from "../runs/interrupts.ts";
 import type { Run } from "../runs/run.ts";
 import { HORIZON_MS, type Wakeups } from "../schedules/wakeups.ts";
+import type { SectorRows } from "../sector-rows.ts";
 import type { NamedThread } from "../thread.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import type { WriteBehind } from "../write-behind.ts";

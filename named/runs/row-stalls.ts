@@ -1,5 +1,5 @@
 import { namedRowsOf } from "../../coordination/topology/topology.ts";
-import type { SectorRows } from "../directory.ts";
+import type { SectorRows } from "../sector-rows.ts";
 import type { WorkerParts } from "../worker-parts.ts";
 import { openRunOf } from "./interrupts.ts";
 import type { Suspensions } from "./suspensions.ts";
@@ -40,7 +40,7 @@ export class RowStalls {
     this.#isWatching = false;
     for (const rows of this.#parts.directory.sectors) {
       if (rows.waiting.size > 0) this.watch();
-      if (!rows.awaited.some((names) => names !== undefined && names.size > 0)) continue;
+      if (!rows.isAwaited) continue;
       this.#admitted.set(rows, rows.admitted);
       if (before.get(rows) === rows.admitted) this.#suspendRunsIn(rows.sector);
     }

@@ -1,0 +1,92 @@
+import type { MessageEntry } from "../mailbox/overflow-store.ts";
+import { MAX_TIER, OUTSIDE_TIER, RowReserve } from "./row-reserve.ts";
+
+/** Gives a waiting agent a row. `tier` is 0 unless the row is from the reserve. It must call {@link SectorRows.take}. */
+type Admit = (name: string, row: number, tier: number) => void;
+
+/** The free rows of one sector, and the calls that wait for one. */
+export class SectorRows {
+  readonly sector: number;
+  readonly free: number[];
+  readonly reserve: RowReserve;
+  /** Calls that wait for a free row: by name, oldest first. The coordinator's queue depth counts them. */
+  readonly waiting: Map<string, MessageEntry[]> = new Map();
+  /** How many waiting agents have been given a row. */
+  admitted = 0;
+  /** By tier (see {@link RowReserve}): the names in `waiting` whose answer another agent awaits. */
+  readonly #awaited: (Set<string> | undefined)[] = [];
+  /** The names in `waiting` whose answer a caller outside the mesh awaits. */
+  readonly #asked = new Set<string>();
+
+  /** `free` are the rows without an agent, and `rows` counts all. */
+  constructor(sector: number, free: number[], rows: number, isOnlySector: boolean) {
+    this.sector = sector;
+    this.free = free;
+    this.reserve = new RowReserve(free, rows, isOnlySector);
+  }
+
+  /** Whether an agent awaits one of the waiting calls. */
+  get isAwaited(): boolean {
+    return this.#awaited.some((names) => names !== undefined && names.size > 0);
+  }
+
+  add(name: string, entry: MessageEntry): void {
+    if (this.waiting.get(name)?.push(entry) === undefined) this.waiting.set(name, [entry]);
+  }
+
+  /** Notes that a caller outside the mesh awaits a waiting agent. */
+  noteAsked(name: string): void {
+    this.#asked.add(name);
+  }
+
+  /** Notes that an agent at `callerTier` awaits a waiting agent. */
+  noteAwaited(name: string, callerTier: number): void {
+    const tier = Math.min(MAX_TIER, Math.max(OUTSIDE_TIER, callerTier) + 1);
+    this.#awaited[tier] ??= new Set();
+    this.#awaited[tier].add(name);
+  }
+
+  /** Removes and returns the calls of an agent that has been given a row. */
+  take(name: string): MessageEntry[] {
+    const entries = this.waiting.get(name) ?? [];
+    this.waiting.delete(name);
+    for (const names of this.#awaited) names?.delete(name);
+    this.#asked.delete(name);
+    this.admitted++;
+    return entries;
+  }
+
+  /** Takes back a row that has become free. */
+  giveBack(row: number): void {
+    if (!this.reserve.put(row)) this.free.push(row);
+  }
+
+  /**
+   * Hands out rows, oldest call first: to calls awaited by agents, from the last tier, then to those awaited by outside
+   * callers, and then to one-way calls.
+   */
+  handOut(admit: Admit): void {
+    const { free, waiting } = this;
+    for (let tier = this.#awaited.length - 1; tier > OUTSIDE_TIER; tier--) {
+      for (const name of this.#awaited[tier] ?? []) if (!this.#handTo(name, tier, admit)) return;
+    }
+    for (const name of this.#asked) {
+      // Outside callers need the reserve only to pass other calls.
+      if (free.length === 0 && waiting.size === this.#asked.size) return;
+      if (!this.#handTo(name, OUTSIDE_TIER, admit)) return;
+    }
+    for (const name of waiting.keys()) {
+      if (free.length === 0) return;
+      admit(name, free.pop() as number, 0);
+    }
+  }
+
+  /** Gives an agent a free row, or else a reserved one. Returns false if there is none for its tier. */
+  #handTo(name: string, tier: number, admit: Admit): boolean {
+    const freeRow = this.free.pop();
+    const row = freeRow ?? this.reserve.take(tier);
+    if (row === undefined) return false;
+    admit(name, row, freeRow === undefined ? tier : 0);
+    return true;
+  }
+}
