@@ -121,6 +121,10 @@ export class NamedHost implements NamedRouter {
     return this.#directory.route(slot);
   }
 
+  hasWaitingCalls(): boolean {
+    return [...this.#directory.sectors].some(({ waiting }) => waiting.size > 0);
+  }
+
   *rowsBehind(target: number): Iterable<number> {
     const { topology } = this.#parts.thread.view;
     if (target < topology.coordinatorBase || target >= topology.orchestrator) {

@@ -19,6 +19,9 @@ const EXPECTED_MS = 60_000;
 /** Early aborts that a thread remembers per period. Beyond that, their asks run if they arrive. */
 const MAX_EXPECTED = 65_536;
 
+/** The reason for aborting an ask only if its turn has not begun. A turn that has begun continues undisturbed. */
+export class AskWithdrawal extends Error {}
+
 /** The collaborators of {@link Aborts}. */
 export interface AbortsParts {
   readonly thread: ThreadContext;
@@ -31,11 +34,14 @@ export interface AbortsParts {
 /** Delivers the abort of an ask to its agent: a waiting message expires, and a running turn's signal aborts. */
 export class Aborts {
   readonly #parts: AbortsParts;
-  /** Aborted asks that were not found: they are in transit or in the overflow, or were answered meanwhile. */
-  #expected = new Set<string>();
+  /**
+   * Aborted asks that were not found, each with whether it was only withdrawn. They are in transit or in the overflow,
+   * wait for a row, or were answered meanwhile.
+   */
+  #expected = new Map<string, boolean>();
   /** The same for the previous period. */
-  #older = new Set<string>();
-  /** Whether {@link drops} can be true at all. */
+  #older = new Map<string, boolean>();
+  /** Whether {@link drop} can be true at all. */
   isExpecting = false;
 
   constructor(parts: AbortsParts) {
@@ -43,12 +49,17 @@ export class Aborts {
   }
 
   /** The caller's side: `asker` no longer waits for the ask that it sent to `target`. */
-  send(asker: number, target: number, sequence: number, createdMs: number): void {
+  send(asker: number, target: number, sequence: number, createdMs: number, reason?: unknown): void {
     const { thread, hooks, outbox } = this.#parts;
     const { view } = thread;
     hooks.freezeGate.whenRunning(() => {
       if (outbox.unsent.expireAsk(sequence)) return;
-      const request: AbortRequest = { verb: "abort", sequence, createdMs };
+      const request: AbortRequest = {
+        verb: "abort",
+        sequence,
+        createdMs,
+        ...(reason instanceof AskWithdrawal && { sparesTurn: true }),
+      };
       if (view.thread !== 0 && view.placement[target] === view.thread)
         this.receive(asker, target, request);
       else outbox.posts.control(target, 0, request, asker);
@@ -57,23 +68,28 @@ export class Aborts {
   }
 
   /** The agent's side. Only the ask's own sender can abort it. */
-  receive(asker: number, target: number, { sequence, createdMs }: AbortRequest): void {
+  receive(
+    asker: number,
+    target: number,
+    { sequence, createdMs, sparesTurn = false }: AbortRequest,
+  ): void {
     const isIt = (slot: number): boolean => {
       const name = isOverflowed(slot) ? undefined : this.#nameOf(slot);
       return name?.[1] === sequence && name[2] === createdMs && name[0] === asker;
     };
     for (const agent of this.#parts.hooks.named?.rowsBehind(target) ?? [target])
-      if (this.#abortAt(agent, isIt)) return;
-    if (this.#expected.size < MAX_EXPECTED) this.#expected.add(keyOf(asker, sequence, createdMs));
+      if (this.#abortAt(agent, isIt, sparesTurn)) return;
+    if (this.#expected.size < MAX_EXPECTED)
+      this.#expected.set(keyOf(asker, sequence, createdMs), sparesTurn);
     if (!this.isExpecting) this.#forgetLater();
   }
 
   /** False if the agent does not have the ask, or must keep it. */
-  #abortAt(agent: number, isIt: (slot: number) => boolean): boolean {
+  #abortAt(agent: number, isIt: (slot: number) => boolean, sparesTurn: boolean): boolean {
     const { mailboxes } = this.#parts.thread;
     const cell = this.#parts.cells.cellOf(agent);
     if (cell !== undefined && cell.slot !== 0 && isIt(cell.slot)) {
-      abortTurn(cell);
+      if (!sparesTurn) abortTurn(cell);
       return true;
     }
     const stash = cell?.extras?.stash ?? [];
@@ -83,25 +99,36 @@ export class Aborts {
     const slot = stashed >= 0 ? stash.splice(stashed, 1)[0] : mailboxes.remove(agent, isDropped);
     if (slot === EMPTY) return false;
     named?.onAborted(agent, slot);
-    this.#parts.deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
+    this.#end(slot, sparesTurn);
     return true;
   }
 
-  /** Whether the message that has just arrived, or left the overflow, is an ask whose abort came first. */
-  drops(slot: number): boolean {
+  #end(slot: number, isWithdrawn: boolean): void {
+    const { deadLetterRouter } = this.#parts;
+    if (isWithdrawn) deadLetterRouter.discard(slot);
+    else deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
+  }
+
+  /** Ends a message that has just arrived, or left the overflow, if it is an ask whose abort came first. Returns whether it did. */
+  drop(slot: number): boolean {
     const name = this.#nameOf(slot);
     if (name === undefined) return false;
     const key = keyOf(...name);
-    return this.#expected.delete(key) || this.#older.delete(key);
+    const isWithdrawn = this.#expected.get(key) ?? this.#older.get(key);
+    if (isWithdrawn === undefined) return false;
+    this.#expected.delete(key);
+    this.#older.delete(key);
+    this.#end(slot, isWithdrawn);
+    return true;
   }
 
   #forgetLater(): void {
     const { view, wheel, nowMs } = this.#parts.thread;
     const onTimer = (): void => {
-      // The ask may be in the overflow, which is not searched.
-      if (view.overflow.isEmpty) {
+      // The ask may be in the overflow or wait for a row, and neither place is searched.
+      if (view.overflow.isEmpty && this.#parts.hooks.named?.hasWaitingCalls() !== true) {
         this.#older = this.#expected;
-        this.#expected = new Set();
+        this.#expected = new Map();
         this.isExpecting = this.#older.size > 0;
       }
       if (this.isExpecting) this.#forgetLater();

@@ -128,7 +128,9 @@ export class AskSender {
     sequence: number,
     createdMs: number,
   ): void {
-    this.#asks.abortWith(id, signal, () => this.#aborts.send(asker, target, sequence, createdMs));
+    this.#asks.abortWith(id, signal, () =>
+      this.#aborts.send(asker, target, sequence, createdMs, signal.reason),
+    );
   }
 
   #refuseCycle(id: number, wait: Wait, sequence: number, createdMs: number): void {

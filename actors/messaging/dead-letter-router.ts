@@ -80,6 +80,15 @@ export class DeadLetterRouter implements DeadLetterSink {
     this.#parts.hooks.cycle.finish(slot, false);
   }
 
+  /** Ends an ask that its sender has withdrawn and will send again. Nothing is lost, so it is no dead letter. */
+  discard(slot: number): void {
+    const { words, doubles } = this.#thread.view.custody;
+    const at = slot + SLOT_FRAME;
+    if (Frame.operation(doubles, at) >= GATEWAY_IDS) Frame.addFlags(words, at, FrameFlag.RECEIPT);
+    this.#thread.counters.counts[Count.HANDLED]++;
+    this.#parts.hooks.cycle.finish(slot, false);
+  }
+
   deadLetterUnsent(header: Header, length: number, code: number, isJournaled = false): void {
     const { counters, codec } = this.#thread;
     const frame = entryMemory(new ArrayBuffer((FRAME_BYTES + length + 11) & ~7));

@@ -278,13 +278,13 @@ export class Inbox implements LocalDelivery {
     if (cell !== undefined && !cell.busy && cell.alive) runQueue.push(agent);
   }
 
-  /** Dead-letters an ask that its sender has withdrawn or aborted; false for any other message. */
+  /** Ends an ask that its sender has withdrawn or aborted; false for any other message. */
   #expiresIfCancelled(slot: number): boolean {
-    const isCancelled =
-      (this.#withdrawn.size > 0 && this.#withdrawn.delete(outsideAsk(this.#thread.view, slot))) ||
-      (this.#aborts.isExpecting && this.#aborts.drops(slot));
-    if (isCancelled) this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
-    return isCancelled;
+    if (this.#withdrawn.size > 0 && this.#withdrawn.delete(outsideAsk(this.#thread.view, slot))) {
+      this.#deadLetterRouter.deadLetter(slot, DeadLetterCode.EXPIRED);
+      return true;
+    }
+    return this.#aborts.isExpecting && this.#aborts.drop(slot);
   }
 
   /** Appends a message that is in the overflow to an agent's mailbox, without reading it. */

@@ -16,6 +16,8 @@ export interface NamedRouter {
   route(slot: number): boolean;
   /** The rows that a message sent to `target` may be in. */
   rowsBehind(target: number): Iterable<number>;
+  /** Whether any call waits for a row. */
+  hasWaitingCalls(): boolean;
   /** Whether a waiting message has acted before its turn, so that no timeout or abort may drop it. */
   hasActed(row: number, slot: number): boolean;
   /** Called before a waiting ask is dropped because its caller has aborted it. */

@@ -10,6 +10,8 @@ export interface AbortRequest {
   readonly verb: "abort";
   readonly sequence: number;
   readonly createdMs: number;
+  /** If the ask's turn has begun, it is not aborted. A node of release 0.3.0 ignores this. */
+  readonly sparesTurn?: boolean;
 }
 
 /** Restart the agents [from, to). Copies of the stored states that it deletes or replaces are kept under `resetId`. */

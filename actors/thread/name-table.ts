@@ -79,6 +79,11 @@ export class NameTable {
     return this.peersTakeLargeValues;
   }
 
+  /** The same for an abort that spares a turn which has begun. */
+  get peersWithdrawAsks(): boolean {
+    return this.peersTakeLargeValues;
+  }
+
   /** Sets the lowest `protocol` among the nodes. It is the last word, and 0 without nodes. */
   setPeerProtocol(protocol: number): void {
     this.#words[this.#words.length - 1] = protocol;

@@ -183,7 +183,11 @@ export class ChildCall {
       ...(priority !== undefined && { priority }),
     };
     this.#wait.onAbort(() => this.#children.isStopping(this.#entry) && this.#abort.abort());
-    const sent = this.#children.ask(this.#message(), options);
+    const { unanswered } = this.#children;
+    unanswered.add(this.#abort);
+    const sent = this.#children
+      .ask(this.#message(), options)
+      .finally(() => unanswered.delete(this.#abort));
     const outcome = sent.then(
       (reply) => this.#onAnswer(reply),
       (error) => this.#onUndelivered(error),
@@ -259,7 +263,7 @@ export class ChildCall {
     const { agent, action } = this.#child;
     this.#abort.abort();
     this.#entry.isUnchanged = true;
-    const text = `${agent} did not begin ${action} within ${this.#options.beginMs} ms, so the call was withdrawn; ${agent} is busy, or is itself waiting for this run`;
+    const text = `${agent} did not begin ${action} within ${this.#options.beginMs} ms, so the call was withdrawn; ${agent} is busy, is itself waiting for this run, or finds no room (see maxActive)`;
     return new MeshError("MESH_TIMEOUT", text);
   }
 

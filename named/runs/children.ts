@@ -1,4 +1,5 @@
 /** The parent's side of `child-protocol.ts`: how a run cancels its children, which are its calls of other agents. */
+import { AskWithdrawal } from "../../actors/messaging/aborts.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import type { AskOptions } from "../../api/actor/context.ts";
 import { type Call, type ErrorReply, errorIn } from "../../api/named/call.ts";
@@ -29,6 +30,8 @@ export class Children {
   notice: Deferred<void> = new Deferred();
   /** How many messages of {@link ask} have no answer yet. */
   openAsks = 0;
+  /** Aborts each call of a child that has no answer yet. */
+  readonly unanswered: Set<AbortController> = new Set();
   readonly #parts: RunParts;
   readonly #run: Run;
   /**
@@ -64,6 +67,14 @@ export class Children {
   addGroup(wait: Wait, group: ChildGroup): void {
     this.#groups.set(wait.entry as Entry, group);
     this.add(wait);
+  }
+
+  /**
+   * Withdraws the calls that have not begun, for a run that is suspended meanwhile. Otherwise one could begin after the
+   * run's timeout or cancellation, which the run notices only in its replay.
+   */
+  withdraw(): void {
+    for (const call of this.unanswered) call.abort(new AskWithdrawal());
   }
 
   onNotice(): void {

@@ -41,7 +41,7 @@ export class RunSuspension {
 }
 
 /** The dependencies of {@link Suspensions}. */
-export interface SuspensionParts extends Pick<WorkerParts, "thread" | "directory"> {
+export interface SuspensionParts extends Pick<WorkerParts, "thread" | "directory" | "table"> {
   /**
    * Whether the agent has an open stream. Its run is then not suspended: the stream keeps the agent loaded anyway, and
    * may refer to state that a suspension would roll back.
@@ -117,13 +117,15 @@ export class Suspensions {
    * behind the run then wait for a row too, because they would replay it at once.
    */
   suspendIfBlocked(run: Run): void {
-    const { thread, directory } = this.#parts;
+    const { thread, directory, table } = this.#parts;
     const { activation, cell, deadline } = run.transaction;
     const wakeMs = run.blockedUntilMs(run.wallMs() + BLOCKED_RETRY_MS);
     if (wakeMs === undefined || run.log?.isNearlyWritten !== true || !cell.alive) return;
     if (this.#parts.hasStreams(activation)) return;
     if (this.#callerUntilMs(run) > thread.ports.clock.nowMs()) return;
-    if (directory.requeue(activation)) deadline?.endTurn(new RunSuspension(wakeMs));
+    if (!table.peersWithdrawAsks || !directory.requeue(activation)) return;
+    deadline?.endTurn(new RunSuspension(wakeMs));
+    run.children.withdraw();
   }
 
   /**
