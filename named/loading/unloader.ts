@@ -211,9 +211,12 @@ export class Unloader implements TimerTarget {
     }
   }
 
+  /** Whether half of these rows have no turn and no call. That includes agents that must stay loaded, such as online devices. */
   #isMostlyIdle(from: number, to: number): boolean {
+    const { mailboxes, turnRunner } = this.#thread;
     let idle = 0;
-    for (let row = from; row < to; row++) if (this.#mayLeave(this.#parts.directory.at(row))) idle++;
+    for (let row = from; row < to; row++)
+      if (mailboxes.depth[row] === 0 && !turnRunner.isBusy(row)) idle++;
     return 2 * idle >= to - from;
   }
 

@@ -129,3 +129,35 @@ test.each(["timeout", "cancellation"])(
     expect(log).toEqual([end === "timeout" ? "MESH_TIMEOUT" : "MESH_CANCELLED"]);
   },
 );
+
+test("agents that must stay loaded may use all rows of a small sector but one", async () => {
+  const feed = defineKind({
+    state: () => ({}),
+    actions: {
+      async *lines() {
+        for (;;) yield "line";
+      },
+    },
+  });
+  await using mesh = await testMesh({
+    kinds: { feed },
+    maxActive: 16,
+    log: "silent",
+    realWaitMs: 1,
+  });
+  const rows = 2 * 23;
+  let opened = 0;
+  for (let i = 0; i < 70; i++) {
+    mesh
+      .get("feed", `f${i}`)
+      .lines()
+      [Symbol.asyncIterator]()
+      .next()
+      .then(
+        () => opened++,
+        () => {},
+      );
+    await mesh.advance(20);
+  }
+  expect(opened).toBe(rows - 2);
+});
