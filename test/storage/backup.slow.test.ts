@@ -1,4 +1,5 @@
 // Backing up a running mesh, and starting a mesh from the backup. Uses the commands of the built package.
+import { spawnSync } from "node:child_process";
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, utimes, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -115,6 +116,28 @@ test("a mesh started from a restored directory has the original's states and log
   const again = await restore(made.backup.path, "--data", folder);
   expect(again.code).toBe(1);
   expect(again.talk).toMatch(/is in use .*expected an empty or a new directory/);
+});
+
+test("a restore deletes the copy that a killed restore left, and nothing else", async () => {
+  const parent = join(root, "interrupted");
+  const { pid: ended } = spawnSync(process.execPath, ["--version"]);
+  const others = [`data.${process.ppid}.part`, `other.${ended}.part`];
+  for (const name of [`data.${ended}.part`, ...others])
+    await mkdir(join(parent, name, "frozen"), { recursive: true });
+  const { code } = await restore(made.backup.path, "--data", join(parent, "data"));
+  expect(code).toBe(0);
+  expect((await readdir(parent)).sort()).toEqual(["data", ...others]);
+});
+
+test("a restore over a file is refused, also in a dry run", async () => {
+  const file = join(root, "a-file");
+  await writeFile(file, "kept");
+  for (const flags of [[], ["--dry-run"]]) {
+    const { code, talk } = await restore(made.backup.path, "--data", file, ...flags);
+    expect(code).not.toBe(0);
+    expect(talk).toMatch(/a-file .*expected .*directory/);
+  }
+  expect(await readFile(file, "utf8")).toBe("kept");
 });
 
 test("a modified backup is rejected before anything is written", async () => {

@@ -21,6 +21,7 @@ import {
 import { VACANT_SLOT } from "../../../coordination/registry/agent-state.ts";
 import { createTopology, isNamedRow } from "../../../coordination/topology/topology.ts";
 import { countNamedInSteps } from "../../../named/stores/cut-counts.ts";
+import { removeAbandonedParts } from "../../../platform/files/abandoned-parts.ts";
 import { flushDirectory, flushFile } from "../../../platform/files/atomic-write.ts";
 import { closeChunks } from "../../../platform/files/file-chunks.ts";
 import { makeFolder } from "../../../platform/files/make-directory.ts";
@@ -181,15 +182,13 @@ export async function restoreBackup(
   { dryRun, env }: { readonly dryRun: boolean; readonly env: KeyEnvironment },
 ): Promise<Restored> {
   const backup = await verifyBackup(from);
-  const inside = await readdir(data).catch(() => []);
-  if (inside.length > 0) {
-    const message = `restore: ${data} is in use (it has ${inside[0]}): expected an empty or a new directory (--data)`;
-    throw new ConsoleError("CONSOLE_DATA_USED", message);
-  }
+  await checkUnused(data);
   const restored = { backup, data, state: frozenFile(data, backup.takenMs) };
   if (dryRun) return restored;
   const part = `${data}.${process.pid}.part`;
   await makeFolder(dirname(data));
+  // Only a clean-up, so a parent that cannot be listed does not stop the restore.
+  await removeAbandonedParts(dirname(data), basename(data), { recursive: true }).catch(() => {});
   await mkdir(part, { mode: 0o700 });
   try {
     for (const { name } of backup.files) {
@@ -208,6 +207,21 @@ export async function restoreBackup(
     throw error;
   }
   return restored;
+}
+
+/** Rejects with CONSOLE_DATA_USED unless `data` is absent or an empty directory. */
+async function checkUnused(data: string): Promise<void> {
+  let problem: string;
+  try {
+    const [first] = await readdir(data);
+    if (first === undefined) return;
+    problem = `is in use (it has ${first})`;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return;
+    problem = `cannot be listed (${errorMessageOf(error)})`;
+  }
+  const message = `restore: ${data} ${problem}: expected an empty or a new directory (--data)`;
+  throw new ConsoleError("CONSOLE_DATA_USED", message);
 }
 
 async function readManifest(path: string): Promise<Manifest> {
