@@ -31,15 +31,15 @@ export function tableOf(rows: readonly Row[]): string {
   ].join("\n");
 }
 
-/** What was done, how often, and what held. A proof that failed or could not run shows that row as it is. */
+/** What was done, how often, and what held. A proof that failed shows every failed row instead, and claims nothing. */
 export function summaryOf(name: string, rows: readonly Row[]): string[] {
-  const failed = rows.find(({ holds }) => !holds);
-  if (failed !== undefined) return [failed.fault, failed.count, `**Failed:** ${failed.outcome}`];
+  const failed = rows.filter(({ holds }) => !holds);
+  if (failed.length > 0) {
+    const [faults, counts, outcomes] = columnsOf(failed);
+    return [faults, counts, `**Failed:** ${outcomes}`];
+  }
   const summary = SUMMARIES[name];
-  if (summary === undefined || rows[0].outcome.startsWith("not run"))
-    return (["fault", "count", "outcome"] as const).map((column) =>
-      rows.map((row) => row[column]).join("; "),
-    );
+  if (summary === undefined || rows[0].outcome.startsWith("not run")) return columnsOf(rows);
   const counts = rows.map((row) => row.count).join("; ");
   const totals = summary.counted.map((noun) => {
     const found = [...counts.matchAll(new RegExp(`(\\d[\\d,]*) ${noun}\\b`, "g"))];
@@ -48,6 +48,12 @@ export function summaryOf(name: string, rows: readonly Row[]): string[] {
     return count(total, noun);
   });
   return [summary.done, totals.join(", "), summary.held];
+}
+
+function columnsOf(rows: readonly Row[]): string[] {
+  return (["fault", "count", "outcome"] as const).map((column) =>
+    rows.map((row) => row[column]).join("; "),
+  );
 }
 
 /** Replaces one proof's result on both pages. */
