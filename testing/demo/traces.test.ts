@@ -89,6 +89,21 @@ describe("a custom directory", () => {
     assert.isFalse(traces.has("CLASS_B_SERVERLESS"));
   });
 
+  test("reads an `llm` file without `-ttft` streams like any other file", async () => {
+    const traces = await loadTraces(
+      await folderOf({ llm: ["big,D,,,1500,,,", "small,E,,,77,,,"] }),
+    );
+    assert.deepEqual(names(traces.get("CLASS_D_GPU")), { paths: [], works: ["big"] });
+    assert.deepEqual(names(traces.get("CLASS_E_LOCAL")), { paths: [], works: ["small"] });
+  });
+
+  test("is refused with the fix if all its files have reserved names", async () => {
+    const folder = await folderOf({ queue: ["a,A,,,20,,,"] });
+    const error: unknown = await loadTraces(folder).catch((reason) => reason);
+    assert.instanceOf(error, InvalidOptionError);
+    assert.include(error.message, "are reserved and not replayed: rename queue.csv.gz");
+  });
+
   test("replaces the synthetic functions with measured ones, except those that are too slow", async () => {
     const folder = await folderOf({ faas: ["fast,B,,,90,,,30", "slow,B,,,900,,,200"] });
     const mix = await loadTraceMix(folder);

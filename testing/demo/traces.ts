@@ -32,7 +32,7 @@ const MAX_MEDIAN_MS = 1_000;
 interface Part {
   readonly classes: readonly ImpedanceClass[];
   readonly as: "path" | "work";
-  /** Use only the streams whose names have this suffix. */
+  /** Use only the streams whose names have this suffix. A file without such a stream has no special role. */
   readonly suffix?: string;
 }
 
@@ -89,7 +89,7 @@ export async function loadTraces(directory: string): Promise<FolderTraces> {
   const files = await Promise.all(names.map((name) => readTraceFile(join(directory, name))));
   const traces = new Map<ImpedanceClass, { paths: Series[]; works: Series[] }>();
   for (const [index, file] of files.entries()) {
-    const part = PARTS.get(traceName(names[index]));
+    const part = partOf(names[index], file);
     for (const series of file) {
       if (!series.name.endsWith(part?.suffix ?? "")) continue;
       if (part?.as === "work" && isTooSlow(series)) continue;
@@ -102,6 +102,11 @@ export async function loadTraces(directory: string): Promise<FolderTraces> {
   return traces;
 }
 
+function partOf(fileName: string, file: readonly Series[]): Part | undefined {
+  const part = PARTS.get(traceName(fileName));
+  return file.some(({ name }) => name.endsWith(part?.suffix ?? "")) ? part : undefined;
+}
+
 /** The directory of the shipped traces, `examples/traces`. */
 export function shippedDirectory(): string {
   return fileURLToPath(packageUrl("examples/traces/"));
@@ -112,7 +117,13 @@ async function traceFiles(directory: string): Promise<readonly string[]> {
     if (error.code !== "ENOENT" && error.code !== "ENOTDIR") throw error;
     throw new InvalidOptionError("traces", directory, "a directory that exists");
   });
-  const names = traceFilesAmong(entries).filter((name) => !UNUSED.has(traceName(name)));
+  const files = traceFilesAmong(entries);
+  const names = files.filter((name) => !UNUSED.has(traceName(name)));
+  if (names.length === 0 && files.length > 0) {
+    const reserved = `the names ${[...UNUSED].join(", ")} are reserved and not replayed`;
+    const expected = `a directory with a trace to replay (${reserved}: rename ${files.join(", ")})`;
+    throw new InvalidOptionError("traces", directory, expected);
+  }
   if (names.length === 0 || names.length > MAX_FILES) {
     const expected = `a directory of 1 to ${MAX_FILES} traces (${TRACE_PATTERNS})`;
     throw new InvalidOptionError("traces", directory, `${expected}, not ${names.length}`);
