@@ -14,9 +14,9 @@ export function partsOf(value: unknown): Part[] {
   return [{ content, mediaType, filename: "", metadata: undefined }];
 }
 
-/** The SDK writes parts with a plain `JSON.stringify`, which empties a Map or Set. */
+/** The SDK writes parts with a plain `JSON.stringify`, which empties a Map or Set. Throws for a BigInt. */
 function asJson(value: unknown): unknown {
-  return typeof value === "object" ? JSON.parse(JSON.stringify(value, withCollections)) : value;
+  return JSON.parse(JSON.stringify(value, withCollections));
 }
 
 /** Decodes parts: one part gives its value, several give an array, and none gives undefined. */

@@ -35,18 +35,32 @@ export class ModelClient {
     return chatRequest(message, this.settings.chat).weight;
   }
 
-  /**
-   * Completes text, an `LlmMessage`, or any other value as JSON. Rejects with LlmError, with the signal's reason, or
-   * with TypeError for a bad field.
-   */
-  async complete(message: unknown, call: ModelCall): Promise<ModelAnswer> {
-    const { chat, limits, omitted } = this.settings;
+  /** Returns the model that a message is for. Throws TypeError for a bad field, or for one that has no JSON form. */
+  check(message: unknown): string {
+    const { body, model } = this.#requestOf(message);
+    JSON.stringify(body(undefined, new Set()));
+    return model;
+  }
+
+  #requestOf(message: unknown): ChatRequest {
+    const { chat, limits } = this.settings;
     const request = chatRequest(message, chat);
     const { model } = request;
     if (model !== chat.model && Object.values(limits).some((each) => each?.nanoUsd !== undefined))
       throw new TypeError(
         `model: expected ${chat.model}, whose price the usd budget uses, got ${model}`,
       );
+    return request;
+  }
+
+  /**
+   * Completes text, an `LlmMessage`, or any other value as JSON. Rejects with LlmError, with the signal's reason, or
+   * with TypeError for a bad field.
+   */
+  async complete(message: unknown, call: ModelCall): Promise<ModelAnswer> {
+    const { chat, omitted } = this.settings;
+    const request = this.#requestOf(message);
+    const { model } = request;
     const traits = this.#traits.get(model) ?? {
       omitted: new Set(omitted),
       needsHigherLimit: false,

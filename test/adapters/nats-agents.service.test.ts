@@ -94,6 +94,19 @@ describe("a message", () => {
     raw.stop();
   });
 
+  test("that is too large for the server is refused, and is no agent failure", async () => {
+    await using mesh = await createMesh({
+      ...SMALL,
+      maxPayloadBytes: 250_000,
+      agent: { nats: { url: server.url, prefix: "large" } },
+    });
+    // A control character takes six bytes in JSON.
+    const text = "\u0001".repeat(200_000);
+    const error = await mesh.ask(ONE, text).catch((reason) => reason);
+    assert.include(error, { name: "RefusalError", code: "MESH_PAYLOAD_TOO_LARGE" });
+    assert.match(error.message, /the server accepts at most/);
+  });
+
   test("without a deadline is abandoned after its attempts if a subscriber never replies", async () => {
     const raw = await RawNats.start(server.port, "mute.ask.>", () => undefined);
     await using mesh = await start("mute", { timeoutMs: 20, attempts: 3 });

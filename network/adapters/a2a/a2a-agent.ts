@@ -4,11 +4,13 @@ import type { ActorContext } from "../../../api/actor/context.ts";
 import { MeshError } from "../../../api/actor/errors.ts";
 import type { Result } from "../../../api/actor/result.ts";
 import type { A2aAgentOptions, AgentHost } from "../../../api/mesh/agent-api.ts";
+import { partsOf } from "../../../platform/a2a/a2a-parts.ts";
 import { requireA2a } from "../../../platform/a2a/a2a-sdk.ts";
 import { backOffMs } from "../../../platform/back-off.ts";
 import { HttpPool } from "../../../platform/http/http-pool.ts";
 import { KindOptions, REQUEST_OPTIONS } from "../../../platform/kind-options.ts";
 import { messageKey } from "../shared/message-key.ts";
+import { readOrRefuse } from "../shared/read-message.ts";
 import { addressed, isTemplate } from "../shared/url-template.ts";
 import { A2aPeers } from "./a2a-peer.ts";
 
@@ -56,7 +58,8 @@ export function createAgent(options: A2aAgentOptions, { clock }: AgentHost): Beh
       ...(isBound && { deadlineMs, timeoutMs: Math.max(1, Math.round(deadlineMs - startedMs)) }),
       ...(operation !== undefined && { operation: { id: operation.id, verb: operation.verb } }),
     };
-    const sent = { url, key: messageKey(ctx), message, metadata, signal: ctx.signal };
+    const parts = readOrRefuse(() => partsOf(message));
+    const sent = { url, key: messageKey(ctx), parts, metadata, signal: ctx.signal };
     let taskId: string | undefined;
     let pace = backOff;
     for (let failed = 0, polls = 0, wait = 1; ; wait++) {

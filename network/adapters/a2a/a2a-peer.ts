@@ -5,11 +5,12 @@ import type { Clock } from "../../../api/actor/ports.ts";
 import { conflict, type Result, ready } from "../../../api/actor/result.ts";
 import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { etaIn, outcomeIn, tellsImpedance } from "../../../platform/a2a/a2a-impedance.ts";
-import { partsOf, textIn, valueIn } from "../../../platform/a2a/a2a-parts.ts";
+import { textIn, valueIn } from "../../../platform/a2a/a2a-parts.ts";
 import {
   type A2aClientSdk,
   type AgentCard,
   loadA2aClient,
+  type Part,
   ROLE,
   type SendMessageRequest,
   TASK_STATE,
@@ -56,7 +57,7 @@ export interface A2aRequest {
   readonly url: string;
   /** Idempotency key of the message, the same on every attempt. */
   readonly key: string;
-  readonly message: unknown;
+  readonly parts: Part[];
   readonly metadata: Readonly<Record<string, unknown>>;
   /** The task to poll; undefined until the server has created one. */
   readonly taskId: string | undefined;
@@ -229,7 +230,7 @@ function folderOf(url: string): string {
   return folder.href;
 }
 
-function messageOf({ key, message, metadata }: A2aRequest): SendMessageRequest {
+function messageOf({ key, parts, metadata }: A2aRequest): SendMessageRequest {
   return {
     tenant: "",
     message: {
@@ -237,7 +238,7 @@ function messageOf({ key, message, metadata }: A2aRequest): SendMessageRequest {
       contextId: "",
       taskId: "",
       role: ROLE.user,
-      parts: partsOf(message),
+      parts,
       metadata,
       extensions: [],
       referenceTaskIds: [],

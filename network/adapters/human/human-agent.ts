@@ -3,7 +3,8 @@
 // given by the caller, so asking again after a worker or process crash finds the same item.
 import { type Behavior, defineAgent } from "../../../api/actor/behavior.ts";
 import type { ActorContext } from "../../../api/actor/context.ts";
-import { MeshError } from "../../../api/actor/errors.ts";
+import type { MeshError } from "../../../api/actor/errors.ts";
+import { refuse } from "../../../api/actor/refusal.ts";
 import { conflict, type Result, ready } from "../../../api/actor/result.ts";
 import type {
   AdapterService,
@@ -17,6 +18,7 @@ import { evictOldest } from "../../../coordination/primitives/bounded-map.ts";
 import { indexOfAddress } from "../../../coordination/topology/address.ts";
 import { seededRandom, systemClock, systemSeed } from "../../../platform/clock.ts";
 import { KindOptions } from "../../../platform/kind-options.ts";
+import { readOrRefuse } from "../shared/read-message.ts";
 import { readWebhookTarget, type WebhookTarget } from "../shared/request-signature.ts";
 import { decisionOf, type NamedQuestion, readQuestion } from "./human-question.ts";
 import { WebhookNotices } from "./webhook-notices.ts";
@@ -67,10 +69,13 @@ export function createAgent(options: HumanAgentOptions, host: AgentHost): Behavi
         ctx.unstashAll();
         return ready();
       }
-      const { question, replyTo } = readQuestion(message, kind, withinMs, ctx);
+      const { question, replyTo } = readOrRefuse(() => readQuestion(message, kind, withinMs, ctx));
       // Validate now, before a person spends effort on the decision.
       if (replyTo !== undefined && indexOfAddress(host.topology, String(replyTo)) < 0)
-        throw new TypeError(`replyTo: expected the address of an agent, got ${replyTo}`);
+        return refuse(
+          "MESH_INVALID_INPUT",
+          `replyTo: expected the address of an agent, got ${replyTo}`,
+        );
       const settled = state.settled.get(question.itemId);
       if (settled !== undefined) {
         state.settled.delete(question.itemId);
@@ -78,8 +83,9 @@ export function createAgent(options: HumanAgentOptions, host: AgentHost): Behavi
       }
       // An operation's message cannot be stashed, so its turn waits for the decision.
       if (ctx.envelope.operation !== undefined)
-        return (host.call(question) as Promise<InboxItem>).then((item) =>
-          answer(item, replyTo, ctx),
+        return (host.call(question) as Promise<InboxItem>).then(
+          (item) => answer(item, replyTo, ctx),
+          throwFromInbox,
         );
       putAside(state, question, host, ctx);
       return undefined;
@@ -96,7 +102,7 @@ function putAside(
   const { itemId } = question;
   if (!state.waiting.has(itemId)) {
     if (state.waiting.size >= MAX_WAITING)
-      throw new MeshError(
+      throw refuse(
         "MESH_INBOX_FULL",
         `${MAX_WAITING} questions are already waiting for this person`,
       );
@@ -126,12 +132,17 @@ function wake(ctx: ActorContext): void {
   }
 }
 
+/** Throws an error of the inbox. A full inbox is no fault of the agent, so that error becomes a refusal. */
+function throwFromInbox(error: MeshError): never {
+  throw error.code === "MESH_INBOX_FULL" ? refuse(error.code, error.message) : error;
+}
+
 function answer(
   outcome: InboxItem | MeshError,
   replyTo: string | undefined,
   ctx: ActorContext,
 ): Result {
-  if (outcome instanceof Error) throw outcome;
+  if (outcome instanceof Error) throwFromInbox(outcome);
   const decision = decisionOf(outcome);
   ctx.measured(0, Math.max(0, decision.decidedMs - outcome.openedMs));
   if (replyTo !== undefined) ctx.tell(replyTo, decision);

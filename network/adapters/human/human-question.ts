@@ -28,8 +28,10 @@ export function readQuestion(
     throw new TypeError(`id: expected text of at most ${MAX_ID} characters, got ${typeof id}`);
   const leftMs = ctx.envelope.deadlineMs - ctx.clock.nowMs();
   const timeMs = said.withinMs ?? withinMs ?? (Number.isFinite(leftMs) ? leftMs : undefined);
-  if (timeMs !== undefined && !(timeMs > 0))
-    throw new TypeError(`withinMs: expected a time above 0 ms, got ${timeMs}`);
+  if (timeMs !== undefined && (typeof timeMs === "bigint" || !(timeMs > 0)))
+    throw new TypeError(
+      `withinMs: expected a number of ms above 0, got ${typeof timeMs} ${timeMs}`,
+    );
   return {
     question: {
       itemId: id ?? messageKey(ctx).replace("msg", "ask"),

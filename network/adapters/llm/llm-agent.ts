@@ -13,8 +13,11 @@ import { BudgetError } from "../../../platform/llm/budget-error.ts";
 import { attendModel, modelBytes, openModel } from "../../../platform/llm/mesh-model.ts";
 import type { ModelAnswer, ModelClient } from "../../../platform/llm/model-client.ts";
 import { answerChannel, CHANNEL_FIELD } from "../../../platform/llm-channel.ts";
+import { readOrRefuse } from "../shared/read-message.ts";
 
 const FIELD = "agent.llm";
+/** The statuses for a model that does not exist, or that the API key may not use. */
+const NO_SUCH_MODEL: ReadonlySet<number | undefined> = new Set([403, 404]);
 /** Fields of an assistant message whose content is elsewhere in the answer. */
 const REPEATED = /^(?:role|content|refusal|reasoning|reasoning_content|reasoning_details)$/;
 
@@ -53,9 +56,11 @@ async function receive(
 ): Promise<Result | RefusalError> {
   const id = isRecord(message) ? message[CHANNEL_FIELD] : undefined;
   const channel = typeof id === "string" ? answerChannel(id) : undefined;
+  let isOtherModel = false;
   try {
     if (ctx.envelope.redelivered) channel?.post({ type: "restart" });
     const request = channel ? { ...Object(message), [CHANNEL_FIELD]: undefined } : message;
+    isOtherModel = readOrRefuse(() => client.check(request)) !== client.settings.chat.model;
     const answer = withoutRepeats(
       await client.complete(request, {
         signal: ctx.signal,
@@ -78,19 +83,20 @@ async function receive(
     const why = `the answer is longer than ${maxBytes} bytes (maxPayloadBytes): use askLlm to get it`;
     return refuse("MESH_PAYLOAD_TOO_LARGE", why);
   } catch (error) {
-    return outcomeOf(error);
+    return outcomeOf(error, isOtherModel);
   } finally {
     channel?.close();
   }
 }
 
-/** The outcome of an error that is no fault of the agent. Rethrows any other. */
-function outcomeOf(error: unknown): Result | RefusalError {
+/** The outcome of an error that is no fault of the agent. Rethrows any other. `isOtherModel`: the caller chose the model. */
+function outcomeOf(error: unknown, isOtherModel: boolean): Result | RefusalError {
   const type = "DATA_CONTRADICTION";
   if (error instanceof BudgetError)
     return conflict({ type, expected: error.expected, received: error.received });
   if (!(error instanceof LlmError)) throw error;
   if (error.code === "MESH_LLM_NO_CREDIT") return refuse(error.code, error.message);
+  if (isOtherModel && NO_SUCH_MODEL.has(error.status)) return refuse(error.code, error.message);
   if (error.code !== "MESH_LLM_REJECTED") throw error;
   return conflict({ type, received: `${error.status} ${(error.cause as Error).message}`.trim() });
 }

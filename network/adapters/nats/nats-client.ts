@@ -2,6 +2,7 @@
 
 import { setMaxListeners } from "node:events";
 import type { Log } from "../../../api/actor/ports.ts";
+import { refuse } from "../../../api/actor/refusal.ts";
 import { errorText } from "../../../coordination/primitives/values.ts";
 import {
   connectNats,
@@ -75,7 +76,7 @@ export class NatsClient {
     return this.#up === undefined ? this.#disconnectReason : undefined;
   }
 
-  /** Makes one request. Rejects only if `signal` aborts. */
+  /** Makes one request. Rejects if `signal` aborts, and with a refusal if the body is too large for the server. */
   async request({ subject, body, timeoutMs, signal }: NatsRequest): Promise<NatsReply> {
     signal.throwIfAborted();
     const connection = this.#connection;
@@ -86,7 +87,7 @@ export class NatsClient {
     const most = connection.info?.max_payload ?? 1024 * 1024;
     if (bytes.length > most) {
       const why = `the message has ${bytes.length} bytes, and the server accepts at most ${most}`;
-      return { kind: "refused", why };
+      throw refuse("MESH_PAYLOAD_TOO_LARGE", why);
     }
     try {
       const asked = connection.request(subject, bytes, { timeout: timeoutMs });

@@ -6,6 +6,7 @@ import { setNewest } from "../../../coordination/primitives/bounded-map.ts";
 import { type BackOff, backOffMs } from "../../../platform/back-off.ts";
 import { withCollections } from "../../../platform/json-collections.ts";
 import { messageKey } from "./message-key.ts";
+import { readOrRefuse } from "./read-message.ts";
 import type { Exchange, RemoteAgents } from "./remote-agents.ts";
 
 /** Promised reports that are remembered; the oldest is evicted first. An aborted operation never collects its own. */
@@ -89,7 +90,7 @@ export function remoteTurns(
 
 /**
  * The current message as a JSON request body, identical for each attempt. `arrivalMs` is T by the remote system's
- * clock. Throws if the message cannot be serialized.
+ * clock. Throws the refusal MESH_INVALID_INPUT if the message has no JSON form.
  */
 export function messageBody(
   id: string,
@@ -105,7 +106,7 @@ export function messageBody(
     ...(Number.isFinite(deadlineMs) && { deadlineMs }),
     ...(operation && { operation: { id: operation.id, verb: operation.verb, arrivalMs } }),
   };
-  return JSON.stringify(body, withCollections);
+  return readOrRefuse(() => JSON.stringify(body, withCollections));
 }
 
 /** Retries until the request is answered. Rejects at the deadline, which the caller sees as TRANSIT. */
