@@ -155,7 +155,7 @@ describe("a question to a person", () => {
   test.each([
     [{ txt: "?" }, /text: expected the question as a string, got undefined/],
     [{ text: "?", replyTo: "sector-9" }, /replyTo: expected the address of an agent, got sector-9/],
-  ])("that is invalid fails with its reason: %j", async (message, why) => {
+  ])("that is invalid is refused with its reason: %j", async (message, why) => {
     const error = await ask(mesh, message).catch((failed: Error) => failed);
     assert.match((error as Error).message, why);
     assert.isEmpty(await mesh.inbox.list());
