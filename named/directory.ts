@@ -27,7 +27,7 @@ import { errorReply, isNameAt, peekHash, peekName, quickHashOf } from "./calls/c
 import type { Catalog } from "./catalog.ts";
 import type { Profiles } from "./loading/profiles.ts";
 import { REQUEST_PRIORITY } from "./runs/child-protocol.ts";
-import { entriesOf } from "./runs/waiting-calls.ts";
+import { earlierCopies, entriesOf } from "./runs/waiting-calls.ts";
 import { SectorRows } from "./sector-rows.ts";
 import { readHead } from "./state/record.ts";
 import type { NamedThread } from "./thread.ts";
@@ -278,6 +278,26 @@ export class Directory {
       activation.isRequeued = true;
     }
     return true;
+  }
+
+  /** See `NamedRouter.takeWaiting`. */
+  takeWaiting(target: number, matches: (entry: number) => boolean, withCopies: boolean): number[] {
+    const { topology } = this.#thread.view;
+    if (target < topology.coordinatorBase || target >= topology.orchestrator) return [];
+    const rows = this.#sectors.get(sectorOf(topology, target));
+    if (rows === undefined) return [];
+    for (const [name, entries] of rows.waiting) {
+      const index = entries.findIndex(matches);
+      if (index < 0) continue;
+      const copies = withCopies ? earlierCopies(this.#thread, entries, index) : [];
+      const taken = [...copies, entries[index]];
+      rows.remove(name, taken);
+      this.#countWaiting(rows.sector, -taken.length);
+      const present = this.find(name);
+      if (present !== undefined && !rows.waiting.has(name)) present.isRequeued = false;
+      return taken;
+    }
+    return [];
   }
 
   #rowsOf({ row }: Activation): SectorRows {

@@ -121,8 +121,8 @@ export class NamedHost implements NamedRouter {
     return this.#directory.route(slot);
   }
 
-  hasWaitingCalls(): boolean {
-    return [...this.#directory.sectors].some(({ waiting }) => waiting.size > 0);
+  takeWaiting(target: number, matches: (entry: number) => boolean, withCopies: boolean): number[] {
+    return this.#directory.takeWaiting(target, matches, withCopies);
   }
 
   *rowsBehind(target: number): Iterable<number> {

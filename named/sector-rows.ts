@@ -49,11 +49,22 @@ export class SectorRows {
   /** Removes and returns the calls of an agent that has been given a row. */
   take(name: string): MessageEntry[] {
     const entries = this.waiting.get(name) ?? [];
+    this.#forget(name);
+    this.admitted++;
+    return entries;
+  }
+
+  /** Removes some calls of an agent. Without calls, the agent no longer waits. */
+  remove(name: string, removed: readonly MessageEntry[]): void {
+    const rest = this.waiting.get(name)?.filter((entry) => !removed.includes(entry)) ?? [];
+    if (rest.length > 0) this.waiting.set(name, rest);
+    else this.#forget(name);
+  }
+
+  #forget(name: string): void {
     this.waiting.delete(name);
     for (const names of this.#awaited) names?.delete(name);
     this.#asked.delete(name);
-    this.admitted++;
-    return entries;
   }
 
   /** Takes back a row that has become free. */

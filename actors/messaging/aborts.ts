@@ -36,7 +36,7 @@ export class Aborts {
   readonly #parts: AbortsParts;
   /**
    * Aborted asks that were not found, each with whether it was only withdrawn. They are in transit or in the overflow,
-   * wait for a row, or were answered meanwhile.
+   * or were answered meanwhile.
    */
   #expected = new Map<string, boolean>();
   /** The same for the previous period. */
@@ -77,8 +77,13 @@ export class Aborts {
       const name = isOverflowed(slot) ? undefined : this.#nameOf(slot);
       return name?.[1] === sequence && name[2] === createdMs && name[0] === asker;
     };
-    for (const agent of this.#parts.hooks.named?.rowsBehind(target) ?? [target])
+    const { named } = this.#parts.hooks;
+    for (const agent of named?.rowsBehind(target) ?? [target])
       if (this.#abortAt(agent, isIt, sparesTurn)) return;
+    // End it now: a remembered abort would be lost with this worker, whereas the ask would survive in custody.
+    const waiting = named?.takeWaiting(target, isIt, sparesTurn) ?? [];
+    for (const slot of waiting) this.#end(slot, sparesTurn);
+    if (waiting.length > 0) return;
     if (this.#expected.size < MAX_EXPECTED)
       this.#expected.set(keyOf(asker, sequence, createdMs), sparesTurn);
     if (!this.isExpecting) this.#forgetLater();
@@ -125,8 +130,8 @@ export class Aborts {
   #forgetLater(): void {
     const { view, wheel, nowMs } = this.#parts.thread;
     const onTimer = (): void => {
-      // The ask may be in the overflow or wait for a row, and neither place is searched.
-      if (view.overflow.isEmpty && this.#parts.hooks.named?.hasWaitingCalls() !== true) {
+      // The ask may be in the overflow, which is not searched.
+      if (view.overflow.isEmpty) {
         this.#older = this.#expected;
         this.#expected = new Map();
         this.isExpecting = this.#older.size > 0;

@@ -16,8 +16,11 @@ export interface NamedRouter {
   route(slot: number): boolean;
   /** The rows that a message sent to `target` may be in. */
   rowsBehind(target: number): Iterable<number>;
-  /** Whether any call waits for a row. */
-  hasWaitingCalls(): boolean;
+  /**
+   * Removes the first match from the calls to `target` that wait for a row, and returns what it has removed.
+   * `withCopies` also removes the copies of that call which earlier attempts of the same run have sent.
+   */
+  takeWaiting(target: number, matches: (entry: number) => boolean, withCopies: boolean): number[];
   /** Whether a waiting message has acted before its turn, so that no timeout or abort may drop it. */
   hasActed(row: number, slot: number): boolean;
   /** Called before a waiting ask is dropped because its caller has aborted it. */

@@ -10,7 +10,7 @@ import { Count, SLOT_FRAME } from "../../mailbox/layout.ts";
 import { EMPTY } from "../../mailbox/mailboxes.ts";
 import { isOverflowed, type MessageEntry } from "../../mailbox/overflow-store.ts";
 import { FULL } from "../../mailbox/ring.ts";
-import { callOf, headerOf, withoutHeader } from "../calls/call-header.ts";
+import { callOf, fieldsOf, headerOf, withoutHeader } from "../calls/call-header.ts";
 import { sharedCall } from "../calls/shared-call.ts";
 import type { NamedThread } from "../thread.ts";
 import { keyOf, originOf } from "./kept-runs.ts";
@@ -66,6 +66,27 @@ export function entriesOf({ mailboxes }: NamedThread, row: number): MessageEntry
   const entries: MessageEntry[] = [];
   mailboxes.remove(row, (entry) => entries.push(entry) < 0);
   return entries;
+}
+
+/**
+ * The asks before `entries[index]` that are the same child call of the same run. A worker's death leaves such copies,
+ * which no attempt of the run awaits any more. Copies in the overflow are left out.
+ */
+export function earlierCopies(
+  thread: NamedThread,
+  entries: readonly MessageEntry[],
+  index: number,
+): MessageEntry[] {
+  const identityOf = (entry: MessageEntry): string | undefined => {
+    if (isOverflowed(entry) || thread.view.custody.kindOf(entry) !== FrameKind.ASK)
+      return undefined;
+    const call = readCall(thread, entry);
+    const parentRun = call && fieldsOf(headerOf(call.message)).parentRun;
+    return parentRun && `${parentRun} ${call?.origin}`;
+  };
+  const identity = identityOf(entries[index]);
+  if (identity === undefined) return [];
+  return entries.slice(0, index).filter((entry) => identityOf(entry) === identity);
 }
 
 /** Whether a call is still in an agent's mailbox. */

@@ -161,3 +161,70 @@ test("agents that must stay loaded may use all rows of a small sector but one", 
   }
   expect(opened).toBe(rows - 2);
 });
+
+const LOGS = {
+  timeout: ["MESH_TIMEOUT"],
+  cancellation: ["MESH_CANCELLED"],
+  refusal: ["charged", "DECLINED"],
+};
+// The parent calls at 2,000 ms, and is suspended at least 250 ms later.
+const DEATHS = Object.keys(LOGS).flatMap((end) => [2010, 5000].map((deathMs) => [end, deathMs]));
+
+test.each(DEATHS)(
+  "a call stays withdrawn: %s, and a worker's death at %i ms",
+  async (end, deathMs) => {
+    const log = [];
+    const hog = defineKind({
+      state: () => ({}),
+      actions: {
+        hold: (ctx) => ctx.step("hold", () => ctx.sleep(20_000)),
+        // These calls are awaited too, and come first, so they get the row that the parent gives up.
+        fill: (ctx) =>
+          ctx.step("fill", () =>
+            Promise.all(
+              Array.from({ length: 12 }, (_, i) =>
+                ctx.get("hog", `h${i}`, { timeoutMs: HOUR_MS }).hold(),
+              ),
+            ),
+          ),
+      },
+    });
+    const account = defineKind({
+      state: () => ({}),
+      actions: {
+        charge() {
+          log.push("charged");
+          if (end === "refusal") throw Object.assign(new Error("declined"), { code: "DECLINED" });
+        },
+      },
+    });
+    const order = defineKind({
+      state: () => ({}),
+      actions: {
+        async pay(ctx) {
+          await ctx.step("wait", () => ctx.sleep(2000));
+          await ctx
+            .get("account", "a", end === "timeout" ? { timeoutMs: 4000 } : {})
+            .charge()
+            .catch((error) => log.push(error.code));
+        },
+        cancel: { interrupts: true, run: () => {} },
+      },
+    });
+    await using mesh = await testMesh({
+      kinds: { hog, account, order },
+      maxActive: 8,
+      log: "silent",
+      realWaitMs: 1,
+    });
+    await mesh.get("order", "o", { oneWay: true }).pay();
+    await mesh.advance(100);
+    await mesh.get("hog", "all", { oneWay: true }).fill();
+    await mesh.advance(deathMs - 100);
+    await mesh.crashWorker();
+    await mesh.advance(3000);
+    if (end === "cancellation") await mesh.get("order", "o", { oneWay: true }).cancel();
+    await mesh.advance(HOUR_MS);
+    expect(log).toEqual(LOGS[end]);
+  },
+);
