@@ -141,10 +141,11 @@ export interface TurnHooks {
 /** Learns how long agents take, to predict their arrivals. Implemented by `ArrivalPlanner`. */
 export interface TurnTimings {
   /**
-   * Learns from the message in `slot`, whose turn began at `sinceMs`. An ask from outside that did not queue is as good
-   * a sample as an operation.
+   * Learns from the message in `slot`, whose turn began at `sinceMs` and has just ended. An ask from outside that
+   * did not queue is as good a sample as an operation. `wasCutShort` means that the caller's timeout or abort came
+   * first, so the whole turn would have taken at least this long.
    */
-  answered(agent: number, slot: number, sinceMs: number): void;
+  ended(agent: number, slot: number, sinceMs: number, wasCutShort: boolean): void;
   readonly selfReported: {
     /** A turn has called `ctx.measured`. */
     recordTurn(agent: number, measured: { rttMs: number; processingMs: number }): void;

@@ -1,6 +1,7 @@
 import type { ControlSender } from "../actors/messaging/control-sender.ts";
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
 import type { Orchestrator } from "../actors/operations/orchestrator/orchestrator.ts";
+import type { TaskTime } from "../actors/operations/tasks/chosen-tasks.ts";
 import type { TaskOptions } from "../actors/operations/tasks/delegations.ts";
 import type { Outbox } from "../actors/sending/outbox.ts";
 import type { ThreadContext } from "../actors/thread/context.ts";
@@ -22,6 +23,7 @@ export interface NamedMain {
     scatterGather(operation: Operation, options?: ScatterOptions): Promise<GatherResult>;
     delegate(task: unknown, options?: TaskOptions): Promise<DelegationResult<unknown>>;
     choose(task: unknown, options: TaskOptions): Promise<number>;
+    reportTime(agent: number, time: TaskTime): void;
     ask(target: number, message: unknown, options?: AskOptions): Promise<unknown>;
   };
   readonly listeners: Pick<MeshListeners, "on">;

@@ -1,6 +1,7 @@
 import type { OperationRequest } from "../actors/operations/orchestrator/operation-attempt.ts";
 import type { ScatterOptions } from "../actors/operations/orchestrator/operation-plan.ts";
 import type { Selection } from "../actors/operations/orchestrator/selection.ts";
+import type { TaskTime } from "../actors/operations/tasks/chosen-tasks.ts";
 import { DELEGATE_MS, type TaskOptions } from "../actors/operations/tasks/delegations.ts";
 import { SAMPLE } from "../actors/operations/tasks/outside-asks.ts";
 import type { Spans } from "../actors/sending/spans.ts";
@@ -27,6 +28,8 @@ export interface Ingress
   delegate<V>(task: unknown, options?: TaskOptions): Promise<DelegationResult<V>>;
   /** The row of the agent that `delegate` would give the task to. The caller sends it. */
   choose(task: unknown, options: TaskOptions): Promise<number>;
+  /** Tells later choices how long that task took. */
+  reportTime(agent: number, time: TaskTime): void;
 }
 
 /** The operating mode decides whether, when and how the work starts. */
@@ -156,6 +159,8 @@ export function openIngress(
       const request = { ...requestOf("delegate", options, options.to, []), agents: () => 1 };
       return runAdmitted("mesh delegate", request, async () => delegations.choose(task, options));
     },
+
+    reportTime: (agent, time) => delegations.reportTime(agent, time),
 
     pipeline(message, stages, options) {
       const request = {

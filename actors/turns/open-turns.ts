@@ -148,9 +148,10 @@ export class OpenTurns {
     const { registry } = view;
     const sinceMs = registry.currentSinceMs[cell.self];
     this.#times.resumed(cell.self, nowMs, continuedMs, cell.extras?.measured === undefined);
-    if (error !== undefined && cell.deadlineMs <= nowMs)
-      registry.abandonedSinceMs[cell.self] = sinceMs;
-    if (error === undefined) timings.answered(cell.self, slot, sinceMs);
+    const isLate = cell.deadlineMs <= nowMs;
+    if (error !== undefined && isLate) registry.abandonedSinceMs[cell.self] = sinceMs;
+    const wasCutShort = isLate || cell.extras?.controller?.signal.aborted === true;
+    if (error === undefined || wasCutShort) timings.ended(cell.self, slot, sinceMs, wasCutShort);
     registry.currentSinceMs[cell.self] = 0;
     cell.busy = false;
     if (error === undefined) this.#outcomes.complete(cell, value, snapshot);

@@ -4,6 +4,7 @@
  */
 
 import type { OnCounting } from "../../actors/operations/orchestrator/progress-reports.ts";
+import type { TaskTime } from "../../actors/operations/tasks/chosen-tasks.ts";
 import { InvalidOptionError } from "../../api/actor/errors.ts";
 import type { GroupOrigin } from "../../api/named/client-port.ts";
 import { AnonymousHandle, displayAs } from "../../api/named/handle-display.ts";
@@ -67,6 +68,8 @@ export interface GroupCall {
   readonly onlySelects?: boolean;
   /** Set by a run's `delegate`: resolve to the name of the best agent, without calling it. */
   readonly onlyChooses?: boolean;
+  /** Set by a run's `delegate` afterwards: call no agent, but learn how long the agent of this name took. */
+  readonly onlyReports?: TaskTime & { readonly agent: string };
 }
 
 /** `mesh.delegate` on behalf of an agent. */

@@ -4,6 +4,7 @@ import {
   type ScatterOptions,
 } from "../../actors/operations/orchestrator/operation-plan.ts";
 import { RowSelection } from "../../actors/operations/orchestrator/selection.ts";
+import type { TaskTime } from "../../actors/operations/tasks/chosen-tasks.ts";
 import { coordinatorOfName } from "../../actors/thread/addresses.ts";
 import { sectorOfName } from "../../actors/thread/names.ts";
 import { MeshError } from "../../api/actor/errors.ts";
@@ -325,8 +326,16 @@ export function groupRunner(parts: MainParts, selections: KindSelections): RunGr
     ]);
   }
 
+  async function reportTime(kind: string, agent: string, time: TaskTime): Promise<void> {
+    const wanted = agent.slice(kind.length + 1);
+    (await selections.roster(kind)).forEach((row, key) => {
+      if (key === wanted) main.ingress.reportTime(row, time);
+    });
+  }
+
   return function run(call: GroupCall | TaskCall): Promise<unknown> {
     if (call.verb === "task") return main.ingress.delegate(call.task, call.options);
+    if (call.onlyReports) return reportTime(call.kind, call.onlyReports.agent, call.onlyReports);
     return call.verb === "all" ? runWithProgress(parts.later, call, all) : delegate(call);
   };
 }

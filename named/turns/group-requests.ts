@@ -6,7 +6,7 @@ import { callMain } from "../groups/group-rpc.ts";
 import { requesting, setTimeoutIn } from "../runs/calls.ts";
 import { ChildCall, type ChildOptions } from "../runs/child-call.ts";
 import type { Operation, Wait } from "../runs/history.ts";
-import type { Entry } from "../runs/records.ts";
+import type { ChildRef, Entry } from "../runs/records.ts";
 import type { Run, RunParts } from "../runs/run.ts";
 import { allRequest } from "./all-request.ts";
 
@@ -65,7 +65,7 @@ function delegation(parts: Parts, run: Run, call: GroupCall, plain: Operation): 
   async function start(wait: Wait): Promise<unknown> {
     if (!run.isRun) return plain.start(wait);
     const entry = wait.entry as Entry;
-    if (entry.child !== undefined) return new ChildCall(run, wait, options).reply();
+    if (entry.child !== undefined) return callChild(wait, true);
     const agent = (await choice.start(wait)) as string;
     if (wait.deliver !== undefined) return undefined;
     entry.child = { agent, action };
@@ -73,7 +73,27 @@ function delegation(parts: Parts, run: Run, call: GroupCall, plain: Operation): 
     run.touch(entry);
     await run.flushSoon();
     if (wait.deliver !== undefined || run.children.isStopping(entry)) return new Promise(() => {});
-    return new ChildCall(run, wait, options, false).reply();
+    return callChild(wait, false);
+  }
+
+  async function callChild(wait: Wait, mayBeSent: boolean): Promise<unknown> {
+    let isFinished = false;
+    try {
+      const reply = await new ChildCall(run, wait, options, mayBeSent).reply();
+      isFinished = true;
+      return reply;
+    } finally {
+      reportTime(wait.entry as Entry, isFinished);
+    }
+  }
+
+  /** Main does not see the child's call, and needs its time for later choices. */
+  function reportTime({ child, startedMs }: Entry, isFinished: boolean): void {
+    const tookMs = Math.max(0, run.wallMs() - startedMs);
+    const onlyReports = { agent: (child as ChildRef).agent, tookMs, isFinished };
+    const report = { ...call, args: [], options: {}, onlyReports };
+    // A report that is lost costs only accuracy.
+    callMain(parts.callMain, parts.newId(), report).catch(() => {});
   }
 
   return {

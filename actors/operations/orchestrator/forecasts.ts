@@ -187,6 +187,15 @@ export class Forecasts {
     return predictor.predict(index, q, load) * proportionOf(this.#behaviorOf(agent), weight);
   }
 
+  /**
+   * {@link leadMs} for a task. An agent is measured only when a turn ends, so one that hangs keeps its old estimate. It
+   * is therefore expected to need at least as long as its current turn has run.
+   */
+  finishMs(agent: number, q: number, weight: number, nowMs: number, out: number): number {
+    const sinceMs = this.#view.registry.currentSinceMs[agent];
+    return Math.max(this.leadMs(agent, q, weight, nowMs, out), sinceMs > 0 ? nowMs - sinceMs : 0);
+  }
+
   /** {@link leadMs} for another node's agent, estimated from its registry row alone. */
   #remoteLeadMs(agent: number, q: number, out: number): number {
     const { registry } = this.#view;

@@ -290,7 +290,7 @@ export class ArrivalPlanner implements TurnTimings {
     return 2 * registry.latencyMs[agent] + processingMs + 1;
   }
 
-  answered(agent: number, slot: number, sinceMs: number): void {
+  ended(agent: number, slot: number, sinceMs: number, wasCutShort: boolean): void {
     const { view, nowMs } = this.#thread;
     const { words, doubles } = view.custody;
     const at = slot + SLOT_FRAME;
@@ -301,9 +301,18 @@ export class ArrivalPlanner implements TurnTimings {
     const behavior = this.#cells.cellOf(agent)?.behavior;
     // The turn no longer has the message, so decode it again, but only if the behavior weighs messages.
     const message = behavior?.weigh && this.#payloadReader.decodeAt(words, view.custody.bytes, at);
-    const waitedMs = nowMs - createdMs - this.#turnRunner.times.lastMs;
-    this.selfReported.seen(agent, "ask", nowMs - createdMs);
-    this.observe(agent, nowMs - createdMs, weightOf(behavior, message), 0, waitedMs);
+    const weight = weightOf(behavior, message);
+    const delayMs = nowMs - createdMs;
+    // A lower bound can only raise an estimate, or impatient callers would make a slow agent look fast.
+    if (wasCutShort && !this.#isUnderestimated(agent, delayMs, weight)) return;
+    if (!wasCutShort) this.selfReported.seen(agent, "ask", delayMs);
+    this.observe(agent, delayMs, weight, 0, delayMs - this.#turnRunner.times.lastMs);
+  }
+
+  /** Whether an idle agent is predicted to need less than `delayMs` for a message of `weight`. */
+  #isUnderestimated(agent: number, delayMs: number, weight: number): boolean {
+    if (!this.#covers(agent)) return false;
+    return this.#predict(agent, 0.5, { tMs: this.#thread.nowMs, weight, queuedWork: 0 }) < delayMs;
   }
 
   /** The payload's weight for this agent: the caller's value, else that of the behavior's `weigh`. */

@@ -20,6 +20,7 @@ import type { PendingAsks } from "../../messaging/pending-asks.ts";
 import { checkSendOptions } from "../../sending/send-options.ts";
 import { nowOf, type OperationPorts } from "../orchestrator/operation-ports.ts";
 import type { Selection } from "../orchestrator/selection.ts";
+import { ChosenTasks, type TaskTime } from "./chosen-tasks.ts";
 import { Retrials } from "./retrials.ts";
 import { firstOf, heard, Inconclusive, type Won } from "./task-race.ts";
 import { type Attempt, type Entry, TaskTable } from "./task-table.ts";
@@ -28,6 +29,8 @@ import { type Attempt, type Entry, TaskTable } from "./task-table.ts";
 const MAX_TRIED = 3;
 /** An idempotent task is hedged when the first attempt exceeds this quantile of its predicted time. */
 const HEDGE_AT = 0.95;
+/** If the best agent may miss the timeout at this quantile of its predicted time, agents are ranked by that quantile. */
+const IN_TIME_AT = 0.95;
 /** A chosen agent counts as having its task for this long, by when its registry row shows it, ms. */
 const CHOSEN_MS = 100;
 /** Default timeout of a delegation, ms. */
@@ -48,7 +51,11 @@ export interface DelegationPorts extends OperationPorts {
 interface Candidates {
   /** Required capabilities, by bit. */
   readonly needs: readonly number[];
-  /** The best remaining agent that `suits` accepts; −1 if there is none. */
+  /** The selected agents that have those capabilities. */
+  readonly able: ArrayLike<number>;
+  /** The remaining agent with the lowest `predictMs` that `suits` accepts, without taking it; −1 if there is none. */
+  best(predictMs: (agent: number) => number, suits?: (agent: number) => boolean): number;
+  /** Takes the best remaining agent that `suits` accepts; −1 if there is none. */
   take(suits?: (agent: number) => boolean): number;
   /** The error that explains why no agent is left. */
   error(): NoCapableAgentError;
@@ -69,12 +76,15 @@ export class Delegations {
   /** Open tasks per agent: its registry row does not include those still in transit. */
   readonly #openTaskCounts: Int32Array;
   readonly #retrials: Retrials;
+  readonly #chosenTasks: ChosenTasks;
   /** Open tasks, and statistics of finished ones. */
   readonly taskTable: TaskTable = new TaskTable();
 
   constructor(ports: DelegationPorts) {
+    const { registry, topology } = ports.thread.view;
     this.#ports = ports;
-    this.#openTaskCounts = new Int32Array(ports.thread.view.topology.rows);
+    this.#openTaskCounts = new Int32Array(topology.rows);
+    this.#chosenTasks = new ChosenTasks(registry, topology.rows, (row) => this.openTasksOf(row));
     this.#retrials = new Retrials(ports.thread, ports.forecasts);
   }
 
@@ -99,12 +109,18 @@ export class Delegations {
   choose(task: unknown, options: TaskOptions): number {
     checkSendOptions(options);
     nowOf(this.#ports);
-    const candidates = this.#candidates(task, options, false);
-    const agent = candidates.take();
-    if (agent < 0) throw candidates.error();
+    const { able, best, error } = this.#candidates(task, options);
+    const agent = best(this.#chosenTasks.ranking(able, (row) => this.#finishMs(row, task)));
+    if (agent < 0) throw error();
+    this.#chosenTasks.chose(agent, able);
     this.#openTaskCounts[agent]++;
     this.#ports.later(CHOSEN_MS, () => void this.#openTaskCounts[agent]--);
     return agent;
+  }
+
+  /** Learns how long a task took that `agent` was chosen for with {@link choose}. */
+  reportTime(agent: number, time: TaskTime): void {
+    this.#chosenTasks.ended(agent, time);
   }
 
   async #delegate<V>(
@@ -213,8 +229,7 @@ export class Delegations {
 
   #candidates(
     task: unknown,
-    { to = "best_available", requiresCapabilities = [] }: TaskOptions,
-    isMeasured = true,
+    { to = "best_available", requiresCapabilities = [], timeoutMs = DELEGATE_MS }: TaskOptions,
   ): Candidates {
     const { selector, thread } = this.#ports;
     const selection = to === "best_available" ? undefined : to;
@@ -225,15 +240,23 @@ export class Delegations {
       !tried.has(agent) && selector.isRoutable(agent, bits);
     const { registry } = thread.view;
     const isIdle = (agent: number): boolean => this.openTasksOf(agent) === 0 && isFree(agent);
+    const best: Candidates["best"] = (predictMs, suits = () => true) =>
+      earliestToFinish(registry, able, {
+        isRoutable: (row) => isFree(row) && suits(row),
+        predictMs,
+      });
+    const quantile = (q: number) => (row: number) =>
+      this.#finishMs(row, task, q) * this.#retrials.factor(row);
     return {
       needs: bits,
-      take: (suits = () => true) => {
-        let agent = earliestToFinish(registry, able, {
-          isRoutable: (row) => isFree(row) && suits(row),
-          predictMs: (row) => this.#finishMs(row, task) * this.#retrials.factor(row),
-        });
-        if (isMeasured && agent >= 0 && tried.size === 0)
-          agent = this.#retrials.choose(agent, able, isIdle);
+      able,
+      best,
+      take: (suits) => {
+        let agent = best(quantile(0.5), suits);
+        // Among many agents whose times vary widely, such as people, some median is always far too low.
+        if (agent >= 0 && quantile(IN_TIME_AT)(agent) > timeoutMs)
+          agent = best(quantile(IN_TIME_AT), suits);
+        if (agent >= 0 && tried.size === 0) agent = this.#retrials.choose(agent, able, isIdle);
         if (agent >= 0) tried.add(agent);
         return agent;
       },
@@ -250,7 +273,7 @@ export class Delegations {
   #finishMs(agent: number, task: unknown, q = 0.5): number {
     const { forecasts, thread } = this.#ports;
     const weight = forecasts.weightFor(agent, task);
-    return forecasts.leadMs(agent, q, weight, thread.nowMs, this.openTasksOf(agent));
+    return forecasts.finishMs(agent, q, weight, thread.nowMs, this.openTasksOf(agent));
   }
 
   /** Asks one agent; rejects with Inconclusive when it answers that it cannot do it. */

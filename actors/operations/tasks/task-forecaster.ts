@@ -50,7 +50,7 @@ export function forecastTasks(
     const queued = Math.max(outstandingWork(registry, agent), openTasksOf(agent));
     const queuedMs = queued * registry.processingMs[agent];
     const isFree = reportedState(registry, agent) === ACTIVE && routes.isRoutable(agent);
-    const doneMs = isFree ? forecasts.leadMs(agent, 0.5, 1, nowMs, openTasksOf(agent)) : Infinity;
+    const doneMs = isFree ? forecasts.finishMs(agent, 0.5, 1, nowMs, openTasksOf(agent)) : Infinity;
     all.add(queued, queuedMs);
     if (isFree) all.offer(agent, doneMs);
     for (let bit = 0; bit < groups.length; bit++) {
@@ -61,7 +61,7 @@ export function forecastTasks(
   }
   const forecastOf = ({ first, firstMs, ...load }: Group): TaskForecast => {
     if (first < 0) return load;
-    const p95Ms = forecasts.leadMs(first, 0.95, 1, nowMs, openTasksOf(first));
+    const p95Ms = forecasts.finishMs(first, 0.95, 1, nowMs, openTasksOf(first));
     return { ...load, first: { agent: addressOf(topology, first), p50Ms: firstMs, p95Ms } };
   };
   const named = groups.flatMap((group, bit) =>
